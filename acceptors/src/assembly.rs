@@ -112,6 +112,9 @@ pub fn options(
     options.store = pairing::store(settings);
     options.backup = settings.ha_policy.is_backup();
     options.network_check.clone_from(&settings.network_check);
+    let analyzer = &settings.critical_analyzer;
+    let looks_on = analyzer.enabled && !analyzer.timeout.is_zero();
+    options.critical_analyzer = looks_on.then(|| analyzer.clone());
     options.lock_patience = Duration::from_secs(10);
     options.login.cache_size =
         usize::try_from(settings.security.authentication_cache_size).unwrap_or(usize::MAX);
@@ -349,7 +352,6 @@ fn amqp(settings: &Settings, acceptor: &Acceptor) -> Result<Machine, BadParamete
     {
         options.idle_time_out = Some(ttl);
     }
-    options.container_id.clone_from(&settings.name);
     options.core_subscription_names = settings.core_subscription_names;
     options.product = (
         "hind".to_owned(),
@@ -370,6 +372,7 @@ fn amqp(settings: &Settings, acceptor: &Acceptor) -> Result<Machine, BadParamete
         });
         Box::new(hind_amqp::Connection::new(
             Arc::clone(options),
+            Arc::clone(&opening.node_id),
             opening.seed,
         ))
     }))

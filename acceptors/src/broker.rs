@@ -20,6 +20,7 @@ use crate::connection::succession::Names;
 use crate::disks::{Disks, failing, prepare};
 use crate::host::House;
 use crate::host::allocator;
+use crate::host::analyzer::{self, Ward};
 use crate::host::backlog::Backlog;
 use crate::host::chores::{Chore, Chores};
 use crate::host::clock::Clock;
@@ -111,6 +112,16 @@ impl Broker {
         for watch in &options.watches {
             let (watch, turn) = (Arc::clone(watch), Arc::clone(&turn));
             tokio::spawn(keep_looking(watch, turn, Arc::clone(&chores)));
+        }
+        if let Some(analyzer) = &options.critical_analyzer {
+            let ward = Ward {
+                turn: Arc::downgrade(&turn),
+                disks: Arc::downgrade(&disks),
+                serves: house.serves.subscribe(),
+                stop: stop.clone(),
+            };
+            let started = analyzer::start(analyzer, ward);
+            started.map_err(failing("the critical analyzer cannot be started"))?;
         }
         let caretaker = Caretaker::new(options, house, kept, address_sender, began);
         let timer = Arc::clone(&turn);

@@ -86,8 +86,11 @@ impl Disks {
             Duration::ZERO
         };
         let bulk = Arc::new(BulkQueue::default());
+        let queue = DiskQueue::new(longest, fast)
+            .beside(Arc::clone(&bulk))
+            .served_by(Arc::clone(&reserve));
         Self {
-            queue: Arc::new(DiskQueue::new(longest, fast).beside(Arc::clone(&bulk))),
+            queue: Arc::new(queue),
             bulk,
             reserve,
             opened: Mutex::default(),
@@ -131,6 +134,11 @@ impl Disks {
             .push(start_disk(disk, &self.queue, &self.reserve, turn)?);
         opened.threads.push(start_bulk(bulk, &self.bulk, turn)?);
         Ok(())
+    }
+
+    /// For how long the journal has been busy with what it does now.
+    pub fn busy_for(&self) -> Option<Duration> {
+        self.queue.busy_for()
     }
 
     /// Begins to prepare journal files ahead, if there are any to prepare and nobody has begun.
@@ -187,6 +195,7 @@ fn start_disk(
     turn: &Arc<Turn>,
 ) -> Result<JoinHandle<()>, StartError> {
     let (turn, reserve) = (Arc::clone(turn), Arc::clone(reserve));
+    let kept = Arc::clone(&reserve);
     let workers = Handle::current();
     let runtime = workers.clone();
     group_commit::start(
@@ -201,7 +210,10 @@ fn start_disk(
             }
         },
         // A task from outside wakes a sleeping worker, which then looks at the sockets.
-        move || drop(workers.spawn(std::future::ready(()))),
+        move || {
+            kept.dismiss();
+            drop(workers.spawn(std::future::ready(())));
+        },
     )
     .map_err(failing("the disk thread cannot be started"))
 }

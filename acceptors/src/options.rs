@@ -9,6 +9,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
+use hind_config::core::CriticalAnalyzer;
 use hind_config::network_check::NetworkCheck;
 use hind_engine::id::ConnectionId;
 use hind_engine::protocol;
@@ -63,6 +64,8 @@ pub struct BrokerOptions {
     pub store: Option<StoreSettings>,
     /// What tells that it is cut off from the network, and has to stop serving until it is not.
     pub network_check: Option<NetworkCheck>,
+    /// What is done about a part of it that is stuck; `None`: nothing.
+    pub critical_analyzer: Option<CriticalAnalyzer>,
     /// It is the backup of a pair, of either kind.
     pub backup: bool,
     /// Where `STOP_ME` and `KILL_ME` may appear.
@@ -116,6 +119,7 @@ impl BrokerOptions {
             coordinators: Vec::new(),
             store: None,
             network_check: None,
+            critical_analyzer: None,
             backup: false,
             marker_directory: None,
             kill_allowed: false,

@@ -2,17 +2,19 @@
 //! Who carries the disk's requests out: the worker that queued them, or the disk thread.
 
 use std::sync::Arc;
-use std::sync::atomic::{AtomicU64, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::mpsc;
 use std::thread::{self, JoinHandle, ThreadId};
 use std::time::Duration;
 
 use bytes::Bytes;
-use hind_acceptors::host::disk::group_commit::{self, DiskQueue};
+use hind_acceptors::host::disk::group_commit::{self, DiskQueue, Left};
 use hind_acceptors::host::disk::pace::Pace;
+use hind_acceptors::host::reserve::Reserve;
 use hind_engine::storage::Position;
 use hind_engine::storage::request::{Batch, Completion, Request, Segment, Write};
 use parking_lot::Mutex;
+use tokio::runtime::{Builder, Runtime};
 
 /// Tells the fake disk what to do beside answering.
 type Script = Box<dyn FnMut(&[Request]) + Send>;
@@ -32,8 +34,12 @@ struct Rig {
 const PATIENCE: Duration = Duration::from_secs(60);
 
 impl Rig {
-    fn new(fast: Duration, mut script: Script) -> Self {
-        let queue = Arc::new(DiskQueue::new(Duration::ZERO, fast));
+    fn new(fast: Duration, script: Script) -> Self {
+        Self::over(DiskQueue::new(Duration::ZERO, fast), script)
+    }
+
+    fn over(queue: DiskQueue, mut script: Script) -> Self {
+        let queue = Arc::new(queue);
         let answered: Arc<Mutex<Vec<_>>> = Arc::default();
         let failures: Arc<AtomicU64> = Arc::default();
         let (relieve, reliefs) = mpsc::channel();
@@ -63,10 +69,27 @@ impl Rig {
 
     /// Queues what ends at the next position, and serves. Returns that position.
     fn serve(&mut self, awaited: bool, request: impl FnOnce(Position) -> Request) -> u64 {
+        assert_eq!(self.try_serve(awaited, request), Left::Nothing);
+        self.last
+    }
+
+    fn try_serve(&mut self, awaited: bool, request: impl FnOnce(Position) -> Request) -> Left {
         self.last += 1;
         self.queue.push(&mut vec![request(Position(self.last))]);
-        self.queue
-            .serve(awaited, note(&self.answered, &self.failures));
+        let answer = note(&self.answered, &self.failures);
+        self.queue.serve(awaited, answer)
+    }
+
+    fn serve_in_lull(&self) {
+        let answer = note(&self.answered, &self.failures);
+        self.queue.serve_in_lull(answer);
+    }
+
+    /// Commits until that is left for a lull.
+    fn leave_for_lull(&mut self) -> u64 {
+        while self.try_serve(true, plain) != Left::Lull {
+            thread::sleep(Duration::from_micros(200));
+        }
         self.last
     }
 
@@ -150,6 +173,51 @@ fn fast() -> Script {
     Box::new(|_| {})
 }
 
+/// Two workers of which one is kept, because much is written; so the other has everything.
+struct OneWorker {
+    reserve: Arc<Reserve>,
+    over: Arc<AtomicBool>,
+    writing: Option<JoinHandle<Runtime>>,
+}
+
+impl OneWorker {
+    fn new() -> Self {
+        let reserve = Arc::new(Reserve::new(2));
+        let over = Arc::new(AtomicBool::new(false));
+        let runtime = Builder::new_multi_thread().worker_threads(1).build();
+        let runtime = runtime.expect("a runtime");
+        let (told, until) = (Arc::clone(&reserve), Arc::clone(&over));
+        let writing = thread::spawn(move || {
+            while !until.load(Ordering::Relaxed) {
+                told.parked();
+                told.round(runtime.handle());
+                thread::sleep(Duration::from_millis(1));
+            }
+            runtime
+        });
+        while !reserve.is_complete() {
+            thread::yield_now();
+        }
+        Self {
+            reserve,
+            over,
+            writing: Some(writing),
+        }
+    }
+
+    fn rig(&self, fast: Duration, script: Script) -> Rig {
+        let queue = DiskQueue::new(Duration::ZERO, fast).served_by(Arc::clone(&self.reserve));
+        Rig::over(queue, script)
+    }
+}
+
+impl Drop for OneWorker {
+    fn drop(&mut self) {
+        self.over.store(true, Ordering::Relaxed);
+        drop(self.writing.take().map(JoinHandle::join));
+    }
+}
+
 #[test]
 fn a_calm_begins_after_some_fast_lone_syncs_and_ends_with_a_slow_one_or_a_crowd() {
     let mut pace = Pace::new(Duration::ZERO, Pace::FAST);
@@ -186,6 +254,50 @@ fn without_other_workers_it_is_always_the_disk_thread() {
         let position = rig.commit();
         assert!(!rig.mine(position));
     }
+}
+
+#[test]
+fn a_worker_that_has_everything_carries_out_in_one_round_what_has_come_until_a_lull() {
+    let rounds: Arc<Mutex<Vec<usize>>> = Arc::default();
+    let counted = Arc::clone(&rounds);
+    let workers = OneWorker::new();
+    let script = move |requests: &[Request]| counted.lock().push(requests.len());
+    let mut rig = workers.rig(PATIENCE, Box::new(script));
+    loop {
+        let first = rig.leave_for_lull();
+        rig.last += 1;
+        rig.queue.push(&mut vec![plain(Position(rig.last))]);
+        rig.serve_in_lull();
+        // The disk thread looks in every 10 ms, and may have been the first.
+        if rig.mine(first) && rig.mine(first + 1) {
+            break;
+        }
+    }
+    assert!(rounds.lock().last().is_some_and(|requests| *requests > 1));
+}
+
+#[test]
+fn a_slow_disk_is_not_left_to_the_only_worker() {
+    let workers = OneWorker::new();
+    let slow = Duration::from_millis(2);
+    let mut rig = workers.rig(slow / 2, Box::new(move |_| thread::sleep(slow)));
+    if rig.try_serve(true, plain) == Left::Lull {
+        rig.serve_in_lull();
+    }
+    for _ in 0..50 {
+        rig.mine(rig.last);
+        let position = rig.serve(true, plain);
+        assert!(!rig.mine(position));
+    }
+}
+
+#[test]
+fn closing_does_not_wait_for_a_lull() {
+    let workers = OneWorker::new();
+    let mut rig = workers.rig(PATIENCE, fast());
+    let position = rig.leave_for_lull();
+    rig.queue.close();
+    assert!(!rig.mine(position));
 }
 
 #[test]
@@ -283,7 +395,7 @@ fn what_comes_while_a_worker_is_away_with_the_disk_is_carried_out_after_it_by_th
         let (first, failures) = (rig.last + 1, Arc::clone(&rig.failures));
         let worker = scope.spawn(move || {
             queue.push(&mut vec![plain(Position(first))]);
-            queue.serve(false, note(&answered, &failures));
+            queue.serve(false, note(&answered, &failures))
         });
         stopper.reached.recv_timeout(PATIENCE).expect("reached");
         rig.last += 1;
@@ -292,7 +404,7 @@ fn what_comes_while_a_worker_is_away_with_the_disk_is_carried_out_after_it_by_th
             .recv_timeout(PATIENCE)
             .expect("another worker is woken");
         stopper.go.send(()).expect("the disk waits");
-        worker.join().expect("ends");
+        assert_eq!(worker.join().expect("ends"), Left::Nothing);
         rig
     });
     assert!(!rig.mine(rig.last));
@@ -311,7 +423,7 @@ fn closing_waits_for_a_worker_that_is_away_with_the_disk() {
         let (last, failures) = (rig.last + 1, Arc::clone(&rig.failures));
         scope.spawn(move || {
             queue.push(&mut vec![plain(Position(last))]);
-            queue.serve(false, note(&answered, &failures));
+            queue.serve(false, note(&answered, &failures))
         });
         stopper.reached.recv_timeout(PATIENCE).expect("reached");
         rig.queue.close();
@@ -347,10 +459,25 @@ fn a_disk_that_panics_has_failed_and_is_not_asked_again() {
 
 #[test]
 fn none_is_left_lying_and_all_are_in_order_however_workers_and_the_disk_thread_race() {
-    const WORKERS: u64 = 4;
-    const EACH: u64 = 10_000;
     let mut rig = Rig::new(PATIENCE, fast());
     rig.calm_down();
+    race(&mut rig);
+    rig.calm_down();
+}
+
+#[test]
+fn nor_when_they_are_left_for_a_lull() {
+    let workers = OneWorker::new();
+    let mut rig = workers.rig(PATIENCE, fast());
+    rig.leave_for_lull();
+    rig.serve_in_lull();
+    race(&mut rig);
+}
+
+/// Workers commit as fast as they can; then everything has been carried out, in order.
+fn race(rig: &mut Rig) {
+    const WORKERS: u64 = 4;
+    const EACH: u64 = 10_000;
     // As under the node's lock: what is numbered first is queued first.
     let last = Mutex::new(rig.last);
     thread::scope(|scope| {
@@ -365,7 +492,9 @@ fn none_is_left_lying_and_all_are_in_order_however_workers_and_the_disk_thread_r
                     let request = batch(Position(*last), n % 64 == worker, 4096, 100);
                     queue.push(&mut vec![request]);
                     drop(last);
-                    queue.serve(n % 7 == 0, note(answered, failures));
+                    if queue.serve(n % 7 == 0, note(answered, failures)) == Left::Lull {
+                        queue.serve_in_lull(note(answered, failures));
+                    }
                 }
             });
         }
@@ -377,5 +506,4 @@ fn none_is_left_lying_and_all_are_in_order_however_workers_and_the_disk_thread_r
     }
     let ends: Vec<u64> = rig.answered.lock().iter().map(|(end, _)| *end).collect();
     assert!(ends.into_iter().eq(1..=rig.last));
-    rig.calm_down();
 }

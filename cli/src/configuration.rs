@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! All of an instance's configuration, read at once, or everything that is wrong with it.
 
+use crate::broker_properties;
 use crate::instance::Instance;
 use crate::realms::{self, Realms};
 use crate::variables;
@@ -10,7 +11,7 @@ use hind_config::bootstrap::{Bootstrap, BootstrapUsers};
 use hind_config::file_error::FileError;
 use hind_config::log4j2::LogSettings;
 use hind_config::properties_file::PropertiesFile;
-use hind_config::{ConfigError, Level, Loaded, Note};
+use hind_config::{BrokerProperties, ConfigError, Level, Loaded, Note};
 use hind_tls::FileStamp;
 use std::collections::BTreeSet;
 use std::fmt;
@@ -29,7 +30,7 @@ pub struct Configuration {
     /// Users that the basic security manager is to know.
     pub bootstrap_users: Option<BootstrapUsers>,
     pub log: LogSettings,
-    /// broker.xml and what it includes.
+    /// broker.xml, what it includes, and broker properties.
     pub broker_files: Files,
     /// log4j2.properties.
     pub log_files: Files,
@@ -42,10 +43,21 @@ pub struct Configuration {
 pub struct Files(Vec<(PathBuf, Option<FileStamp>)>);
 
 impl Files {
-    fn read(&mut self, path: &Path) -> io::Result<Vec<u8>> {
+    pub fn read(&mut self, path: &Path) -> io::Result<Vec<u8>> {
         // Before it is read: what is written meanwhile is a change.
         self.0.push((path.to_path_buf(), FileStamp::of(path)));
         fs::read(path)
+    }
+
+    /// The names in a folder, in order; another one among them is a change, too.
+    pub fn names(&mut self, folder: &Path) -> io::Result<Vec<String>> {
+        self.0.push((folder.to_path_buf(), FileStamp::of(folder)));
+        let mut names = Vec::new();
+        for entry in fs::read_dir(folder)? {
+            names.push(entry?.file_name().to_string_lossy().into_owned());
+        }
+        names.sort();
+        Ok(names)
     }
 
     /// One of them may say something else now. One that is gone is about to be replaced.
@@ -96,7 +108,8 @@ impl Configuration {
             None => instance.resolve(&bootstrap.configuration),
         };
         let (mut broker_files, mut log_files) = (Files::default(), Files::default());
-        let loaded = broker_of(Some(instance), &broker_xml, &mut broker_files);
+        let properties = broker_properties::read(instance, &mut broker_files)?;
+        let loaded = broker_with(&properties, Some(instance), &broker_xml, &mut broker_files);
         // Where nobody logs in nothing is asked of login.config.
         let open = loaded
             .as_ref()
@@ -105,7 +118,7 @@ impl Configuration {
             Ok((None, Vec::new()))
         } else {
             let doors = loaded.iter().flat_map(security_domains);
-            realms::load(instance, &bootstrap.security, doors)
+            realms::load(instance, &properties, &bootstrap.security, doors)
                 .map(|(realms, remarks)| (Some(realms), remarks))
         };
         let log = log_settings(instance, &mut log_files);
@@ -163,6 +176,19 @@ pub fn broker_of(
     path: &Path,
     files: &mut Files,
 ) -> Result<Loaded, Vec<Remark>> {
+    let properties = match instance {
+        Some(instance) => broker_properties::read(instance, files)?,
+        None => Vec::new(),
+    };
+    broker_with(&properties, instance, path, files)
+}
+
+fn broker_with(
+    properties: &[BrokerProperties],
+    instance: Option<&Instance>,
+    path: &Path,
+    files: &mut Files,
+) -> Result<Loaded, Vec<Remark>> {
     let mut read = |name: &str| {
         let text = files.read(Path::new(name));
         let text = text.and_then(|bytes| String::from_utf8(bytes).map_err(io::Error::other));
@@ -172,7 +198,7 @@ pub fn broker_of(
         Some(instance) => variables::variable(instance, name),
         None => std::env::var(name).ok(),
     };
-    let loaded = hind_config::load(&path.to_string_lossy(), &mut read, &variable)
+    let loaded = hind_config::load_with(&path.to_string_lossy(), properties, &mut read, &variable)
         .map_err(|errors| errors.iter().map(Remark::of_error).collect::<Vec<_>>())?;
     // What the protocols say of their parameters; who logs in is not asked here.
     assembly::options(&loaded.settings, Path::new(""), Arc::new(Open))
@@ -230,7 +256,7 @@ impl Remark {
         remarks.collect()
     }
 
-    fn of_error(error: &ConfigError) -> Self {
+    pub fn of_error(error: &ConfigError) -> Self {
         let place = format!("{}: ", error.position);
         let text = error.to_string();
         Self {

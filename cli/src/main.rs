@@ -5,6 +5,7 @@
 mod activation;
 mod address;
 mod arguments;
+mod broker_properties;
 mod browser;
 mod check;
 mod client;

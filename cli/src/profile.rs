@@ -4,8 +4,10 @@
 use std::fs;
 use std::path::Path;
 
-/// The shell variables that hold such words; of two definitions the later variable's counts.
-const SOURCES: [&str; 4] = [
+/// The variables that hold such words; of two definitions the later variable's counts. The first is read by the JVM itself,
+/// and is where operators for Kubernetes put theirs.
+const SOURCES: [&str; 5] = [
+    "JDK_JAVA_OPTIONS",
     "JAVA_ARGS",
     "ARTEMIS_CLUSTER_PROPS",
     "DEBUG_ARGS",
@@ -44,6 +46,19 @@ impl Definitions {
             .iter()
             .rfind(|(known, _)| known == name)
             .map(|(_, value)| value.as_str())
+    }
+
+    /// All of them, in their order.
+    pub fn all(&self) -> impl Iterator<Item = (&str, &str)> {
+        let all = self.0.iter();
+        all.map(|(name, value)| (name.as_str(), value.as_str()))
+    }
+
+    /// Defines a name that nothing else defines.
+    pub fn define_at_last(&mut self, name: &str, value: &str) {
+        if self.get(name).is_none() {
+            self.0.push((name.to_owned(), value.to_owned()));
+        }
     }
 
     fn take(&mut self, words: &str) {

@@ -4,6 +4,7 @@
 use crate::configuration::Remark;
 use crate::instance::Instance;
 use crate::variables;
+use hind_config::BrokerProperties;
 use hind_config::bootstrap::Security;
 use hind_config::file_error::FileError;
 use hind_config::login_config::{
@@ -13,6 +14,7 @@ use hind_config::properties_file::PropertiesFile;
 use hind_config::users::{UserFiles, UserTable};
 use std::fs;
 use std::path::{Path, PathBuf};
+use std::sync::Arc;
 
 /// The realms of an instance.
 #[derive(Debug)]
@@ -28,6 +30,7 @@ pub struct Realms {
 /// The realms that `security` and the acceptors (`doors`) name, and what is odd about their users.
 pub fn load<'a>(
     instance: &Instance,
+    properties: &[BrokerProperties],
     security: &Security,
     doors: impl Iterator<Item = &'a str>,
 ) -> Result<(Realms, Vec<Remark>), Vec<Remark>> {
@@ -49,10 +52,22 @@ pub fn load<'a>(
         fs::read_to_string(&path).map_err(|error| vec![Remark::unreadable(&path, &error)])?;
     let config = LoginConfig::parse(&text, &|name| variables::variable(instance, name))
         .map_err(|errors| Remark::of_file_all(&path, &errors))?;
+    let others =
+        LoginConfig::of_properties(properties, &|name| variables::variable(instance, name))
+            .map_err(|errors| errors.iter().map(Remark::of_error).collect::<Vec<_>>())?;
+    let place = |domain: &str| {
+        let is_there =
+            |it: &&(Arc<str>, LoginConfig)| it.1.realm_names().any(|name| name == domain);
+        let other = others.iter().find(is_there);
+        other.map_or((path.as_path(), &config), |(file, other)| {
+            (Path::new(&**file), other)
+        })
+    };
     let (mut remarks, mut problems) = (Vec::new(), Vec::new());
     let mut realm = |domain: &str| {
+        let (path, config) = place(domain);
         let realm = config.realm(domain);
-        let realm = realm.map_err(|errors| Remark::of_file_all(&path, &errors));
+        let realm = realm.map_err(|errors| Remark::of_file_all(path, &errors));
         let found = realm.and_then(|realm| Ok((odd_users(instance, &realm)?, realm)));
         match found {
             Ok((odd, realm)) => {

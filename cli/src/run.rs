@@ -4,6 +4,7 @@
 mod log;
 mod reload;
 
+use crate::broker_properties;
 use crate::configuration::{Configuration, Overrides, Remark};
 use crate::failure::{Failure, Outcome};
 use crate::instance::{Instance, InstanceArgument};
@@ -39,9 +40,10 @@ pub struct Arguments {
     pub log_format: LogFormat,
     #[command(flatten)]
     pub folders: FolderArguments,
-    /// A file of broker properties. Not built yet.
+    /// Files of broker properties, parted by commas; of a path that ends in / all .properties and .json files. Default:
+    /// etc/broker.properties of the instance, if it is there.
     #[arg(long)]
-    pub properties: Option<PathBuf>,
+    pub properties: Option<String>,
     /// Print additional information.
     #[arg(long)]
     pub verbose: bool,
@@ -79,13 +81,10 @@ pub enum LogFormat {
 }
 
 pub fn run(arguments: &Arguments) -> Outcome {
-    if let Some(properties) = &arguments.properties {
-        return Err(Failure::new(format!(
-            "--properties {}: broker properties are not built yet, and what they say would be lost",
-            properties.display()
-        )));
+    let mut instance = Instance::find(&arguments.instance)?;
+    if let Some(paths) = &arguments.properties {
+        broker_properties::name(&mut instance, paths);
     }
-    let instance = Instance::find(&arguments.instance)?;
     let overrides = Overrides {
         bootstrap: arguments.configuration.as_deref(),
         broker_xml: arguments.folders.broker.as_deref(),

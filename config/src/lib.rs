@@ -12,6 +12,7 @@ mod address_settings;
 pub mod addresses;
 pub mod authentication;
 pub mod bootstrap;
+mod broker_properties;
 mod check;
 mod cluster_connections;
 mod connectors;
@@ -52,6 +53,7 @@ mod value;
 mod vocabulary;
 mod xml;
 
+pub use broker_properties::BrokerProperties;
 pub use error::{ConfigError, Effective, Level, Note, Origin, Position};
 pub use hind_ha::policy;
 pub use settings::Settings;
@@ -82,7 +84,20 @@ pub fn load(
     read: &mut dyn FnMut(&str) -> Result<String, String>,
     variables: &dyn Fn(&str) -> Option<String>,
 ) -> Result<Loaded, Vec<ConfigError>> {
-    let (settings, findings) = settings_and_findings(file, read, variables);
+    load_with(file, &[], read, variables)
+}
+
+/// The same, changed by what `properties` say, the later over the earlier.
+///
+/// # Errors
+/// Everything that is wrong, in the order of the files.
+pub fn load_with(
+    file: &str,
+    properties: &[BrokerProperties],
+    read: &mut dyn FnMut(&str) -> Result<String, String>,
+    variables: &dyn Fn(&str) -> Option<String>,
+) -> Result<Loaded, Vec<ConfigError>> {
+    let (settings, findings) = settings_and_findings(file, properties, read, variables);
     let Findings {
         mut errors,
         notes,
@@ -104,16 +119,18 @@ pub fn load(
 /// What could be read, right or wrong, and all that was found.
 fn settings_and_findings(
     file: &str,
+    properties: &[BrokerProperties],
     read: &mut dyn FnMut(&str) -> Result<String, String>,
     variables: &dyn Fn(&str) -> Option<String>,
 ) -> (Option<Settings>, Findings) {
     let mut findings = Findings::default();
     let root = xml::read(file, &mut Source { read, variables }, &mut findings);
     let core = root.as_ref().and_then(|root| core_of(root, &mut findings));
-    let settings = core.map(|core| {
+    let settings = core.cloned().map(|mut core| {
         let vocabulary = Vocabulary::new();
-        check::core(core, &vocabulary, &mut findings);
-        settings::read(core, &vocabulary, variables, &mut findings)
+        broker_properties::apply(&mut core, properties, &vocabulary, variables, &mut findings);
+        check::core(&core, &vocabulary, &mut findings);
+        settings::read(&core, &vocabulary, variables, &mut findings)
     });
     (settings, findings)
 }

@@ -3,6 +3,10 @@
 //!
 //! The grammar is that of `javax.security.auth.login.Configuration`; the modules are those of Artemis's security chapter.
 
+use std::sync::Arc;
+
+use crate::broker_properties::{self, BrokerProperties};
+use crate::error::ConfigError;
 use crate::file_error::FileError;
 use crate::login_grammar::{self, WrittenRealm};
 use crate::login_modules::understand;
@@ -52,6 +56,22 @@ impl LoginConfig {
         variable: &dyn Fn(&str) -> Option<String>,
     ) -> Result<Self, Vec<FileError>> {
         login_grammar::read(text, variable).map(|written| Self { written })
+    }
+
+    /// The domains that broker properties define (`jaasConfigs`), each with the file where it begins. They rule over those
+    /// of the same names in `login.config`.
+    ///
+    /// # Errors
+    /// Everything that is no part of a domain, with its place: what it was meant to demand of a login would be lost.
+    pub fn of_properties(
+        all: &[BrokerProperties],
+        variable: &dyn Fn(&str) -> Option<String>,
+    ) -> Result<Vec<(Arc<str>, Self)>, Vec<ConfigError>> {
+        let domains = broker_properties::domains(all, variable)?.into_iter();
+        let alone = |realm| Self {
+            written: vec![realm],
+        };
+        Ok(domains.map(|(file, realm)| (file, alone(realm))).collect())
     }
 
     pub fn realm_names(&self) -> impl Iterator<Item = &str> {

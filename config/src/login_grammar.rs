@@ -64,6 +64,21 @@ pub(crate) fn read(
     }
 }
 
+/// One of the four words, in any letter case.
+pub(crate) fn control_flag(written: &str) -> Result<ControlFlag, String> {
+    const KNOWN: [&str; 4] = ["required", "requisite", "sufficient", "optional"];
+    match written.to_lowercase().as_str() {
+        "required" => Ok(ControlFlag::Required),
+        "requisite" => Ok(ControlFlag::Requisite),
+        "sufficient" => Ok(ControlFlag::Sufficient),
+        "optional" => Ok(ControlFlag::Optional),
+        _ => Err(format!(
+            "'{written}' is not a control flag: required, requisite, sufficient or optional is expected{}",
+            hint(written, KNOWN)
+        )),
+    }
+}
+
 struct Reader<'a> {
     tokens: Tokens<'a>,
     variable: &'a dyn Fn(&str) -> Option<String>,
@@ -119,21 +134,11 @@ impl Reader<'_> {
     }
 
     fn flag(&mut self) -> Result<ControlFlag, FileError> {
-        const KNOWN: [&str; 4] = ["required", "requisite", "sufficient", "optional"];
         let token = self.tokens.next()?;
         let written = token
             .word()
             .ok_or_else(|| token.unexpected("a control flag"))?;
-        match written.to_lowercase().as_str() {
-            "required" => Ok(ControlFlag::Required),
-            "requisite" => Ok(ControlFlag::Requisite),
-            "sufficient" => Ok(ControlFlag::Sufficient),
-            "optional" => Ok(ControlFlag::Optional),
-            _ => Err(token.fault(format!(
-                "'{written}' is not a control flag: required, requisite, sufficient or optional is expected{}",
-                hint(&written, KNOWN)
-            ))),
-        }
+        control_flag(&written).map_err(|problem| token.fault(problem))
     }
 
     fn option(&mut self, name: &Token) -> Result<WrittenOption, FileError> {

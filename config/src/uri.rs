@@ -39,11 +39,11 @@ pub(crate) fn parse(element: &Element, findings: &mut Findings) -> Option<Uri> {
         findings.error(unlike(element, text));
         return None;
     };
-    let Some((hosts, port)) = hosts_and_port(authority) else {
+    let Some((mut hosts, port)) = hosts_and_port(authority) else {
         findings.error(unlike(element, text));
         return None;
     };
-    let port = match port.map(|port| (port, port.parse::<u16>())) {
+    let mut port = match port.map(|port| (port, port.parse::<u16>())) {
         None => None,
         Some((_, Ok(number))) => Some(number),
         Some((port, Err(_))) => {
@@ -65,8 +65,30 @@ pub(crate) fn parse(element: &Element, findings: &mut Findings) -> Option<Uri> {
         }
         offset += part.len() + 1;
     }
+    let mut position = at(0);
+    for added in &element.parameters {
+        match (added.name.as_str(), added.value.parse()) {
+            ("host", _) => {
+                hosts = added.value.split(',').map(str::to_owned).collect();
+                position = added.position.clone();
+            }
+            ("port", Ok(number)) => {
+                port = Some(number);
+                position = added.position.clone();
+            }
+            _ => {
+                parameters.retain(|written| written.name != added.name);
+                let parameter = (!added.value.is_empty()).then(|| Parameter {
+                    name: added.name.clone(),
+                    value: added.value.clone(),
+                    position: added.position.clone(),
+                });
+                parameters.extend(parameter);
+            }
+        }
+    }
     Some(Uri {
-        position: at(0),
+        position,
         scheme: scheme.to_ascii_lowercase(),
         hosts,
         port,
@@ -198,6 +220,7 @@ mod tests {
             children: Vec::new(),
             text: text.to_owned(),
             text_position: position,
+            parameters: Vec::new(),
         };
         let mut findings = Findings::default();
         let uri = parse(&element, &mut findings);

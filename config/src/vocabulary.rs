@@ -142,7 +142,8 @@ impl Vocabulary {
     }
 }
 
-fn rows(file: &'static str) -> impl Iterator<Item = Vec<&'static str>> {
+/// The columns of a vocabulary file, line by line.
+pub(crate) fn rows(file: &'static str) -> impl Iterator<Item = Vec<&'static str>> {
     file.lines()
         .filter(|line| !line.starts_with('#') && !line.is_empty())
         .map(|line| line.split('\t').collect())

@@ -33,6 +33,8 @@ pub(crate) struct Element {
     pub text: String,
     /// Where the text starts; the element's own position when there is none.
     pub text_position: Position,
+    /// What broker properties put in the place of the parameters of the URI that the text is; nothing for none.
+    pub parameters: Vec<Attribute>,
 }
 
 /// One attribute; those of `xml:` and `xsi:` are left out.
@@ -141,6 +143,7 @@ impl Tree<'_, '_> {
             attributes: Vec::new(),
             children: Vec::new(),
             text: String::new(),
+            parameters: Vec::new(),
         };
         for attribute in node.attributes() {
             if matches!(attribute.namespace(), Some(XML | SCHEMA_INSTANCE)) {
@@ -236,28 +239,37 @@ impl Tree<'_, '_> {
         }
     }
 
-    /// `text` with every `${name}` and `${name:default}` replaced. A variable without value and default becomes
-    /// nothing, as in the Java broker, but not silently.
     fn replaced(&mut self, text: &str, position: &Position) -> String {
-        let mut text = text.to_owned();
-        for _ in 0..DEPTH_MAX {
-            let Some((next, missing)) = replace_once(&text, self.source.variables) else {
-                return text;
-            };
-            for name in missing {
-                let text =
-                    format!("${{{name}}} has neither a value nor a default and is taken as empty");
-                self.findings.note(Level::Warn, position, &name, text);
-            }
-            text = next;
-        }
-        self.findings.error(ConfigError::new(
-            position,
-            "",
-            "the variables in this text name each other in a circle",
-        ));
-        text
+        replaced(text, position, self.source.variables, self.findings)
     }
+}
+
+/// `text` with every `${name}` and `${name:default}` replaced. A variable without value and default becomes
+/// nothing, as in the Java broker, but not silently.
+pub(crate) fn replaced(
+    text: &str,
+    position: &Position,
+    variables: &dyn Fn(&str) -> Option<String>,
+    findings: &mut Findings,
+) -> String {
+    let mut text = text.to_owned();
+    for _ in 0..DEPTH_MAX {
+        let Some((next, missing)) = replace_once(&text, variables) else {
+            return text;
+        };
+        for name in missing {
+            let text =
+                format!("${{{name}}} has neither a value nor a default and is taken as empty");
+            findings.note(Level::Warn, position, &name, text);
+        }
+        text = next;
+    }
+    findings.error(ConfigError::new(
+        position,
+        "",
+        "the variables in this text name each other in a circle",
+    ));
+    text
 }
 
 /// All the variables of `text` replaced once, and the names of those without a value; `None` when it has none.

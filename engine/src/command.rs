@@ -13,11 +13,13 @@ use crate::address::routing_type::RoutingType;
 use crate::client_session::{ClientSubscription, SessionExpiry, Will};
 use crate::event::Refusal;
 use crate::id::{
-    ConsumerId, DeliveryId, DownloadId, PacketId, SessionId, Ticket, TransactionId, UploadId,
+    ConsumerId, DeliveryId, DownloadId, MessageId, PacketId, SessionId, Ticket, TransactionId,
+    UploadId,
 };
 use crate::message::{LargeBody, Message, Qos};
 use crate::queue::QueueOptionsOverrides;
 use crate::security::user::Identity;
+use crate::terminus::TerminusCommand;
 use crate::topology::Member;
 use crate::transaction::xa::Xid;
 
@@ -36,6 +38,8 @@ pub enum Command {
     Download(DownloadId, DownloadCommand),
     /// Open, feed, settle or close a consumer.
     Consumer(ConsumerId, ConsumerCommand),
+    /// Take up, use or leave a terminus that outlives its link.
+    Terminus(ConsumerId, TerminusCommand),
     /// Begin or end a transaction.
     Transaction(TransactionId, TransactionCommand),
     /// Work on a branch of a distributed transaction.
@@ -68,6 +72,8 @@ pub enum SessionCommand {
     Room {
         /// Where to.
         address: Arc<str>,
+        /// FAIL makes it wait, too: messages are refused there, but not the question.
+        patient: bool,
         /// For the answer.
         ticket: Ticket,
     },
@@ -250,6 +256,8 @@ pub enum ConsumerCommand {
     /// The message of this delivery is not to come to this consumer again, whatever else becomes of it: to be said before
     /// that is.
     Decline(DeliveryId),
+    /// Deliveries from now on are settled [by delivery](Settling::ByDelivery).
+    SettleByDelivery,
     /// Stops consuming; what is not settled goes back to the queue.
     Close(Option<Ticket>),
 }
@@ -398,6 +406,8 @@ pub enum TransactionCommand {
     BeginUntimed(SessionId),
     /// Something of it was refused before it was sent: it cannot be committed any more, for this reason.
     Fail(Refusal),
+    /// These deliveries were settled in it and are not any more: they are their consumers' again, if those are still there.
+    Withdraw(Vec<(ConsumerId, DeliveryId, MessageId)>),
     /// All of it becomes durable and visible, or (on refusal) nothing.
     Commit(Option<Ticket>),
     /// Nothing of it happens; deliveries settled in it count as failed attempts and go back to their queue.

@@ -38,6 +38,7 @@ impl Engine {
             retry,
             self.slow_checks.deadline(),
             self.claims.deadline(),
+            self.termini.deadline(),
             self.expiry_scan,
             self.address_scan,
         ]
@@ -51,6 +52,7 @@ impl Engine {
         self.ring_alarms(turn.now);
         self.press_claims(turn);
         self.expire_client_sessions(turn);
+        self.expire_termini(turn);
         self.time_out_transactions(turn);
         self.check_pace(turn);
         if self.expiry_scan.is_some_and(|at| at <= turn.now.monotonic) {

@@ -14,7 +14,9 @@ use crate::client_session::Claims;
 use crate::command::{Command, ConsumerCommand, SessionCommand, TransactionCommand};
 use crate::event::{Event, Refusal};
 use crate::gate::{Gate, Held};
-use crate::id::{AddressId, ConnectionId, LargeId, MessageId, QueueId, Ticket, TransactionId};
+use crate::id::{
+    AddressId, ConnectionId, ConsumerId, LargeId, MessageId, QueueId, Ticket, TransactionId,
+};
 use crate::large_message::LargeMessages;
 use crate::management::Management;
 use crate::management::facts::Errand;
@@ -34,6 +36,7 @@ use crate::settings::Settings;
 use crate::state::State;
 use crate::storage::record::{Key, Record};
 use crate::storage::{Liveness, Position, Storage};
+use crate::terminus::Termini;
 use crate::time::{Instant, Now};
 use crate::transaction::Branches;
 
@@ -101,6 +104,7 @@ pub struct Engine {
     pub(crate) copies: Copies,
     pub(crate) management: Management,
     pub(crate) claims: Claims,
+    pub(crate) termini: Termini,
     /// Queues that are being emptied of everything up to a message.
     pub(crate) purges: BTreeMap<QueueId, MessageId>,
     pub(crate) diverts: Diverts,
@@ -140,6 +144,7 @@ impl Engine {
             copies: Copies::default(),
             management: Management::default(),
             claims: Claims::default(),
+            termini: Termini::default(),
             purges: BTreeMap::new(),
             diverts: Diverts::new(settings.wildcard),
             slow_checks: SlowChecks::default(),
@@ -232,63 +237,59 @@ impl Engine {
             Command::Session(id, SessionCommand::Lose) => self.close_session(from, id, true, turn),
             Command::Session(id, command) => self.steer_session(from, id, command, turn),
             Command::ClientSession(id, command) => self.client_session(from, id, command, turn),
-            Command::Send(session, send) if self.is_request(&send) => {
-                self.manage(from, session, &send, turn);
-            }
-            Command::Send(session, send) if self.disk_full.is_some() => {
-                self.send_on_full_disk(from, session, send, turn);
-            }
             Command::Send(session, send) => self.send(from, session, send, turn),
             Command::Upload(id, command) => self.upload(from, id, command, turn),
             Command::Download(id, command) => self.download(from, id, command, turn),
-            Command::Consumer(id, ConsumerCommand::Open(open)) => {
-                self.open_consumer(from, id, &open, turn)
-            }
-            Command::Consumer(id, ConsumerCommand::Reopen(open)) => {
-                self.reopen_consumer(from, id, &open, turn)
-            }
-            Command::Consumer(id, ConsumerCommand::Credit(credit)) => {
-                self.add_credit(from, id, credit)
-            }
-            Command::Consumer(id, ConsumerCommand::SetCredit(credit)) => {
-                self.set_credit(from, id, credit)
-            }
-            Command::Consumer(id, ConsumerCommand::Flush(ticket)) => {
-                self.flush(from, id, ticket, turn)
-            }
-            Command::Consumer(id, ConsumerCommand::Settle(settle)) => {
-                self.settle(from, id, settle, turn)
-            }
-            Command::Consumer(id, ConsumerCommand::Decline(delivery)) => {
-                self.decline(from, id, delivery);
-            }
-            Command::Consumer(id, ConsumerCommand::Close(ticket)) => {
-                self.close_consumer((from, id), false, turn);
-                self.answer(from, ticket, Ok(()), turn);
-            }
-            Command::Transaction(id, TransactionCommand::Begin(session)) => self.begin(
-                from,
-                id,
-                session,
-                Some(self.settings.transaction_timeout),
-                turn,
-            ),
-            Command::Transaction(id, TransactionCommand::BeginUntimed(session)) => {
-                self.begin(from, id, session, None, turn)
-            }
-            Command::Transaction(id, TransactionCommand::Fail(why)) => {
-                self.fail_transaction(from, id, why);
-            }
-            Command::Transaction(id, TransactionCommand::Commit(ticket)) => {
-                self.commit_transaction(from, id, ticket, turn)
-            }
-            Command::Transaction(id, TransactionCommand::Rollback(ticket)) => {
-                self.rollback_transaction(from, id, ticket, turn);
-            }
+            Command::Consumer(id, command) => self.consumer(from, id, command, turn),
+            Command::Terminus(id, command) => self.terminus((from, id), command, turn),
+            Command::Transaction(id, command) => self.transaction(from, id, command, turn),
             Command::Xa(session, command, ticket) => self.xa(from, session, command, ticket, turn),
             Command::Meet(member) => self.management.errands.push(Errand::Meet(member)),
             Command::Resource(session, resource, ticket) => {
                 self.resource(from, session, &resource, ticket, turn)
+            }
+        }
+    }
+
+    fn consumer(
+        &mut self,
+        from: ConnectionId,
+        id: ConsumerId,
+        command: ConsumerCommand,
+        turn: &mut Turn<'_>,
+    ) {
+        match command {
+            ConsumerCommand::Open(open) => self.open_consumer(from, id, &open, turn),
+            ConsumerCommand::Reopen(open) => self.reopen_consumer(from, id, &open, turn),
+            ConsumerCommand::Credit(credit) => self.add_credit(from, id, credit, turn),
+            ConsumerCommand::SetCredit(credit) => self.set_credit(from, id, credit, turn),
+            ConsumerCommand::Flush(ticket) => self.flush(from, id, ticket, turn),
+            ConsumerCommand::Settle(settle) => self.settle(from, id, settle, turn),
+            ConsumerCommand::Decline(delivery) => self.decline(from, id, delivery),
+            ConsumerCommand::SettleByDelivery => self.settle_by_delivery((from, id)),
+            ConsumerCommand::Close(ticket) => {
+                self.close_consumer((from, id), false, turn);
+                self.answer(from, ticket, Ok(()), turn);
+            }
+        }
+    }
+
+    fn transaction(
+        &mut self,
+        from: ConnectionId,
+        id: TransactionId,
+        command: TransactionCommand,
+        turn: &mut Turn<'_>,
+    ) {
+        let timeout = Some(self.settings.transaction_timeout);
+        match command {
+            TransactionCommand::Begin(session) => self.begin(from, id, session, timeout, turn),
+            TransactionCommand::BeginUntimed(session) => self.begin(from, id, session, None, turn),
+            TransactionCommand::Fail(why) => self.fail_transaction(from, id, why),
+            TransactionCommand::Withdraw(deliveries) => self.withdraw(from, id, &deliveries),
+            TransactionCommand::Commit(ticket) => self.commit_transaction(from, id, ticket, turn),
+            TransactionCommand::Rollback(ticket) => {
+                self.rollback_transaction(from, id, ticket, turn)
             }
         }
     }

@@ -14,6 +14,7 @@ use crate::message::{Message, Qos};
 use crate::queue::QueueOptions;
 use crate::security::permissions::Permission;
 use crate::security::user::Identity;
+use crate::terminus::Resumed;
 use crate::topology::Topology;
 use crate::transaction::xa::{XaError, Xid};
 
@@ -46,7 +47,7 @@ pub enum Event {
     Attached(Ticket, Box<Attached>),
     /// Another connection wants the client session of this one, which is to close, and has it until it has.
     TakenOver,
-    /// The consumer is gone without having been closed (its queue was deleted).
+    /// The consumer is gone without having been closed (its queue was deleted), or the link has lost its terminus.
     Detached(ConsumerId, Refusal),
     /// Where the node is served, or that this has changed (said by the host, before anything is read, if there is a peer).
     Topology(Arc<Topology>),
@@ -61,6 +62,8 @@ pub enum Answer {
     Queue(QueueFacts),
     /// What there is to know about an address.
     Address(AddressFacts),
+    /// What a link finds at its terminus.
+    Terminus(Resumed),
     /// How a branch was prepared.
     Xa(Prepared),
     /// Branches that wait for their transaction manager.
@@ -229,6 +232,8 @@ pub enum Refusal {
     InvalidName(String),
     /// The client id is connected, and the acceptor lets nobody take it over.
     ClientIdInUse(Arc<str>),
+    /// Another link of the same name has the terminus now.
+    LinkStolen,
     /// Beginning a transaction with the id of one that is open.
     TransactionOpen,
     /// A queue of that name exists.
@@ -329,6 +334,7 @@ impl fmt::Display for Refusal {
             Self::AddressFull(address) => write!(f, "AMQ229102: Address \"{address}\" is full."),
             Self::InvalidName(why) => write!(f, "AMQ229216: Invalid queue name: {why}"),
             Self::ClientIdInUse(client_id) => write!(f, "the client id {client_id} is connected"),
+            Self::LinkStolen => f.write_str("the link has been attached elsewhere"),
             Self::QueueExists(queue) => write!(f, "AMQ229019: Queue {queue} already exists"),
             Self::MetadataInUse(value) => write!(
                 f,

@@ -29,6 +29,7 @@ pub mod session;
 pub mod settings;
 pub mod state;
 pub mod storage;
+pub mod terminus;
 pub mod time;
 pub mod topology;
 pub mod transaction;

@@ -141,6 +141,8 @@ pub struct Limits {
     pub retained_bytes: u64,
     /// About so many bytes may all client sessions take that outlive their connections, with their subscriptions.
     pub client_session_bytes: u64,
+    /// About so many bytes may all termini take that outlive their links, without their messages.
+    pub terminus_bytes: u64,
 }
 
 impl Default for Limits {
@@ -159,6 +161,7 @@ impl Default for Limits {
             unsettled: 1_000_000,
             retained_bytes: 1 << 30,
             client_session_bytes: 2 << 30,
+            terminus_bytes: 256 << 20,
         }
     }
 }

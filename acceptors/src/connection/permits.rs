@@ -6,6 +6,7 @@ use hind_engine::command::{
     UploadCommand,
 };
 use hind_engine::event::Event;
+use hind_engine::terminus::TerminusCommand;
 
 /// Counts commands whose answer is outstanding.
 #[derive(Debug, Default)]
@@ -68,6 +69,7 @@ fn is_answered(command: &Command) -> bool {
             ConsumerCommand::Open(_) | ConsumerCommand::Reopen(_) => true,
             ConsumerCommand::Credit(_)
             | ConsumerCommand::SetCredit(_)
+            | ConsumerCommand::SettleByDelivery
             | ConsumerCommand::Decline(_) => false,
             ConsumerCommand::Flush(_) => true,
             ConsumerCommand::Settle(settle) => settle.ticket.is_some(),
@@ -76,10 +78,16 @@ fn is_answered(command: &Command) -> bool {
         Command::Transaction(_, command) => match command {
             TransactionCommand::Begin(_)
             | TransactionCommand::BeginUntimed(_)
+            | TransactionCommand::Withdraw(_)
             | TransactionCommand::Fail(_) => false,
             TransactionCommand::Commit(ticket) | TransactionCommand::Rollback(ticket) => {
                 ticket.is_some()
             }
+        },
+        Command::Terminus(_, command) => match command {
+            TerminusCommand::Attach(_) => true,
+            TerminusCommand::Send(_, _, send) => send.ticket.is_some(),
+            TerminusCommand::Settle(_) | TerminusCommand::Detach { .. } => false,
         },
         Command::Xa(..) | Command::Resource(..) => true,
     }

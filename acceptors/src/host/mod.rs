@@ -2,6 +2,7 @@
 //! The only home of threads, files and the clock.
 
 pub mod allocator;
+pub mod analyzer;
 pub mod backlog;
 pub mod chores;
 pub mod clock;

@@ -8,15 +8,14 @@
 use std::fmt;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
-use std::thread;
 use std::time::{Duration, Instant};
 
-use parking_lot::Mutex;
+use parking_lot::{Condvar, Mutex};
 use tokio::runtime::Handle;
 
 /// How often whoever waits looks on.
 const TICK: Duration = Duration::from_millis(50);
-/// So many rounds of the disk thread in one tick are much.
+/// So many rounds of the disk in one tick are much.
 const BUSY: u64 = 8;
 /// For how long nobody is kept after one worker was not enough.
 const REST: Duration = Duration::from_secs(1);
@@ -29,11 +28,13 @@ pub struct Reserve {
     others: usize,
     /// How often a worker has run out of work.
     parks: AtomicU64,
-    /// Rounds of the disk thread.
+    /// Rounds of the disk, but not those of a calm.
     rounds: AtomicU64,
     /// All of them are kept.
     is_complete: AtomicBool,
     desk: Mutex<Desk>,
+    /// Whoever is kept may go.
+    dismissed: Condvar,
 }
 
 struct Desk {
@@ -54,6 +55,13 @@ impl fmt::Debug for Reserve {
     }
 }
 
+impl Desk {
+    /// Whether nobody is kept at this time.
+    fn rests(&self, now: Instant) -> bool {
+        self.rests_until.is_some_and(|until| now < until)
+    }
+}
+
 impl Reserve {
     /// Of so many workers.
     pub fn new(workers: usize) -> Self {
@@ -68,6 +76,7 @@ impl Reserve {
                 kept: 0,
                 rests_until: None,
             }),
+            dismissed: Condvar::new(),
         }
     }
 
@@ -81,9 +90,14 @@ impl Reserve {
         self.is_complete.load(Ordering::Relaxed)
     }
 
+    /// The one worker has done a round of the disk.
+    pub fn count_round(&self) -> u64 {
+        self.rounds.fetch_add(1, Ordering::Relaxed) + 1
+    }
+
     /// The disk thread has done a round. If that was one of many, workers are called here from `runtime`.
     pub fn round(self: &Arc<Self>, runtime: &Handle) {
-        let rounds = self.rounds.fetch_add(1, Ordering::Relaxed) + 1;
+        let rounds = self.count_round();
         if self.others == 0 || self.is_complete() {
             return;
         }
@@ -94,16 +108,28 @@ impl Reserve {
             desk.looked = (now, rounds);
             return;
         }
-        let rests = desk.rests_until.is_some_and(|until| now < until);
-        if rounds - before < BUSY || desk.called > 0 || rests {
+        if rounds - before < BUSY || desk.called > 0 || desk.rests(now) {
             return;
         }
         desk.called = self.others;
         drop(desk);
         for _ in 0..self.others {
             let reserve = Arc::clone(self);
-            // It holds the worker that runs it: the runtime knows no other way to have fewer.
-            runtime.spawn(async move { reserve.keep() });
+            runtime.spawn(async move {
+                // The task that a worker has woken last is its own, and nobody else takes it. It runs before this goes on.
+                tokio::task::yield_now().await;
+                // That holds the worker: the runtime knows no other way to have fewer.
+                reserve.keep();
+            });
+        }
+    }
+
+    /// The one worker is kept by the disk: whoever is here, or on his way, is needed now.
+    pub fn dismiss(&self) {
+        let mut desk = self.desk.lock();
+        if desk.called > 0 {
+            desk.rests_until = Some(Instant::now() + REST);
+            self.dismissed.notify_all();
         }
     }
 
@@ -117,11 +143,11 @@ impl Reserve {
         };
         let (mut parks, mut rounds) = look();
         loop {
-            thread::sleep(TICK);
+            let is_dismissed = self.wait();
             let now = look();
             // Whoever is left has not had a moment's rest.
             let is_needed = now.0 == parks;
-            if is_needed || now.1 - rounds < BUSY {
+            if is_dismissed || is_needed || now.1 - rounds < BUSY {
                 return self.count(|desk| {
                     desk.kept -= 1;
                     desk.called -= 1;
@@ -134,6 +160,15 @@ impl Reserve {
         }
     }
 
+    /// Waits for a tick, or until nobody is kept any longer; says whether it is so.
+    fn wait(&self) -> bool {
+        let mut desk = self.desk.lock();
+        if !desk.rests(Instant::now()) {
+            self.dismissed.wait_for(&mut desk, TICK);
+        }
+        desk.rests(Instant::now())
+    }
+
     fn count(&self, change: impl FnOnce(&mut Desk)) {
         let mut desk = self.desk.lock();
         change(&mut desk);
@@ -144,6 +179,8 @@ impl Reserve {
 
 #[cfg(test)]
 mod tests {
+    use std::thread;
+
     use tokio::runtime::{Builder, Runtime};
 
     use super::*;
@@ -153,6 +190,8 @@ mod tests {
         let told = Arc::clone(&reserve);
         let runtime = Builder::new_multi_thread()
             .worker_threads(2)
+            .enable_time()
+            .global_queue_interval(1)
             .on_thread_park(move || told.parked())
             .build();
         (reserve, runtime.expect("a runtime"))
@@ -173,6 +212,47 @@ mod tests {
         write_until(true, &reserve, &runtime);
         while reserve.is_complete() {
             thread::yield_now();
+        }
+    }
+
+    #[test]
+    fn whoever_is_kept_while_the_one_worker_is_kept_by_the_disk_is_dismissed() {
+        let (reserve, runtime) = two_workers();
+        write_until(true, &reserve, &runtime);
+        reserve.dismiss();
+        // The disk goes on as fast, and the worker rests now and then: nothing else ends it.
+        write_until(false, &reserve, &runtime);
+    }
+
+    /// The runtime gives nobody else what a worker has woken last.
+    #[test]
+    fn no_task_waits_behind_a_worker_that_is_kept() {
+        for _ in 0..40 {
+            let (reserve, runtime) = two_workers();
+            let steps: Vec<Arc<AtomicU64>> = (0..4).map(|_| Arc::default()).collect();
+            for step in &steps {
+                let step = Arc::clone(step);
+                runtime.spawn(async move {
+                    loop {
+                        tokio::time::sleep(Duration::from_micros(100)).await;
+                        step.fetch_add(1, Ordering::Relaxed);
+                    }
+                });
+            }
+            write_until(true, &reserve, &runtime);
+            let count = |step: &Arc<AtomicU64>| step.load(Ordering::Relaxed);
+            let before: Vec<u64> = steps.iter().map(count).collect();
+            let began = Instant::now();
+            while steps
+                .iter()
+                .map(count)
+                .zip(&before)
+                .any(|(now, before)| now <= *before + 1)
+            {
+                reserve.round(runtime.handle());
+                thread::sleep(Duration::from_millis(1));
+                assert!(began.elapsed() < Duration::from_secs(2), "a task waits");
+            }
         }
     }
 

@@ -18,6 +18,8 @@ use hind_engine::command::{Command, UploadCommand};
 use hind_engine::event::Event;
 use hind_engine::id::ConnectionId;
 use hind_engine::management::facts::ConnectionFacts;
+use hind_engine::storage::request::Completion;
+use hind_engine::terminus::TerminusCommand;
 use hind_engine::time::{Instant, Now};
 use hind_engine::topology::Topology;
 use hind_ha::Node;
@@ -30,7 +32,7 @@ use tokio::sync::{Notify, watch};
 use super::backlog::Backlog;
 use super::chores::Chores;
 use super::clock::Clock;
-use super::disk::group_commit::DiskQueue;
+use super::disk::group_commit::{DiskQueue, Left};
 use super::disk::volatile::VolatileDisk;
 use super::mailbox::Mailbox;
 use crate::peer::Peers;
@@ -104,6 +106,8 @@ pub struct Turn {
     bell: Bell,
     /// Wakes the task that goes on where a worker left off.
     relief: Notify,
+    /// Wakes the task that sees to the disk when the sockets have been seen to.
+    lull: Notify,
     /// When the running turn began, in nanoseconds of the clock; 0 between turns.
     began: AtomicU64,
     /// What [`Brain::served_elsewhere`] says, in nanoseconds of the clock; 0: nothing.
@@ -150,6 +154,9 @@ impl Entry {
         };
         let size = |command: &Command| match command {
             Command::Send(_, send) => COMMAND + send.message.body.in_memory(),
+            Command::Terminus(_, TerminusCommand::Send(_, _, send)) => {
+                COMMAND + send.message.body.in_memory()
+            }
             Command::Upload(_, UploadCommand::Append(bytes)) => COMMAND + bytes.len() as u64,
             _ => COMMAND,
         };
@@ -220,6 +227,7 @@ impl Turn {
             peers,
             bell: Bell::default(),
             relief: Notify::new(),
+            lull: Notify::new(),
             began: AtomicU64::new(0),
             elsewhere: AtomicU64::new(0),
             soon: AtomicBool::new(true),
@@ -423,12 +431,26 @@ impl Turn {
     /// Sees to what the turn has asked of the disk, after letting go of the node. What this worker carries out itself
     /// is answered in the next turn, most likely its own.
     fn serve_disk(&self, awaited: bool) {
+        if let DiskPort::Shared(queue) = &self.disk
+            && queue.serve(awaited, |completions| self.stored(completions)) == Left::Lull
+        {
+            self.lull.notify_one();
+        }
+    }
+
+    fn stored(&self, completions: Vec<Completion>) {
+        let mut inbox = self.inbox.lock();
+        let entries = completions.into_iter().map(Input::Disk).map(Entry::Input);
+        entries.for_each(|entry| inbox.push_back(entry));
+    }
+
+    /// Lets the worker see to all sockets that are ready, then carries out what waits for the disk.
+    async fn serve_disk_in_lull(&self) {
+        // The runtime looks at the sockets before it goes on with whoever has yielded.
+        tokio::task::yield_now().await;
         if let DiskPort::Shared(queue) = &self.disk {
-            queue.serve(awaited, |completions| {
-                let mut inbox = self.inbox.lock();
-                let entries = completions.into_iter().map(Input::Disk).map(Entry::Input);
-                entries.for_each(|entry| inbox.push_back(entry));
-            });
+            queue.serve_in_lull(|completions| self.stored(completions));
+            self.run();
         }
     }
 
@@ -443,6 +465,7 @@ impl Turn {
                 }
                 () = self.bell.moved.notified() => {}
                 () = self.relief.notified() => self.run(),
+                () = self.lull.notified() => self.serve_disk_in_lull().await,
             }
         }
     }

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The `hind` program from outside: commands in folders of their own.
 
+mod broker_properties;
 mod client_commands;
 mod commands;
 mod configuration;

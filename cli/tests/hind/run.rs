@@ -94,7 +94,7 @@ impl Running {
     }
 
     /// The first line with this text that has not been looked at.
-    fn wait_for(&mut self, text: &str) -> String {
+    pub fn wait_for(&mut self, text: &str) -> String {
         loop {
             let mut line = String::new();
             let read = self.lines.read_line(&mut line).expect("a line");
@@ -111,7 +111,7 @@ impl Running {
     }
 
     /// The first word of the answer to a STOMP login.
-    fn login(&self, user: &str, password: &str) -> String {
+    pub fn login(&self, user: &str, password: &str) -> String {
         let mut socket = TcpStream::connect(("127.0.0.1", self.port)).expect("the door is open");
         socket
             .set_read_timeout(Some(Duration::from_secs(20)))
@@ -250,16 +250,11 @@ fn a_broken_configuration_does_not_start_and_names_its_lines() {
 }
 
 #[test]
-fn run_check_and_what_is_not_built_do_not_run() {
+fn run_check_does_not_run() {
     let place = place(&[]);
     let done = place.artemis(&["run", "--check"]);
     assert!(
         done.status == 0 && done.out.ends_with("broker.xml: valid\n"),
-        "{done:?}"
-    );
-    let done = place.artemis(&["run", "--properties", "x.properties"]);
-    assert!(
-        done.status == 1 && done.err.contains("broker properties are not built yet"),
         "{done:?}"
     );
 }

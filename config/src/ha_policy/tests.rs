@@ -29,7 +29,7 @@ const CLUSTER: &str = r#"<cluster-user>member</cluster-user><cluster-password>EN
 /// Reads a whole file; that this version does not serve the policy is not counted as an error.
 fn file(text: &str) -> (Settings, Findings) {
     let (settings, mut findings) =
-        crate::settings_and_findings("f.xml", &mut |_| Ok(text.to_owned()), &|_| None);
+        crate::settings_and_findings("f.xml", &[], &mut |_| Ok(text.to_owned()), &|_| None);
     let refused = ["replication", "shared-store"];
     findings.errors.retain(|error| {
         !(refused.contains(&error.element.as_str()) && error.problem.contains("is not built yet"))

@@ -40,6 +40,8 @@ pub enum Deed {
     Disk(Request),
     /// Sends bytes.
     Bytes(LinkId, Bytes),
+    /// Gives a message to a machine of AMQP, where it may wait for room in its session as others do in a socket.
+    Deliver,
     /// Ends a link after what was sent; in order (`true`) or because of a fault.
     Close(LinkId, bool),
     /// Opens its doors to clients.
@@ -200,7 +202,10 @@ impl Process {
                 let node = Arc::from("simulated");
                 Box::new(hind_core::Connection::new(self.core.clone(), node, now))
             }
-            Speaks::Amqp => Box::new(hind_amqp::Connection::new(self.amqp.clone(), id.0)),
+            Speaks::Amqp => {
+                let node = Arc::from("simulated");
+                Box::new(hind_amqp::Connection::new(self.amqp.clone(), node, id.0))
+            }
         };
         let input = BytesMut::new();
         let patience = Some(now.monotonic.after(self.handshake_timeout));
@@ -297,6 +302,9 @@ impl Process {
         let Some(socket) = self.sockets.get_mut(&id) else {
             return;
         };
+        if socket.speaks == Speaks::Amqp && matches!(event, Event::Deliver(_)) {
+            self.deeds.push_back(Deed::Deliver);
+        }
         socket.machine.event(now, event, &mut out);
         if socket.machine.deadline().is_some() {
             socket.patience = None;

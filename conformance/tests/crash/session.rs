@@ -157,6 +157,7 @@ impl Session {
                 Deed::Exit(_) | Deed::Again => panic!("nothing makes it end"),
                 Deed::Open
                 | Deed::Notice(_)
+                | Deed::Deliver
                 | Deed::Peer(_)
                 | Deed::Arbiter(_)
                 | Deed::Turning(_) => {}
@@ -216,6 +217,7 @@ pub fn recover(disk: &mut Disk) -> Result<Process, String> {
             Deed::Notice(_)
             | Deed::Bytes(..)
             | Deed::Close(..)
+            | Deed::Deliver
             | Deed::Peer(_)
             | Deed::Arbiter(_)
             | Deed::Turning(_) => {}

@@ -119,17 +119,18 @@ impl Engine {
         session: SessionId,
         send: Send,
         turn: &mut Turn<'_>,
-    ) {
+    ) -> Result<(), Refusal> {
         let target = self.target(from, session, &send, turn);
         let Some(target) = target.ok().filter(|_| self.is_open(from, &send)) else {
             // Refused for another reason, which has its own answer.
-            return self.send(from, session, send, turn);
+            return self.send_to_address(from, session, send, turn);
         };
         match self.policy_on_full_disk(target.address) {
             DiskFullPolicy::Block => {
-                self.send(from, session, send, turn);
+                let end = self.send_to_address(from, session, send, turn);
                 turn.events.extend(self.blocks.begin(from, Block::DiskFull));
                 self.note_held_by_disk(target.address, turn);
+                end
             }
             DiskFullPolicy::Fail => {
                 self.abort_upload_of(from, &send, turn);
@@ -137,12 +138,12 @@ impl Engine {
                 if let Some(transaction) = send.transaction {
                     self.fail_transaction(from, transaction, refusal.clone());
                 }
-                self.answer(from, send.ticket, Err(refusal), turn);
+                Err(refusal)
             }
             DiskFullPolicy::Drop => {
                 self.abort_upload_of(from, &send, turn);
                 self.note_dropped(target.address, None, turn);
-                self.answer(from, send.ticket, Ok(()), turn);
+                Ok(())
             }
         }
     }

@@ -210,6 +210,10 @@ impl Engine {
         };
         self.blocking.insert(id, address.clone());
         let known = self.state.addresses.get_mut(id);
+        // Who is refused messages has heard of it.
+        let known = known.filter(|known| {
+            known.shut || known.settings.address_full_policy != AddressFullPolicy::Fail
+        });
         if known.is_some_and(|known| known.blocked.begins(turn.now.monotonic, SAID_EVERY.0)) {
             let (address, fill) = (address.clone(), self.fill(id));
             turn.notices.push(Notice::AddressBlocked { address, fill });

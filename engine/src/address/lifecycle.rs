@@ -508,7 +508,7 @@ impl Engine {
         });
         wanted
             && !queue.configured
-            && queue.consumers.is_empty()
+            && queue.is_deserted()
             // Whoever looks at it would lose it.
             && queue.browsers.is_empty()
             && few

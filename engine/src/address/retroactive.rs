@@ -176,7 +176,7 @@ impl Engine {
                 return;
             };
             let (address, message) = (queue.address_id(), as_sent(&message, &queue.address));
-            if !queue.accepts(&message) {
+            if !queue.accepts(&message, || None) {
                 continue;
             }
             let queue = Some(kept.queue);

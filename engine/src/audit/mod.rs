@@ -9,11 +9,14 @@ pub(crate) mod messages;
 
 use std::fmt;
 
-use crate::command::{Command, ConsumerCommand, CreateQueue, ResourceCommand, SessionCommand};
+use crate::command::{
+    Command, ConsumerCommand, ConsumerOpen, CreateQueue, ResourceCommand, SessionCommand,
+};
 use crate::engine::{Engine, Turn};
 use crate::id::{ConnectionId, SessionId};
 use crate::notice::Notice;
 use crate::security::user::Identity;
+use crate::terminus::{End, TerminusCommand};
 
 /// Which of the loggers speak.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -79,20 +82,29 @@ impl Engine {
                 self.audit_session(from, *id, identity, turn);
             }
             Command::Consumer(_, ConsumerCommand::Open(open)) => {
-                let on = source(from, open.session);
-                let what = || {
-                    let (address, selector) = (&open.address, &open.selector);
-                    format!(
-                        "is creating a core consumer on target resource {on} with parameters: [{address}, {selector}]"
-                    )
-                };
-                self.audit(AuditLogger::Base, 601_265, from, what, turn);
+                self.audit_consumer(from, open, turn);
+            }
+            Command::Terminus(_, TerminusCommand::Attach(attach)) => {
+                if let End::Source(open) = &attach.end {
+                    self.audit_consumer(from, open, turn);
+                }
             }
             Command::Resource(session, resource, _) => {
                 self.audit_resource(from, *session, resource, turn);
             }
             _ => {}
         }
+    }
+
+    fn audit_consumer(&self, from: ConnectionId, open: &ConsumerOpen, turn: &mut Turn<'_>) {
+        let on = source(from, open.session);
+        let what = || {
+            let (address, selector) = (&open.address, &open.selector);
+            format!(
+                "is creating a core consumer on target resource {on} with parameters: [{address}, {selector}]"
+            )
+        };
+        self.audit(AuditLogger::Base, 601_265, from, what, turn);
     }
 
     fn audit_session(

@@ -118,17 +118,6 @@ impl Engine {
         session: SessionId,
         send: &Send,
         turn: &mut Turn<'_>,
-    ) {
-        let end = self.try_manage(from, session, send, turn);
-        self.answer(from, send.ticket, end, turn);
-    }
-
-    fn try_manage(
-        &mut self,
-        from: ConnectionId,
-        session: SessionId,
-        send: &Send,
-        turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         if send.upload.is_some() {
             self.abort_upload_of(from, send, turn);
@@ -182,7 +171,10 @@ impl Engine {
             upload: None,
             ticket: None,
         };
-        self.send_with(from, session, reply, Unit::new(), turn)
+        // However full its address is: who asks may be about to make room, and does not wait for himself.
+        let target = self.target(from, session, &reply, turn)?;
+        self.take(from, session, reply, target, Unit::new(), turn);
+        Ok(())
     }
 
     /// Carries out a request that may be carried out; what takes more than this turn is handed back.

@@ -8,7 +8,7 @@ use std::sync::Arc;
 use super::json::Json;
 use super::operation::Outcome;
 use crate::address::name::WildcardSyntax;
-use crate::message::properties::{TEXT_IS_NULL, Value};
+use crate::message::properties::{NATIVE_MESSAGE_ID, TEXT_IS_NULL, Value};
 use crate::message::{Body, Kind, Message, PropertiesBuilder};
 use bytes::Bytes;
 
@@ -146,8 +146,9 @@ impl Reply {
                 Some(id) => properties.push(CORRELATION_ID, id),
                 // Without either, Artemis writes the word.
                 None => {
+                    let native = request.properties.text(NATIVE_MESSAGE_ID);
                     let id = request.user_id.as_deref().unwrap_or("null");
-                    let id = id.strip_prefix("ID:").unwrap_or(id);
+                    let id = native.unwrap_or_else(|| id.strip_prefix("ID:").unwrap_or(id));
                     properties.push(CORRELATION_ID, Value::Text(id))
                 }
             },

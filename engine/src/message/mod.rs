@@ -171,8 +171,9 @@ impl Message {
     fn annotation<'a>(&'a self, name: &str) -> Option<selector::Value<'a>> {
         let mut all = self.properties.iter();
         let found = all.find_map(|(key, value)| {
-            let annotation = key.strip_prefix(properties::ANNOTATION)?;
-            (annotation == name).then_some(value)
+            let own = key.strip_prefix(properties::ANNOTATION) == Some(name);
+            let is_found_out = || properties::FOUND_OUT.contains(&(key, name));
+            (own || is_found_out()).then_some(value)
         });
         selected(found?)
     }
@@ -201,5 +202,32 @@ fn selected(value: Value<'_>) -> Option<selector::Value<'_>> {
         Value::Float(n) => Some(selector::Value::Float(f64::from(n))),
         Value::Double(n) => Some(selector::Value::Float(n)),
         Value::Text(s) => Some(selector::Value::Text(s)),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::selector::Selector;
+    use bytes::Bytes;
+
+    #[test]
+    fn selectors_see_annotations_that_came_and_those_that_the_broker_makes() {
+        let mut message = Message::new("dead".into(), Kind::Default, Bytes::new());
+        let mut builder = PropertiesBuilder::default();
+        builder.push(properties::ORIGINAL_ADDRESS, Value::Text("orders"));
+        let own = format!("{}x-opt-colour", properties::ANNOTATION);
+        builder.push(&own, Value::Text("red"));
+        message.properties = builder.finish();
+        for (selector, selects) in [
+            ("_AMQ_ORIG_ADDRESS='orders'", true),
+            ("\"m.x-opt-ORIG-ADDRESS\"='orders'", true),
+            ("\"m.x-opt-colour\"='red'", true),
+            ("\"m.x-opt-ORIG-QUEUE\"='orders'", false),
+        ] {
+            let parsed = Selector::parse(selector).expect("a selector");
+            let parsed = parsed.expect("not blank");
+            assert_eq!(parsed.matches(&message), selects, "{selector}");
+        }
     }
 }

@@ -57,6 +57,16 @@ pub const MQTT_CONTENT_TYPE: &str = "mqtt.content.type";
 pub const MQTT_USER_PROPERTY: &str = "mqtt.ordered.user.property.";
 /// By what its answer can be told from others, in JMS and STOMP (text, or bytes that are no text).
 pub const CORRELATION_ID: &str = "JMSCorrelationID";
+/// What the broker has found out about a message: its name as a property, and as an annotation of AMQP.
+pub const FOUND_OUT: [(&str, &str); 5] = [
+    (ORIGINAL_QUEUE, "x-opt-ORIG-QUEUE"),
+    (ORIGINAL_ADDRESS, "x-opt-ORIG-ADDRESS"),
+    (ORIGINAL_MESSAGE_ID, "x-opt-ORIG-MESSAGE-ID"),
+    (ACTUAL_EXPIRY, "x-opt-ACTUAL-EXPIRY"),
+    (INGRESS_TIMESTAMP, "x-opt-ingress-time"),
+];
+/// The id of a request that is no text in its own protocol, in the words of JMS: its answer repeats it.
+pub const NATIVE_MESSAGE_ID: &str = "NATIVE_MESSAGE_ID";
 /// Where its answer is to go, in JMS and STOMP.
 pub const REPLY_TO: &str = "JMSReplyTo";
 /// An annotation that a sender of AMQP gave it: then comes its name.

@@ -48,6 +48,8 @@ pub struct Consumer {
     pub active: bool,
     /// What it has and has not settled.
     pub unsettled: Unsettled,
+    /// Those of them that it has taken over and is still to be sent.
+    pub(crate) resumed: VecDeque<DeliveryId>,
     /// When it came, ms since 1970.
     pub since: u64,
     /// What it has been given since then.
@@ -89,6 +91,7 @@ impl Consumer {
             stopped: false,
             active: false,
             unsettled: Unsettled::default(),
+            resumed: VecDeque::new(),
             since: 0,
             delivered: Ledger::default(),
             acknowledged: 0,
@@ -228,12 +231,34 @@ impl Unsettled {
         self.slots.iter().filter_map(|(_, message)| *message)
     }
 
+    /// Their deliveries.
+    pub(crate) fn deliveries(&self) -> impl Iterator<Item = DeliveryId> {
+        self.slots
+            .iter()
+            .filter_map(|(id, message)| message.map(|_| *id))
+    }
+
+    /// The last delivery there was.
+    pub(crate) fn last(&self) -> DeliveryId {
+        DeliveryId(self.last)
+    }
+
     /// One more.
     pub(super) fn push(&mut self, message: MessageId) -> DeliveryId {
         self.last += 1;
         self.slots.push_back((DeliveryId(self.last), Some(message)));
         self.open += 1;
         DeliveryId(self.last)
+    }
+
+    /// One that was settled is not.
+    pub(crate) fn restore(&mut self, id: DeliveryId, message: MessageId) {
+        debug_assert!(id.0 <= self.last && self.message(id).is_none());
+        match self.slots.binary_search_by_key(&id, |(id, _)| *id) {
+            Ok(at) => self.slots[at].1 = Some(message),
+            Err(at) => self.slots.insert(at, (id, Some(message))),
+        }
+        self.open += 1;
     }
 
     /// The message of a delivery, if that is not settled.

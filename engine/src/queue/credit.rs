@@ -2,7 +2,7 @@
 //! What a consumer is willing to take, and the end of what there is for it.
 
 use super::Queue;
-use super::consumer::ConsumerKey;
+use super::consumer::{Consumer, ConsumerKey};
 use crate::command::Credit;
 use crate::engine::{Engine, Turn};
 use crate::event::Refusal;
@@ -24,22 +24,45 @@ impl Queue {
 
 impl Engine {
     /// The queue a consumer is on.
-    fn queue_of(&self, (client, consumer): ConsumerKey) -> Option<QueueId> {
+    pub(crate) fn queue_of(&self, (client, consumer): ConsumerKey) -> Option<QueueId> {
         let client = self.clients.get(client)?;
         client.consumers.get(&consumer).copied()
     }
 
+    /// A consumer, unless it only browses.
+    pub(crate) fn consumer_mut(&mut self, key: ConsumerKey) -> Option<&mut Consumer> {
+        let queue = self.queue_of(key)?;
+        self.state.queues.get_mut(queue)?.consumers.get_mut(&key)
+    }
+
     /// A consumer is willing to take more.
-    pub(crate) fn add_credit(&mut self, from: ConnectionId, id: ConsumerId, credit: Credit) {
-        self.change_credit((from, id), |now| now.add(credit));
+    pub(crate) fn add_credit(
+        &mut self,
+        from: ConnectionId,
+        id: ConsumerId,
+        credit: Credit,
+        turn: &mut Turn<'_>,
+    ) {
+        self.change_credit((from, id), |now| now.add(credit), turn);
     }
 
     /// A consumer says anew what it is willing to take.
-    pub(crate) fn set_credit(&mut self, from: ConnectionId, id: ConsumerId, credit: Credit) {
-        self.change_credit((from, id), |now| *now = credit);
+    pub(crate) fn set_credit(
+        &mut self,
+        from: ConnectionId,
+        id: ConsumerId,
+        credit: Credit,
+        turn: &mut Turn<'_>,
+    ) {
+        self.change_credit((from, id), |now| *now = credit, turn);
     }
 
-    fn change_credit(&mut self, key: ConsumerKey, change: impl FnOnce(&mut Credit)) {
+    fn change_credit(
+        &mut self,
+        key: ConsumerKey,
+        change: impl FnOnce(&mut Credit),
+        turn: &mut Turn<'_>,
+    ) {
         let Some(id) = self.queue_of(key) else {
             return;
         };
@@ -51,6 +74,9 @@ impl Engine {
             self.browse_on(key, id);
         } else if let Some(consumer) = queue.consumers.get_mut(&key) {
             change(&mut consumer.credit);
+            if !consumer.resumed.is_empty() {
+                queue.deliver_resumed(key, turn.events);
+            }
             queue.changed(key);
             self.mark_dirty(id);
         }

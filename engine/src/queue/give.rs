@@ -9,7 +9,9 @@ use crate::client_session::ClientSessions;
 use crate::command::Settling;
 use crate::event::{Delivery, Event, Packet};
 use crate::id::{ConnectionId, ConsumerId, DeliveryId, MessageId};
+use crate::message::properties::CONNECTION_CLIENT_ID;
 use crate::message::{Message, Qos};
+use crate::selector::{Fields, Value};
 use crate::storage::record::{Flight, Record};
 
 /// How one delivery is settled.
@@ -22,7 +24,40 @@ enum Terms {
     Stalled,
 }
 
+/// A message and who has published it: not every protocol writes that into its messages.
+struct Signed<'m, P> {
+    message: &'m Message,
+    publisher: P,
+}
+
+impl<'m, P: Fn() -> Option<&'m str>> Fields for Signed<'m, P> {
+    fn field<'a>(&'a self, name: &str) -> Option<Value<'a>> {
+        let said = self.message.field(name);
+        if said.is_some() || name != CONNECTION_CLIENT_ID {
+            return said;
+        }
+        // Who has no name is not the one whose messages are not wanted.
+        Some(Value::Text((self.publisher)().unwrap_or_default()))
+    }
+}
+
 impl Queue {
+    /// Whether it wants the message. A queue that is emptied when nobody consumes takes nothing then either, as in Artemis.
+    /// `publisher`: the client id of who has sent it, if there is one.
+    pub fn accepts<'m>(
+        &self,
+        message: &'m Message,
+        publisher: impl Fn() -> Option<&'m str>,
+    ) -> bool {
+        self.options.enabled
+            && !self.filter_broken
+            && !(self.options.purge_on_no_consumers && self.is_deserted())
+            && self
+                .filter
+                .as_ref()
+                .is_none_or(|filter| filter.matches(&Signed { message, publisher }))
+    }
+
     /// Whether it does not want what the message's publisher says.
     pub fn is_excluded(&self, message: &Message) -> bool {
         self.excludes.as_ref().is_some_and(|client_id| {

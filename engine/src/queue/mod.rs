@@ -34,6 +34,7 @@ mod redelivery;
 mod relocate;
 mod remains;
 mod reserved;
+mod resume;
 mod ring;
 mod room;
 pub(crate) mod settle;
@@ -149,6 +150,8 @@ pub struct Queue {
     ring_len: usize,
     pace: Option<Pace>,
     pub(crate) consumers: BTreeMap<ConsumerKey, Consumer>,
+    /// Termini whose consumers are here, or expected back.
+    pub(crate) sources: usize,
     pub(crate) browsers: BTreeMap<ConsumerKey, Browser>,
     /// Those of them that would take something now, by priority, lowest first. Kept by [`Queue::changed`].
     hungry: BTreeMap<i8, BTreeSet<ConsumerKey>>,
@@ -203,6 +206,7 @@ impl Queue {
             ring_len: 0,
             pace: None,
             consumers: BTreeMap::new(),
+            sources: 0,
             browsers: BTreeMap::new(),
             hungry: BTreeMap::new(),
             choosy: BTreeSet::new(),
@@ -308,14 +312,6 @@ impl Queue {
     /// Its routing type.
     pub fn routing(&self) -> RoutingType {
         self.record.routing
-    }
-
-    /// Whether it wants the message. A queue that is emptied when nobody consumes takes nothing then either, as in Artemis.
-    pub fn accepts(&self, message: &Message) -> bool {
-        self.options.enabled
-            && !self.filter_broken
-            && !(self.options.purge_on_no_consumers && self.consumers.is_empty())
-            && self.filter.as_ref().is_none_or(|f| f.matches(message))
     }
 
     /// Whether a durable message on it stands in the log.

@@ -2,7 +2,7 @@
 //! What becomes of delivered messages: acknowledged, given back, tried again, or dead.
 
 use crate::audit::messages::Part;
-use crate::command::{Deliveries, Outcome, Settle};
+use crate::command::{Deliveries, Outcome, Settle, Settling};
 use crate::engine::{Engine, Turn, Unit};
 use crate::event::Refusal;
 use crate::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, QueueId};
@@ -37,7 +37,7 @@ impl Engine {
         self.answer(from, settle.ticket, end, turn);
     }
 
-    fn try_settle(
+    pub(crate) fn try_settle(
         &mut self,
         from: ConnectionId,
         id: ConsumerId,
@@ -115,6 +115,13 @@ impl Engine {
         let queue = queue.and_then(|queue| self.state.queues.get_mut(*queue));
         if let Some(queue) = queue {
             queue.decline((from, id), delivery);
+        }
+    }
+
+    /// From now on a consumer says what becomes of each delivery.
+    pub(crate) fn settle_by_delivery(&mut self, key: ConsumerKey) {
+        if let Some(consumer) = self.consumer_mut(key) {
+            consumer.settling = Settling::ByDelivery;
         }
     }
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Consumers come and go: which queue they read, who may, and what happens to a queue that loses its last one.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use super::QueueOptionsOverrides;
@@ -15,7 +16,7 @@ use crate::event::Refusal;
 use crate::gate::Held;
 use crate::id::{AddressId, ConnectionId, ConsumerId, QueueId, SubscriptionId};
 use crate::security::permissions::Permission;
-use crate::selector::Selector;
+use crate::selector::{Selector, no_local};
 
 impl Engine {
     /// A client wants to consume.
@@ -103,7 +104,7 @@ impl Engine {
     }
 
     /// What a consumer is given, and how it settles it.
-    fn set_terms(
+    pub(crate) fn set_terms(
         &mut self,
         key: ConsumerKey,
         queue_id: QueueId,
@@ -133,7 +134,7 @@ impl Engine {
         }
     }
 
-    fn try_open_consumer(
+    pub(crate) fn try_open_consumer(
         &mut self,
         from: ConnectionId,
         id: ConsumerId,
@@ -160,7 +161,7 @@ impl Engine {
             .state
             .queues
             .get(queue_id)
-            .is_some_and(|queue| *queue.record.filter == *open.selector);
+            .is_some_and(|queue| *queue.record.filter == *self.filter_for(from, open));
         let queue = self
             .state
             .queues
@@ -319,9 +320,9 @@ impl Engine {
         };
         let permission = permission(open);
         self.authorize_queue(from, open.session, permission, &open.address, &name)?;
+        let filter: Arc<str> = self.filter_for(from, open).into();
         if let Some(existing) = self.state.queues.named(&name) {
-            let same =
-                existing.address_id() == address && *existing.record.filter == *open.selector;
+            let same = existing.address_id() == address && *existing.record.filter == *filter;
             if !same || (!shared && !existing.consumers.is_empty()) {
                 return Err(Refusal::SubscriptionInUse(name));
             }
@@ -355,7 +356,7 @@ impl Engine {
             name,
             address,
             routing: RoutingType::Multicast,
-            filter: open.selector.as_str().into(),
+            filter,
             user: self.user_of(from, open.session),
             options,
             durable,
@@ -366,6 +367,17 @@ impl Engine {
             queue.temporary = !durable;
         }
         Ok(id)
+    }
+
+    /// What is to enter the queue of a subscription. One that has a name leaves out what its own client publishes, whether it
+    /// is there or not.
+    fn filter_for<'a>(&self, from: ConnectionId, open: &'a ConsumerOpen) -> Cow<'a, str> {
+        let has_name = matches!(open.subscription, Subscription::Named { .. });
+        let client = self
+            .clients
+            .get(from)
+            .filter(|client| has_name && open.no_local && client.client_session.is_none());
+        no_local::add(&open.selector, client.and_then(|client| client.client_id()))
     }
 
     /// A consumer leaves: in order, and what it had counts as not delivered; or by a broken connection (`failed`),
@@ -387,26 +399,40 @@ impl Engine {
         };
         let unsettled = consumer.unsettled.drain();
         queue.no_local_of = None;
-        let last = queue.consumers.is_empty();
-        let (temporary, purge) = (queue.temporary, queue.options.purge_on_no_consumers);
-        let name = queue.name().clone();
-        if last {
-            queue.unused_since = Some(turn.now.wall);
-        }
         self.notify_of_consumer(key, queue_id, Some(&consumer), turn);
-        let shared = self.state.client_sessions.sharing(&name);
-        if last && temporary && shared == 0 {
-            self.delete_queue(Some(key.0), queue_id, turn);
-            return;
-        }
         let outcome = if failed {
             Outcome::Failed
         } else {
             Outcome::Released
         };
-        let queue = self.state.queues.get(queue_id);
-        let unsettled = queue.map_or_else(Settled::new, |queue| queue.taken_of(unsettled, outcome));
-        self.settle_messages(Some(key.0), queue_id, &unsettled, outcome, false, turn);
+        self.leave_queue(Some(key.0), queue_id, unsettled, outcome, turn);
+    }
+
+    /// Somebody has left a queue for good: what he had gets this outcome, and the queue may go with him.
+    pub(crate) fn leave_queue(
+        &mut self,
+        from: Option<ConnectionId>,
+        queue_id: QueueId,
+        unsettled: Settled,
+        outcome: Outcome,
+        turn: &mut Turn<'_>,
+    ) {
+        let Some(queue) = self.state.queues.get_mut(queue_id) else {
+            return;
+        };
+        let last = queue.is_deserted();
+        let (temporary, purge) = (queue.temporary, queue.options.purge_on_no_consumers);
+        let name = queue.name().clone();
+        if last {
+            queue.unused_since = Some(turn.now.wall);
+        }
+        let shared = self.state.client_sessions.sharing(&name);
+        if last && temporary && shared == 0 {
+            self.delete_queue(from, queue_id, turn);
+            return;
+        }
+        let unsettled = queue.taken_of(unsettled, outcome);
+        self.settle_messages(from, queue_id, &unsettled, outcome, false, turn);
         self.forget_left_behind(queue_id);
         if last && purge {
             self.purge_queue(queue_id, turn);

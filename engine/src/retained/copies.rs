@@ -143,7 +143,7 @@ impl Engine {
             copy.properties = without.finish();
         }
         let queue = self.state.queues.get(id)?;
-        if queue.is_excluded(&copy) || !queue.accepts(&copy) {
+        if queue.is_excluded(&copy) || !queue.accepts(&copy, || None) {
             return None;
         }
         let target = Target {

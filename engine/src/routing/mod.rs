@@ -45,25 +45,51 @@ impl Engine {
         &mut self,
         from: ConnectionId,
         session: SessionId,
-        mut send: Send,
+        send: Send,
         turn: &mut Turn<'_>,
     ) {
         let ticket = send.ticket;
-        if let Some(upload) = send.upload {
-            match self.take_upload(from, upload) {
-                Ok(Some(body)) => Arc::make_mut(&mut send.message).body = body,
-                // It was dropped as it came.
-                Ok(None) => return self.answer(from, ticket, Ok(()), turn),
-                Err(refusal) => return self.answer(from, ticket, Err(refusal), turn),
-            }
-        }
-        let end = if send.transaction.is_some() {
-            self.send_in_transaction(from, session, send, turn)
-        } else {
-            self.send_with(from, session, send, Unit::new(), turn)
-        };
+        let end = self.try_send(from, session, send, turn);
         // Inside a transaction the answer promises nothing yet; it only keeps its place among the client's answers.
         self.answer(from, ticket, end, turn);
+    }
+
+    /// The same without the answer.
+    pub(crate) fn try_send(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        send: Send,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        if self.is_request(&send) {
+            self.manage(from, session, &send, turn)
+        } else if self.disk_full.is_some() {
+            self.send_on_full_disk(from, session, send, turn)
+        } else {
+            self.send_to_address(from, session, send, turn)
+        }
+    }
+
+    /// The same for a message that the disk has room for.
+    pub(crate) fn send_to_address(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        mut send: Send,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        if let Some(upload) = send.upload {
+            match self.take_upload(from, upload)? {
+                Some(body) => Arc::make_mut(&mut send.message).body = body,
+                // It was dropped as it came.
+                None => return Ok(()),
+            }
+        }
+        match send.transaction {
+            Some(_) => self.send_in_transaction(from, session, send, turn),
+            None => self.send_with(from, session, send, Unit::new(), turn),
+        }
     }
 
     /// Sends a message, in one unit with the records given. Refused, nothing has happened.
@@ -102,6 +128,20 @@ impl Engine {
             self.commit(Some(from), &unit, true, turn);
             return Ok(());
         }
+        self.take(from, session, send, target, unit, turn);
+        Ok(())
+    }
+
+    /// Takes a message for an address that has room for it, in one unit with the records given.
+    pub(crate) fn take(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        send: Send,
+        target: Target,
+        mut unit: Unit,
+        turn: &mut Turn<'_>,
+    ) {
         let message = self.stamped(send.message, from, session, target, turn.now.wall);
         let retained = send.retain.then(|| message.clone());
         let routed = self.route(message, target, send.routing, Some(from), turn);
@@ -115,7 +155,6 @@ impl Engine {
             self.audit_sent(from, &routed.message, turn);
         }
         self.arrive(Some(from), routed, turn);
-        Ok(())
     }
 
     /// Finds (or makes) the address and queue a message is sent to, and checks that the user may send there.
@@ -304,9 +343,11 @@ impl Engine {
         from: Option<ConnectionId>,
     ) -> Chosen {
         let mut chosen = Chosen::default();
+        let clients = &self.clients;
+        let publisher = || clients.get(from?)?.client_id();
         if let Some(queue) = target.queue {
             let queue = self.state.queues.get(queue);
-            if let Some(queue) = queue.filter(|queue| queue.accepts(message)) {
+            if let Some(queue) = queue.filter(|queue| queue.accepts(message, publisher)) {
                 chosen.add(queue, message);
             }
             return chosen;
@@ -322,7 +363,11 @@ impl Engine {
             };
             let other_type = routing.is_some_and(|routing| routing != queue.routing());
             let unwanted = from.is_some() && queue.no_local_of == from;
-            if other_type || unwanted || queue.is_excluded(message) || !queue.accepts(message) {
+            if other_type
+                || unwanted
+                || queue.is_excluded(message)
+                || !queue.accepts(message, publisher)
+            {
                 continue;
             }
             match queue.routing() {

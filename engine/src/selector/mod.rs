@@ -25,6 +25,7 @@ mod evaluate;
 mod expression;
 mod lexer;
 mod like;
+pub mod no_local;
 mod parser;
 
 pub use error::{Reason, SelectorError};

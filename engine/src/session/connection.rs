@@ -42,6 +42,7 @@ impl Engine {
             self.rollback_transaction(client, transaction, None, turn);
         }
         self.lose_branches(client, None, turn);
+        self.leave_termini(client, None, true, turn);
         for consumer in consumers {
             self.close_consumer((client, consumer), true, turn);
         }

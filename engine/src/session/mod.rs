@@ -67,6 +67,15 @@ pub struct Client {
     pub last_address: Option<(Arc<str>, AddressId)>,
 }
 
+impl Client {
+    /// What it calls itself, if it does.
+    pub fn client_id(&self) -> Option<&str> {
+        let mut sessions = self.sessions.values();
+        let named = sessions.find_map(|session| session.client_id.as_deref());
+        named.filter(|name| !name.is_empty())
+    }
+}
+
 /// One session: a user, and what has been granted to it.
 #[derive(Debug)]
 pub struct Session {
@@ -262,6 +271,7 @@ impl Engine {
         if lost {
             self.lose_branches(from, Some(id), turn);
         }
+        self.leave_termini(from, Some(id), lost, turn);
         for consumer in consumers {
             self.close_consumer((from, consumer), lost, turn);
         }

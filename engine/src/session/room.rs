@@ -21,9 +21,11 @@ pub(crate) struct Rooms {
 
 /// What was asked.
 #[derive(Debug)]
-struct Asked {
-    session: SessionId,
-    address: Arc<str>,
+pub(super) struct Asked {
+    pub session: SessionId,
+    pub address: Arc<str>,
+    /// An address that refuses messages while it is full is waited for, too.
+    pub patient: bool,
 }
 
 impl Rooms {
@@ -63,26 +65,24 @@ impl Engine {
     pub(super) fn ask_for_room(
         &mut self,
         from: ConnectionId,
-        session: SessionId,
-        address: &Arc<str>,
+        asked: Asked,
         ticket: Ticket,
         turn: &mut Turn<'_>,
     ) {
-        let refusal = match self.what_fills(address) {
+        let refusal = match self.what_fills(&asked) {
             Ok(Some(_)) if self.rooms.count(from) >= self.settings.limits.rooms => {
                 Refusal::LimitReached("producers that wait for room")
             }
             Ok(Some(block)) => {
-                if let Some(id) = self.state.addresses.id(split_fqqn(address).0) {
+                if let Some(id) = self.state.addresses.id(split_fqqn(&asked.address).0) {
                     self.note_waiting(id, &block, turn);
                 }
-                let address = address.clone();
                 let list = self.rooms.waiting.entry(block).or_default();
-                list.insert((from, ticket), Asked { session, address });
+                list.insert((from, ticket), asked);
                 return;
             }
             Ok(None) => {
-                let event = if self.is_ample(address) {
+                let event = if self.is_ample(&asked.address) {
                     Event::Answer(ticket, Box::new(Answer::AmpleRoom))
                 } else {
                     Event::Done(ticket)
@@ -110,7 +110,7 @@ impl Engine {
     /// A reason has ended: whoever waited for that asks again.
     pub(crate) fn give_room(&mut self, block: &Block, turn: &mut Turn<'_>) {
         for ((client, ticket), asked) in self.rooms.take(block) {
-            self.ask_for_room(client, asked.session, &asked.address, ticket, turn);
+            self.ask_for_room(client, asked, ticket, turn);
         }
     }
 
@@ -128,8 +128,8 @@ impl Engine {
     }
 
     /// What senders to an address have to wait for now, if anything.
-    fn what_fills(&self, name: &Arc<str>) -> Result<Option<Block>, Refusal> {
-        let (name, _) = split_fqqn(name);
+    fn what_fills(&self, asked: &Asked) -> Result<Option<Block>, Refusal> {
+        let (name, _) = split_fqqn(&asked.address);
         let settings = self.settings_for(name);
         if self.disk_full.is_some() {
             match settings.disk_full_policy {
@@ -141,12 +141,17 @@ impl Engine {
         let Some(address) = self.state.addresses.named(name) else {
             return Ok(None);
         };
-        if let Some(refusal) = self.refuses_at_once(address.record.id) {
-            return Err(refusal);
+        let waits = match settings.address_full_policy {
+            AddressFullPolicy::Block => true,
+            AddressFullPolicy::Fail => asked.patient,
+            AddressFullPolicy::Page | AddressFullPolicy::Drop => false,
+        };
+        if address.shut || waits && self.is_full(address) {
+            return Ok(Some(Block::AddressFull(address.record.name.clone())));
         }
-        let waits = settings.address_full_policy == AddressFullPolicy::Block;
-        let name = || Block::AddressFull(address.record.name.clone());
-        let waits = address.shut || waits && self.is_full(address);
-        Ok(waits.then(name))
+        match self.refuses_at_once(address.record.id) {
+            Some(refusal) => Err(refusal),
+            None => Ok(None),
+        }
     }
 }

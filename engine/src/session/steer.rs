@@ -4,6 +4,7 @@
 use crate::command::SessionCommand;
 use crate::engine::{Engine, Turn};
 use crate::id::{ConnectionId, SessionId};
+use crate::session::room::Asked;
 
 impl Engine {
     /// A client steers a session that is open.
@@ -24,8 +25,18 @@ impl Engine {
                 let end = self.describe_session(from, id, &metadata);
                 self.answer(from, metadata.ticket, end, turn);
             }
-            SessionCommand::Room { address, ticket } => {
-                self.ask_for_room(from, id, &address, ticket, turn);
+            SessionCommand::Room {
+                address,
+                patient,
+                ticket,
+            } => {
+                let session = id;
+                let asked = Asked {
+                    session,
+                    address,
+                    patient,
+                };
+                self.ask_for_room(from, asked, ticket, turn);
             }
             SessionCommand::Open { .. } | SessionCommand::Close(_) | SessionCommand::Lose => {}
         }

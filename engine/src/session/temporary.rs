@@ -29,7 +29,7 @@ impl Engine {
         let queues = client_of.map(|client| std::mem::take(&mut client.temporary));
         for id in queues.unwrap_or_default() {
             match self.state.queues.get_mut(id) {
-                Some(queue) if queue.temporary && !queue.consumers.is_empty() => queue.owner = None,
+                Some(queue) if queue.temporary && !queue.is_deserted() => queue.owner = None,
                 _ => self.delete_queue(Some(client), id, turn),
             }
         }

@@ -8,6 +8,7 @@ mod conclude;
 mod end;
 mod prepare;
 pub mod prepared;
+mod withdraw;
 pub mod xa;
 
 use crate::command::{Outcome, Send};

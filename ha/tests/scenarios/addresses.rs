@@ -7,6 +7,7 @@ use hind_engine::command::*;
 use hind_engine::event::Event;
 use hind_engine::id::*;
 use hind_engine::queue::QueueOptions;
+use hind_engine::security::user::Identity;
 use hind_engine::settings::{AddressDeployment, QueueDeployment};
 
 use crate::broker::*;
@@ -210,6 +211,28 @@ fn a_subscriber_that_wants_nothing_of_its_own_does_not_collect_it() {
     let state = broker.node.engine().state();
     let kept: usize = state.queues.iter().map(|queue| queue.len()).sum();
     assert_eq!(kept, 1, "what nobody will ever read is not kept");
+}
+
+#[test]
+fn a_subscription_with_a_name_leaves_out_what_its_client_publishes_while_it_is_away() {
+    let mut broker = Broker::with(&[]);
+    for (client, name) in [(1, "c"), (2, "d")] {
+        broker.connect(client, "a");
+        let open = SessionCommand::Open {
+            identity: Identity::default(),
+            client_id: Some(name.into()),
+        };
+        broker.ask(client, Command::Session(SessionId(9), open));
+    }
+    broker.consume_with(1, 1, "t", Some(Multicast), |open| {
+        open.no_local = true;
+        named("c.s", true)(open);
+    });
+    close(&mut broker, 1, 1);
+    broker.send(1, message("t", "its own"), Some(Multicast));
+    assert_eq!(broker.queue_len("c.s"), Some(0));
+    broker.send(2, message("t", "of another"), Some(Multicast));
+    assert_eq!(broker.queue_len("c.s"), Some(1));
 }
 
 #[test]

@@ -423,21 +423,7 @@ impl Broker {
         change: impl FnOnce(&mut ConsumerOpen),
     ) -> Ticket {
         let ticket = self.ticket();
-        let mut open = ConsumerOpen {
-            session: SESSION,
-            address: address.into(),
-            routing,
-            subscription: Subscription::Temporary,
-            selector: String::new(),
-            browse: false,
-            no_local: false,
-            priority: 0,
-            credit: Credit::messages(Credit::UNLIMITED),
-            settling: Settling::ByDelivery,
-            retained: false,
-            kept: None,
-            ticket,
-        };
+        let mut open = consumer_of(address, routing, ticket);
         change(&mut open);
         self.ask(
             client,
@@ -588,4 +574,27 @@ pub(crate) fn with_property(mut message: Message, name: &str, value: Value<'_>) 
     builder.push(name, value);
     message.properties = builder.finish();
     message
+}
+
+/// A consumer that takes whatever there is.
+pub(crate) fn consumer_of(
+    address: &str,
+    routing: Option<RoutingType>,
+    ticket: Ticket,
+) -> ConsumerOpen {
+    ConsumerOpen {
+        session: SESSION,
+        address: address.into(),
+        routing,
+        subscription: Subscription::Temporary,
+        selector: String::new(),
+        browse: false,
+        no_local: false,
+        priority: 0,
+        credit: Credit::messages(Credit::UNLIMITED),
+        settling: Settling::ByDelivery,
+        retained: false,
+        kept: None,
+        ticket,
+    }
 }

@@ -42,6 +42,7 @@ mod shared_store;
 mod shared_subscriptions;
 mod slow_consumers;
 mod steering;
+mod termini;
 mod transactions;
 mod undelivered;
 mod wills;

@@ -56,10 +56,17 @@ impl Broker {
 
     /// Asks for room; what the client is told at once.
     fn room(&mut self, client: u64, address: &str, ticket: u64) -> Vec<String> {
+        self.room_for(client, address, ticket, false)
+    }
+
+    fn room_for(&mut self, client: u64, address: &str, ticket: u64, patient: bool) -> Vec<String> {
         self.told(client);
-        let address = address.into();
-        let ticket = Ticket(ticket);
-        self.steer(client, SESSION, SessionCommand::Room { address, ticket });
+        let room = SessionCommand::Room {
+            address: address.into(),
+            patient,
+            ticket: Ticket(ticket),
+        };
+        self.steer(client, SESSION, room);
         self.told(client)
     }
 
@@ -177,6 +184,11 @@ fn room_is_there_at_once_refused_or_waited_for_by_the_policy_of_the_address() {
         let refused = format!("refused AMQ229102: Address \"{name}\" is full.");
         assert_eq!(broker.room(1, name, 7), [refused]);
     }
+    assert_eq!(broker.room_for(1, "fail", 9, true), [""; 0]);
+    assert!(broker.noticed().is_empty(), "nobody is held back there");
+    broker.consume(2, 2, "fail", Some(Anycast));
+    broker.settle(2, 2, 1, Outcome::Accepted);
+    assert_eq!(broker.told(1), ["done 9"]);
     assert_eq!(broker.room(1, "block", 8), [""; 0]);
     let said = broker.noticed();
     assert!(matches!(said[..], [Notice::AddressBlocked { .. }]));

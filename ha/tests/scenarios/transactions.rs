@@ -306,3 +306,29 @@ fn a_lost_connection_rolls_back() {
     broker.consume(2, 1, "q", None);
     assert_eq!(broker.told(2)[1..], ["1 x #1 again 1"]);
 }
+
+#[test]
+fn a_delivery_that_is_withdrawn_before_the_rollback_stays_with_its_consumer() {
+    let mut broker = Broker::with(&[]);
+    broker.connect(1, "a");
+    for body in ["stays", "returns"] {
+        broker.send(1, message("q", body), Some(Anycast));
+    }
+    broker.consume(1, 1, "q", Some(Anycast));
+    broker.transaction(1, 7, TransactionCommand::Begin(SESSION));
+    for delivery in [1, 2] {
+        broker.settle_in(1, 1, delivery, Outcome::Accepted, Some(TransactionId(7)));
+    }
+    broker.told(1);
+    let queue = broker.node.engine().state().queues.named("q");
+    let first = (
+        ConsumerId(1),
+        DeliveryId(1),
+        queue.expect("there").sorted()[0].0,
+    );
+    broker.transaction(1, 7, TransactionCommand::Withdraw(vec![first]));
+    broker.transaction(1, 7, TransactionCommand::Rollback(None));
+    assert_eq!(broker.told(1), ["1 returns #3 again 1"]);
+    broker.settle(1, 1, 1, Outcome::Accepted);
+    assert_eq!(broker.queue_len("q"), Some(1));
+}

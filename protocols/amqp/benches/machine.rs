@@ -112,7 +112,7 @@ impl Client {
             ..Options::default()
         };
         let mut client = Self {
-            machine: Connection::new(Arc::new(options), 1),
+            machine: Connection::new(Arc::new(options), "node".into(), 1),
             out: Outbound::default(),
             input: BytesMut::new(),
         };

@@ -2,52 +2,37 @@
 //! Links on their way to being attached: what the engine is asked for each, step by step, and what its client is told
 //! [AMQP 2.6.3].
 
+mod answer;
+
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
+use bytes::Bytes;
 use hind_engine::address::name::QUALIFIER;
 use hind_engine::address::routing_type::RoutingType;
 use hind_engine::command::{
     ConsumerCommand, ConsumerOpen, CreateQueue, Credit, ResourceCommand, Settling, Subscription,
 };
 use hind_engine::event::{AddressFacts, QueueFacts, Refusal};
-use hind_engine::id::{ConsumerId, SessionId};
+use hind_engine::id::{ConsumerId, SessionId, TransactionId};
 use hind_engine::queue::QueueOptionsOverrides;
+use hind_engine::selector::no_local;
+use hind_engine::terminus::{End, Expiry, Resumed};
 
-use crate::codec::{
-    self, Described, Descriptor, Items, Map, Performative, Role, Source, Symbol, Symbols,
-    TargetOrCoordinator, Value,
-};
-use crate::convert;
+use crate::codec::{self, Map, Performative, Role, Symbols, TargetOrCoordinator, Value};
 use crate::fault::{Fault, Scope, condition};
 use crate::filter::Filters;
 use crate::receiver::Receiver;
+use crate::refusal;
+use crate::resume;
 use crate::sender::{Sender, Wish};
 use crate::subscription;
 use crate::talk::Talk;
 use crate::terminus::{Node, wanted_routing};
-use crate::ticket::{Asked, Verdict};
+use crate::ticket::Asked;
+pub(crate) use answer::say_refused;
 
 /// A filter for what enters a queue that nothing passes: an address that is made for a topic has to have a queue.
 const NOTHING: &str = "_AMQX=-1";
-const OUTCOMES: [&str; 4] = [
-    "amqp:accepted:list",
-    "amqp:rejected:list",
-    "amqp:released:list",
-    "amqp:modified:list",
-];
-
-/// What becomes of a delivery that is settled without a word, unless its client wants something else: it counts as an attempt,
-/// so that it does not come again for ever.
-const FAILED: Described<'static> = Described {
-    descriptor: Descriptor::Code(0x27),
-    encoded: &[0xc0, 2, 1, 0x41],
-};
-/// How long a node lives that is made for a link [AMQP 3.5.10].
-const DELETE_ON_CLOSE: Map<'static> = Map(Items {
-    count: 2,
-    encoded: b"\xa3\x0flifetime-policy\0\x53\x2b\x45",
-});
 
 /// A link that its client wants and the engine has not granted yet.
 #[derive(Debug)]
@@ -59,10 +44,16 @@ pub(crate) struct Attaching {
     pub wish: Option<Wish>,
     /// It has been detached since: whether with its terminus.
     pub leaves: Option<bool>,
-    /// A message came on it.
-    pub is_overrun: bool,
+    /// The transaction that its messages are to be acquired in.
+    pub acquires: Option<TransactionId>,
+    /// What its client has done wrong meanwhile.
+    pub fault: Option<Fault>,
     /// Of a node that was made for it.
     dynamic: Option<Arc<str>>,
+    /// How long its terminus is to outlive it, if it is.
+    expiry: Option<Expiry>,
+    /// What the engine has found there.
+    pub resumed: Option<Resumed>,
 }
 
 /// What the engine is doing for a link.
@@ -70,6 +61,8 @@ pub(crate) struct Attaching {
 enum Step {
     /// It makes sure that messages can be sent to the node.
     Target(Node),
+    /// It takes up the target that was kept for the link.
+    KeptTarget(Node),
     /// It makes a node for its messages.
     DynamicTarget(Node),
     /// It makes one for its consumer.
@@ -108,7 +101,8 @@ impl Place {
         ConsumerId(u64::from(self.channel) << 32 | u64::from(self.handle))
     }
 
-    fn asked(self) -> Asked {
+    /// The next step of the link here.
+    pub fn asked(self) -> Asked {
         Asked::Link(self.channel, self.handle)
     }
 }
@@ -142,8 +136,11 @@ impl Attaching {
             step: Step::Target(Node::named("", talk.options)),
             wish: None,
             leaves: None,
-            is_overrun: false,
+            acquires: None,
+            fault: None,
             dynamic: None,
+            expiry: resume::expiry(attach),
+            resumed: None,
         };
         match attach.role {
             Role::Sender => attaching.begin_receiver(attach, place, talk)?,
@@ -252,7 +249,7 @@ impl Attaching {
         let node = Node::read(address, &source.capabilities, talk.options, place.handle)?;
         open.address = node.address;
         open.routing = node.routing;
-        open.priority = node.priority.or_else(|| priority(attach)).unwrap_or(0);
+        open.priority = priority(attach).or(node.priority).unwrap_or(0);
         open.no_local = Filters::of(source).no_local;
         open.subscription = subscription::of(attach, source, talk);
         if !matches!(open.subscription, Subscription::Temporary) {
@@ -322,16 +319,28 @@ impl Attaching {
         place: Place,
         talk: &mut Talk<'_>,
     ) {
-        let command = ConsumerCommand::Open(open.clone());
-        talk.ask_of(place.consumer(), command);
+        // Who browses takes nothing that could be kept for him.
+        match self.expiry.filter(|_| !open.browse) {
+            Some(expiry) => self.resume(End::Source(open.clone()), expiry, place, talk),
+            None => talk.ask_of(place.consumer(), ConsumerCommand::Open(open.clone())),
+        }
         self.step = Step::Open(open, may_replace);
+    }
+
+    fn resume(&self, end: End, expiry: Expiry, place: Place, talk: &mut Talk<'_>) {
+        resume::ask(&read(&self.said), self.said.len(), end, expiry, place, talk);
     }
 
     /// The engine has done the last step. The link, if that was all.
     pub fn done(&mut self, place: Place, talk: &mut Talk<'_>) -> Option<Attached> {
         let step = std::mem::replace(&mut self.step, Step::Target(Node::named("", talk.options)));
         match step {
-            Step::Target(node) | Step::DynamicTarget(node) => {
+            Step::Target(node) if let Some(expiry) = self.expiry => {
+                self.resume(End::Target(Arc::clone(&node.address)), expiry, place, talk);
+                self.step = Step::KeptTarget(node);
+                None
+            }
+            Step::Target(node) | Step::KeptTarget(node) | Step::DynamicTarget(node) => {
                 Some(self.receiver(node, place, talk))
             }
             Step::Address(open) => {
@@ -379,7 +388,11 @@ impl Attaching {
                         "Unable to recreate subscription, consumers already exist",
                     ));
                 }
-                if *queue.filter != *open.selector || queue.address != open.address {
+                let container = &talk.terms.container_id;
+                let (selector, no_local) = no_local::split(&queue.filter, container);
+                if (selector, no_local) != (&*open.selector, open.no_local)
+                    || queue.address != open.address
+                {
                     // In JMS whoever subscribes under the same name to something else has a new subscription.
                     let delete = ResourceCommand::DeleteQueue {
                         queue: Arc::clone(&queue.name),
@@ -437,150 +450,10 @@ impl Attaching {
         true
     }
 
-    /// Tells the client that it has its link, on which it sends.
-    fn receiver(&self, node: Node, place: Place, talk: &mut Talk<'_>) -> Attached {
-        let attach = read(&self.said);
-        let count = attach.initial_delivery_count.unwrap_or(0);
-        let to = match node.address.is_empty() {
-            true => convert::Target::Anonymous,
-            false => convert::Target::Node(node),
-        };
-        let mut receiver = Receiver::new(to, count);
-        receiver.is_second = attach.rcv_settle_mode == Some(1);
-        receiver.dynamic.clone_from(&self.dynamic);
-        if let Some(source) = &attach.source
-            && !source.outcomes.0.is_empty()
-        {
-            receiver.knows_rejected = source.outcomes.0.contains(&OUTCOMES[1]);
-            receiver.knows_modified = source.outcomes.0.contains(&OUTCOMES[3]);
-        }
-        let mut target = match &attach.target {
-            Some(TargetOrCoordinator::Target(target)) => target.clone(),
-            _ => Box::default(),
-        };
-        target.timeout = None;
-        if let Some(name) = &self.dynamic {
-            target.address = Some(Value::String(name));
-            target.dynamic_node_properties = Some(DELETE_ON_CLOSE);
-        }
-        let delayed = "DELAYED_DELIVERY";
-        let offered = attach.desired_capabilities.0.contains(&delayed);
-        let answer = codec::Attach {
-            handle: place.handle,
-            role: Role::Receiver,
-            target: Some(TargetOrCoordinator::Target(target)),
-            unsettled: None,
-            incomplete_unsettled: false,
-            initial_delivery_count: None,
-            max_message_size: None,
-            offered_capabilities: Symbols(if offered { vec![delayed] } else { vec![] }),
-            desired_capabilities: Symbols::default(),
-            properties: None,
-            ..attach.clone()
-        };
-        talk.say(place.channel, &answer);
-        Attached::Receiver(Box::new(receiver))
+    /// Why the client does not have it.
+    pub fn explain(&self, refusal: &Refusal) -> String {
+        refusal::of_link(refusal, matches!(self.step, Step::Target(_)))
     }
-
-    /// Tells the client that it has its link, on which the broker sends.
-    fn sender(&self, open: &ConsumerOpen, place: Place, talk: &mut Talk<'_>) -> Attached {
-        let attach = read(&self.said);
-        let mut sender = Sender::new(place.consumer());
-        sender.is_settled = open.settling == Settling::BySending;
-        sender.ends_with_link = match &open.subscription {
-            Subscription::Named { queue, durable, .. } if *durable => Some(Arc::clone(queue)),
-            _ if attach.source.is_none() => queue_of(&open.address),
-            _ => self.dynamic.clone(),
-        };
-        let (mut filter, recovered) = (BytesMut::new(), open.address.to_string());
-        let mut source = match &attach.source {
-            Some(source) => source.clone(),
-            None => recovered_source(&recovered),
-        };
-        // A subscription that stays does so until somebody closes it [AMQP 3.5.6].
-        source.timeout = None;
-        if let Subscription::Named { durable: true, .. } = open.subscription {
-            source.expiry_policy = Some(Symbol("never"));
-        }
-        let outcome = source.default_outcome.get_or_insert(FAILED);
-        sender.default_outcome = match outcome.descriptor.code() {
-            Some(0x24) => Verdict::Accepted,
-            Some(0x25) => Verdict::Rejected,
-            Some(0x26) => Verdict::Released,
-            _ => Verdict::Modified,
-        };
-        if let Some(name) = &self.dynamic {
-            source.address = Some(Value::String(name));
-            source.dynamic_node_properties = Some(DELETE_ON_CLOSE);
-        }
-        let wanted = match &attach.source {
-            Some(source) => Filters::of(source),
-            None => Filters::selecting(&open.selector),
-        };
-        let count = wanted.write(&mut filter);
-        source.filter = (count > 0).then_some(Map(Items {
-            count,
-            encoded: &filter,
-        }));
-        let mode = if open.browse { "copy" } else { "move" };
-        let known = |asked: &Symbol<'_>| matches!(asked.0, "copy" | "move");
-        let asked = source.distribution_mode.filter(known);
-        source.distribution_mode = asked.or(Some(Symbol(mode)));
-        if source.outcomes.0.is_empty() {
-            source.outcomes = Symbols(OUTCOMES.to_vec());
-        } else {
-            source
-                .outcomes
-                .0
-                .retain(|outcome| OUTCOMES.contains(outcome));
-        }
-        let answer = codec::Attach {
-            handle: place.handle,
-            role: Role::Sender,
-            source: Some(source),
-            unsettled: None,
-            incomplete_unsettled: false,
-            initial_delivery_count: Some(0),
-            max_message_size: None,
-            offered_capabilities: Symbols::default(),
-            desired_capabilities: Symbols::default(),
-            properties: None,
-            ..attach.clone()
-        };
-        talk.say(place.channel, &answer);
-        Attached::Sender(Box::new(sender))
-    }
-
-    /// Tells the client that it does not have its link: by an answer without a terminus, on which a detach follows
-    /// [AMQP 2.6.3].
-    pub fn refuse(&self, place: Place, talk: &mut Talk<'_>) {
-        say_refused(&read(&self.said), place, talk);
-    }
-}
-
-/// An answer that gives nothing.
-pub(crate) fn say_refused(attach: &codec::Attach<'_>, place: Place, talk: &mut Talk<'_>) {
-    let is_sender = attach.role == Role::Receiver;
-    let answer = codec::Attach {
-        handle: place.handle,
-        role: if is_sender {
-            Role::Sender
-        } else {
-            Role::Receiver
-        },
-        snd_settle_mode: attach.snd_settle_mode.filter(|mode| *mode <= 2),
-        rcv_settle_mode: attach.rcv_settle_mode.filter(|mode| *mode <= 1),
-        source: attach.source.clone().filter(|_| !is_sender),
-        target: attach.target.clone().filter(|_| is_sender),
-        unsettled: None,
-        incomplete_unsettled: false,
-        initial_delivery_count: is_sender.then_some(0),
-        offered_capabilities: Symbols::default(),
-        desired_capabilities: Symbols::default(),
-        properties: None,
-        ..attach.clone()
-    };
-    talk.say(place.channel, &answer);
 }
 
 fn read(said: &[u8]) -> codec::Attach<'_> {
@@ -599,6 +472,10 @@ fn check(attach: &codec::Attach<'_>, handle: u32) -> Result<(), Fault> {
     if attach.rcv_settle_mode.is_some_and(|mode| mode > 1) {
         let detail = "there is no such settle mode of a receiver";
         return Err(invalid(handle, "AMQP 2.8.3", detail));
+    }
+    if resume::expiry(attach).is_some() && !resume::is_readable(attach) {
+        let detail = "a key of the unsettled map is no delivery-tag";
+        return Err(invalid(handle, "AMQP 2.7.3 unsettled", detail));
     }
     let source = attach.source.as_ref().and_then(|source| source.durable);
     let target = match &attach.target {
@@ -623,13 +500,21 @@ fn consumer(attach: &codec::Attach<'_>, place: Place) -> ConsumerOpen {
         priority: 0,
         credit: Credit::messages(0),
         settling: match attach.snd_settle_mode {
-            Some(1) => Settling::BySending,
+            // One that turns out too long has to be on its queue still.
+            Some(1) if message_size_max(attach).is_none() => Settling::BySending,
             _ => Settling::ByDelivery,
         },
         retained: false,
         kept: None,
         ticket: place.asked().ticket(),
     }
+}
+
+/// There are clients that name the highest number there is for "any".
+fn message_size_max(attach: &codec::Attach<'_>) -> Option<u64> {
+    attach
+        .max_message_size
+        .filter(|max| (1..u64::MAX / 2).contains(max))
 }
 
 fn priority(attach: &codec::Attach<'_>) -> Option<i8> {
@@ -643,23 +528,4 @@ fn priority(attach: &codec::Attach<'_>) -> Option<i8> {
         _ => return None,
     };
     i8::try_from(priority).ok()
-}
-
-fn queue_of(fqqn: &str) -> Option<Arc<str>> {
-    fqqn.split_once(QUALIFIER).map(|(_, queue)| queue.into())
-}
-
-/// What a client is told of a subscription that it takes up again by its name alone, as in Artemis.
-fn recovered_source(address: &str) -> Box<Source<'_>> {
-    let address = address
-        .split_once(QUALIFIER)
-        .map_or(address, |(_, queue)| queue);
-    Box::new(Source {
-        address: Some(Value::String(address)),
-        durable: Some(2),
-        expiry_policy: Some(Symbol("never")),
-        distribution_mode: Some(Symbol("copy")),
-        capabilities: Symbols(vec!["topic"]),
-        ..Source::default()
-    })
 }

@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use hind_engine::command::{Command, SessionCommand};
+use hind_engine::command::{Command, SessionCommand, TransactionCommand};
 use hind_engine::event::{Answer, Event, Refusal};
 use hind_engine::id::SessionId;
 use hind_engine::protocol::Outbound;
 use hind_engine::security::user::Identity;
-use hind_engine::time::Now;
+use hind_engine::time::{Instant, Now};
 
 use crate::codec::{Begin, End, Performative};
 use crate::fault::{Fault, Scope, condition};
@@ -20,7 +20,7 @@ use crate::payload::Payload;
 use crate::session::Session;
 use crate::talk::{Names, Talk, say};
 use crate::ticket::Asked;
-use crate::transactions::Transactions;
+use crate::transactions::{self, Ended, Transactions};
 
 /// So many sessions may a client have.
 const SESSIONS: usize = 10_000;
@@ -35,6 +35,7 @@ pub(crate) struct Channels {
     channel_max: u16,
     transactions: Transactions,
     names: Names,
+    alarm: Option<Instant>,
     hoard: Hoard,
     /// By the broker's channels.
     all: Vec<Option<Channel>>,
@@ -69,6 +70,7 @@ impl Channels {
             channel_max: channel_max.unwrap_or(u16::MAX),
             transactions: Transactions::default(),
             names: Names::new(seed),
+            alarm: None,
             hoard: Hoard::default(),
             all: Vec::new(),
             remote: BTreeMap::new(),
@@ -92,10 +94,28 @@ impl Channels {
             terms: &self.terms,
             transactions: &mut self.transactions,
             names: &mut self.names,
+            alarm: &mut self.alarm,
             hoard: &self.hoard,
             out,
         };
-        Some(act(session, &mut talk))
+        let done = act(session, &mut talk);
+        if self.transactions.have_ended() {
+            self.conclude(now, out);
+        }
+        Some(done)
+    }
+
+    /// Transactions have ended: the sessions hear of it that have worked in them.
+    fn conclude(&mut self, now: Now, out: &mut Outbound) {
+        for Ended { id, end, channels } in self.transactions.take_ended() {
+            for channel in channels {
+                self.on(channel, now, out, |it, talk| it.conclude(id, end, talk));
+            }
+            if let transactions::End::RolledBack(ticket) = end {
+                let undo = TransactionCommand::Rollback(Some(ticket));
+                out.commands.push(Command::Transaction(id, undo));
+            }
+        }
     }
 
     /// The client says something on one of its channels.
@@ -180,6 +200,7 @@ impl Channels {
             terms: &self.terms,
             transactions: &mut self.transactions,
             names: &mut self.names,
+            alarm: &mut self.alarm,
             hoard: &self.hoard,
             out,
         };
@@ -260,6 +281,10 @@ impl Channels {
         if let Asked::End(_) = asked {
             return self.ended(channel, out);
         }
+        if let Asked::Discharge(..) = asked {
+            self.transactions.answered(answer.is_ok());
+            self.conclude(now, out);
+        }
         self.on(channel, now, out, |session, talk| match answer {
             Ok(answer) => session.done(asked, answer, talk),
             Err(refusal) => session.refused(asked, &refusal, talk),
@@ -303,6 +328,22 @@ impl Channels {
                 });
             }
             _ => {}
+        }
+    }
+
+    /// When a client may have taken too long to give credit back.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.alarm
+    }
+
+    /// Detaches the links whose clients have.
+    pub fn expire(&mut self, now: Now, out: &mut Outbound) {
+        if self.alarm.take_if(|at| *at <= now.monotonic).is_none() {
+            return;
+        }
+        for channel in 0..self.all.len() {
+            let channel = u16::try_from(channel).unwrap_or(u16::MAX);
+            self.on(channel, now, out, Session::expire);
         }
     }
 

@@ -52,6 +52,8 @@ const STRANGER: usize = 4096;
 #[derive(Debug)]
 pub struct Connection {
     options: Arc<Options>,
+    /// What the broker calls itself as a container: the same before and after a fail-over.
+    node_id: Arc<str>,
     seed: u64,
     state: State,
     /// Where the node is served, if it has more than one broker.
@@ -96,10 +98,11 @@ enum Entrance {
 }
 
 impl Connection {
-    /// A connection that has just been accepted. `seed` is unpredictable, for the names of temporary queues.
-    pub fn new(options: Arc<Options>, seed: u64) -> Self {
+    /// A connection to that node that has just been accepted. `seed` is unpredictable, for the names of temporary queues.
+    pub fn new(options: Arc<Options>, node_id: Arc<str>, seed: u64) -> Self {
         Self {
             options,
+            node_id,
             seed,
             state: State::AwaitingHeader,
             topology: None,
@@ -439,7 +442,8 @@ impl Connection {
     fn say_open(&mut self, terms: Option<&Terms>, failed: bool, out: &mut Outbound) {
         self.has_opened = true;
         let topology = self.topology.as_deref();
-        open::write(&self.options, topology, terms, failed, out.bytes.head());
+        let bytes = out.bytes.head();
+        open::write(&self.options, &self.node_id, topology, terms, failed, bytes);
     }
 
     /// Whether nobody else has the container's name.
@@ -637,7 +641,14 @@ impl protocol::Connection for Connection {
         match &self.state {
             State::Closed => None,
             State::Parting { until, .. } => Some(*until),
-            _ => self.idle.as_ref()?.deadline(!self.paused()),
+            state => {
+                let idle = (self.idle.as_ref()).and_then(|idle| idle.deadline(!self.paused()));
+                let drain = match state {
+                    State::Open(channels) => channels.deadline(),
+                    _ => None,
+                };
+                idle.into_iter().chain(drain).min()
+            }
         }
     }
 
@@ -647,6 +658,9 @@ impl protocol::Connection for Connection {
                 self.part(out);
             }
             return;
+        }
+        if let State::Open(channels) = &mut self.state {
+            channels.expire(now, out);
         }
         let is_read = !self.paused();
         let Some(idle) = &mut self.idle else {

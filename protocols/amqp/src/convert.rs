@@ -11,13 +11,14 @@ use std::sync::Arc;
 use bytes::{Bytes, BytesMut};
 use hind_engine::address::routing_type::RoutingType;
 use hind_engine::message::properties::{
-    ANNOTATION, CONTENT_TYPE, CORRELATION_ID, DUPLICATE_ID, GROUP_ID, GROUP_SEQUENCE, REPLY_TO,
-    SCHEDULED_DELIVERY, TEXT_IS_NULL,
+    ANNOTATION, CONTENT_TYPE, CORRELATION_ID, DUPLICATE_ID, GROUP_ID, GROUP_SEQUENCE,
+    NATIVE_MESSAGE_ID, REPLY_TO, SCHEDULED_DELIVERY, TEXT_IS_NULL,
 };
 use hind_engine::message::{self, Kind, Message, Original, PropertiesBuilder};
 use hind_engine::time::Now;
 
 use crate::codec::{Body, Encoder, Malformed, Map, Properties, Sections, Value};
+use crate::ids;
 use crate::native;
 use crate::options::Options;
 use crate::payload::Payload;
@@ -173,9 +174,11 @@ fn addressed(
     let properties = sections.properties.as_ref();
     let millis = |at: Option<i64>| at.and_then(|at| u64::try_from(at).ok());
     message.timestamp = millis(properties.and_then(|it| it.creation_time)).unwrap_or(0);
+    let expires = millis(properties.and_then(|it| it.absolute_expiry_time)).filter(|at| *at > 0);
     message.expiration = match header.and_then(|header| header.ttl) {
-        Some(ttl @ 1..) => now.wall + u64::from(ttl),
-        _ => millis(properties.and_then(|it| it.absolute_expiry_time)).unwrap_or(0),
+        // As in Artemis, the time that the client has named counts before one that is worked out here.
+        Some(ttl @ 1..) if expires.is_none() => now.wall + u64::from(ttl),
+        _ => expires.unwrap_or(0),
     };
     let id = properties.and_then(|properties| properties.message_id);
     message.user_id = id.map(|id| text(&id).into_owned().into());
@@ -285,9 +288,15 @@ fn standard(properties: &Properties<'_>, said: Annotations, builder: &mut Proper
             builder.push(CORRELATION_ID, message::Value::Bytes(id));
         }
         Some(id) => {
-            builder.push(CORRELATION_ID, message::Value::Text(&text(&id)));
+            builder.push(CORRELATION_ID, message::Value::Text(&ids::write(&id)));
         }
-        None => {}
+        None => {
+            let asks = properties.reply_to.is_some();
+            let id = properties.message_id.filter(|_| asks);
+            if let Some(id) = id.filter(|id| !matches!(id, Value::String(_))) {
+                builder.push(NATIVE_MESSAGE_ID, message::Value::Text(&ids::write(&id)));
+            }
+        }
     }
     if let Some(content_type) = &properties.content_type {
         builder.push(CONTENT_TYPE, message::Value::Text(content_type.0));
@@ -334,7 +343,7 @@ fn push(name: &str, value: &Value<'_>, builder: &mut PropertiesBuilder) {
 }
 
 /// A single value as text, as somebody would write it.
-fn text<'a>(value: &Value<'a>) -> Cow<'a, str> {
+pub(crate) fn text<'a>(value: &Value<'a>) -> Cow<'a, str> {
     match *value {
         Value::String(text) | Value::Symbol(text) => Cow::Borrowed(text),
         Value::Boolean(truth) => Cow::Borrowed(if truth { "true" } else { "false" }),
@@ -349,18 +358,12 @@ fn text<'a>(value: &Value<'a>) -> Cow<'a, str> {
         Value::Float(n) => Cow::Owned(n.to_string()),
         Value::Double(n) => Cow::Owned(n.to_string()),
         Value::Char(letter) => Cow::Owned(letter.to_string()),
-        Value::Uuid(bytes) => Cow::Owned(uuid(bytes)),
+        Value::Uuid(bytes) => Cow::Owned(ids::hyphened(bytes)),
         Value::Binary(bytes) => {
             Cow::Owned(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
         }
         _ => Cow::Borrowed(""),
     }
-}
-
-fn uuid(bytes: [u8; 16]) -> String {
-    let digits = format!("{:032x}", u128::from_be_bytes(bytes));
-    let parts = [0..8, 8..12, 12..16, 16..20, 20..32].map(|part| &digits[part]);
-    parts.join("-")
 }
 
 /// A body for those who do not speak AMQP.

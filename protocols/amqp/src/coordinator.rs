@@ -179,10 +179,7 @@ impl Coordinator {
             Some(Discharge::CODE) => {
                 let discharge = Discharge::of(&request)?;
                 let Some(id) = talk.transactions.named(discharge.txn_id) else {
-                    return refused(
-                        condition::TRANSACTION_UNKNOWN,
-                        "no such transaction is open",
-                    );
+                    return Err(transactions::unknown(Scope::Link(place.handle)));
                 };
                 if !discharge.fail && arriving.contains(&id) {
                     // This ends the link, and with it all that was declared there [AMQP 4.4.1].
@@ -192,7 +189,7 @@ impl Coordinator {
                 self.declared.remove(&id);
                 let ticket = Asked::Discharge(place.channel, number).ticket();
                 let end = talk.transactions.discharge(id, discharge.fail, ticket);
-                talk.ask(end);
+                talk.out.commands.extend(end);
                 Ok(())
             }
             _ => refused(
@@ -205,10 +202,7 @@ impl Coordinator {
     /// The link goes: what has been begun on it and not ended is undone.
     pub fn leave(&mut self, talk: &mut Talk<'_>) {
         for id in std::mem::take(&mut self.declared) {
-            let undo = talk
-                .transactions
-                .discharge(id, true, Asked::Nothing.ticket());
-            talk.ask(undo);
+            talk.out.commands.extend(talk.transactions.lose(id));
         }
     }
 }

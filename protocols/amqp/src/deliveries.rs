@@ -78,7 +78,7 @@ impl<T> Deliveries<T> {
         &mut self,
         first: u32,
         last: u32,
-        mut wanted: impl FnMut(u32, &T) -> bool,
+        mut wanted: impl FnMut(u32, &mut T) -> bool,
         mut taken: impl FnMut(u32, T),
     ) {
         let mut at = self.at(first);
@@ -112,12 +112,15 @@ impl<T> Deliveries<T> {
         Some(taken)
     }
 
-    /// Takes out all of which `is_over` says so.
-    pub fn forget(&mut self, is_over: impl Fn(&T) -> bool) {
-        for (_, slot) in &mut self.slots {
-            if slot.take_if(|of| is_over(of)).is_some() {
+    /// Takes out all of which `is_over` says so. The numbers of the last ones may be used again.
+    pub fn forget(&mut self, mut is_over: impl FnMut(u32, &mut T) -> bool) {
+        for (number, slot) in &mut self.slots {
+            if slot.take_if(|of| is_over(*number, of)).is_some() {
                 self.open -= 1;
             }
+        }
+        while let Some((_, None)) = self.slots.back() {
+            self.slots.pop_back();
         }
         self.clear_out();
     }

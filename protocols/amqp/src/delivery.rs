@@ -7,10 +7,9 @@
 use bytes::{Bytes, BytesMut};
 use hind_engine::event::Delivery;
 use hind_engine::message::properties::{
-    ACTUAL_EXPIRY, ANNOTATION, CONNECTION_CLIENT_ID, CONTENT_TYPE, CORRELATION_ID, GROUP_ID,
-    GROUP_SEQUENCE, INGRESS_TIMESTAMP, ORIGINAL_ADDRESS, ORIGINAL_MESSAGE_ID, ORIGINAL_QUEUE,
-    ORIGINAL_ROUTING_TYPE, PREFIX, REPLY_TO, ROUTE_TO, ROUTING_TYPE, SCHEDULED_DELIVERY,
-    TEXT_IS_NULL, VALIDATED_USER,
+    ACTUAL_EXPIRY, ANNOTATION, CONNECTION_CLIENT_ID, CONTENT_TYPE, CORRELATION_ID, FOUND_OUT,
+    GROUP_ID, GROUP_SEQUENCE, NATIVE_MESSAGE_ID, ORIGINAL_ROUTING_TYPE, PREFIX, REPLY_TO, ROUTE_TO,
+    ROUTING_TYPE, SCHEDULED_DELIVERY, TEXT_IS_NULL, VALIDATED_USER,
 };
 use hind_engine::message::{Body, Kind, Message, Original, Value};
 use hind_engine::time::Now;
@@ -19,6 +18,7 @@ use std::collections::VecDeque;
 
 use crate::codec::{self, Composite, Descriptor, Encoder, Header, Properties, Sections, Symbol};
 use crate::convert::{JAVA_OBJECT, TYPE, annotation, pairs};
+use crate::ids::Id;
 use crate::native;
 use crate::seams::Seams;
 
@@ -27,15 +27,6 @@ const APPLICATION_PROPERTIES: Descriptor<'static> = Descriptor::Code(0x74);
 const DATA: Descriptor<'static> = Descriptor::Code(0x75);
 const SEQUENCE: Descriptor<'static> = Descriptor::Code(0x76);
 const VALUE: Descriptor<'static> = Descriptor::Code(0x77);
-
-/// What the broker has found out on the way, and the annotations that say so.
-const FOUND_OUT: [(&str, &str); 5] = [
-    (ORIGINAL_QUEUE, "x-opt-ORIG-QUEUE"),
-    (ORIGINAL_ADDRESS, "x-opt-ORIG-ADDRESS"),
-    (ORIGINAL_MESSAGE_ID, "x-opt-ORIG-MESSAGE-ID"),
-    (ACTUAL_EXPIRY, "x-opt-ACTUAL-EXPIRY"),
-    (INGRESS_TIMESTAMP, "x-opt-ingress-time"),
-];
 
 /// No section that the broker makes is longer, in bytes: four times as much is all that can be said of one.
 const SECTION_MAX: usize = 1 << 30;
@@ -74,6 +65,17 @@ pub(crate) fn write<'a>(delivery: &'a Delivery, now: Now, out: &mut BytesMut) ->
         }
         None => translated(message, out),
     }
+}
+
+/// How long a delivery is as it is sent, in bytes.
+pub(crate) fn length(delivery: &Delivery, now: Now) -> u64 {
+    let mut head = BytesMut::new();
+    let rest = write(delivery, now, &mut head);
+    let in_file = delivery.message.body.large().map_or(0, |body| {
+        let seams = seams(&delivery.message).into_iter();
+        body.size + seams.map(|(_, seam)| seam.len() as u64).sum::<u64>()
+    });
+    (head.len() + rest.len()) as u64 + in_file
 }
 
 /// What stands between the parts of a body that lies in a file: how long each part is that has something behind it, and what
@@ -203,7 +205,7 @@ fn amqp_value(value: Value<'_>) -> codec::Value<'_> {
 struct Sorted<'a> {
     annotations: SmallVec<[(&'a str, codec::Value<'a>); 8]>,
     application: SmallVec<[(&'a str, codec::Value<'a>); 12]>,
-    correlation_id: Option<codec::Value<'a>>,
+    correlation_id: Option<Id<'a>>,
     reply_to: Option<&'a str>,
     subject: Option<&'a str>,
     content_type: Option<&'a str>,
@@ -235,7 +237,10 @@ impl<'a> Sorted<'a> {
 
     fn add(&mut self, name: &'a str, value: Value<'a>) {
         match (name, value) {
-            (CORRELATION_ID, value) => self.correlation_id = Some(amqp_value(value)),
+            (CORRELATION_ID, Value::Text(text)) => self.correlation_id = Some(Id::read(text)),
+            (CORRELATION_ID, Value::Bytes(bytes)) => {
+                self.correlation_id = Some(Id::Binary(bytes.into()));
+            }
             (REPLY_TO, Value::Text(address)) => self.answer_to(address),
             (TYPE, Value::Text(text)) => self.subject = Some(text),
             (CONTENT_TYPE, Value::Text(text)) => self.content_type = Some(text),
@@ -254,7 +259,14 @@ impl<'a> Sorted<'a> {
             (SCHEDULED_DELIVERY, value) => self
                 .annotations
                 .push((annotation::DELIVERY_TIME, amqp_value(value))),
-            (PREFIX | ROUTE_TO | CONNECTION_CLIENT_ID | ORIGINAL_ROUTING_TYPE, _) => {}
+            (
+                PREFIX
+                | ROUTE_TO
+                | CONNECTION_CLIENT_ID
+                | ORIGINAL_ROUTING_TYPE
+                | NATIVE_MESSAGE_ID,
+                _,
+            ) => {}
             (name, _) if name.starts_with("mqtt.") => {}
             (name, value) => {
                 let known = FOUND_OUT.iter().find(|(property, _)| *property == name);
@@ -305,7 +317,7 @@ fn translated<'a>(message: &'a Message, out: &mut BytesMut) -> Rest<'a> {
         to: Some(string(&message.address)),
         subject: sorted.subject,
         reply_to: sorted.reply_to.map(string),
-        correlation_id: sorted.correlation_id,
+        correlation_id: sorted.correlation_id.as_ref().map(Id::value),
         content_type: content_type.map(Symbol),
         content_encoding: None,
         absolute_expiry_time: millis(message.expiration),

@@ -23,6 +23,7 @@ pub(crate) mod condition {
     pub const RESOURCE_DELETED: &str = "amqp:resource-deleted";
     pub const RESOURCE_LIMIT_EXCEEDED: &str = "amqp:resource-limit-exceeded";
     pub const RESOURCE_LOCKED: &str = "amqp:resource-locked";
+    pub const STOLEN: &str = "amqp:link:stolen";
     pub const TRANSACTION_ROLLBACK: &str = "amqp:transaction:rollback";
     pub const TRANSACTION_UNKNOWN: &str = "amqp:transaction:unknown-id";
     pub const TRANSFER_LIMIT_EXCEEDED: &str = "amqp:link:transfer-limit-exceeded";

@@ -2,14 +2,19 @@
 //! Which messages a client wants of a source: the filters that are known here [AMQP 3.5.8, registered filters of Apache].
 
 use bytes::BytesMut;
+use hind_engine::selector::no_local;
 
 use crate::codec::{Descriptor, Encoder, Source, Value};
 use crate::convert;
 
 const SELECTOR: Descriptor<'static> = Descriptor::Code(0x0000_468c_0000_0004);
-const SELECTOR_NAME: Descriptor<'static> = Descriptor::Name("apache.org:selector-filter:string");
+const SELECTOR_NAME: Descriptor<'static> = Descriptor::Name(SELECTOR_KEY);
 const NO_LOCAL: Descriptor<'static> = Descriptor::Code(0x0000_468c_0000_0003);
-const NO_LOCAL_NAME: Descriptor<'static> = Descriptor::Name("apache.org:no-local-filter:list");
+const NO_LOCAL_NAME: Descriptor<'static> = Descriptor::Name(NO_LOCAL_KEY);
+
+/// How clients of JMS call them, and Artemis does.
+const SELECTOR_KEY: &str = "apache.org:selector-filter:string";
+const NO_LOCAL_KEY: &str = "apache.org:no-local-filter:list";
 
 /// What of a filter set is known. The rest is not in the answer, and so the client knows.
 #[derive(Clone, Copy, Default, Debug)]
@@ -45,10 +50,12 @@ impl<'a> Filters<'a> {
         filters
     }
 
-    /// What a queue with this filter lets in.
-    pub fn selecting(selector: &'a str) -> Self {
+    /// What a queue with this filter lets in, to a client of that container.
+    pub fn of_queue(filter: &'a str, container: &str) -> Self {
+        let (selector, no_local) = no_local::split(filter, container);
         Self {
             selector: Some(selector).filter(|it| !it.is_empty()),
+            no_local,
             ..Self::default()
         }
     }
@@ -58,13 +65,13 @@ impl<'a> Filters<'a> {
         let mut out = Encoder::new(out);
         let mut count = 0;
         if let Some(selector) = self.selector {
-            out.value(&Value::Symbol(self.selector_key.unwrap_or("jms-selector")));
+            out.value(&Value::Symbol(self.selector_key.unwrap_or(SELECTOR_KEY)));
             out.descriptor(SELECTOR);
             out.value(&Value::String(selector));
             count += 2;
         }
         if self.no_local {
-            out.value(&Value::Symbol(self.no_local_key.unwrap_or("no-local")));
+            out.value(&Value::Symbol(self.no_local_key.unwrap_or(NO_LOCAL_KEY)));
             out.descriptor(NO_LOCAL);
             out.list(|_| 0);
             count += 2;

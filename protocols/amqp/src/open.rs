@@ -71,6 +71,7 @@ impl Terms {
 /// Appends the broker's open frame. `failed`: a close follows at once.
 pub(crate) fn write(
     options: &Options,
+    node_id: &str,
     topology: Option<&Topology>,
     client: Option<&Terms>,
     failed: bool,
@@ -105,9 +106,9 @@ pub(crate) fn write(
         pair("failover-server-list", Value::List(list));
     }
     let fits = |length: usize| client.is_none_or(|client| length + 300 < client.frame_size_max);
-    let said = fits(properties.len() + options.container_id.len());
+    let said = fits(properties.len() + node_id.len());
     let open = codec::Open {
-        container_id: &options.container_id,
+        container_id: node_id,
         hostname: None,
         max_frame_size: Some(options.frame_size_max),
         channel_max: Some(u16::MAX),

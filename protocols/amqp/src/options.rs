@@ -24,6 +24,10 @@ pub struct Options {
     pub idle_time_out: Option<Duration>,
     /// `amqpUseModifiedForTransientDeliveryErrors`: what cannot be taken for now is `modified`, not `rejected`.
     pub modified_for_transient_errors: bool,
+    /// `amqpDrainOnTransientDeliveryErrors`: a client gives its credit back when a message of it has found its address full.
+    pub drain_when_full: bool,
+    /// `amqpLinkQuiesceTimeout`: how long it may take for that before its link is detached. `None` (0 or below): for ever.
+    pub drain_time_out: Option<Duration>,
     /// `amqpTreatRejectAsUnmodifiedDeliveryFailed`: `rejected` counts as a failed attempt; else the message goes to the
     /// dead-letter address at once.
     pub reject_as_failed: bool,
@@ -39,8 +43,6 @@ pub struct Options {
     pub core_subscription_names: bool,
     /// What the open frame says that the broker is, and which version; the host's to set.
     pub product: (String, String),
-    /// The broker's name; the host's to set.
-    pub container_id: String,
     /// The largest message that is held in memory, in bytes; the host's to set.
     pub small_message_bytes_max: usize,
     /// Ways to log in by an exchange; the host's to set.
@@ -57,6 +59,8 @@ impl Default for Options {
             duplicate_detection: true,
             idle_time_out: Some(Duration::from_secs(60)),
             modified_for_transient_errors: false,
+            drain_when_full: true,
+            drain_time_out: Some(Duration::from_secs(600)),
             reject_as_failed: false,
             frame_size_max: 128 * 1024,
             mechanisms: ["PLAIN", "ANONYMOUS"].map(str::to_owned).to_vec(),
@@ -64,7 +68,6 @@ impl Default for Options {
             multicast_prefixes: Vec::new(),
             core_subscription_names: false,
             product: ("hind".to_owned(), env!("CARGO_PKG_VERSION").to_owned()),
-            container_id: "localhost".to_owned(),
             small_message_bytes_max: 100 * 1024 * 1024,
             methods: Vec::new(),
         }
@@ -85,13 +88,15 @@ impl Options {
     ];
 
     /// The keys that mean something here.
-    pub const KEYS: [&'static str; 11] = [
+    pub const KEYS: [&'static str; 13] = [
         "amqpCredits",
         "amqpLowCredits",
         "amqpMinLargeMessageSize",
         "amqpDuplicateDetection",
         "amqpIdleTimeout",
         "amqpUseModifiedForTransientDeliveryErrors",
+        "amqpDrainOnTransientDeliveryErrors",
+        "amqpLinkQuiesceTimeout",
         "amqpTreatRejectAsUnmodifiedDeliveryFailed",
         "maxFrameSize",
         "saslMechanisms",
@@ -132,13 +137,13 @@ impl Options {
             }
             "amqpDuplicateDetection" => self.duplicate_detection = truth(value)?,
             "amqpIdleTimeout" => {
-                let millis: i64 = value.parse().map_err(|_| "a number of milliseconds")?;
-                let millis = u64::try_from(millis).unwrap_or(0);
-                self.idle_time_out = (millis > 0).then(|| Duration::from_millis(millis));
+                self.idle_time_out = time_out(value)?;
             }
             "amqpUseModifiedForTransientDeliveryErrors" => {
                 self.modified_for_transient_errors = truth(value)?;
             }
+            "amqpDrainOnTransientDeliveryErrors" => self.drain_when_full = truth(value)?,
+            "amqpLinkQuiesceTimeout" => self.drain_time_out = time_out(value)?,
             "amqpTreatRejectAsUnmodifiedDeliveryFailed" => self.reject_as_failed = truth(value)?,
             "maxFrameSize" => {
                 self.frame_size_max = match value.parse() {
@@ -153,6 +158,13 @@ impl Options {
         }
         Ok(())
     }
+}
+
+/// `None`: there is none.
+fn time_out(value: &str) -> Result<Option<Duration>, &'static str> {
+    let millis: i64 = value.parse().map_err(|_| "a number of milliseconds")?;
+    let millis = u64::try_from(millis).unwrap_or(0);
+    Ok((millis > 0).then(|| Duration::from_millis(millis)))
 }
 
 fn mechanisms(value: &str) -> Result<Vec<String>, &'static str> {

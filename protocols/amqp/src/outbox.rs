@@ -4,17 +4,19 @@
 use std::collections::VecDeque;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use hind_engine::command::{ConsumerCommand, Deliveries, Outcome, Settle};
+use hind_engine::command::Outcome;
 use hind_engine::event::Delivery;
-use hind_engine::id::DownloadId;
+use hind_engine::id::{DownloadId, TransactionId};
 use hind_engine::protocol::Download;
 
-use crate::codec::Transfer;
+use crate::codec::{Composite, DeliveryState, Encoder, Frame, FrameKind, Received, Transfer};
 use crate::delivery;
+use crate::settle::decide;
 use crate::talk::Talk;
+use crate::transactions;
 
 /// What a transfer needs beside its payload at most, in bytes.
-const HEAD_MAX: usize = 64;
+const HEAD_MAX: usize = 96;
 /// What goes out of a body is copied into frames up to this length.
 const FRAME_HEAD: usize = 8;
 
@@ -43,12 +45,18 @@ pub(crate) enum Next {
 }
 
 /// On whose behalf a message is sent.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Way {
     /// The link's.
     pub handle: u32,
     /// It needs no answer.
     pub is_settled: bool,
+    /// It is acquired in this transaction.
+    pub transaction: Option<TransactionId>,
+    /// Its `delivery-tag`, if that has to hold beyond the session; else it is its number.
+    pub tag: Option<[u8; 16]>,
+    /// It has gone out under that tag before, and goes again from its first byte [AMQP 3.4.6].
+    pub is_resumed: bool,
 }
 
 /// A message that goes out in parts.
@@ -57,7 +65,7 @@ struct Sending {
     way: Way,
     number: u32,
     has_begun: bool,
-    /// The rest of it cannot be read.
+    /// The rest of it does not follow.
     is_lost: bool,
     /// What may go out, in order.
     ready: VecDeque<Bytes>,
@@ -216,21 +224,24 @@ impl Outbox {
         }
     }
 
-    /// A body cannot be read on. What it was the message of, and whether a part of it has gone out: then the client is told, as
-    /// soon as it has room for that, that nothing more comes.
-    pub fn fail(&mut self, id: DownloadId) -> Option<(Way, u32, bool)> {
+    /// A body cannot be read on: the client is told, as soon as it has room for that, that nothing more comes. The number of
+    /// its delivery.
+    pub fn fail(&mut self, id: DownloadId) -> Option<u32> {
         let sending = self.current.as_mut()?;
-        if !sending.download.as_ref()?.is(id) {
-            return None;
+        sending.download.take_if(|download| download.is(id))?;
+        sending.is_lost = true;
+        Some(sending.number)
+    }
+
+    /// A transaction is undone: the same for a message that was acquired in it and has not gone out whole [AMQP 4.4.3].
+    pub fn abort(&mut self, transaction: TransactionId, talk: &mut Talk<'_>) -> Option<u32> {
+        let sending = self.current.as_mut();
+        let sending = sending.filter(|it| it.way.transaction == Some(transaction))?;
+        if let Some(download) = sending.download.take() {
+            talk.ask(download.close());
         }
-        let failed = (sending.way, sending.number, sending.has_begun);
-        if sending.has_begun {
-            sending.is_lost = true;
-            sending.download = None;
-        } else {
-            self.current = None;
-        }
-        Some(failed)
+        sending.is_lost = true;
+        Some(sending.number)
     }
 
     /// Sends what can be sent of the message that goes out in parts.
@@ -262,9 +273,14 @@ impl Outbox {
             Next::Message(delivery) => !is_of(delivery),
             Next::Stopped(link) => *link != handle,
         });
-        if let Some(sending) = self.current.take_if(|it| it.way.handle == handle)
-            && let Some(download) = &sending.download
-        {
+        let Some(sending) = self.current.take_if(|it| it.way.handle == handle) else {
+            return;
+        };
+        if !sending.has_begun {
+            // The client has not seen its number, and takes no gap.
+            self.next_delivery = sending.number;
+        }
+        if let Some(download) = &sending.download {
             talk.ask(download.close());
         }
     }
@@ -274,12 +290,15 @@ impl Sending {
     /// Appends the next transfer. `None`: there is nothing to be sent yet; `true`: it is the last one.
     fn write(&mut self, channel: u16, talk: &mut Talk<'_>) -> Option<bool> {
         if self.is_lost {
+            // Also if nothing of it has gone out: clients take no gap between the numbers of deliveries.
             let aborted = Transfer {
-                handle: self.way.handle,
                 aborted: true,
                 ..Transfer::default()
             };
-            talk.say(channel, &aborted);
+            let number = (!self.has_begun).then_some(self.number);
+            Frame::write(FrameKind::Amqp, channel, talk.out.bytes.head(), |out| {
+                self.way.write(number, &aborted, out)
+            });
             return Some(true);
         }
         self.look_ahead(talk);
@@ -316,14 +335,10 @@ impl Sending {
     /// All of it has gone out. A body that is read keeps its message on the queue until somebody settles it, which a client
     /// does not for whom messages are settled.
     fn end(self, talk: &mut Talk<'_>) {
-        if let Some(Download { delivery, .. }) = self.download.filter(|_| self.way.is_settled) {
-            let settle = Settle {
-                deliveries: Deliveries::One(delivery.delivery),
-                outcome: Outcome::Accepted,
-                transaction: None,
-                ticket: None,
-            };
-            talk.ask_of(delivery.consumer, ConsumerCommand::Settle(settle));
+        let is_due = self.way.is_settled && self.way.transaction.is_none();
+        if let Some(Download { delivery, .. }) = self.download.filter(|_| is_due) {
+            let accept = decide(delivery.delivery, Outcome::Accepted, None);
+            talk.ask_of(delivery.consumer, accept);
         }
     }
 
@@ -361,6 +376,40 @@ impl Sending {
     }
 }
 
+impl Way {
+    /// Appends a transfer that says what `part` says, and all of this; `number` on the first of a message.
+    #[cold]
+    fn write(&self, number: Option<u32>, part: &Transfer<'_>, out: &mut BytesMut) {
+        let short = number.unwrap_or(0).to_be_bytes();
+        let tag = self.tag.as_ref().map_or(&short[..], |tag| tag);
+        let name = self.transaction.map(transactions::name);
+        let state = match &name {
+            Some(txn_id) => Some(DeliveryState::Transactional {
+                txn_id,
+                outcome: None,
+            }),
+            None if self.is_resumed && number.is_some() => {
+                Some(DeliveryState::Received(Received {
+                    section_number: 0,
+                    section_offset: 0,
+                }))
+            }
+            None => None,
+        };
+        let transfer = Transfer {
+            handle: self.handle,
+            delivery_id: number,
+            delivery_tag: number.map(|_| tag),
+            message_format: number.map(|_| 0),
+            settled: self.is_settled,
+            state,
+            resume: self.is_resumed,
+            ..part.clone()
+        };
+        transfer.write(&mut Encoder::new(out));
+    }
+}
+
 fn frame_head(channel: u16, out: &mut BytesMut) {
     out.put_slice(&[0, 0, 0, 0, 2, 0]);
     out.put_u16(channel);
@@ -377,6 +426,13 @@ fn frame_length(start: usize, length: usize, out: &mut BytesMut) {
 fn transfer(way: Way, number: u32, is_first: bool, more: bool, out: &mut BytesMut) {
     const NUMBER: u8 = 0x70;
     const NULL: u8 = 0x40;
+    if way.transaction.is_some() || way.tag.is_some() {
+        let part = Transfer {
+            more,
+            ..Transfer::default()
+        };
+        return way.write(is_first.then_some(number), &part, out);
+    }
     let truth = |truth| if truth { 0x41 } else { 0x42 };
     let [a, b, c, d] = way.handle.to_be_bytes();
     let [e, f, g, h] = number.to_be_bytes();
@@ -395,7 +451,7 @@ fn transfer(way: Way, number: u32, is_first: bool, more: bool, out: &mut BytesMu
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::codec::{Frame, Performative};
+    use crate::codec::Performative;
 
     #[test]
     fn amqp_2_7_5_the_transfers_that_are_put_together_here_are_some() {
@@ -407,6 +463,7 @@ mod tests {
             let way = Way {
                 handle: 0x0102_0304,
                 is_settled,
+                ..Way::default()
             };
             let mut out = BytesMut::new();
             frame_head(7, &mut out);

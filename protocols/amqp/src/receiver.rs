@@ -1,11 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A link on which the broker receives: where its messages go, and the credit for them [AMQP 2.6.7].
 
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use hind_engine::command::{Command, SessionCommand};
+use hind_engine::command::{Command, Send, SessionCommand};
 use hind_engine::id::SessionId;
+use hind_engine::terminus::{Tag, TerminusCommand};
+use hind_engine::time::Instant;
 
+use crate::attach::Place;
 use crate::codec::{Flow, Transfer};
 use crate::convert::Target;
 use crate::fault::{Fault, Scope, condition};
@@ -32,6 +36,8 @@ pub(crate) struct Receiver {
     pub dynamic: Option<Arc<str>>,
     /// The message that is arriving in parts.
     pub partial: Option<Box<Partial>>,
+    /// Its target outlives it.
+    pub remembered: Option<Remembered>,
     /// Messages that have come (`delivery-count`).
     count: u32,
     credit: u32,
@@ -41,6 +47,23 @@ pub(crate) struct Receiver {
     asked: bool,
     /// About how long a message is here, in bytes.
     typical: u64,
+    /// The client is to give its credit back. By then, if there is a limit.
+    drain: Option<Option<Instant>>,
+    /// The address that was full last.
+    full: Option<Arc<str>>,
+}
+
+/// The tags that the engine remembers for a link that can be resumed [AMQP 2.6.13].
+#[derive(Debug, Default)]
+pub(crate) struct Remembered {
+    /// Of the message that is arriving.
+    pub arriving: Option<Tag>,
+    /// Of those that have come, by their `delivery-id`.
+    pub unsettled: BTreeMap<u32, Tag>,
+    /// Of those that were accepted over an earlier link, and have no `delivery-id` yet.
+    pub resumable: BTreeSet<Tag>,
+    /// There are more of those than the client could be told: it may send nothing new.
+    pub is_incomplete: bool,
 }
 
 impl Receiver {
@@ -53,19 +76,35 @@ impl Receiver {
             knows_modified: true,
             dynamic: None,
             partial: None,
+            remembered: None,
             count,
             credit: 0,
             unanswered: 0,
             asked: false,
             typical: 0,
+            drain: None,
+            full: None,
         }
     }
 
     /// A message begins to arrive.
     ///
     /// # Errors
-    /// There was no credit for it.
-    pub fn begin(&mut self, handle: u32) -> Result<(), Fault> {
+    /// There was no credit for it, or older ones have to be settled first.
+    pub fn begin(&mut self, transfer: &Transfer<'_>, handle: u32) -> Result<(), Fault> {
+        if let Some(remembered) = &mut self.remembered {
+            if remembered.is_incomplete {
+                let clause = "AMQP 2.7.3 incomplete-unsettled";
+                let detail = "a new message came while the unsettled map is incomplete";
+                return Err(Fault::violation(
+                    Scope::Link(handle),
+                    condition::ILLEGAL_STATE,
+                    clause,
+                    detail,
+                ));
+            }
+            remembered.arriving = transfer.delivery_tag.map(Tag::from);
+        }
         let Some(credit) = self.credit.checked_sub(1) else {
             return Err(Fault::violation(
                 Scope::Link(handle),
@@ -77,6 +116,48 @@ impl Receiver {
         self.credit = credit;
         self.count = self.count.wrapping_add(1);
         Ok(())
+    }
+
+    /// A delivery is resumed under this number. Whether it is one that was accepted.
+    pub fn resume(&mut self, number: u32, tag: &[u8]) -> bool {
+        // Clients differ on whether that needs credit.
+        self.credit = self.credit.saturating_sub(1);
+        self.count = self.count.wrapping_add(1);
+        let Some(remembered) = &mut self.remembered else {
+            return false;
+        };
+        let Some(tag) = remembered.resumable.take(tag) else {
+            return false;
+        };
+        remembered.unsettled.insert(number, tag);
+        self.unanswered += 1;
+        true
+    }
+
+    /// Hands the message of this number to the engine.
+    pub fn send(&mut self, number: u32, send: Send, place: Place, talk: &mut Talk<'_>) {
+        self.ask_for_room(place.channel, place.handle, place.session, talk);
+        if let Some(remembered) = &mut self.remembered
+            && let Some(tag) = remembered.arriving.take()
+            && send.ticket.is_some()
+            && send.transaction.is_none()
+        {
+            remembered.unsettled.insert(number, tag.clone());
+            let send = TerminusCommand::Send(place.session, tag, Box::new(send));
+            return talk.ask(Command::Terminus(place.consumer(), send));
+        }
+        talk.ask(Command::Send(place.session, send));
+    }
+
+    /// The message of this number is settled: nobody will ask about its tag.
+    pub fn forget(&mut self, number: u32, place: Place, talk: &mut Talk<'_>) {
+        let remembered = self.remembered.as_mut();
+        if let Some(tag) = remembered.and_then(|it| it.unsettled.remove(&number)) {
+            talk.ask(Command::Terminus(
+                place.consumer(),
+                TerminusCommand::Settle(tag),
+            ));
+        }
     }
 
     /// A message of that length has come, and will be answered.
@@ -105,6 +186,12 @@ impl Receiver {
         session: SessionId,
         talk: &mut Talk<'_>,
     ) {
+        if self.drain.is_some() {
+            if self.credit > 0 {
+                return;
+            }
+            self.drain = None;
+        }
         let left = u64::from(self.credit) + u64::from(self.unanswered);
         // No window is larger than `credits`: while there is more than this, nothing need be worked out.
         if self.asked || left > u64::from(talk.options.low_credits) {
@@ -113,23 +200,89 @@ impl Receiver {
         let window = self.window(talk.options);
         let low = u64::from(window) * u64::from(talk.options.low_credits)
             / u64::from(talk.options.credits);
-        if left > low {
-            return;
+        if left <= low {
+            self.ask(channel, handle, session, talk);
         }
+    }
+
+    fn ask(&mut self, channel: u16, handle: u32, session: SessionId, talk: &mut Talk<'_>) {
         self.asked = true;
-        let address = match &self.target {
-            Target::Node(node) => Arc::clone(&node.address),
+        let address = match (self.full.take(), &self.target) {
+            (Some(full), _) => full,
+            (None, Target::Node(node)) => Arc::clone(&node.address),
             // No place is full that is not named.
-            Target::Anonymous => Arc::from(""),
+            (None, Target::Anonymous) => Arc::from(""),
         };
-        let ticket = Asked::Room(channel, handle).ticket();
-        let room = SessionCommand::Room { address, ticket };
+        let room = SessionCommand::Room {
+            address,
+            patient: true,
+            ticket: Asked::Room(channel, handle).ticket(),
+        };
         talk.ask(Command::Session(session, room));
+    }
+
+    /// A message was refused, because that address is full: its client is to give back what credit it has, and gets new credit
+    /// when there is room [AMQP 2.6.7]. Whether it has to be told.
+    pub fn drain(
+        &mut self,
+        full: &Arc<str>,
+        channel: u16,
+        handle: u32,
+        session: SessionId,
+        talk: &mut Talk<'_>,
+    ) -> bool {
+        self.full = Some(Arc::clone(full));
+        if self.drain.is_some() || self.credit == 0 {
+            return false;
+        }
+        let limit = talk.options.drain_time_out;
+        let until = limit.map(|limit| talk.now.monotonic.after(limit));
+        if let Some(until) = until {
+            talk.wake_at(until);
+        }
+        self.drain = Some(until);
+        // There are clients that do not answer: they, too, go on when there is room.
+        if !self.asked {
+            self.ask(channel, handle, session, talk);
+        }
+        true
+    }
+
+    /// Whether the client is to give its credit back.
+    pub fn is_draining(&self) -> bool {
+        self.drain.is_some()
+    }
+
+    /// Whether the client has had its time for that.
+    pub fn is_overdue(&self, talk: &mut Talk<'_>) -> bool {
+        let Some(Some(until)) = self.drain else {
+            return false;
+        };
+        let is_over = until <= talk.now.monotonic;
+        if !is_over {
+            talk.wake_at(until);
+        }
+        is_over
+    }
+
+    /// The client has counted on without sending anything: so much credit it has given back [AMQP 2.6.7].
+    pub fn counted(&mut self, count: Option<u32>) {
+        let back = count.map_or(0, |count| count.wrapping_sub(self.count));
+        if let Some(left) = self.credit.checked_sub(back) {
+            self.credit = left;
+            self.count = self.count.wrapping_add(back);
+        }
+    }
+
+    /// There is still no room, nor is there anything to wait for.
+    pub fn has_no_room(&mut self) {
+        self.asked = false;
     }
 
     /// There is room: the client gets its credit.
     pub fn has_room(&mut self, options: &Options) {
         self.asked = false;
+        self.drain = None;
         let window = self.window(options);
         self.credit = self.credit.max(window.saturating_sub(self.unanswered));
     }
@@ -140,6 +293,7 @@ impl Receiver {
             handle: Some(handle),
             delivery_count: Some(self.count),
             link_credit: Some(self.credit),
+            drain: self.drain.is_some(),
             ..Flow::default()
         }
     }

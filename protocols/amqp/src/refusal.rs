@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The engine's refusals as error conditions of AMQP: one table.
 
+use hind_engine::address::name::split_fqqn;
 use hind_engine::event::Refusal;
 
 use crate::fault::condition;
@@ -27,9 +28,26 @@ pub(crate) fn condition(refusal: &Refusal) -> &'static str {
         Refusal::ClientIdInUse(_) | Refusal::QueueExists(_) | Refusal::MetadataInUse(_) => {
             condition::NOT_ALLOWED
         }
+        Refusal::LinkStolen => condition::STOLEN,
         Refusal::Stopping | Refusal::StorageFailure => condition::FORCED,
         Refusal::Unknown("transaction") => condition::TRANSACTION_UNKNOWN,
         Refusal::Unknown(_) => condition::INTERNAL_ERROR,
+    }
+}
+
+/// Why a link cannot be had, in the words of Artemis.
+pub(crate) fn of_link(refusal: &Refusal, is_target: bool) -> String {
+    match refusal {
+        Refusal::AddressMissing(address) if is_target => {
+            format!("AMQ119002: target address {address} does not exist")
+        }
+        Refusal::QueueMissing(name) if let (address, Some(queue)) = split_fqqn(name) => {
+            format!("Queue: '{queue}' does not exist for address '{address}'")
+        }
+        Refusal::AddressMissing(name) | Refusal::QueueMissing(name) if !is_target => {
+            format!("AMQ119010: source address does not exist: {name}")
+        }
+        _ => refusal.to_string(),
     }
 }
 

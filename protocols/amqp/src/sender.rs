@@ -4,11 +4,14 @@
 use std::sync::Arc;
 
 use hind_engine::command::{ConsumerCommand, Credit};
-use hind_engine::id::ConsumerId;
+use hind_engine::id::{ConsumerId, DeliveryId, TransactionId};
+use hind_engine::terminus::Tags;
 
-use crate::codec::Flow;
+use crate::codec::{Flow, Value};
+use crate::fault::{Fault, Scope};
 use crate::talk::Talk;
 use crate::ticket::{Asked, Verdict};
+use crate::transactions;
 
 /// One that is attached.
 #[derive(Debug)]
@@ -21,6 +24,12 @@ pub(crate) struct Sender {
     pub default_outcome: Verdict,
     /// The queue that is deleted when the link is closed rather than detached.
     pub ends_with_link: Option<Arc<str>>,
+    /// The longest message that its client takes, in bytes as they are sent.
+    pub message_size_max: Option<u64>,
+    /// Messages are acquired in this transaction for as long as it is open [AMQP 4.4.3].
+    pub acquires: Option<TransactionId>,
+    /// Its source outlives it: what that calls deliveries, and the last that had gone out before this link.
+    pub kept: Option<(Tags, DeliveryId)>,
     /// Messages that have gone out, and credit that was used up (`delivery-count`).
     count: u32,
     /// So far the client wants it to go.
@@ -71,6 +80,9 @@ impl Sender {
             is_settled: false,
             default_outcome: Verdict::Modified,
             ends_with_link: None,
+            message_size_max: None,
+            acquires: None,
+            kept: None,
             count: 0,
             limit: 0,
             stop: Stop::No,
@@ -83,11 +95,14 @@ impl Sender {
         self.count = self.count.wrapping_add(1);
     }
 
-    /// A message that had been delivered is gone: its credit is free again.
-    pub fn lost(&mut self, talk: &mut Talk<'_>) {
-        self.count = self.count.wrapping_sub(1);
-        if self.stop == Stop::No {
-            give(self.consumer, 1, talk);
+    /// What goes out from now on is acquired in this transaction, if the client has named one.
+    pub fn acquire(&mut self, transaction: Option<TransactionId>, talk: &mut Talk<'_>) {
+        if let Some(transaction) = transaction
+            && self.acquires.replace(transaction).is_none()
+            && self.is_settled
+        {
+            // A rollback has to find the messages on their queue.
+            talk.ask_of(self.consumer, ConsumerCommand::SettleByDelivery);
         }
     }
 
@@ -157,6 +172,22 @@ impl Sender {
             drain: drained,
             ..Flow::default()
         }
+    }
+}
+
+/// The transaction that a flow names for the messages of its link [AMQP 4.4.3].
+///
+/// # Errors
+/// It is not open.
+pub(crate) fn acquisition(
+    flow: &Flow<'_>,
+    handle: u32,
+    talk: &Talk<'_>,
+) -> Result<Option<TransactionId>, Fault> {
+    match flow.properties.and_then(|all| all.get("txn-id")) {
+        None | Some(Value::Null) => Ok(None),
+        Some(Value::Binary(name)) if let Some(id) = talk.transactions.named(name) => Ok(Some(id)),
+        Some(_) => Err(transactions::unknown(Scope::Link(handle))),
     }
 }
 

@@ -2,14 +2,17 @@
 //! One session: its links by the handles that each end gives them, and what is said of them [AMQP 2.5, 2.6].
 
 mod arriving;
+mod enlisted;
 mod leaving;
+mod second;
 
 use std::collections::BTreeMap;
 
 use hind_engine::command::{Command, ConsumerCommand, ResourceCommand, SessionCommand};
 use hind_engine::event::{Answer, Refusal};
-use hind_engine::id::{DeliveryId, SessionId, TransactionId};
+use hind_engine::id::{DeliveryId, MessageId, SessionId, TransactionId};
 use hind_engine::security::user::Identity;
+use hind_engine::terminus::TerminusCommand;
 use std::sync::Arc;
 
 use crate::attach::{self, Attached, Attaching, Place};
@@ -21,10 +24,11 @@ use crate::outbox::{Next, Outbox};
 use crate::payload::Payload;
 use crate::receiver::Receiver;
 use crate::refusal;
-use crate::sender::{Sender, Wish};
+use crate::sender::{Sender, Wish, acquisition};
 use crate::settle::Accepted;
 use crate::talk::Talk;
 use crate::ticket::Asked;
+use enlisted::Part;
 
 /// The highest handle that a client may use.
 const HANDLE_MAX: u32 = 65_535;
@@ -68,10 +72,21 @@ enum Link {
     Broken,
 }
 
+impl Link {
+    /// Whether its terminus outlives it.
+    fn is_kept(&self) -> bool {
+        match self {
+            Self::Sender(sender) => sender.kept.is_some(),
+            Self::Receiver(receiver) => receiver.remembered.is_some(),
+            _ => false,
+        }
+    }
+}
+
 /// A message of the client.
 #[derive(Clone, Copy, Debug)]
 struct Arrival {
-    /// Of its link, until that is detached: another one may have the same then.
+    /// Of its link, until the client settles it, or that is detached: another one may have the same then.
     handle: Option<u32>,
     transaction: Option<TransactionId>,
     /// It has its outcome, and the client is to settle it.
@@ -83,6 +98,8 @@ struct Arrival {
 struct Departure {
     handle: u32,
     delivery: DeliveryId,
+    message: MessageId,
+    part: Part,
 }
 
 impl Session {
@@ -250,8 +267,8 @@ impl Session {
             return;
         };
         let (channel, id) = (self.channel, self.id);
-        if attaching.is_overrun {
-            self.break_link(handle, &attach::overrun(handle), talk);
+        if let Some(fault) = &attaching.fault {
+            self.break_link(handle, fault, talk);
             if attaching.leaves.is_some() {
                 self.free(handle);
             }
@@ -262,6 +279,7 @@ impl Session {
                 receiver.ask_for_room(channel, handle, id, talk);
             }
             Some(Link::Sender(sender)) => {
+                sender.acquire(attaching.acquires, talk);
                 if let Some(wish) = attaching.wish
                     && sender.flow(wish, channel, handle, talk)
                 {
@@ -288,17 +306,10 @@ impl Session {
             return Ok(());
         };
         let handle = self.handle(remote)?;
-        let channel = self.channel;
+        let (channel, session) = (self.channel, self.id);
         let state = match self.link(handle) {
             Some(Link::Sender(sender)) => {
-                if flow
-                    .properties
-                    .is_some_and(|all| all.get("txn-id").is_some())
-                {
-                    let detail = "messages are not acquired in transactions";
-                    let scope = Scope::Link(handle);
-                    return Err(Fault::refused(scope, condition::NOT_IMPLEMENTED, detail));
-                }
+                sender.acquire(acquisition(flow, handle, talk)?, talk);
                 let echo = match Wish::of(flow) {
                     Some(wish) => sender.flow(wish, channel, handle, talk),
                     None => flow.echo,
@@ -306,10 +317,18 @@ impl Session {
                 echo.then(|| sender.state(false, handle))
             }
             Some(Link::Attaching(attaching)) => {
+                match acquisition(flow, handle, talk) {
+                    Ok(transaction) => attaching.acquires = transaction.or(attaching.acquires),
+                    Err(fault) => attaching.fault = Some(fault),
+                }
                 attaching.wish = Wish::of(flow).or(attaching.wish);
                 None
             }
-            Some(Link::Receiver(receiver)) => flow.echo.then(|| receiver.state(handle)),
+            Some(Link::Receiver(receiver)) => {
+                receiver.counted(flow.delivery_count);
+                receiver.ask_for_room(channel, handle, session, talk);
+                flow.echo.then(|| receiver.state(handle))
+            }
             Some(Link::Coordinator(coordinator)) => flow.echo.then(|| coordinator.state(handle)),
             _ => None,
         };
@@ -382,7 +401,7 @@ impl Session {
         if let Link::Coordinator(coordinator) = &mut link {
             coordinator.leave(talk);
         }
-        let dynamic = self.end_link(handle, &link, talk);
+        let dynamic = self.end_link(handle, &link, closed, talk);
         // What was behind it in the session.
         self.go_on(talk);
         let queue = dynamic.filter(|_| closed);
@@ -408,14 +427,24 @@ impl Session {
     }
 
     /// Lets go of everything that a link has under way. A queue that goes if it is closed.
-    fn end_link(&mut self, handle: u32, link: &Link, talk: &mut Talk<'_>) -> Option<Arc<str>> {
+    fn end_link(
+        &mut self,
+        handle: u32,
+        link: &Link,
+        closed: bool,
+        talk: &mut Talk<'_>,
+    ) -> Option<Arc<str>> {
+        if link.is_kept() {
+            let detach = TerminusCommand::Detach { closed };
+            talk.ask(Command::Terminus(self.place(handle).consumer(), detach));
+        }
         match link {
             Link::Sender(sender) => {
                 let consumer = sender.consumer;
                 let is_of = |delivery: &hind_engine::event::Delivery| delivery.consumer == consumer;
                 self.outbox.forget(handle, is_of, talk);
                 self.unsettled
-                    .forget(|departure| departure.handle == handle);
+                    .forget(|_, departure| departure.handle == handle);
                 sender.ends_with_link.clone()
             }
             Link::Receiver(receiver) => {
@@ -426,7 +455,7 @@ impl Session {
                 // The others still have their outcome.
                 let is_of = |arrival: &Arrival| arrival.handle == Some(handle);
                 self.arrivals
-                    .forget(|arrival| is_of(arrival) && arrival.is_answered);
+                    .forget(|_, arrival| is_of(arrival) && arrival.is_answered);
                 for arrival in self.arrivals.iter_mut().filter(|it| is_of(it)) {
                     arrival.handle = None;
                 }
@@ -447,9 +476,15 @@ impl Session {
 
     /// A link is detached by the broker, for what its client or somebody else has done.
     pub fn break_link(&mut self, handle: u32, fault: &Fault, talk: &mut Talk<'_>) {
+        self.cut_link(handle, fault, talk);
+        self.go_on(talk);
+    }
+
+    /// The same, for whoever goes on with the outbox himself.
+    fn cut_link(&mut self, handle: u32, fault: &Fault, talk: &mut Talk<'_>) {
         let slot = self.links.get_mut(handle as usize).map(Option::take);
         if let Some(Some(mut link)) = slot {
-            self.end_link(handle, &link, talk);
+            self.end_link(handle, &link, true, talk);
             match &mut link {
                 Link::Sender(sender) => {
                     talk.ask_of(sender.consumer, ConsumerCommand::Close(None));
@@ -457,7 +492,6 @@ impl Session {
                 Link::Coordinator(coordinator) => coordinator.leave(talk),
                 _ => {}
             }
-            self.go_on(talk);
         }
         self.say_detached(handle, true, Some(fault), talk);
         if let Some(slot) = self.links.get_mut(handle as usize) {
@@ -504,6 +538,10 @@ impl Session {
                 let end = match answer.map(|answer| *answer) {
                     Some(Answer::Queue(queue)) => attaching.found(&queue, place, talk),
                     Some(Answer::Address(address)) => attaching.described(&address, place, talk),
+                    Some(Answer::Terminus(resumed)) => {
+                        attaching.resumed = Some(resumed);
+                        Ok(attaching.done(place, talk))
+                    }
                     _ => Ok(attaching.done(place, talk)),
                 };
                 match end {
@@ -548,7 +586,8 @@ impl Session {
                         if !attaching.refused(refusal, place, talk) {
                             let scope = Scope::Link(handle);
                             let condition = refusal::condition(refusal);
-                            let fault = Fault::refused(scope, condition, refusal.to_string());
+                            let fault =
+                                Fault::refused(scope, condition, attaching.explain(refusal));
                             self.refuse_link(handle, &fault, talk);
                         }
                     }
@@ -558,8 +597,11 @@ impl Session {
             }
             Asked::Transfer(_, number) => self.not_taken(number, refusal, talk),
             Asked::Discharge(_, number) => self.discharged(number, Some(refusal), talk),
-            // It may send: what then cannot be taken is refused message by message.
-            Asked::Room(..) => self.done(asked, None, talk),
+            Asked::Room(_, handle) => match self.link(handle) {
+                Some(Link::Receiver(receiver)) if receiver.is_draining() => receiver.has_no_room(),
+                // It may send: what then cannot be taken is refused message by message.
+                _ => self.done(asked, None, talk),
+            },
             Asked::Upload(_, handle) => self.upload_failed(handle, refusal, talk),
             Asked::Drain(..)
             | Asked::Settle(..)
@@ -568,6 +610,20 @@ impl Session {
             | Asked::Container
             | Asked::Close
             | Asked::Nothing => {}
+        }
+    }
+
+    /// Detaches the links whose clients have kept the credit for too long that they were to give back.
+    pub fn expire(&mut self, talk: &mut Talk<'_>) {
+        for handle in 0..u32::try_from(self.links.len()).unwrap_or(u32::MAX) {
+            if let Some(Link::Receiver(receiver)) = self.link(handle)
+                && receiver.is_overdue(talk)
+            {
+                let detail = "Timed out waiting for remote sender to drain";
+                let scope = Scope::Link(handle);
+                let fault = Fault::refused(scope, condition::DETACH_FORCED, detail);
+                self.break_link(handle, &fault, talk);
+            }
         }
     }
 

@@ -2,7 +2,8 @@
 //! What becomes of deliveries, said by either end [AMQP 2.7.6, 3.4].
 
 use bytes::BytesMut;
-use hind_engine::command::Outcome as Fate;
+use hind_engine::command::{ConsumerCommand, Deliveries, Outcome as Fate, Settle};
+use hind_engine::id::{DeliveryId, TransactionId};
 
 use crate::codec::{DeliveryState, Disposition, Outcome, Role};
 use crate::options::Options;
@@ -54,6 +55,20 @@ impl Ruling {
             not_here: false,
         }
     }
+}
+
+/// What the broker decides about a delivery by itself: nobody waits for the answer.
+pub(crate) fn decide(
+    delivery: DeliveryId,
+    outcome: Fate,
+    transaction: Option<TransactionId>,
+) -> ConsumerCommand {
+    ConsumerCommand::Settle(Settle {
+        deliveries: Deliveries::One(delivery),
+        outcome,
+        transaction,
+        ticket: None,
+    })
 }
 
 /// Says what has become of a message that the client has sent.

@@ -7,11 +7,12 @@ use bytes::BytesMut;
 use hind_engine::command::{Command, ConsumerCommand, ResourceCommand};
 use hind_engine::id::{ConsumerId, SessionId};
 use hind_engine::protocol::Outbound;
-use hind_engine::time::Now;
+use hind_engine::time::{Instant, Now};
 use rustc_hash::FxHasher;
 
 use crate::codec::{Composite, Encoder, Frame, FrameKind};
 use crate::hoard::Hoard;
+use crate::ids;
 use crate::open::Terms;
 use crate::options::Options;
 use crate::ticket::Asked;
@@ -25,6 +26,8 @@ pub(crate) struct Talk<'a> {
     pub terms: &'a Terms,
     pub transactions: &'a mut Transactions,
     pub names: &'a mut Names,
+    /// When to look whether clients have given back the credit that they were to.
+    pub alarm: &'a mut Option<Instant>,
     /// What messages hold that are still arriving.
     pub hoard: &'a Hoard,
     pub out: &'a mut Outbound,
@@ -71,14 +74,16 @@ impl Names {
         };
         let bits = u128::from(half(1)) << 64 | u128::from(half(2));
         let bits = bits & !(0xf << 76) | 4 << 76;
-        let digits = format!("{:032x}", bits & !(3 << 62) | 2 << 62);
-        [0..8, 8..12, 12..16, 16..20, 20..32]
-            .map(|part| &digits[part])
-            .join("-")
+        ids::hyphened((bits & !(3 << 62) | 2 << 62).to_be_bytes())
     }
 }
 
 impl Talk<'_> {
+    /// The links are looked at then, or before.
+    pub fn wake_at(&mut self, at: Instant) {
+        *self.alarm = Some(self.alarm.map_or(at, |before| before.min(at)));
+    }
+
     /// A name that nobody else has.
     pub fn new_name(&mut self) -> String {
         self.names.next()

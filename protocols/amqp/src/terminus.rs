@@ -9,6 +9,9 @@ use crate::codec::{Symbols, Value};
 use crate::fault::{Fault, Scope, condition};
 use crate::options::Options;
 
+/// What may stand behind the address of a source.
+const PRIORITY: &str = "consumer-priority=";
+
 /// A node that somebody sends to or receives from.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Node {
@@ -26,7 +29,7 @@ impl Node {
         let (name, parameters) = text.split_once('?').unwrap_or((text, ""));
         let (name, routing) = without_prefix(name, options);
         let mut parameters = parameters.split('&');
-        let priority = parameters.find_map(|pair| pair.strip_prefix("consumer-priority="));
+        let priority = parameters.find_map(|pair| pair.strip_prefix(PRIORITY));
         Self {
             address: name.into(),
             routing,
@@ -37,7 +40,7 @@ impl Node {
     /// The same of the address that stands in a terminus.
     ///
     /// # Errors
-    /// It is no text.
+    /// It is no text, or what it says of a consumer is none.
     pub fn read(
         address: Value<'_>,
         capabilities: &Symbols<'_>,
@@ -53,6 +56,11 @@ impl Node {
             ));
         };
         let mut node = Self::named(text, options);
+        if node.priority.is_none() && text.contains(PRIORITY) {
+            let detail = "the consumer-priority of an address is no number from -128 to 127";
+            let scope = Scope::Link(handle);
+            return Err(Fault::refused(scope, condition::INVALID_FIELD, detail));
+        }
         node.routing = wanted_routing(capabilities).or(node.routing);
         Ok(node)
     }

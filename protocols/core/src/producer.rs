@@ -112,7 +112,11 @@ impl Session {
     pub(crate) fn request_credits(&mut self, request: ProducerCredits, talk: &mut Talk<'_>) {
         let address = talk.name(&request.address).bare.into();
         let ticket = talk.patient_ticket(&self.channel, Expected::Room(request));
-        let room = SessionCommand::Room { address, ticket };
+        let room = SessionCommand::Room {
+            address,
+            patient: false,
+            ticket,
+        };
         talk.ask(Command::Session(self.id(), room));
     }
 }

@@ -27,7 +27,9 @@ pub(crate) const fn exception(refusal: &Refusal) -> i32 {
         Refusal::InvalidName(_) => code::INVALID_QUEUE_CONFIGURATION,
         Refusal::QueueExists(_) => code::QUEUE_EXISTS,
         Refusal::ClientIdInUse(_) | Refusal::MetadataInUse(_) => code::DUPLICATE_METADATA,
-        Refusal::Xa(_) | Refusal::LimitReached(_) | Refusal::Incomplete => code::GENERIC_EXCEPTION,
+        Refusal::Xa(_) | Refusal::LimitReached(_) | Refusal::Incomplete | Refusal::LinkStolen => {
+            code::GENERIC_EXCEPTION
+        }
         Refusal::Stopping => code::SHUTDOWN_ERROR,
         Refusal::StorageFailure => code::IO_ERROR,
     }

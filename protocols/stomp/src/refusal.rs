@@ -36,6 +36,7 @@ pub(crate) fn fault(refusal: &Refusal) -> Fault {
         | Refusal::MetadataInUse(_)
         | Refusal::Xa(_)
         | Refusal::Incomplete
+        | Refusal::LinkStolen
         | Refusal::Unknown(_)
         | Refusal::LimitReached(_)
         | Refusal::Stopping

@@ -10,6 +10,10 @@
 //! does. Its sockets wait meanwhile; if that takes unexpectedly long, the disk thread, which then looks on, has another
 //! worker see to them.
 //!
+//! *While one worker has everything* (much is written, and the [`Reserve`] keeps the others) it is that worker too, but
+//! only in a lull: when it has seen to all its sockets. So a sync is shared by whatever they bring, and no thread is woken
+//! for it that would take turns with the worker.
+//!
 //! *Otherwise* it is the disk thread. A sync starts at once when nobody else is expected. Where the last one found a
 //! crowd, it waits for as many batches that demand a sync as came last time, at most half as long as a sync takes and
 //! never longer than `journal-buffer-timeout`: messages per sync decide the bill, because a sync costs the same
@@ -28,6 +32,7 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::bulk::BulkQueue;
 use super::pace::Pace;
+use crate::host::reserve::Reserve;
 
 /// Carries out all requests of a list, in order, and returns the answers.
 pub type Executor = Box<dyn FnMut(&mut Vec<Request>) -> Vec<Completion> + Send>;
@@ -38,14 +43,25 @@ const ABSENCE: Duration = Duration::from_millis(10);
 /// The way from the turn to the disk.
 ///
 /// *Invariants*: requests are carried out, and answered, in the order in which they were queued; when requests wait,
-/// then somebody has the disk and will look again, or whoever queued them is about to call [`DiskQueue::serve`], or the
-/// disk thread is awake or waits for company until a certain time.
+/// then somebody has the disk and will look again, or whoever queued them is about to call [`DiskQueue::serve`], or has been
+/// told to call [`DiskQueue::serve_in_lull`], or the disk thread is awake or waits for company until a certain time.
 #[derive(Debug)]
 pub struct DiskQueue {
     desk: Mutex<Desk>,
     called: Condvar,
     /// Where what is not the journal's goes.
     bulk: Arc<BulkQueue>,
+    /// Knows whether one worker has everything.
+    reserve: Arc<Reserve>,
+}
+
+/// What is left to do for whoever has called [`DiskQueue::serve`].
+#[must_use]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Left {
+    Nothing,
+    /// [`DiskQueue::serve_in_lull`], once the worker has seen to its sockets.
+    Lull,
 }
 
 struct Desk {
@@ -54,6 +70,8 @@ struct Desk {
     demanding: usize,
     /// Away while somebody carries out requests with it, and when the disk thread has ended.
     disk: Option<Executor>,
+    /// When it was taken, if somebody carries out requests.
+    taken: Option<Instant>,
     /// How often workers have taken the disk.
     helped: u64,
     pace: Pace,
@@ -128,12 +146,23 @@ impl Desk {
             && !self.closed
     }
 
+    /// Whether what waits can be left to the only worker there is, because it will not be kept for long.
+    fn suits_lull(&self) -> bool {
+        self.pace.is_fast()
+            && self.disk.is_some()
+            && !self.requests.is_empty()
+            && self.requests.iter().all(is_plain)
+            && !self.closed
+    }
+
     fn take(&mut self) -> Option<Taken> {
         if self.requests.is_empty() {
             return None;
         }
+        let disk = self.disk.take()?;
+        self.taken = Some(Instant::now());
         Some(Taken {
-            disk: self.disk.take()?,
+            disk,
             requests: std::mem::take(&mut self.requests),
             demanding: std::mem::take(&mut self.demanding),
         })
@@ -149,6 +178,7 @@ impl DiskQueue {
                 requests: Vec::new(),
                 demanding: 0,
                 disk: None,
+                taken: None,
                 helped: 0,
                 pace: Pace::new(longest_wait, fast),
                 sleeper: Sleeper::None,
@@ -157,6 +187,7 @@ impl DiskQueue {
             }),
             called: Condvar::new(),
             bulk: Arc::default(),
+            reserve: Arc::new(Reserve::new(1)),
         }
     }
 
@@ -164,6 +195,12 @@ impl DiskQueue {
     #[must_use]
     pub fn beside(self, bulk: Arc<BulkQueue>) -> Self {
         Self { bulk, ..self }
+    }
+
+    /// The same, for the workers that `reserve` knows.
+    #[must_use]
+    pub fn served_by(self, reserve: Arc<Reserve>) -> Self {
+        Self { reserve, ..self }
     }
 
     /// Queues requests, in order. [`DiskQueue::serve`] must follow.
@@ -175,20 +212,34 @@ impl DiskQueue {
     }
 
     /// Sees to it that what is queued is carried out: here and now, giving `answer` the completions, or by the disk
-    /// thread. A worker that is `awaited` by tasks it has woken itself does not sync.
-    pub fn serve(&self, awaited: bool, mut answer: impl FnMut(Vec<Completion>)) {
+    /// thread, or in a lull. A worker that is `awaited` by tasks it has woken itself does not sync.
+    pub fn serve(&self, awaited: bool, mut answer: impl FnMut(Vec<Completion>)) -> Left {
         let mut desk = self.desk.lock();
         while desk.suits_worker(awaited)
             && let Some(taken) = desk.take()
         {
-            desk.helped += 1;
-            if desk.sleeper == Sleeper::Anything {
-                self.wake(&mut desk);
-            }
-            drop(desk);
-            desk = self.carry_out(taken, &mut answer);
+            desk = self.help(desk, taken, &mut answer);
+        }
+        if self.reserve.is_complete() && desk.suits_lull() {
+            return Left::Lull;
         }
         self.call(&mut desk);
+        Left::Nothing
+    }
+
+    /// Carries out what is queued, here and now, unless somebody else does.
+    pub fn serve_in_lull(&self, mut answer: impl FnMut(Vec<Completion>)) {
+        let mut desk = self.desk.lock();
+        if let Some(taken) = desk.take() {
+            self.reserve.count_round();
+            desk = self.help(desk, taken, &mut answer);
+        }
+        self.call(&mut desk);
+    }
+
+    /// For how long somebody has been carrying out what is carried out now.
+    pub fn busy_for(&self) -> Option<Duration> {
+        self.desk.lock().taken.map(|taken| taken.elapsed())
     }
 
     /// Ends the disk thread once everything queued is done.
@@ -217,6 +268,21 @@ impl DiskQueue {
         self.called.notify_one();
     }
 
+    /// A worker carries out what it has taken, and the disk thread looks on.
+    fn help<'a>(
+        &'a self,
+        mut desk: MutexGuard<'a, Desk>,
+        taken: Taken,
+        answer: &mut impl FnMut(Vec<Completion>),
+    ) -> MutexGuard<'a, Desk> {
+        desk.helped += 1;
+        if desk.sleeper == Sleeper::Anything {
+            self.wake(&mut desk);
+        }
+        drop(desk);
+        self.carry_out(taken, answer)
+    }
+
     /// Carries out, answers, puts the disk back; in this order.
     fn carry_out(
         &self,
@@ -241,6 +307,7 @@ impl DiskQueue {
             desk.pace.disturb();
         }
         desk.broken = broken;
+        desk.taken = None;
         desk.disk = (!broken).then_some(taken.disk);
         // The list is kept for its memory.
         if desk.requests.is_empty() && !broken {

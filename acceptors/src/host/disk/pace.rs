@@ -49,6 +49,11 @@ impl Pace {
         self.calm >= Self::CALM_AFTER
     }
 
+    /// Whether the last sync was fast.
+    pub fn is_fast(&self) -> bool {
+        self.sync < self.fast
+    }
+
     /// Much was written at once: more will come before that is answered.
     pub fn disturb(&mut self) {
         self.calm = 0;

@@ -100,19 +100,20 @@ pub fn frames(bytes: &[u8]) -> impl fmt::Display + '_ {
     })
 }
 
-/// Whether some bytes of a broker tell its client what became of a message, or give it one.
+/// Whether some bytes of a broker tell its client what became of a message.
 pub fn is_answer(bytes: &[u8]) -> bool {
     let mut rest = bytes;
     while let Ok(Some(frame)) = Frame::next(rest, usize::MAX) {
         rest = &rest[frame.length..];
         let is_one = match Performative::read(frame.body) {
-            // What had begun before may go on.
-            Ok((Performative::Transfer(transfer), _)) => transfer.delivery_id.is_some(),
-            // A transaction that has begun is no promise.
-            Ok((Performative::Disposition(said), _)) => !matches!(
-                said.state,
-                Some(DeliveryState::Outcome(Outcome::Declared(_)))
-            ),
+            // That a transaction has begun is no promise, nor that there is none of some name.
+            Ok((Performative::Disposition(said), _)) => match said.state {
+                Some(DeliveryState::Outcome(Outcome::Declared(_))) => false,
+                Some(DeliveryState::Outcome(Outcome::Rejected(Some(error)))) => {
+                    error.condition.0 != "amqp:transaction:unknown-id"
+                }
+                _ => true,
+            },
             _ => false,
         };
         if is_one {

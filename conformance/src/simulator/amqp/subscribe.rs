@@ -213,6 +213,7 @@ impl Client {
             declined: BTreeSet::new(),
             is_own: wanted.is_own,
         };
+        scene.model.subscriptions[consumer.id.0].of_amqp = true;
         let window = consumer.window;
         let name = Some(wanted.name).filter(|name| !name.is_empty());
         let (handle, name) = self.add_link(at, name, 0, Work::Consumes(consumer));

@@ -8,7 +8,7 @@ use super::say::Credit;
 use super::session::{self, Session};
 use crate::simulator::client::Scene;
 use crate::simulator::clock;
-use crate::simulator::limits::Limits;
+use crate::simulator::limits::{Limits, PRESSED};
 use crate::simulator::model::{AckMode, PlaceId, QUEUES, RETRIED, Sending, Shade};
 
 /// Messages nobody has dealt with above which producers hold back.
@@ -332,10 +332,15 @@ pub fn end(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
     if !client.transactions.is_empty() {
         return discharge(client, false, scene);
     }
-    // Of a full address that blocks nobody may be left to make room.
-    let blocks = scene.model.limits.as_ref().is_some_and(Limits::blocks);
+    // Of a full address nobody may be left to make room; one that refuses gives no credit either, as in Artemis.
+    let limits = scene.model.limits.as_ref();
+    let blocks = limits.is_some_and(Limits::blocks);
+    let refuses = limits.is_some_and(|limits| limits.refuses(Some(PRESSED)));
+    let may_be_full = |to: &To| blocks || refuses && matches!(to, To::One(Some(PRESSED)) | To::Any);
     let is_busy = |session: &Session| {
-        let waits = |link: &Link| link.producer().is_some() && link.credit() == 0 && !blocks;
+        let waits = |link: &Link| {
+            link.producer().is_some_and(|it| !may_be_full(&it.to)) && link.credit() == 0
+        };
         let drains = |link: &Link| link.consumer().is_some_and(|consumer| consumer.drains);
         let mut links = session.links.values();
         let is_answered = session.sent.is_empty() && session.awaited.is_empty();

@@ -5,6 +5,18 @@ use super::Violation;
 use crate::simulator::node::Speaks;
 use crate::simulator::{amqp, core};
 
+/// A node gives a message to a client of AMQP.
+///
+/// # Errors
+/// It does not serve any more.
+pub fn on_delivery(is_late: bool) -> Result<(), Violation> {
+    let what = "another broker serves, and this one delivers";
+    match is_late {
+        true => Err(Violation::new("late_answers", what.to_owned())),
+        false => Ok(()),
+    }
+}
+
 /// A broker that does not serve any more says something to a client.
 ///
 /// # Errors

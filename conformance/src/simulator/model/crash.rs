@@ -6,8 +6,13 @@ use super::{ConnectionNumber, Fate, Model};
 impl Model {
     /// The broker has ended, in order or not: whatever was not durable is in doubt.
     pub fn crashed(&mut self) {
-        for number in 0..self.connections.len() {
-            let connection = ConnectionNumber(number);
+        self.crashed_beside(&[]);
+    }
+
+    /// The same, while some connections lead to the other broker, which may serve by the time that it hears them.
+    pub fn crashed_beside(&mut self, elsewhere: &[ConnectionNumber]) {
+        let all = (0..self.connections.len()).map(ConnectionNumber);
+        for connection in all.filter(|it| !elsewhere.contains(it)) {
             self.ended(connection, false);
             self.noticed(connection);
         }

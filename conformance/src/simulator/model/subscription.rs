@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 
 use super::{Model, PlaceId, Shade, TransactionNumber, Uid};
 use crate::simulator::disk::SLOW_MAX;
+use crate::simulator::mqtt::SILENT_MAX;
 use crate::simulator::network::DELAY_MAX;
 use crate::simulator::settings::LARGE_FROM;
 
@@ -42,6 +43,8 @@ pub struct Subscription {
     pub live: bool,
     /// Its end was asked for, and what it held may go back at any moment.
     pub closing: bool,
+    /// What it is given waits for room in a session of AMQP.
+    pub of_amqp: bool,
     /// The last one seen, in its producer's order, by producer, its session and priority.
     pub last: BTreeMap<(ConnectionNumber, usize, u8), u64>,
 }
@@ -61,6 +64,7 @@ impl Subscription {
             selector,
             live: true,
             closing: false,
+            of_amqp: false,
             last: BTreeMap::new(),
         }
     }
@@ -99,6 +103,10 @@ impl Model {
     pub(super) fn delay_max(&mut self, subscription: SubscriptionId, uid: Uid, now: u64) -> u64 {
         /// What reading a body from a slow disk may take.
         const READING: u64 = SLOW_MAX + 100_000_000;
+        if self.replicated && self.subscriptions[subscription.0].of_amqp {
+            // The flow that makes room may stand behind a request that waits for a silent replica.
+            return DELAY_MAX + READING + SILENT_MAX;
+        }
         let connection = self.subscriptions[subscription.0].connection;
         let given_large = &mut self.connections[connection.0].given_large;
         if self.messages[uid.0].sending.size as u64 >= LARGE_FROM {

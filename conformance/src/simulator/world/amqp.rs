@@ -7,7 +7,7 @@ use crate::simulator::amqp::{self, workload};
 use crate::simulator::check::Violation;
 use crate::simulator::client::Scene;
 use crate::simulator::limits::Limits;
-use crate::simulator::network::{Direction, LinkId};
+use crate::simulator::network::{Direction, End, LinkId};
 use crate::simulator::random::Random;
 
 /// How they are numbered: behind all others.
@@ -177,14 +177,17 @@ impl World {
         &mut self,
         number: usize,
         id: LinkId,
-        cut: bool,
+        end: End,
     ) -> Result<(), Violation> {
         let client = &self.amqp.clients[number];
         if client.link != Some(id) {
             return Ok(());
         }
         let silent = client.stage != Stage::Closed;
-        if silent && !cut && self.machine.open && !self.machine.sends_away() {
+        // Who turned it away at the door may have begun to serve since.
+        let is_turned_away = client.stage == Stage::Connecting && end == End::Dismissed;
+        let is_owed_a_word = end != End::Cut && !is_turned_away;
+        if silent && is_owed_a_word && self.machine.open && !self.machine.sends_away() {
             let what = format!("amqp{number} was cut off without a word");
             return Err(Violation::new("amqp", what));
         }

@@ -354,7 +354,7 @@ impl World {
             (Speaks::Stomp, number) => self.stomp_closed(number, id, link.is_cut()),
             (Speaks::Mqtt, number) => self.mqtt_closed(number, id, link.end()),
             (Speaks::Core, number) => self.core_closed(number, id, link.is_cut()),
-            (Speaks::Amqp, number) => self.amqp_closed(number, id, link.is_cut()),
+            (Speaks::Amqp, number) => self.amqp_closed(number, id, link.end()),
         }
     }
 

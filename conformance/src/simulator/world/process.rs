@@ -102,7 +102,7 @@ impl World {
             self.model.one_crashed(connections);
         } else if self.other.is_none() || self.serving == Some(number) {
             self.serving = None;
-            self.model.crashed();
+            self.has_served(number);
         }
         for (id, _) in links {
             self.cut(id);
@@ -297,6 +297,7 @@ impl World {
                 self.is_still_to_answer(link, &bytes)?;
                 self.carry(link, Direction::Down, bytes);
             }
+            Deed::Deliver => check::late_answers::on_delivery(self.is_late())?,
             Deed::Close(link, orderly) => self.close(link, orderly),
             Deed::Open => return self.opened(),
             Deed::Exit(success) => self.exited(success),
@@ -317,7 +318,7 @@ impl World {
         let Some(link) = self.links.get_mut(&id) else {
             return;
         };
-        if self.model.is_live(link.connection) && !self.machine.sends_away() {
+        if self.model.is_live(link.connection) && self.machine.open && !self.machine.sends_away() {
             link.served();
         }
         // Whoever is away is not told.
@@ -357,8 +358,8 @@ impl World {
             self.serving = Some(self.machine.number);
             return self.counters.hit("pair.fork");
         }
-        if self.serving.replace(self.machine.number).is_some() {
-            self.model.crashed();
+        if let Some(before) = self.serving.replace(self.machine.number) {
+            self.has_served(before);
         }
         if let Some(other) = &mut self.other {
             other.open = false;
@@ -366,14 +367,22 @@ impl World {
         }
     }
 
+    /// A machine serves no more. Whoever is just knocking at the other one loses nothing by that.
+    fn has_served(&mut self, machine: usize) {
+        let elsewhere = self.links.values().filter(|link| link.machine != machine);
+        let elsewhere: Vec<_> = elsewhere.map(|link| link.connection).collect();
+        self.model.crashed_beside(&elsewhere);
+    }
+
+    /// Another broker serves.
+    fn is_late(&self) -> bool {
+        !self.model.forked && self.serving.is_some_and(|it| it != self.machine.number)
+    }
+
     /// Whoever is served elsewhere hears no more than that it is to go.
     fn is_still_to_answer(&self, id: LinkId, bytes: &[u8]) -> Result<(), Violation> {
-        let late = !self.model.forked
-            && self
-                .serving
-                .is_some_and(|serving| serving != self.machine.number);
         match self.links.get(&id) {
-            Some(link) if late => {
+            Some(link) if self.is_late() => {
                 let (speaks, _) = who(link.client);
                 check::late_answers::on_bytes(speaks, bytes)
             }

@@ -21,7 +21,9 @@ pub(super) const OPERATIONS: &[Operation<AddressId>] = &[
         call.engine.resume_address(id, call.turn);
         Ok(Json::Null)
     }),
-    operation("block", &[], |call, id, _| call.shut(id, true)),
+    operation("block", &[], |call, id, _| {
+        call.shut(id, true).map(|_| true.into())
+    }),
     operation("unblock", &[], |call, id, _| call.shut(id, false)),
     // Pages go as soon as nothing of them is left.
     operation("schedulePageCleanup", &[], |_, _, _| Ok(Json::Null)),

@@ -205,6 +205,7 @@ impl Call<'_, '_> {
 
     /// Closes a consumer, and tells its client.
     fn detach(&mut self, key: ConsumerKey) {
+        self.engine.close_terminus(key, self.turn);
         self.engine.close_consumer(key, false, self.turn);
         let refusal = Refusal::Unknown("consumer: it was closed by management");
         let event = Event::Detached(key.1, refusal);

@@ -66,7 +66,9 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
         sent.map(|sent| of.now.wall.saturating_sub(sent)).into()
     }),
     get("getFirstMessageAsJSON", |of| {
-        let map = first(of).map(|message| to_map(message, None));
+        let settings = of.engine.settings_for(&of.at.address);
+        let cut = settings.management_message_attribute_size_limit;
+        let map = first(of).map(|message| to_map(message, cut));
         Json::List(vec![map.into()]).to_string().into()
     }),
     get("getFirstMessageTimestamp", |of| {

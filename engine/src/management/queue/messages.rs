@@ -158,8 +158,9 @@ impl Call<'_, '_> {
     }
 
     fn first(&self, id: QueueId, part: Part) -> Outcome {
+        let cut = self.queue(id)?.1.management_message_attribute_size_limit;
         let entries = self.entries(id, part, None)?;
-        let first = entries.first().map(|entry| to_map(&entry.message, None));
+        let first = entries.first().map(|entry| to_map(&entry.message, cut));
         Ok(Json::from(first).to_string().into())
     }
 

@@ -219,7 +219,7 @@ fn an_address_that_is_blocked_makes_senders_wait_until_it_is_unblocked() {
     broker.send(2, message("orders", "0"), Some(Anycast));
     broker.told(2);
     let block = |broker: &mut Broker, how| broker.manage("address.orders", &Operation(how, ""));
-    assert_eq!(block(&mut broker, "block"), "null");
+    assert_eq!(block(&mut broker, "block"), "[true]");
     broker.send(2, message("orders", "1"), Some(Anycast));
     let told = broker.told(2);
     assert_eq!(told[0], r#"Blocked(AddressFull("orders"))"#, "{told:?}");

@@ -384,7 +384,8 @@ impl<'a> Field<'a> for Symbol<'a> {
     }
 }
 
-/// Any number of symbols [AMQP 1.4, `multiple`]: one stands alone, several in an array.
+/// Any number of symbols [AMQP 1.4, `multiple`]. One may stand alone, and is read so; written are arrays, as proton does: there
+/// are clients that read nothing else.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Symbols<'a>(pub Vec<&'a str>);
 
@@ -410,7 +411,6 @@ impl<'a> Field<'a> for Symbols<'a> {
     fn write(&self, out: &mut Encoder<'_>) -> bool {
         match self.0.as_slice() {
             [] => out.value(&Value::Null),
-            [one] => out.value(&Value::Symbol(one)),
             all => out.symbols(all),
         }
         !self.0.is_empty()

@@ -35,7 +35,7 @@ impl Session {
             // What was under way to a link that has been detached is for nobody [AMQP 2.6.5].
             Some(Link::Broken | Link::Leaving(..)) | None => return Ok(()),
             Some(Link::Attaching(attaching)) => {
-                attaching.is_overrun = true;
+                attaching.fault = Some(attach::overrun(handle));
                 return Ok(());
             }
             Some(Link::Sender(_)) => return Err(attach::overrun(handle)),
@@ -45,12 +45,9 @@ impl Session {
         if receiver.partial.is_some() {
             return self.continue_partial(handle, transfer, payload, talk);
         }
-        if transfer.resume {
-            // Nothing is kept of deliveries whose link has gone.
-            receiver.partial = transfer.more.then(|| Partial::unwanted(transfer));
-            return Ok(());
+        if !transfer.resume {
+            receiver.begin(transfer, handle)?;
         }
-        receiver.begin(handle)?;
         let number = transfer.delivery_id.unwrap_or(0);
         if !self.arrivals.may_follow(number) {
             let detail = "delivery-ids do not count up";
@@ -61,6 +58,9 @@ impl Session {
                 clause,
                 detail,
             ));
+        }
+        if transfer.resume {
+            return self.resume(handle, number, transfer, talk);
         }
         // Connected again, proton settles what it had sent before with a transfer of nothing: that is no message [AMQP 3.2].
         let is_void = transfer.settled && !transfer.more && payload.is_empty();
@@ -128,7 +128,7 @@ impl Session {
         Ok(())
     }
 
-    fn expect(&mut self, handle: u32, number: u32, transaction: Option<TransactionId>) {
+    pub(super) fn expect(&mut self, handle: u32, number: u32, transaction: Option<TransactionId>) {
         let arrival = Arrival {
             handle: Some(handle),
             transaction,
@@ -137,7 +137,7 @@ impl Session {
         self.arrivals.push(number, arrival);
     }
 
-    fn more_credit(&mut self, handle: u32, talk: &mut Talk<'_>) -> Result<(), Fault> {
+    pub(super) fn more_credit(&mut self, handle: u32, talk: &mut Talk<'_>) -> Result<(), Fault> {
         let (channel, id) = (self.channel, self.id);
         if let Some(Link::Receiver(receiver)) = self.link(handle) {
             receiver.ask_for_room(channel, handle, id, talk);
@@ -171,14 +171,14 @@ impl Session {
         payload: Payload<'_>,
         talk: &mut Talk<'_>,
     ) -> Result<(), Fault> {
-        let (channel, id) = (self.channel, self.id);
+        let place = self.place(handle);
         let Some(Link::Receiver(receiver)) = self.link(handle) else {
             return Ok(());
         };
         receiver.arrived(payload.len() as u64, !is_settled);
         match convert::message(payload, &receiver.target, talk.options, talk.now) {
             Ok((message, routing)) => {
-                let asked = Asked::Transfer(channel, number);
+                let asked = Asked::Transfer(place.channel, number);
                 let send = Send {
                     message,
                     retain: false,
@@ -188,8 +188,7 @@ impl Session {
                     upload: None,
                     ticket: (!is_settled).then(|| asked.ticket()),
                 };
-                receiver.ask_for_room(channel, handle, id, talk);
-                talk.ask(Command::Send(id, send));
+                receiver.send(number, send, place, talk);
                 Ok(())
             }
             Err(unfit) => self.unfit(handle, number, is_settled, transaction, &unfit, talk),
@@ -365,7 +364,7 @@ impl Session {
 
     /// The body of a message is on the disk: it is sent.
     pub(super) fn uploaded(&mut self, handle: u32, talk: &mut Talk<'_>) {
-        let (channel, id) = (self.channel, self.id);
+        let place = self.place(handle);
         let Some(Link::Receiver(receiver)) = self.link(handle) else {
             return;
         };
@@ -376,15 +375,14 @@ impl Session {
             return;
         };
         receiver.arrived(0, !partial.is_settled);
-        receiver.ask_for_room(channel, handle, id, talk);
         let mut send = upload.finish();
         send.transaction = partial.transaction;
+        let asked = Asked::Transfer(place.channel, partial.number);
+        send.ticket = (!partial.is_settled).then(|| asked.ticket());
+        receiver.send(partial.number, send, place, talk);
         if partial.is_settled {
             self.arrivals.take_one(partial.number);
-        } else {
-            send.ticket = Some(Asked::Transfer(channel, partial.number).ticket());
         }
-        talk.ask(Command::Send(id, send));
     }
 
     pub(super) fn upload_failed(&mut self, handle: u32, refusal: &Refusal, talk: &mut Talk<'_>) {
@@ -466,6 +464,10 @@ impl Session {
         let Some(arrival) = self.arrivals.take_one(number) else {
             return;
         };
+        if *refusal == Refusal::LinkStolen {
+            // It has no outcome: its client sends it again where the link is now.
+            return;
+        }
         // The engine knows of what was sent, and not of what was to be.
         fail(arrival.transaction, refusal, talk);
         let condition = refusal::condition(refusal);
@@ -476,8 +478,11 @@ impl Session {
             return say_outcome(self.channel, number, true, &rejected, talk);
         };
         let fault = Fault::refused(Scope::Link(handle), condition, refusal.to_string());
+        self.drain(handle, refusal, talk);
         let passes = talk.options.modified_for_transient_errors && refusal::passes(refusal);
+        let place = self.place(handle);
         if let Some(Link::Receiver(receiver)) = self.link(handle) {
+            receiver.forget(number, place, talk);
             if let Some(partial) = &mut receiver.partial
                 && partial.number == number
                 && !partial.has_ended()
@@ -499,6 +504,21 @@ impl Session {
         }
         // Nothing of this can fail.
         let _ = self.more_credit(handle, talk);
+    }
+
+    /// An address is full: its sender is not to go on until there is room.
+    fn drain(&mut self, handle: u32, refusal: &Refusal, talk: &mut Talk<'_>) {
+        let (channel, session) = (self.channel, self.id);
+        let Refusal::AddressFull(full) = refusal else {
+            return;
+        };
+        if talk.options.drain_when_full
+            && let Some(Link::Receiver(receiver)) = self.link(handle)
+            && receiver.drain(full, channel, handle, session, talk)
+        {
+            let state = receiver.state(handle);
+            self.say_flow(&state, talk);
+        }
     }
 
     /// A transaction has ended, or could not be committed.
@@ -551,16 +571,8 @@ fn terms_of(
     let Some(DeliveryState::Transactional { txn_id, .. }) = &transfer.state else {
         return Ok(None);
     };
-    match talk.transactions.named(txn_id) {
-        Some(transaction) => Ok(Some(transaction)),
-        None => {
-            let detail = "no such transaction is open";
-            let scope = Scope::Link(handle);
-            Err(Fault::refused(
-                scope,
-                condition::TRANSACTION_UNKNOWN,
-                detail,
-            ))
-        }
-    }
+    let transaction = talk.transactions.named(txn_id);
+    transaction
+        .map(Some)
+        .ok_or_else(|| transactions::unknown(Scope::Link(handle)))
 }

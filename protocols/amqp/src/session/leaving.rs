@@ -2,19 +2,19 @@
 //! Messages for the client: from the engine's delivery to what the client says of them [AMQP 2.6.12, 2.7.6].
 
 use bytes::Bytes;
-use hind_engine::command::{
-    Command, ConsumerCommand, Deliveries as Chosen, Outcome as Fate, Settle,
-};
+use hind_engine::command::{ConsumerCommand, Deliveries as Chosen, Outcome as Fate, Settle};
 use hind_engine::event::{Delivery, Refusal};
-use hind_engine::id::{ConsumerId, DownloadId};
+use hind_engine::id::{ConsumerId, DeliveryId, DownloadId, TransactionId};
 
-use super::{Arrival, Departure, Link, Session};
+use super::{Departure, Link, Part, Session};
 use crate::codec::{DeliveryState, Disposition, Role};
 use crate::fault::{Fault, Scope, condition};
 use crate::outbox::{Next, Sent, Way};
-use crate::settle::Ruling;
+use crate::sender::Sender;
+use crate::settle::{Ruling, decide};
 use crate::talk::Talk;
 use crate::ticket::Asked;
+use crate::{delivery, transactions};
 
 impl Session {
     /// A message for one of the links; for one that is gone it is dropped, the engine takes it back.
@@ -32,16 +32,49 @@ impl Session {
         let Some(Link::Sender(sender)) = self.link(handle) else {
             return;
         };
+        if let Some(max) = sender.message_size_max
+            && let length = delivery::length(&delivery, talk.now)
+            && length > max
+        {
+            // It goes back to its queue with the link: others may take it [AMQP 2.7.3].
+            let detail = format!("a message has {length} bytes, and max-message-size is {max}");
+            let fault = Fault::refused(
+                Scope::Link(handle),
+                condition::MESSAGE_SIZE_EXCEEDED,
+                detail,
+            );
+            return self.cut_link(handle, &fault, talk);
+        }
         sender.sent();
-        let is_settled = sender.is_settled;
+        let (consumer, is_settled) = (sender.consumer, sender.is_settled);
+        let is_on_queue = delivery.delivery != DeliveryId(0);
+        let kept = sender.kept.filter(|_| is_on_queue);
+        let is_resumed = kept.is_some_and(|(_, last)| delivery.delivery <= last);
+        let is_open = |id: &TransactionId| is_on_queue && talk.transactions.is_open(*id);
+        let transaction = sender.acquires.filter(|id| !is_resumed && is_open(id));
+        if let Some(transaction) = transaction {
+            talk.transactions.enlist(transaction, self.channel);
+        }
         let departure = Departure {
             handle,
             delivery: delivery.delivery,
+            message: delivery.message.id,
+            part: transaction.map_or(Part::None, Part::Acquired),
         };
-        let way = Way { handle, is_settled };
+        let is_in_memory = delivery.message.body.large().is_none();
+        let way = Way {
+            handle,
+            is_settled,
+            transaction,
+            tag: kept.map(|(tags, _)| tags.of(delivery.delivery)),
+            is_resumed,
+        };
         let (Sent::Whole(number) | Sent::Begun(number)) = self.outbox.send(delivery, way, talk);
         if !is_settled {
             self.unsettled.push(number, departure);
+        } else if is_on_queue && (is_in_memory || transaction.is_some()) {
+            let accept = decide(departure.delivery, Fate::Accepted, transaction);
+            talk.ask_of(consumer, accept);
         }
     }
 
@@ -64,20 +97,20 @@ impl Session {
 
     /// The body of a message cannot be read on.
     pub fn download_failed(&mut self, id: DownloadId, talk: &mut Talk<'_>) {
-        if let Some((way, number, has_begun)) = self.outbox.fail(id) {
+        if let Some(number) = self.outbox.fail(id) {
             // The engine has settled it.
             self.unsettled.take_one(number);
-            if !has_begun && let Some(Link::Sender(sender)) = self.link(way.handle) {
-                sender.lost(talk);
-            }
         }
         self.go_on(talk);
     }
 
-    /// A consumer is gone: its queue was deleted, or an operator has closed it.
+    /// A consumer is gone: its queue was deleted, or an operator has closed it. Or a link is stolen.
     pub fn detached(&mut self, consumer: ConsumerId, refusal: &Refusal, talk: &mut Talk<'_>) {
         let handle = consumer.0 as u32;
-        if let Some(Link::Sender(_)) = self.link(handle) {
+        if self
+            .link(handle)
+            .is_some_and(|link| matches!(link, Link::Sender(_)) || link.is_kept())
+        {
             let condition = match refusal {
                 Refusal::QueueMissing(_) | Refusal::AddressMissing(_) => {
                     condition::RESOURCE_DELETED
@@ -125,60 +158,20 @@ impl Session {
             // Nothing has been decided.
             return Ok(());
         }
-        let (channel, links) = (self.channel, &self.links);
-        let commands = &mut talk.out.commands;
-        let settle = |number, departure: Departure| {
-            let Some(Some(Link::Sender(sender))) = links.get(departure.handle as usize) else {
-                return;
-            };
-            let ruling = ruling.unwrap_or_else(|| Ruling::by_default(sender.default_outcome));
-            if ruling.not_here && ruling.fate != Fate::Accepted {
-                let decline = ConsumerCommand::Decline(departure.delivery);
-                commands.push(Command::Consumer(sender.consumer, decline));
-            }
-            let asked = Asked::Settle(channel, number, ruling.verdict);
-            let is_awaited = !disposition.settled && transaction.is_none();
-            let settle = Settle {
-                deliveries: Chosen::One(departure.delivery),
-                outcome: ruling.fate,
-                transaction,
-                ticket: is_awaited.then(|| asked.ticket()),
-            };
-            let settle = ConsumerCommand::Settle(settle);
-            commands.push(Command::Consumer(sender.consumer, settle));
+        let word = Word {
+            channel: self.channel,
+            ruling,
+            transaction,
+            is_settled: disposition.settled,
         };
-        if first == last {
-            if let Some(departure) = self.unsettled.take_one(first) {
-                let mut settle = settle;
-                settle(first, departure);
-            }
-        } else {
-            self.unsettled.take(first, last, |_, _| true, settle);
-        }
-        if transaction.is_some() && !disposition.settled {
-            // The commit decides, and nobody need remember the deliveries until then [AMQP 4.4.4].
-            let settled = Disposition {
-                role: Role::Sender,
-                settled: true,
-                ..disposition.clone()
-            };
-            talk.say(channel, &settled);
-        }
+        let links = &self.links;
+        let is_over = |number, departure: &mut Departure| match links.get(departure.handle as usize)
+        {
+            Some(Some(Link::Sender(sender))) => word.apply(number, departure, sender, talk),
+            _ => true,
+        };
+        self.unsettled.take(first, last, is_over, |_, _| {});
         Ok(())
-    }
-
-    /// Messages that have their outcome are forgotten, and make room for others.
-    fn settled_by_sender(&mut self, first: u32, last: u32, talk: &mut Talk<'_>) {
-        let (channel, id, links) = (self.channel, self.id, &mut self.links);
-        let is_answered = |_, arrival: &Arrival| arrival.is_answered;
-        self.arrivals.take(first, last, is_answered, |_, arrival| {
-            if let Some(handle) = arrival.handle
-                && let Some(Some(Link::Receiver(receiver))) = links.get_mut(handle as usize)
-            {
-                receiver.answered();
-                receiver.ask_for_room(channel, handle, id, talk);
-            }
-        });
     }
 
     fn unknown_transaction(&mut self, first: u32) -> Result<(), Fault> {
@@ -187,11 +180,58 @@ impl Session {
             .get_mut(first)
             .map(|departure| departure.handle);
         let scope = handle.map_or(Scope::Session, Scope::Link);
-        let detail = "no such transaction is open";
-        Err(Fault::refused(
-            scope,
-            condition::TRANSACTION_UNKNOWN,
-            detail,
-        ))
+        Err(transactions::unknown(scope))
+    }
+}
+
+/// What a client says of some deliveries.
+struct Word {
+    channel: u16,
+    ruling: Option<Ruling>,
+    transaction: Option<TransactionId>,
+    is_settled: bool,
+}
+
+impl Word {
+    /// Tells the engine of one of them. Whether nothing is to be remembered of it.
+    fn apply(
+        &self,
+        number: u32,
+        departure: &mut Departure,
+        sender: &Sender,
+        talk: &mut Talk<'_>,
+    ) -> bool {
+        let transaction = departure.part.transaction(self.transaction, talk);
+        if let Part::Retired { .. } = departure.part {
+            return self.is_settled;
+        }
+        let ruling = self
+            .ruling
+            .unwrap_or_else(|| Ruling::by_default(sender.default_outcome));
+        if ruling.not_here && ruling.fate != Fate::Accepted {
+            talk.ask_of(
+                sender.consumer,
+                ConsumerCommand::Decline(departure.delivery),
+            );
+        }
+        let asked = Asked::Settle(self.channel, number, ruling.verdict);
+        let is_awaited = !self.is_settled && transaction.is_none();
+        let settle = Settle {
+            deliveries: Chosen::One(departure.delivery),
+            outcome: departure.part.fate(ruling.fate),
+            transaction,
+            ticket: is_awaited.then(|| asked.ticket()),
+        };
+        talk.ask_of(sender.consumer, ConsumerCommand::Settle(settle));
+        let Some(transaction) = transaction.filter(|_| !self.is_settled) else {
+            return true;
+        };
+        talk.transactions.enlist(transaction, self.channel);
+        departure.part = Part::Retired {
+            transaction,
+            verdict: ruling.verdict,
+            is_acquired: departure.part == Part::Acquired(transaction),
+        };
+        false
     }
 }

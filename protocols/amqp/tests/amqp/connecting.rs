@@ -128,7 +128,7 @@ fn amqp_2_4_1_open_is_answered_with_open() {
     talk.hears([]);
     talk.agrees();
     talk.hears([
-        "open channel=0 container-id=localhost max-frame-size=131072 channel-max=65535 idle-time-out=30000 \
+        "open channel=0 container-id=node max-frame-size=131072 channel-max=65535 idle-time-out=30000 \
             offered-capabilities=[sole-connection-for-container,DELAYED_DELIVERY,SHARED-SUBS,ANONYMOUS-RELAY]",
     ]);
 }

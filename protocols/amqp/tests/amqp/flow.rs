@@ -1,9 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Credit of links, in both directions.
 
+use std::time::Duration;
+
+use hind_amqp::Options;
 use hind_amqp::codec::{Begin, Flow, Transfer};
 use hind_engine::command::{Command, ConsumerCommand, Credit, SessionCommand};
 use hind_engine::event::Refusal;
+use hind_engine::id::Ticket;
 
 use crate::talk::{
     Talk, begin, flow, frame, message, open, opened, receives_from, sends_to, text, ticket,
@@ -72,13 +76,93 @@ fn credit_waits_until_there_is_room() {
     let target = talk.asked_one();
     talk.done(ticket(&target));
     talk.hears(["attach"]);
-    let Command::Session(_, SessionCommand::Room { address, ticket }) = talk.asked_one() else {
+    let Command::Session(
+        _,
+        SessionCommand::Room {
+            address, ticket, ..
+        },
+    ) = talk.asked_one()
+    else {
         panic!("expected a question for room");
     };
     assert_eq!(&*address, "orders");
     // An address that refuses does so message by message.
     talk.refuse(Some(ticket), Refusal::AddressFull(address));
     talk.hears(["flow link-credit=1000"]);
+}
+
+/// A client that has sent one message, with credit for three, to an address that is full. What it waits for.
+fn refused(options: Options) -> (Talk, Option<Ticket>) {
+    let credits = 3;
+    let low_credits = 1;
+    let idle_time_out = None;
+    let options = Options {
+        credits,
+        low_credits,
+        idle_time_out,
+        ..options
+    };
+    let mut talk = Talk::with(options).open(&open()).begin(&begin());
+    talk.attach(&sends_to("orders", 0));
+    talk.said();
+    talk.sends(&transfer(0), &text("x"));
+    let send = talk.asked_send();
+    talk.refuse(send.ticket, Refusal::AddressFull("orders".into()));
+    let room = talk.asked().iter().find_map(ticket);
+    (talk, room)
+}
+
+#[test]
+fn amqp_2_6_7_a_full_address_takes_the_credit_back() {
+    let (mut talk, room) = refused(Options::default());
+    talk.hears([
+        "flow delivery-count=1 link-credit=2 drain",
+        "disposition state=rejected(amqp:resource-limit-exceeded)",
+    ]);
+    // One more was on its way.
+    talk.sends(&transfer(1), &text("x"));
+    let send = talk.asked_send();
+    talk.refuse(send.ticket, Refusal::AddressFull("orders".into()));
+    talk.hears(["disposition state=rejected(amqp:resource-limit-exceeded)"]);
+    talk.says(&credit(3, 0));
+    assert!(talk.said().is_empty());
+    assert!(talk.asked().is_empty());
+    talk.done(room);
+    talk.hears(["flow delivery-count=3 link-credit=3 !drain"]);
+    talk.passes(Duration::from_secs(600));
+    assert!(talk.said().is_empty());
+}
+
+#[test]
+fn a_client_that_keeps_its_credit_goes_on_when_there_is_room() {
+    let (mut talk, room) = refused(Options::default());
+    talk.said();
+    talk.done(room);
+    talk.hears(["flow delivery-count=1 link-credit=3 !drain"]);
+}
+
+#[test]
+fn a_client_that_keeps_its_credit_for_too_long_loses_its_link() {
+    let drain_time_out = Some(Duration::from_secs(5));
+    let (mut talk, _) = refused(Options {
+        drain_time_out,
+        ..Options::default()
+    });
+    talk.said();
+    talk.passes(Duration::from_secs(4));
+    assert!(talk.said().is_empty());
+    talk.passes(Duration::from_secs(1));
+    talk.hears(["detach closed error=amqp:link:detach-forced"]);
+}
+
+#[test]
+fn credit_stays_if_the_acceptor_says_so() {
+    let drain_when_full = false;
+    let (mut talk, _) = refused(Options {
+        drain_when_full,
+        ..Options::default()
+    });
+    talk.hears(["disposition state=rejected(amqp:resource-limit-exceeded)"]);
 }
 
 #[test]

@@ -16,15 +16,17 @@ use hind_amqp::codec::{
 };
 use hind_amqp::{Connection, Options};
 use hind_engine::command::{Command, ConsumerCommand, DownloadCommand, UploadCommand};
-use hind_engine::event::{Delivery, Event, Refusal};
+use hind_engine::event::{Answer, Delivery, Event, Refusal};
 use hind_engine::id::{ConsumerId, DeliveryId, DownloadId, LargeId, Ticket};
 use hind_engine::message::{Kind, LargeBody, Message};
 use hind_engine::protocol::{Close as Closing, Connection as _, Outbound};
 use hind_engine::security::user::Identity;
+use hind_engine::terminus::{self, Resumed, TerminusCommand};
 use hind_engine::time::Now;
 
+use crate::resuming::kept;
 use crate::talk::{
-    begin, detach, flow, frame, link, message, open, part, receives_from, sends_to, settles,
+    begin, detach, flow, frame, link, map, message, open, part, receives_from, sends_to, settles,
     ticket, transfer, transferred,
 };
 use crate::words::Said;
@@ -145,6 +147,10 @@ impl Client {
                 ..link(Role::Sender, handle)
             },
         };
+        if random.once_in(4) {
+            attach = kept(attach, "session-end", 5);
+            attach.unsettled = random.once_in(2).then(|| map(1, b"\xa0\x03tag\x40"));
+        }
         attach.snd_settle_mode = random.one(&[None, None, Some(0), Some(1), Some(2)]);
         attach.rcv_settle_mode = random.one(&[None, None, Some(0), Some(1)]);
         attach
@@ -201,6 +207,9 @@ impl Client {
             link_credit: Some(random.below(20)),
             drain: random.once_in(4),
             echo: random.once_in(4),
+            properties: random
+                .once_in(12)
+                .then(|| map(1, b"\xa3\x06txn-id\xa0\x08\0\0\0\0\0\0\0\x01")),
             ..flow()
         }
     }
@@ -243,7 +252,11 @@ fn disposition(random: &mut Random) -> Disposition<'static> {
         }),
     };
     let last = first.wrapping_add(random.below(10)).wrapping_sub(1);
-    let mut disposition = settles(first, last, outcome);
+    let mut disposition = settles(first, last, outcome.clone());
+    if random.once_in(12) {
+        let (txn_id, outcome) = (&[0, 0, 0, 0, 0, 0, 0, 1], Some(outcome));
+        disposition.state = Some(DeliveryState::Transactional { txn_id, outcome });
+    }
     disposition.settled = !random.once_in(4);
     disposition.role = random.one(&[Role::Receiver, Role::Receiver, Role::Sender]);
     disposition
@@ -264,6 +277,8 @@ enum Owed {
     Answer(Ticket),
     /// The same, and the consumer is there from then on.
     Consumer(Ticket, ConsumerId),
+    /// The same for a link whose terminus is kept.
+    Terminus(Ticket, ConsumerId),
     Event(Event),
 }
 
@@ -285,7 +300,7 @@ struct Case {
 impl Case {
     fn new() -> Self {
         Self {
-            machine: Connection::new(Arc::new(Options::default()), 1),
+            machine: Connection::new(Arc::new(Options::default()), "node".into(), 1),
             now: Now::default(),
             out: Outbound::default(),
             said: Vec::new(),
@@ -348,6 +363,12 @@ impl Case {
                 self.owed.push_back(Owed::Consumer(open.ticket, consumer));
                 return;
             }
+            Command::Terminus(link, TerminusCommand::Attach(attach)) => {
+                if let terminus::End::Source(_) = attach.end {
+                    self.consumers.insert(link, (0, false));
+                }
+                self.owed.push_back(Owed::Terminus(attach.ticket, link));
+            }
             Command::Consumer(consumer, ConsumerCommand::Credit(credit)) => {
                 self.consumers.entry(consumer).or_default().0 += credit.messages;
             }
@@ -391,6 +412,16 @@ impl Case {
                     *is_there = true;
                 }
                 self.tell(Event::Done(ticket));
+            }
+            Some(Owed::Terminus(ticket, link)) => {
+                self.consumers.entry(link).and_modify(|it| it.1 = true);
+                let resumed = Resumed {
+                    unsettled: vec![b"tag"[..].into()],
+                    is_incomplete: random.once_in(8),
+                    last: DeliveryId(self.delivered + 2),
+                    ..Resumed::default()
+                };
+                self.tell(Event::Answer(ticket, Box::new(Answer::Terminus(resumed))));
             }
             Some(Owed::Event(event)) => self.tell(event),
             None => {}

@@ -2,7 +2,7 @@
 //! Attaching and detaching links.
 
 use hind_amqp::codec::{Attach, Flow, Role, Source, Symbols, Value};
-use hind_engine::command::{Command, ConsumerCommand, ResourceCommand};
+use hind_engine::command::{Command, ConsumerCommand, ResourceCommand, Settling};
 use hind_engine::event::{Answer, Event, QueueFacts, Refusal};
 use hind_engine::id::ConsumerId;
 use hind_engine::security::permissions::Permission;
@@ -302,4 +302,33 @@ fn who_leaves_before_the_link_is_there_is_answered_twice() {
     ));
     talk.deliver(0, message("late"));
     talk.hears([]);
+}
+
+#[test]
+fn amqp_2_7_3_a_message_above_max_message_size_stays_on_its_queue() {
+    let mut talk = Talk::receiving();
+    talk.deliver(0, message("fits"));
+    let max_message_size = Some(talk.said_one().payload.len() as u64);
+    for snd_settle_mode in [None, Some(1)] {
+        let mut talk = Talk::begun();
+        let asked = talk.attach(&Attach {
+            max_message_size,
+            snd_settle_mode,
+            ..receives_from("orders", 0)
+        });
+        assert_eq!(opened(&asked).settling, Settling::ByDelivery);
+        talk.gives(0, 10);
+        talk.deliver(0, message("fits"));
+        talk.hears(["transfer body=fits"]);
+        assert_eq!(
+            talk.asked_settles().len(),
+            usize::from(snd_settle_mode.is_some())
+        );
+        talk.deliver(0, message("fits!"));
+        talk.hears(["detach closed error=amqp:link:message-size-exceeded"]);
+        assert!(matches!(
+            talk.asked_one(),
+            Command::Consumer(_, ConsumerCommand::Close(_))
+        ));
+    }
 }

@@ -7,6 +7,7 @@ mod fuzz;
 mod links;
 mod messaging;
 mod recorded;
+mod resuming;
 mod sasl;
 mod sessions;
 mod settlement;

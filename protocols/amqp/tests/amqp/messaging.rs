@@ -301,7 +301,7 @@ fn amqp_3_5_3_the_source_lists_its_outcomes() {
         (vec![], all),
         (
             vec!["amqp:accepted:list", "unheard-of"],
-            "attach source.outcomes=amqp:accepted:list",
+            "attach source.outcomes=[amqp:accepted:list]",
         ),
     ] {
         let source = Source {
@@ -333,7 +333,6 @@ fn amqp_3_5_5_a_durable_subscription_keeps_its_messages() {
             address: Some(Value::String("news")),
             durable,
             expiry_policy: Some(Symbol("link-detach")),
-            timeout: Some(60),
             ..source()
         };
         let mut talk = Talk::begun();
@@ -370,7 +369,8 @@ fn amqp_2_6_3_a_subscription_is_found_by_its_name() {
         if is_there {
             talk.hears([
                 "attach source.address=c.link source.durable=2 source.expiry-policy=never \
-                    source.filter=[jms-selector:selector(a=1)] source.capabilities=topic",
+                    source.filter=[apache.org:selector-filter:string:selector(a=1)] \
+                    source.capabilities=[topic]",
             ]);
         } else {
             talk.hears(["attach !source", "detach closed error=amqp:not-found"]);

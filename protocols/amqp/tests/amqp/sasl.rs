@@ -56,9 +56,9 @@ fn is_turned_away(mut talk: Talk, outcome: &str) {
 fn amqp_5_3_a_header_of_sasl_is_answered_with_the_mechanisms() {
     for (configured, told) in [
         ("PLAIN,ANONYMOUS", "[PLAIN,ANONYMOUS]"),
-        ("EXTERNAL", "EXTERNAL"),
+        ("EXTERNAL", "[EXTERNAL]"),
         // Nobody has what this takes; but the list is never empty.
-        ("SCRAM-SHA-256", "ANONYMOUS"),
+        ("SCRAM-SHA-256", "[ANONYMOUS]"),
     ] {
         let options = Options::parse([("saslMechanisms", configured)]);
         let mut talk = Talk::with(options.expect("a valid parameter"));

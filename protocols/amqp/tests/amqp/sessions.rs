@@ -311,3 +311,23 @@ fn a_part_of_nothing_does_not_bring_the_session_down() {
     talk.sends(&part(), &text("x"));
     talk.hears(["detach closed error=amqp:invalid-field"]);
 }
+
+#[test]
+fn a_message_that_goes_with_its_link_before_it_has_begun_leaves_no_gap_in_the_numbers() {
+    let mut talk = Talk::receiving();
+    talk.attach(&receives_from("orders", 1));
+    talk.gives(1, 10);
+    talk.says(&Flow {
+        incoming_window: 1,
+        ..flow()
+    });
+    for (handle, body) in [(0, "a"), (1, "never"), (0, "b")] {
+        talk.deliver(handle, message(body));
+    }
+    talk.says(&detach(1, true));
+    talk.says(&flow());
+    talk.hears([
+        "transfer delivery-id=0 body=a",
+        "transfer delivery-id=1 body=b",
+    ]);
+}

@@ -24,6 +24,7 @@ use hind_engine::message::{Kind, Message};
 use hind_engine::protocol::{Close, Connection as _, Login, Outbound, PeerViolation};
 use hind_engine::queue::QueueOptions;
 use hind_engine::security::user::Identity;
+use hind_engine::terminus::TerminusCommand;
 use hind_engine::time::{Instant, Now};
 
 use crate::words::Said;
@@ -53,7 +54,7 @@ impl Talk {
 
     pub fn with(options: Options) -> Self {
         Self {
-            machine: Connection::new(Arc::new(options), 0x1234_5678_9abc_def0),
+            machine: Connection::new(Arc::new(options), "node".into(), 0x1234_5678_9abc_def0),
             now: Now {
                 monotonic: Instant::from_nanos(0),
                 wall: WALL,
@@ -364,6 +365,7 @@ pub fn ticket(command: &Command) -> Option<Ticket> {
             _ => None,
         },
         Command::Send(_, send) => send.ticket,
+        Command::Terminus(_, TerminusCommand::Send(_, _, send)) => send.ticket,
         Command::Upload(_, UploadCommand::End { ticket, .. }) => Some(*ticket),
         Command::Consumer(_, command) => match command {
             ConsumerCommand::Open(open) | ConsumerCommand::Reopen(open) => Some(open.ticket),

@@ -97,6 +97,40 @@ fn retires<'a>(delivery: u32, txn_id: &'a [u8], outcome: Outcome<'a>) -> Disposi
     }
 }
 
+/// It is accepted then, and the client does not forget it yet.
+fn retires_unsettled(delivery: u32, txn_id: &[u8]) -> Disposition<'_> {
+    Disposition {
+        settled: false,
+        ..retires(delivery, txn_id, Outcome::Accepted)
+    }
+}
+
+/// The client gives credit for messages in a transaction, and has room for so many transfers from the first on.
+fn acquires(handle: u32, txn_id: &[u8], incoming_window: u32) -> Vec<u8> {
+    let pair = [b"\xa3\x06txn-id\xa0\x08", txn_id].concat();
+    let flow = Flow {
+        handle: Some(handle),
+        properties: Some(map(1, &pair)),
+        link_credit: Some(10),
+        incoming_window,
+        ..flow()
+    };
+    frame(0, &flow)
+}
+
+/// A [`client`] that has acquired its deliveries 3 and 4 in its transaction, and has accepted the first of them.
+fn acquirer() -> Talk {
+    let mut talk = client();
+    talk.writes(&acquires(1, ONE, 1000));
+    for _ in 0..2 {
+        talk.deliver(1, message("x"));
+        talk.hears(["transfer !settled state=transactional(0000000000000001) body=x"]);
+    }
+    talk.says(&retires_unsettled(3, ONE));
+    assert_eq!(retired(&talk.agrees()), [(Some(1), Fate::Accepted)]);
+    talk
+}
+
 /// How transactions were ended by these.
 fn ends(commands: &[Command]) -> Vec<(u64, &'static str)> {
     let all = commands.iter();
@@ -316,21 +350,39 @@ fn amqp_4_4_2_what_is_retired_goes_with_the_commit() {
 }
 
 #[test]
-fn amqp_4_4_2_after_a_rollback_deliveries_are_back_in_the_queue() {
+fn amqp_4_4_2_after_a_rollback_an_unsettled_delivery_is_still_the_clients() {
     let mut talk = client();
-    let settled = false;
-    talk.says(&Disposition {
-        settled,
-        ..retires(0, ONE, Outcome::Accepted)
-    });
-    // The broker settles at once, so that nobody waits for what becomes of the delivery afterwards.
-    talk.hears([
-        "disposition role=sender first=0 settled state=transactional(0000000000000001,accepted)",
-    ]);
-    talk.writes(&discharge(1, ONE, true));
+    talk.says(&retires_unsettled(0, ONE));
+    talk.says(&retires(1, ONE, Outcome::Accepted));
+    talk.says(&retires_unsettled(2, ONE));
     talk.agrees();
-    talk.says(&settles(0, 0, Outcome::Accepted));
-    assert!(talk.asked().is_empty());
+    talk.writes(&discharge(1, ONE, true));
+    let asked = talk.agrees();
+    let Command::Transaction(_, TransactionCommand::Withdraw(back)) = &asked[0] else {
+        panic!("expected them to be taken out first: {asked:?}");
+    };
+    assert!(back.iter().map(|(_, delivery, _)| delivery.0).eq([1, 3]));
+    assert_eq!(ends(&asked), [(1, "rolled back")]);
+    talk.hears(["disposition role=receiver first=1 state=accepted"]);
+    talk.says(&settles(0, 1, Outcome::Accepted));
+    talk.says(&settles(2, 2, Outcome::Released));
+    assert_eq!(
+        talk.asked_settles(),
+        [(1, Fate::Accepted), (3, Fate::Failed)]
+    );
+}
+
+#[test]
+fn amqp_4_4_4_what_is_retired_unsettled_is_settled_when_the_commit_is_durable() {
+    let mut talk = client();
+    talk.says(&retires_unsettled(0, ONE));
+    talk.writes(&discharge(1, ONE, false));
+    talk.hears([]);
+    assert_eq!(retired(&talk.agrees()), [(Some(1), Fate::Accepted)]);
+    talk.hears([
+        "disposition role=sender first=0 settled state=accepted",
+        "disposition role=receiver first=1 state=accepted",
+    ]);
 }
 
 #[test]
@@ -391,19 +443,108 @@ fn amqp_4_4_2_a_delivery_is_in_one_transaction() {
 }
 
 #[test]
-fn amqp_4_4_3_no_messages_are_acquired_in_a_transaction() {
-    let mut txn_id = vec![0xa3, 6];
-    txn_id.extend(b"txn-id\xa0\x08");
-    txn_id.extend(ONE);
-    let (handle, properties) = (Some(1), Some(map(1, &txn_id)));
+fn amqp_4_4_3_what_is_acquired_is_the_clients_after_the_commit() {
+    let mut talk = acquirer();
+    talk.writes(&discharge(1, ONE, false));
+    assert_eq!(retired(&talk.agrees()), []);
+    talk.hears([
+        "disposition role=sender first=3 settled state=accepted",
+        "disposition role=receiver first=1 state=accepted",
+    ]);
+    talk.says(&settles(4, 4, Outcome::Accepted));
+    assert_eq!(retired(&talk.agrees()), [(None, Fate::Accepted)]);
+    // The credit stays, the transaction does not.
+    talk.deliver(1, message("x"));
+    talk.hears(["transfer !state"]);
+}
+
+#[test]
+fn amqp_4_4_3_what_is_acquired_goes_back_however_the_transaction_fails() {
+    let failures: [fn(&mut Talk); 3] = [
+        |talk| talk.writes(&discharge(1, ONE, true)),
+        |talk| talk.says(&detach(9, true)),
+        |talk| {
+            talk.writes(&discharge(1, ONE, false));
+            let commit = talk.asked_one();
+            talk.refuse(ticket(&commit), Refusal::Incomplete);
+        },
+    ];
+    for fail in failures {
+        let mut talk = acquirer();
+        fail(&mut talk);
+        // The other one is in the transaction's hands.
+        assert_eq!(retired(&talk.agrees()), [(None, Fate::Failed)]);
+        let said = talk.said();
+        let settled = said
+            .iter()
+            .filter(|it| it.is("disposition role=sender settled state=modified"));
+        assert!(settled.map(|it| it.get("first")).eq([Some("3"), Some("4")]));
+        talk.says(&settles(3, 4, Outcome::Accepted));
+        assert_eq!(talk.asked(), []);
+    }
+}
+
+#[test]
+fn amqp_4_4_3_a_rollback_aborts_what_has_not_gone_out() {
     let mut talk = client();
-    talk.says(&Flow {
-        handle,
-        properties,
-        link_credit: Some(1),
-        ..flow()
+    talk.writes(&acquires(1, ONE, 3));
+    talk.deliver(1, message("x"));
+    talk.writes(&discharge(1, ONE, true));
+    assert_eq!(retired(&talk.agrees()), [(None, Fate::Failed)]);
+    talk.hears(["disposition role=receiver first=1"]);
+    talk.says(&flow());
+    talk.deliver(1, message("y"));
+    talk.hears([
+        "transfer delivery-id=3 aborted !body",
+        "transfer delivery-id=4 body=y",
+    ]);
+}
+
+#[test]
+fn amqp_4_4_3_nothing_is_acquired_in_an_unknown_transaction() {
+    let mut talk = client();
+    talk.writes(&acquires(1, TWO, 1000));
+    talk.hears(["detach handle=1 closed error=amqp:transaction:unknown-id"]);
+}
+
+#[test]
+fn amqp_4_4_4_the_outcome_of_what_is_acquired_is_in_the_same_transaction() {
+    let mut talk = acquirer();
+    talk.writes(&asks(1, &value(&DECLARE)));
+    talk.agrees();
+    talk.says(&retires(4, TWO, Outcome::Accepted));
+    let asked = talk.agrees();
+    assert!(matches!(
+        asked[0],
+        Command::Transaction(TransactionId(2), TransactionCommand::Fail(_))
+    ));
+    assert_eq!(retired(&asked), [(Some(1), Fate::Accepted)]);
+}
+
+#[test]
+fn amqp_4_4_4_what_is_acquired_settled_leaves_its_queue_with_the_commit() {
+    let mut talk = client();
+    talk.says(&Attach {
+        snd_settle_mode: Some(1),
+        ..receives_from("orders", 3)
     });
-    talk.hears(["detach handle=1 closed error=amqp:not-implemented"]);
+    talk.writes(&acquires(3, ONE, 1000));
+    let asked = talk.agrees();
+    assert!(matches!(
+        asked[1],
+        Command::Consumer(_, ConsumerCommand::SettleByDelivery)
+    ));
+    talk.deliver(3, message("x"));
+    talk.hears([
+        "attach",
+        "transfer settled state=transactional(0000000000000001)",
+    ]);
+    talk.writes(&discharge(1, ONE, false));
+    talk.deliver(3, message("x"));
+    assert_eq!(
+        retired(&talk.agrees()),
+        [(Some(1), Fate::Accepted), (None, Fate::Accepted)]
+    );
 }
 
 #[test]

@@ -317,10 +317,16 @@ fn amqp_2_8_15_a_full_address_rejects() {
     talk.sends(&transfer(0), &text("x"));
     let send = talk.asked_send();
     talk.refuse(send.ticket, full());
-    talk.hears(["disposition settled state=rejected(amqp:resource-limit-exceeded)"]);
+    talk.hears([
+        "flow drain",
+        "disposition settled state=rejected(amqp:resource-limit-exceeded)",
+    ]);
 
-    let parameter = [("amqpUseModifiedForTransientDeliveryErrors", "true")];
-    let options = Options::parse(parameter).expect("a valid parameter");
+    let parameters = [
+        ("amqpUseModifiedForTransientDeliveryErrors", "true"),
+        ("amqpDrainOnTransientDeliveryErrors", "false"),
+    ];
+    let options = Options::parse(parameters).expect("valid parameters");
     let mut talk = Talk::with(options).open(&open()).begin(&begin());
     talk.attach(&sends_to("orders", 0));
     talk.sends(&transfer(0), &text("x"));
@@ -456,7 +462,11 @@ fn a_long_message_that_is_refused_as_it_ends_leaves_its_link_alone() {
     talk.sends(&part(), two);
     let end = ticket(&talk.asked()[1]);
     talk.refuse(begin.ticket, Refusal::AddressFull("orders".into()));
-    talk.hears(["disposition first=0 settled state=rejected(amqp:resource-limit-exceeded)"]);
+    talk.hears([
+        "flow drain",
+        "disposition first=0 settled state=rejected(amqp:resource-limit-exceeded)",
+    ]);
+    talk.asked();
     talk.sends(&transfer(1), &text("next"));
     assert!(talk.asked().is_empty(), "the engine has yet to answer");
     talk.refuse(end, Refusal::Unknown("upload"));

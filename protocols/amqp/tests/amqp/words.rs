@@ -9,7 +9,7 @@ use hind_amqp::codec::{
 };
 
 /// Types by their descriptors, with the names of their fields.
-const TYPES: [(u64, &str, &str); 25] = [
+const TYPES: [(u64, &str, &str); 26] = [
     (
         0x10,
         "open",
@@ -47,6 +47,7 @@ const TYPES: [(u64, &str, &str); 25] = [
     (0x16, "detach", "handle closed error"),
     (0x17, "end", "error"),
     (0x18, "close", "error"),
+    (0x23, "received", "section-number section-offset"),
     (0x24, "accepted", ""),
     (0x25, "rejected", "error"),
     (0x26, "released", ""),

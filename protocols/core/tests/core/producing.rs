@@ -208,7 +208,15 @@ fn credit_is_given_when_there_is_room_and_refused_when_there_will_be_none() {
     for refused in [false, true] {
         talk.says(SESSION, Packet::RequestProducerCredits(request.clone()));
         let asked = talk.asked();
-        let [Command::Session(_, SessionCommand::Room { address, ticket })] = &asked[..] else {
+        let [
+            Command::Session(
+                _,
+                SessionCommand::Room {
+                    address, ticket, ..
+                },
+            ),
+        ] = &asked[..]
+        else {
             panic!("expected a question: {asked:?}");
         };
         assert_eq!((&**address, talk.said()), ("q", vec![]));

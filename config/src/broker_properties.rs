@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Broker properties: `key = value` lines that change what broker.xml says (manual, chapter Configuration Reference).
+//!
+//! A key is a path through the Java broker's configuration objects, `addressSettings."a.b".expiryAddress`. Each line is
+//! put into the tree of broker.xml where XML says the same, with its own place, and before that tree is checked: what is
+//! wrong with it is found, and said, as for XML. Names differ from those of broker.xml in letter case and hyphens;
+//! `vocabulary/properties.tsv` has those that differ in more. A name that is not known is noted and has no effect: files
+//! that work with one version of the Java broker have names of others.
+
+mod addresses;
+mod logins;
+mod names;
+mod permissions;
+mod place;
+mod policies;
+mod source;
+mod tree;
+
+pub(crate) use logins::domains;
+pub use source::BrokerProperties;
+
+use crate::check;
+use crate::error::{ConfigError, Findings, Level, Position};
+use crate::vocabulary::{ROOT, Vocabulary};
+use crate::xml::{self, Element};
+use names::Names;
+use place::{Fault, Misfit, Places, Setting};
+
+/// Stands in an exported configuration for what is secret.
+const REDACTED: &str = "**redacted**";
+
+/// What system properties for the broker begin with, unless broker.xml says otherwise.
+const PREFIX: &str = "brokerconfig.";
+
+/// One property, its variables replaced.
+struct Line {
+    key: String,
+    value: String,
+    /// What its key names is to be taken away.
+    removes: bool,
+    surround: String,
+    position: Position,
+}
+
+impl Line {
+    fn parts(&self) -> Result<Vec<String>, Fault> {
+        parts(&self.key, &self.surround)
+    }
+}
+
+/// All lines of `properties`; of system properties those that begin with `prefix`, without it.
+fn lines(
+    properties: &BrokerProperties,
+    prefix: &str,
+    variables: &dyn Fn(&str) -> Option<String>,
+    findings: &mut Findings,
+) -> Vec<Line> {
+    let surround = properties.value("key.surround").unwrap_or("\"");
+    let remove = properties.value("remove.value").unwrap_or("-");
+    let written = properties.lines(prefix).into_iter();
+    let line = |(key, value, position): (&str, &str, Position)| {
+        let mut replaced = |text| xml::replaced(text, &position, variables, findings);
+        let (key, value) = (replaced(key), replaced(value).trim().to_owned());
+        Line {
+            key,
+            removes: value == remove,
+            value,
+            surround: surround.to_owned(),
+            position,
+        }
+    };
+    written.map(line).collect()
+}
+
+/// Puts all that the properties say into `core`, the later over the earlier.
+pub(crate) fn apply(
+    core: &mut Element,
+    all: &[BrokerProperties],
+    vocabulary: &Vocabulary,
+    variables: &dyn Fn(&str) -> Option<String>,
+    findings: &mut Findings,
+) {
+    let names = Names::new();
+    let places = Places {
+        vocabulary,
+        names: &names,
+    };
+    for properties in all {
+        let written = core.child("system-property-prefix");
+        let prefix = written.map_or(PREFIX.to_owned(), |written| written.text.clone());
+        for line in lines(properties, &prefix, variables, findings) {
+            if line.value == REDACTED {
+                let text = "an export leaves it out, so that what broker.xml says of it stays";
+                let text = format!("{}: {text}", line.key);
+                findings.note(Level::Warn, &line.position, &line.key, text);
+                continue;
+            }
+            let put = line.parts().map_err(Misfit::from).and_then(|parts| {
+                let setting = Setting {
+                    rest: &parts,
+                    removes: line.removes,
+                    value: &line.value,
+                    position: &line.position,
+                };
+                places.put(core, ROOT, setting)
+            });
+            if let Err(misfit) = put {
+                report(&line.key, misfit, &line.position, findings);
+            }
+        }
+    }
+}
+
+fn report(key: &str, misfit: Misfit, position: &Position, findings: &mut Findings) {
+    match misfit {
+        Misfit::Unknown { name, nearest } => {
+            let meant = nearest.map_or(String::new(), |near| format!(": did you mean {near}?"));
+            let text = format!("unknown property {name} in {key} has no effect{meant}");
+            findings.note(Level::Warn, position, &name, text);
+        }
+        Misfit::Wrong(Fault { problem, expected }) => {
+            let error = ConfigError::new(position, key, format!("{key}: {problem}"));
+            findings.error(error.expected(expected));
+        }
+        Misfit::NotBuilt(word) => {
+            let shown = format!("<{}>", word.name);
+            match check::note(&word, &shown) {
+                Some((level, text)) => findings.note(level, position, word.name, text),
+                None => {
+                    let error = check::refusal(position, word.name, &shown, word.reason);
+                    findings.error(error);
+                }
+            }
+        }
+    }
+}
+
+/// A key taken apart at its dots, but for those between two `surround`s.
+fn parts(key: &str, surround: &str) -> Result<Vec<String>, Fault> {
+    let mut parts = Vec::new();
+    let mut rest = key;
+    loop {
+        let quoted = rest.strip_prefix(surround).filter(|_| !surround.is_empty());
+        let (part, after) = match quoted {
+            Some(inside) => inside
+                .split_once(surround)
+                .ok_or_else(|| Fault::new("a part of it is left open", surround))?,
+            None => rest.split_at(rest.find('.').unwrap_or(rest.len())),
+        };
+        parts.push(part.to_owned());
+        match after.strip_prefix('.') {
+            Some(more) => rest = more,
+            None if after.is_empty() => return Ok(parts),
+            None => {
+                let problem = format!("{after} follows {surround}{part}{surround}");
+                return Err(Fault::new(problem, "a dot"));
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn dots_part_a_key_but_not_where_they_are_surrounded() {
+        let split = |key, surround| parts(key, surround).map_err(|_| ());
+        let names = |all: &[&str]| Ok(all.iter().map(|it| (*it).to_owned()).collect::<Vec<_>>());
+        assert_eq!(split("a.b", "\""), names(&["a", "b"]));
+        assert_eq!(split("a.\"b.c\".d", "\""), names(&["a", "b.c", "d"]));
+        assert_eq!(split("a.$$b.c$$", "$$"), names(&["a", "b.c"]));
+        assert_eq!(split("a.\"b", "\""), Err(()));
+        assert_eq!(split("a.\"b\"c", "\""), Err(()));
+    }
+}

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Addresses and their queues: broker.xml has the queues of each routing type in an element of its own.
+
+use crate::error::Position;
+use crate::xml::Element;
+
+use super::place::{Misfit, Places, Setting};
+
+const ROUTING_TYPES: [&str; 2] = ["anycast", "multicast"];
+
+/// `routingTypes`: those that the address has. One that has queues stays.
+pub(super) fn routing_types(address: &mut Element, setting: Setting<'_>) -> Result<(), Misfit> {
+    let types: Vec<String> = setting.list().map(str::to_ascii_lowercase).collect();
+    for name in &types {
+        address.make(known(name)?, setting.position);
+    }
+    let stays = |child: &Element| !child.children.is_empty() || types.contains(&child.name);
+    address.children.retain(stays);
+    Ok(())
+}
+
+fn known(name: &str) -> Result<&'static str, Misfit> {
+    let known = ROUTING_TYPES.into_iter().find(|known| *known == name);
+    known.ok_or_else(|| {
+        let problem = format!("{name:?} is no routing type");
+        Misfit::wrong(problem, "ANYCAST or MULTICAST")
+    })
+}
+
+/// The name of the queue that a key goes on with, and what is left after it.
+fn named(setting: Setting<'_>) -> Result<(&str, Setting<'_>), Misfit> {
+    let next = setting.next();
+    next.ok_or_else(|| Misfit::wrong("it names no queue", "the name of one after it"))
+}
+
+/// `queueConfigs.NAME.…`
+pub(super) fn queue(
+    places: &Places<'_>,
+    address: &mut Element,
+    setting: Setting<'_>,
+) -> Result<(), Misfit> {
+    let (name, inner) = named(setting)?;
+    let position = setting.position;
+    if inner.rest.is_empty() && setting.removes {
+        for group in &mut address.children {
+            group
+                .children
+                .retain(|queue| !queue.is_called(("name", name)));
+        }
+        return Ok(());
+    }
+    let (group, queue) = match find(address, name) {
+        Some(place) => place,
+        None => {
+            // As the Java broker has it where nothing is said.
+            let queues = address.make("multicast", position);
+            queues.make_item("queue", ("name", name), position);
+            find(address, name).expect("just made")
+        }
+    };
+    match inner.next() {
+        Some(("routingType", _)) => {
+            let wanted = known(&setting.value.to_ascii_lowercase())?;
+            move_to(address, (group, queue), wanted, position);
+            Ok(())
+        }
+        _ => places.put(
+            &mut address.children[group].children[queue],
+            "queueType",
+            inner,
+        ),
+    }
+}
+
+/// `queueConfigurations.NAME.…`: a queue that says itself on which address it is; on one of its own name if it does not.
+pub(super) fn free_queue(
+    places: &Places<'_>,
+    core: &mut Element,
+    setting: Setting<'_>,
+) -> Result<(), Misfit> {
+    let position = setting.position;
+    let (name, inner) = named(setting)?;
+    let addresses = core.make("addresses", position);
+    let mut all = addresses.children.iter();
+    let home = all.position(|address| find(address, name).is_some());
+    let wanted = inner.next().filter(|(property, _)| *property == "address");
+    let wanted = wanted.map(|_| setting.value);
+    let address = match (home, wanted) {
+        (None, _) if setting.removes => return Ok(()),
+        (None, _) => addresses.make_item("address", ("name", wanted.unwrap_or(name)), position),
+        (Some(home), Some(wanted)) if !addresses.children[home].is_called(("name", wanted)) => {
+            move_away(addresses, home, name, wanted, position);
+            return Ok(());
+        }
+        (Some(home), _) => &mut addresses.children[home],
+    };
+    queue(places, address, setting)
+}
+
+/// Puts a queue on another address. The one that was made for it goes.
+fn move_away(addresses: &mut Element, home: usize, name: &str, to: &str, position: &Position) {
+    let old = &mut addresses.children[home];
+    let Some((group, place)) = find(old, name) else {
+        return;
+    };
+    let routing = old.children[group].name.clone();
+    let queue = old.children[group].children.remove(place);
+    let has_queues = old.children.iter().any(|group| !group.children.is_empty());
+    if !has_queues && old.position == queue.position {
+        addresses.children.remove(home);
+    }
+    let address = addresses.make_item("address", ("name", to), position);
+    address.make(&routing, position).children.push(queue);
+}
+
+/// The group that a queue is in, and its place there.
+fn find(address: &Element, name: &str) -> Option<(usize, usize)> {
+    let mut groups = address.children.iter().enumerate();
+    groups.find_map(|(index, group)| {
+        let mut queues = group.children.iter();
+        let queue = queues.position(|queue| queue.is_called(("name", name)))?;
+        Some((index, queue))
+    })
+}
+
+fn move_to(
+    address: &mut Element,
+    (group, queue): (usize, usize),
+    wanted: &str,
+    position: &Position,
+) {
+    if address.children[group].name == wanted {
+        return;
+    }
+    let queue = address.children[group].children.remove(queue);
+    let left = &address.children[group];
+    // It has been made for this queue, and says nothing of the address.
+    if left.children.is_empty() && left.position == queue.position {
+        address.children.remove(group);
+    }
+    address.make(wanted, position).children.push(queue);
+}

@@ -1,0 +1,88 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The names of properties that are not just those of broker.xml in another spelling.
+
+use crate::vocabulary::{Vocabulary, Word, rows};
+
+const TABLE: &str = include_str!("../../vocabulary/properties.tsv");
+
+/// `vocabulary/properties.tsv`.
+pub(super) struct Names {
+    /// The type that a property belongs to, its name, and where it is in broker.xml.
+    rows: Vec<Vec<&'static str>>,
+}
+
+impl Names {
+    pub fn new() -> Self {
+        Self {
+            rows: rows(TABLE).collect(),
+        }
+    }
+
+    /// The way from an element of type `of` to what `property` says, in words parted by `/`; `.` for the element
+    /// itself, `-` for nowhere; `?` after a word that must be there already.
+    pub fn target(&self, of: &str, property: &str) -> Option<&'static str> {
+        let is_it = |row: &&Vec<&str>| row[0] == of && row[1].eq_ignore_ascii_case(property);
+        self.rows.iter().find(is_it).map(|row| row[2])
+    }
+
+    /// How the properties of type `of` are written.
+    pub fn all(&self, of: &str, vocabulary: &Vocabulary) -> Vec<String> {
+        let own = self.rows.iter().filter(|row| row[0] == of);
+        let words = vocabulary.words(of).iter().map(|word| camel(word.name));
+        own.map(|row| row[1].to_owned()).chain(words).collect()
+    }
+}
+
+/// Whether a property is called as `word` is, but for hyphens and letter case.
+pub(super) fn is_same(word: &Word, property: &str) -> bool {
+    let letters = |text: &str| -> String {
+        let kept = text.chars().filter(|letter| *letter != '-');
+        kept.map(|letter| letter.to_ascii_lowercase()).collect()
+    };
+    letters(word.name) == letters(property)
+}
+
+/// `journal-file-size` as Java writes it.
+fn camel(word: &str) -> String {
+    let mut parts = word.split('-');
+    let mut name = parts.next().unwrap_or_default().to_owned();
+    for part in parts {
+        let (first, rest) = part.split_at(part.chars().next().map_or(0, char::len_utf8));
+        name.push_str(&first.to_ascii_uppercase());
+        name.push_str(rest);
+    }
+    name
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::value::Kind;
+
+    #[test]
+    fn every_row_leads_from_a_type_to_one_of_its_words() {
+        let (names, vocabulary) = (Names::new(), Vocabulary::new());
+        assert!(names.rows.len() > 40);
+        for row in &names.rows {
+            let [mut of, property, target] = row[..] else {
+                panic!("{row:?}");
+            };
+            assert!(!vocabulary.words(of).is_empty(), "{of} of {property}");
+            for name in target.split('/').filter(|name| !["-", "."].contains(name)) {
+                let name = name.trim_end_matches('?');
+                let mut words = vocabulary.words(of).iter();
+                let word = words.find(|word| word.name == name);
+                let word = word.unwrap_or_else(|| panic!("{name} of {property}"));
+                if let Kind::Elements(inner) = word.value.kind {
+                    of = inner;
+                }
+            }
+        }
+    }
+
+    #[test]
+    fn a_word_of_xml_is_written_as_java_does() {
+        assert_eq!(camel("journal-file-size"), "journalFileSize");
+        assert_eq!(camel("name"), "name");
+    }
+}

@@ -1,0 +1,378 @@
+// SPDX-License-Identifier: Apache-2.0
+//! From a key to the element or attribute that says the same in broker.xml.
+
+use crate::error::Position;
+use crate::nearest::nearest;
+use crate::value::Kind;
+use crate::vocabulary::{Place, ROOT, Status, Vocabulary, Word};
+use crate::xml::Element;
+
+use super::names::{self, Names};
+use super::{addresses, permissions, policies};
+
+/// What tells the items of a list from each other.
+const KEYS: [&str; 4] = ["name", "match", "key", "class-name"];
+
+/// What is left of a line on the way into the tree.
+#[derive(Clone, Copy)]
+pub(super) struct Setting<'a> {
+    /// The parts of the key that lead on from here.
+    pub rest: &'a [String],
+    pub value: &'a str,
+    /// What the key names is to be taken away.
+    pub removes: bool,
+    pub position: &'a Position,
+}
+
+/// Why a line cannot be put into the tree.
+pub(super) enum Misfit {
+    Unknown {
+        name: String,
+        nearest: Option<String>,
+    },
+    Wrong(Fault),
+    /// It says something of this element, which does not act yet.
+    NotBuilt(Box<Word>),
+}
+
+/// What is wrong with a line, and what would have been right.
+pub(super) struct Fault {
+    pub problem: String,
+    pub expected: String,
+}
+
+impl Fault {
+    pub fn new(problem: impl Into<String>, expected: impl Into<String>) -> Self {
+        Self {
+            problem: problem.into(),
+            expected: expected.into(),
+        }
+    }
+}
+
+impl From<Fault> for Misfit {
+    fn from(fault: Fault) -> Self {
+        Self::Wrong(fault)
+    }
+}
+
+impl Misfit {
+    pub fn wrong(problem: impl Into<String>, expected: impl Into<String>) -> Self {
+        Fault::new(problem, expected).into()
+    }
+}
+
+impl<'a> Setting<'a> {
+    /// The next part of the key, and what is left after it.
+    pub fn next(self) -> Option<(&'a str, Self)> {
+        let (first, rest) = self.rest.split_first()?;
+        Some((first, Self { rest, ..self }))
+    }
+
+    /// Nothing may follow: the value belongs here.
+    fn end(self) -> Result<(), Misfit> {
+        match self.rest.first() {
+            None if self.removes => Err(Misfit::wrong(
+                format!(
+                    "{:?} takes items of lists away, and this is none",
+                    self.value
+                ),
+                "a value, or another remove.value",
+            )),
+            None => Ok(()),
+            Some(more) => Err(Misfit::Unknown {
+                name: more.clone(),
+                nearest: None,
+            }),
+        }
+    }
+
+    /// `a,b` taken apart.
+    pub fn list(self) -> impl Iterator<Item = &'a str> {
+        let parts = self.value.split(',').map(str::trim);
+        parts.filter(|part| !part.is_empty())
+    }
+
+    /// Whether it is switched on.
+    pub fn is_on(self) -> Result<bool, Misfit> {
+        let is = |word| self.value.eq_ignore_ascii_case(word);
+        match (is("true"), is("false")) {
+            (false, false) => Err(Misfit::wrong(
+                format!("{:?} is no value of it", self.value),
+                "true or false",
+            )),
+            (on, _) => Ok(on),
+        }
+    }
+}
+
+/// What a list has many of.
+#[derive(Clone, Copy)]
+struct Item<'a> {
+    name: &'a str,
+    of: &'static str,
+    /// The attribute that tells one from the other.
+    key: &'static str,
+}
+
+/// The ways from properties into the tree.
+pub(super) struct Places<'a> {
+    pub vocabulary: &'a Vocabulary,
+    pub names: &'a Names,
+}
+
+impl Places<'_> {
+    /// Puts a setting into `element`, whose type is `of`.
+    pub fn put(&self, element: &mut Element, of: &str, setting: Setting<'_>) -> Result<(), Misfit> {
+        match of {
+            "ha-policy" => return policies::put(self, element, setting),
+            "storeType" => return policies::store(element, setting),
+            "security-settings/security-setting" => return permissions::put(element, setting),
+            _ => {}
+        }
+        let Some((name, inner)) = setting.next() else {
+            return Err(Misfit::wrong("it names no single value", "a longer key"));
+        };
+        match (of, name) {
+            ("transportType", "params" | "extraParams") => return parameter(element, inner),
+            ("transportType", "factoryClassName") => return factory(inner),
+            ("addressType", "routingTypes") => return addresses::routing_types(element, inner),
+            ("addressType", "queueConfigs" | "queueConfigurations") => {
+                return addresses::queue(self, element, inner);
+            }
+            (ROOT, "queueConfigs" | "queueConfigurations") => {
+                return addresses::free_queue(self, element, inner);
+            }
+            _ => {}
+        }
+        if let Some(target) = self.names.target(of, name) {
+            return self.follow(element, of, target, inner);
+        }
+        let name = match name.rsplit_once('_') {
+            Some((name, kind @ ("AIO" | "NIO"))) if of == ROOT => {
+                if !is_of_journal(element, kind) {
+                    return Ok(());
+                }
+                name
+            }
+            _ => name,
+        };
+        let words = self.vocabulary.words(of);
+        let word = words.iter().find(|word| names::is_same(word, name));
+        let word = word.ok_or_else(|| self.unknown(of, name))?;
+        self.put_word(element, word, inner)
+    }
+
+    fn unknown(&self, of: &str, name: &str) -> Misfit {
+        let known = self.names.all(of, self.vocabulary);
+        let near = nearest(name, known.iter().map(String::as_str));
+        Misfit::Unknown {
+            name: name.to_owned(),
+            nearest: near.map(str::to_owned),
+        }
+    }
+
+    /// Goes where the table of names leads.
+    fn follow(
+        &self,
+        element: &mut Element,
+        of: &str,
+        target: &str,
+        setting: Setting<'_>,
+    ) -> Result<(), Misfit> {
+        match target {
+            "-" => return Ok(()),
+            // The object beside it has a class of its own, which says nothing here.
+            "." if setting.rest.is_empty() => return Ok(()),
+            "." => return self.put(element, of, setting),
+            _ => {}
+        }
+        let (first, more) = match target.split_once('/') {
+            Some((first, more)) => (first, Some(more)),
+            None => (target, None),
+        };
+        let (first, is_optional) = match first.strip_suffix('?') {
+            Some(first) => (first, true),
+            None => (first, false),
+        };
+        let words = self.vocabulary.words(of);
+        let word = words.iter().find(|word| word.name == first);
+        let word = word.ok_or_else(|| self.unknown(of, first))?;
+        if is_optional && element.child(first).is_none() {
+            return Ok(());
+        }
+        match (more, &word.value.kind) {
+            (Some(more), Kind::Elements(inner)) => {
+                let child = element.make(first, setting.position);
+                self.follow(child, inner, more, setting)
+            }
+            _ => self.put_word(element, word, setting),
+        }
+    }
+
+    fn put_word(
+        &self,
+        element: &mut Element,
+        word: &Word,
+        setting: Setting<'_>,
+    ) -> Result<(), Misfit> {
+        let position = setting.position;
+        if word.place == Place::Attribute {
+            setting.end()?;
+            element.set_attribute(word.name, setting.value, position);
+            return Ok(());
+        }
+        let Kind::Elements(inner) = word.value.kind else {
+            setting.end()?;
+            if setting.value.is_empty() && word.value.refuse("").is_some() {
+                // As the Java broker writes what is not there.
+                element.children.retain(|child| child.name != word.name);
+            } else if word.many {
+                element.children.retain(|child| child.name != word.name);
+                let all = setting.list();
+                all.for_each(|text| element.add(word.name, position).set_text(text, position));
+            } else {
+                element
+                    .make(word.name, position)
+                    .set_text(setting.value, position);
+            }
+            return Ok(());
+        };
+        if let Some(item) = self.item(word) {
+            return self.put_item(element, item, setting);
+        }
+        if !matches!(word.status, Status::Supported | Status::Inherited) {
+            // Whatever stands in it, nothing comes of it.
+            return Err(Misfit::NotBuilt(Box::new(word.clone())));
+        }
+        let child = element.make(word.name, position);
+        let has_text = self.vocabulary.word(inner, Place::Text, "-").is_some();
+        match self.item_of(inner) {
+            Some(item) => self.put_item(child, item, setting),
+            None if has_text && setting.rest.is_empty() => {
+                child.set_text(setting.value, position);
+                Ok(())
+            }
+            None => self.put(child, inner, setting),
+        }
+    }
+
+    /// What stands in a type that is a list.
+    fn item_of(&self, list: &str) -> Option<Item<'_>> {
+        let words = self.vocabulary.words(list);
+        let is_plain = |word: &Word| !matches!(word.value.kind, Kind::Elements(_));
+        if words.iter().any(is_plain) {
+            return None;
+        }
+        words.iter().rev().find_map(|word| self.item(word))
+    }
+
+    fn item<'w>(&self, word: &'w Word) -> Option<Item<'w>> {
+        let Kind::Elements(of) = word.value.kind else {
+            return None;
+        };
+        let is_there = |key: &&str| self.vocabulary.word(of, Place::Attribute, key).is_some();
+        let key = KEYS.into_iter().find(is_there).filter(|_| word.many)?;
+        let name = word.name;
+        Some(Item { name, of, key })
+    }
+
+    /// Puts a setting into the item of a list that it names.
+    fn put_item(
+        &self,
+        list: &mut Element,
+        item: Item<'_>,
+        setting: Setting<'_>,
+    ) -> Result<(), Misfit> {
+        let Item { of, key, .. } = item;
+        let position = setting.position;
+        let has_value = self
+            .vocabulary
+            .word(of, Place::Attribute, "value")
+            .is_some();
+        let Some((name, inner)) = setting.next() else {
+            if has_value && !setting.removes {
+                return pairs(list, item.name, key, setting);
+            }
+            if !setting.removes {
+                return Err(Misfit::wrong(
+                    "it names a list",
+                    "the name of an item after it",
+                ));
+            }
+            list.children.retain(|child| child.name != item.name);
+            return Ok(());
+        };
+        // Names of classes are given as the file that they are in.
+        let name = match key {
+            "class-name" => name.strip_suffix(".class").unwrap_or(name),
+            _ => name,
+        };
+        if inner.rest.is_empty() && setting.removes {
+            let is_it = |child: &Element| child.name == item.name && child.is_called((key, name));
+            list.children.retain(|child| !is_it(child));
+            return Ok(());
+        }
+        let child = list.make_item(item.name, (key, name), position);
+        if inner.rest.is_empty() && has_value {
+            child.set_attribute("value", setting.value, position);
+            return Ok(());
+        }
+        if of == "transportType" && child.text.is_empty() {
+            // What it listens on, or reaches, unless its parameters say more.
+            child.set_text("tcp://localhost", position);
+        }
+        self.put(child, of, inner)
+    }
+}
+
+/// Whether what is said for one kind of journal counts for the one in `core`.
+fn is_of_journal(core: &Element, kind: &str) -> bool {
+    let written = core.child("journal-type");
+    let is_asynchronous = written.is_none_or(|written| written.text == "ASYNCIO");
+    is_asynchronous == (kind == "AIO")
+}
+
+/// `a=1,b=2`, each an element with a key and a value.
+fn pairs(list: &mut Element, item: &str, key: &str, setting: Setting<'_>) -> Result<(), Misfit> {
+    for pair in setting.list() {
+        let Some((name, value)) = pair.split_once('=') else {
+            let problem = format!("{pair:?} has no value");
+            return Err(Misfit::wrong(problem, "NAME=VALUE,…"));
+        };
+        list.make_item(item, (key, name), setting.position)
+            .set_attribute("value", value, setting.position);
+    }
+    Ok(())
+}
+
+/// A parameter of the URI of an acceptor or connector.
+fn parameter(element: &mut Element, setting: Setting<'_>) -> Result<(), Misfit> {
+    let Some((name, inner)) = setting.next() else {
+        return Err(Misfit::wrong(
+            "it names no parameter",
+            "the name of one after it",
+        ));
+    };
+    if let Some(more) = inner.rest.first() {
+        let problem = format!("{more} follows the name of a parameter");
+        return Err(Misfit::wrong(problem, "quotes around a name with dots"));
+    }
+    if name != "scheme" {
+        let value = if setting.removes { "" } else { setting.value };
+        element.set_parameter(name, value, setting.position);
+    }
+    Ok(())
+}
+
+/// What the Java broker makes acceptors and connectors with. Those of TCP are all that there is.
+fn factory(setting: Setting<'_>) -> Result<(), Misfit> {
+    const NETTY: &str = "org.apache.activemq.artemis.core.remoting.impl.netty.Netty";
+    match setting.value.strip_prefix(NETTY) {
+        Some("AcceptorFactory" | "ConnectorFactory") => Ok(()),
+        _ => Err(Misfit::wrong(
+            format!("Hind cannot load {:?}", setting.value),
+            format!("{NETTY}AcceptorFactory or {NETTY}ConnectorFactory"),
+        )),
+    }
+}

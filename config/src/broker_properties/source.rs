@@ -1,0 +1,163 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Where properties come from: `.properties` text, JSON, and the system properties of the Java broker.
+
+use std::sync::Arc;
+
+use serde_json::Value;
+
+use crate::error::{ConfigError, Position};
+use crate::properties_file::PropertiesFile;
+
+/// The properties of one file, or of the command line, in their order.
+#[derive(Clone, Debug)]
+pub struct BrokerProperties {
+    file: Arc<str>,
+    entries: Vec<Entry>,
+    /// Only keys that begin with the prefix for system properties are meant.
+    is_system: bool,
+}
+
+/// How keys end whose values count for one type of journal only, or beside static connectors.
+const DEPENDENT: [&str; 3] = ["_AIO", "_NIO", ".allowDirectConnectionsOnly"];
+
+#[derive(Clone, Debug)]
+struct Entry {
+    key: String,
+    value: String,
+    /// From 1.
+    line: u32,
+}
+
+impl BrokerProperties {
+    /// Reads `text`: JSON if the name of `file` ends in `.json`, else as Java reads properties.
+    ///
+    /// # Errors
+    /// All that is wrong with it, with its place.
+    pub fn parse(file: &str, text: &str) -> Result<Self, Vec<ConfigError>> {
+        let entries = match file.ends_with(".json") {
+            true => json(file, text).map_err(|error| vec![error])?,
+            false => properties(file, text)?,
+        };
+        Ok(Self {
+            file: file.into(),
+            entries,
+            is_system: false,
+        })
+    }
+
+    /// What `-Dname=value` words say of the broker; `origin` is how messages name the place where they stand.
+    pub fn system<'a>(origin: &str, pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
+        let entry = |(key, value): (&str, &str)| Entry {
+            key: key.to_owned(),
+            value: value.to_owned(),
+            line: 1,
+        };
+        Self {
+            file: origin.into(),
+            entries: pairs.into_iter().map(entry).collect(),
+            is_system: true,
+        }
+    }
+
+    /// The last value of that key.
+    pub(super) fn value(&self, key: &str) -> Option<&str> {
+        let entry = self.entries.iter().rfind(|entry| entry.key == key);
+        entry.map(|entry| entry.value.as_str())
+    }
+
+    /// Keys without the prefix of system properties, values, and where they stand. Those that only count if another one
+    /// says so come last.
+    pub(super) fn lines(&self, prefix: &str) -> Vec<(&str, &str, Position)> {
+        let own = |entry: &Entry| !["key.surround", "remove.value"].contains(&entry.key.as_str());
+        let mut lines: Vec<_> = self
+            .entries
+            .iter()
+            .filter(|entry| own(entry))
+            .filter_map(|entry| {
+                let key = match self.is_system {
+                    true => entry.key.strip_prefix(prefix)?,
+                    false => &entry.key,
+                };
+                let position = Position {
+                    file: Arc::clone(&self.file),
+                    line: entry.line,
+                    column: 1,
+                };
+                Some((key, entry.value.as_str(), position))
+            })
+            .collect();
+        let depends = |key: &str| DEPENDENT.iter().any(|end| key.ends_with(end));
+        lines.sort_by_key(|(key, ..)| depends(key));
+        lines
+    }
+}
+
+fn properties(file: &str, text: &str) -> Result<Vec<Entry>, Vec<ConfigError>> {
+    let read = PropertiesFile::parse(text).map_err(|errors| {
+        let errors = errors.into_iter();
+        errors
+            .map(|error| wrong(file, (error.line, error.column), error.message))
+            .collect::<Vec<_>>()
+    })?;
+    let entries = read.entries().map(|entry| Entry {
+        key: entry.key.to_owned(),
+        value: entry.value.to_owned(),
+        line: entry.line,
+    });
+    Ok(entries.collect())
+}
+
+fn json(file: &str, text: &str) -> Result<Vec<Entry>, ConfigError> {
+    let value: Value = serde_json::from_str(text).map_err(|error| {
+        let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX).max(1);
+        let place = (count(error.line()), count(error.column()));
+        wrong(file, place, error.to_string())
+    })?;
+    let mut entries = Vec::new();
+    if !value.is_object() {
+        return Err(wrong(file, (1, 1), "no JSON object".to_owned()));
+    }
+    flatten("", &value, &mut entries);
+    Ok(entries)
+}
+
+/// Objects in objects become keys with dots.
+fn flatten(path: &str, value: &Value, entries: &mut Vec<Entry>) {
+    let text = match value {
+        Value::Object(fields) => {
+            for (name, value) in fields {
+                let name = match name.contains('.') {
+                    true => format!("\"{name}\""),
+                    false => name.clone(),
+                };
+                let dot = if path.is_empty() { "" } else { "." };
+                flatten(&format!("{path}{dot}{name}"), value, entries);
+            }
+            return;
+        }
+        Value::Array(values) => values.iter().map(scalar).collect::<Vec<_>>().join(","),
+        value => scalar(value),
+    };
+    entries.push(Entry {
+        key: path.to_owned(),
+        value: text,
+        line: 1,
+    });
+}
+
+fn scalar(value: &Value) -> String {
+    match value {
+        Value::String(text) => text.clone(),
+        Value::Null => String::new(),
+        value => value.to_string(),
+    }
+}
+
+fn wrong(file: &str, (line, column): (u32, u32), problem: String) -> ConfigError {
+    let position = Position {
+        file: file.into(),
+        line,
+        column,
+    };
+    ConfigError::new(&position, "", problem)
+}

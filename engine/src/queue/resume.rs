@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Deliveries that pass from one consumer to the next of the same [terminus](crate::terminus).
+
+use super::consumer::{ConsumerKey, Unsettled};
+use super::{Place, Queue};
+use crate::command::Deliveries;
+use crate::event::{Delivery, Event};
+use crate::id::ConnectionId;
+
+impl Queue {
+    /// Nobody consumes, and nobody is expected back.
+    pub(crate) fn is_deserted(&self) -> bool {
+        self.consumers.is_empty() && self.sources == 0
+    }
+
+    /// Takes from a consumer what it has not settled; nobody else is given that.
+    pub(crate) fn suspend(&mut self, key: ConsumerKey) -> Unsettled {
+        let consumer = self.consumers.get_mut(&key);
+        let unsettled = consumer.map(|it| std::mem::take(&mut it.unsettled));
+        let unsettled = unsettled.unwrap_or_default();
+        for id in unsettled.iter() {
+            if self
+                .entry(id)
+                .is_some_and(|it| it.place == Place::Delivering)
+            {
+                self.reserve(id);
+            }
+        }
+        unsettled
+    }
+
+    /// Gives that to a consumer that has had nothing yet.
+    pub(crate) fn resume(&mut self, key: ConsumerKey, unsettled: Unsettled) {
+        unsettled.iter().for_each(|id| self.unreserve(id));
+        if let Some(consumer) = self.consumers.get_mut(&key) {
+            debug_assert!(consumer.unsettled.is_empty());
+            consumer.unsettled = unsettled;
+        }
+    }
+
+    /// New credit is for the resumed deliveries first.
+    pub(super) fn deliver_resumed(
+        &mut self,
+        key: ConsumerKey,
+        events: &mut Vec<(ConnectionId, Event)>,
+    ) {
+        let Some(consumer) = self.consumers.get_mut(&key) else {
+            return;
+        };
+        while consumer.credit.is_left()
+            && let Some(delivery) = consumer.resumed.pop_front()
+        {
+            let message = consumer.unsettled.message(delivery);
+            let Some(entry) = message.and_then(|id| self.entries.get(&id)) else {
+                consumer.unsettled.settle(Deliveries::One(delivery));
+                continue;
+            };
+            consumer.charge(&entry.message);
+            let delivery = Delivery {
+                consumer: key.1,
+                delivery,
+                packet: None,
+                message: entry.message.clone(),
+                attempts: entry.attempts,
+            };
+            events.push((key.0, Event::Deliver(delivery)));
+        }
+    }
+}

@@ -1,0 +1,72 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The filter of a subscription that does not want what its own client publishes: as Artemis writes it, so that whoever comes
+//! from there finds his subscription.
+
+use std::borrow::Cow;
+
+use crate::message::properties::CONNECTION_CLIENT_ID;
+
+/// A selector and, if `client_id` is named, the condition that somebody else has published.
+pub fn add<'a>(selector: &'a str, client_id: Option<&str>) -> Cow<'a, str> {
+    let Some(client_id) = client_id else {
+        return Cow::Borrowed(selector);
+    };
+    let condition = condition(client_id);
+    if selector.is_empty() {
+        return Cow::Owned(condition);
+    }
+    // Artemis never has parentheses, and means something else then.
+    let has_or = selector.to_ascii_uppercase().contains(" OR ");
+    Cow::Owned(match has_or {
+        true => format!("({selector}) AND {condition}"),
+        false => format!("{selector} AND {condition}"),
+    })
+}
+
+/// The selector in such a filter, and whether that client's own messages are left out.
+pub fn split<'a>(filter: &'a str, client_id: &str) -> (&'a str, bool) {
+    let Some(rest) = filter.strip_suffix(&condition(client_id)) else {
+        return (filter, false);
+    };
+    if rest.is_empty() {
+        return (rest, true);
+    }
+    let Some(selector) = rest.strip_suffix(" AND ") else {
+        return (filter, false);
+    };
+    let bare = selector
+        .strip_prefix('(')
+        .and_then(|it| it.strip_suffix(')'));
+    match bare {
+        Some(bare) if add(bare, Some(client_id)) == filter => (bare, true),
+        _ => (selector, true),
+    }
+}
+
+fn condition(client_id: &str) -> String {
+    format!(
+        "{CONNECTION_CLIENT_ID}<>'{}'",
+        client_id.replace('\'', "''")
+    )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn selectors_come_back_as_they_went() {
+        for (selector, filter) in [
+            ("", "__AMQ_CID<>'c''s'"),
+            ("a=1", "a=1 AND __AMQ_CID<>'c''s'"),
+            ("a=1 or b=1", "(a=1 or b=1) AND __AMQ_CID<>'c''s'"),
+            ("(a=1) AND (b=1)", "(a=1) AND (b=1) AND __AMQ_CID<>'c''s'"),
+        ] {
+            assert_eq!(add(selector, Some("c's")), filter);
+            assert_eq!(split(filter, "c's"), (selector, true));
+            assert_eq!(split(filter, "d"), (filter, false));
+            assert_eq!(add(selector, None), selector);
+            assert_eq!(split(selector, "c's"), (selector, false));
+        }
+    }
+}

@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+//! A source keeps from others what its consumer had not settled, and keeps a queue that would go with that consumer.
+
+use std::collections::BTreeMap;
+
+use super::{Resumed, TerminusAttach};
+use crate::command::{ConsumerOpen, Deliveries, Outcome, Settle, Subscription};
+use crate::engine::{Engine, Turn};
+use crate::event::Refusal;
+use crate::id::{DeliveryId, QueueId};
+use crate::queue::consumer::{ConsumerKey, Unsettled};
+
+/// What one source calls its deliveries. No other has the same tags, not after a restart either: an outcome that a client
+/// remembers is never taken for that of another message.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Tags(u64);
+
+impl Tags {
+    /// The tag of a delivery.
+    pub fn of(self, delivery: DeliveryId) -> [u8; 16] {
+        (u128::from(self.0) << 64 | u128::from(delivery.0)).to_be_bytes()
+    }
+
+    fn delivery(self, tag: &[u8]) -> Option<DeliveryId> {
+        let delivery = DeliveryId(u64::from_be_bytes(*tag.last_chunk()?));
+        (self.of(delivery) == tag).then_some(delivery)
+    }
+}
+
+/// What is kept for a consumer.
+#[derive(Debug)]
+pub(super) struct Source {
+    queue: QueueId,
+    tags: Tags,
+    /// While there is no consumer, which has them otherwise.
+    unsettled: Unsettled,
+    /// What becomes of them if nobody asks: an attempt has failed if the connection broke.
+    outcome: Outcome,
+}
+
+impl Engine {
+    /// Opens the consumer: on the subscription that was kept for it, if that has no name to be found by.
+    pub(super) fn open_source(
+        &mut self,
+        link: ConsumerKey,
+        open: &ConsumerOpen,
+        before: Option<&Source>,
+        turn: &mut Turn<'_>,
+    ) -> Result<QueueId, Refusal> {
+        debug_assert!(!open.credit.is_left(), "nothing comes before the answer");
+        let mut open = open.clone();
+        if let Some(queue) = before.and_then(|source| self.state.queues.get(source.queue))
+            && queue.temporary
+            && open.subscription == Subscription::Temporary
+        {
+            open.address = queue.name().clone();
+            open.subscription = Subscription::Existing;
+        }
+        let queue = self.try_open_consumer(link.0, link.1, &open, turn)?;
+        self.set_terms(link, queue, &open, None);
+        self.activate_consumer(link, queue, turn);
+        Ok(queue)
+    }
+
+    /// The source from before if it was on that queue, else a new one.
+    pub(super) fn source_on(
+        &mut self,
+        queue: QueueId,
+        before: Option<Source>,
+        turn: &mut Turn<'_>,
+    ) -> Source {
+        match before {
+            Some(source) if source.queue == queue => return source,
+            Some(other) => self.end_source(other, turn),
+            None => {}
+        }
+        if let Some(queue) = self.state.queues.get_mut(queue) {
+            queue.sources += 1;
+        }
+        Source {
+            queue,
+            tags: Tags(self.random.number() ^ turn.now.wall),
+            unsettled: Unsettled::default(),
+            outcome: Outcome::Released,
+        }
+    }
+
+    /// Compares what both ends hold unsettled [AMQP 3.4.6]. Outcomes that the client has given are carried out; what it holds
+    /// without one it is sent again, as the same delivery; what it has never seen goes back to the queue.
+    pub(super) fn resume_source(
+        &mut self,
+        link: ConsumerKey,
+        source: &mut Source,
+        attach: &TerminusAttach,
+        turn: &mut Turn<'_>,
+    ) -> Resumed {
+        let (tags, unsettled) = (source.tags, std::mem::take(&mut source.unsettled));
+        let named: BTreeMap<_, _> = attach
+            .unsettled
+            .iter()
+            .filter_map(|(tag, outcome)| Some((tags.delivery(tag)?, *outcome)))
+            .collect();
+        let (last, deliveries) = (unsettled.last(), Vec::from_iter(unsettled.deliveries()));
+        if let Some(queue) = self.state.queues.get_mut(source.queue) {
+            queue.resume(link, unsettled);
+        }
+        // A client that remembers nothing may have died of one of them.
+        let unseen = if named.is_empty() {
+            source.outcome
+        } else {
+            Outcome::Released
+        };
+        let (mut again, mut undecided) = (Vec::new(), Vec::new());
+        for delivery in deliveries {
+            match named.get(&delivery) {
+                Some(Some(outcome)) => self.settle_resumed(link, delivery, *outcome, attach, turn),
+                Some(None) => again.push(delivery),
+                None if attach.is_incomplete => undecided.push(delivery),
+                None => self.settle_resumed(link, delivery, unseen, attach, turn),
+            }
+        }
+        let left = again.iter().chain(&undecided).map(|it| tags.of(*it).into());
+        let resumed = Resumed::listing(left, attach.room);
+        if let Some(consumer) = self.consumer_mut(link) {
+            consumer.resumed = again.into();
+            consumer.stopped |= attach.is_incomplete || resumed.is_incomplete;
+        }
+        Resumed {
+            tags,
+            last,
+            ..resumed
+        }
+    }
+
+    fn settle_resumed(
+        &mut self,
+        link: ConsumerKey,
+        delivery: DeliveryId,
+        outcome: Outcome,
+        attach: &TerminusAttach,
+        turn: &mut Turn<'_>,
+    ) {
+        let settle = Settle {
+            deliveries: Deliveries::One(delivery),
+            outcome,
+            transaction: None,
+            // The answer to the attach confirms it.
+            ticket: Some(attach.ticket),
+        };
+        let end = self.try_settle(link.0, link.1, settle, turn);
+        debug_assert_eq!(end, Ok(()), "the consumer has just been given it");
+    }
+
+    /// The consumer is about to close.
+    pub(super) fn suspend_source(&mut self, link: ConsumerKey, source: &mut Source, lost: bool) {
+        source.outcome = if lost {
+            Outcome::Failed
+        } else {
+            Outcome::Released
+        };
+        if let Some(queue) = self.state.queues.get_mut(source.queue) {
+            source.unsettled = queue.suspend(link);
+        }
+    }
+
+    /// Nobody comes back: now happens what would have when the consumer closed.
+    pub(super) fn end_source(&mut self, mut source: Source, turn: &mut Turn<'_>) {
+        let Some(queue) = self.state.queues.get_mut(source.queue) else {
+            return;
+        };
+        queue.sources -= 1;
+        let unsettled = source.unsettled.drain();
+        unsettled.iter().for_each(|id| queue.unreserve(*id));
+        self.leave_queue(None, source.queue, unsettled, source.outcome, turn);
+    }
+}

@@ -1,0 +1,51 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Deliveries that leave a transaction before it is rolled back, and so stay with their consumers [AMQP 4.4.4.2].
+
+use std::collections::BTreeMap;
+
+use super::Operation;
+use crate::command::Outcome;
+use crate::engine::Engine;
+use crate::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, TransactionId};
+
+impl Engine {
+    /// Gives back to their consumers those of `deliveries` that a local transaction holds.
+    pub(crate) fn withdraw(
+        &mut self,
+        from: ConnectionId,
+        id: TransactionId,
+        deliveries: &[(ConsumerId, DeliveryId, MessageId)],
+    ) {
+        let mut wanted: BTreeMap<_, _> = deliveries
+            .iter()
+            .filter_map(|&(consumer, delivery, message)| {
+                let key = (from, consumer);
+                Some(((self.queue_of(key)?, message), (key, delivery)))
+            })
+            .collect();
+        let client = self.clients.get_mut(from);
+        let Some(transaction) = client.and_then(|client| client.transactions.get_mut(&id)) else {
+            return;
+        };
+        // The latest first: each then comes to stand before the others, and nothing has to be moved.
+        for operation in transaction.operations.iter_mut().rev() {
+            let Operation::Settle {
+                queue,
+                messages,
+                outcome,
+            } = operation
+            else {
+                continue;
+            };
+            let mut give_back = |message: MessageId| {
+                let (key, delivery) = wanted.remove(&(*queue, message))?;
+                let consumer = self.state.queues.get_mut(*queue)?.consumers.get_mut(&key)?;
+                consumer.unsettled.restore(delivery, message);
+                let counted = u64::from(*outcome == Outcome::Accepted);
+                consumer.acknowledged = consumer.acknowledged.saturating_sub(counted);
+                Some(())
+            };
+            messages.retain(|message| give_back(*message).is_none());
+        }
+    }
+}

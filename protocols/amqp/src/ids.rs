@@ -1,0 +1,124 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Ids of messages are of four types [AMQP 3.2.11]; other protocols know texts. JMS has texts that say which type it was, so that
+//! an answer in another protocol repeats the id of its request (AMQP Binding for JMS 1.0, 3.2.1.1).
+
+use std::borrow::Cow;
+
+use crate::codec::Value;
+
+/// What such texts begin with, before the type and a colon.
+const ENCODED: &str = "ID:AMQP_";
+
+/// An id that was a text, as what it is in AMQP.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(crate) enum Id<'a> {
+    Text(&'a str),
+    Uuid([u8; 16]),
+    Ulong(u64),
+    Binary(Cow<'a, [u8]>),
+}
+
+impl<'a> Id<'a> {
+    /// Reads a text. One that only looks as if it said a type stays as it is.
+    pub fn read(text: &'a str) -> Self {
+        let encoded = text.strip_prefix(ENCODED);
+        let Some((kind, rest)) = encoded.and_then(|text| text.split_once(':')) else {
+            return Self::Text(text);
+        };
+        let read = match kind {
+            "STRING" | "NO_PREFIX" => Some(Self::Text(rest)),
+            "UUID" => uuid(rest).map(Self::Uuid),
+            "ULONG" => rest.parse().ok().map(Self::Ulong),
+            "BINARY" => octets(rest).map(|bytes| Self::Binary(bytes.into())),
+            _ => None,
+        };
+        read.unwrap_or(Self::Text(text))
+    }
+
+    /// How it stands in a message.
+    pub fn value(&self) -> Value<'_> {
+        match self {
+            Self::Text(text) => Value::String(text),
+            Self::Uuid(uuid) => Value::Uuid(*uuid),
+            Self::Ulong(number) => Value::Ulong(*number),
+            Self::Binary(bytes) => Value::Binary(bytes),
+        }
+    }
+}
+
+/// The text for an id.
+pub(crate) fn write<'a>(id: &Value<'a>) -> Cow<'a, str> {
+    match *id {
+        Value::String(text) if Id::read(text) != Id::Text(text) => {
+            Cow::Owned(format!("{ENCODED}STRING:{text}"))
+        }
+        Value::Uuid(uuid) => Cow::Owned(format!("{ENCODED}UUID:{}", hyphened(uuid))),
+        Value::Ulong(number) => Cow::Owned(format!("{ENCODED}ULONG:{number}")),
+        Value::Binary(bytes) => {
+            let hex: String = bytes.iter().map(|byte| format!("{byte:02X}")).collect();
+            Cow::Owned(format!("{ENCODED}BINARY:{hex}"))
+        }
+        _ => crate::convert::text(id),
+    }
+}
+
+/// A UUID as people write it.
+pub(crate) fn hyphened(uuid: [u8; 16]) -> String {
+    let digits = format!("{:032x}", u128::from_be_bytes(uuid));
+    let parts = [0..8, 8..12, 12..16, 16..20, 20..32].map(|part| &digits[part]);
+    parts.join("-")
+}
+
+fn uuid(text: &str) -> Option<[u8; 16]> {
+    let bytes = octets(&text.replace('-', ""))?;
+    let uuid = bytes.try_into().ok()?;
+    (hyphened(uuid).eq_ignore_ascii_case(text)).then_some(uuid)
+}
+
+fn octets(hex: &str) -> Option<Vec<u8>> {
+    let digit = |digit: u8| char::from(digit).to_digit(16);
+    let pairs = hex.as_bytes().chunks(2);
+    pairs
+        .map(|pair| match *pair {
+            [high, low] => u8::try_from(digit(high)? << 4 | digit(low)?).ok(),
+            _ => None,
+        })
+        .collect()
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn amqp_3_2_11_ids_come_back_as_they_went() {
+        let uuid = *b"0123456789abcdef";
+        for (id, text) in [
+            (Value::String("x"), "x"),
+            (Value::String("ID:x"), "ID:x"),
+            (
+                Value::Uuid(uuid),
+                "ID:AMQP_UUID:30313233-3435-3637-3839-616263646566",
+            ),
+            (Value::Ulong(u64::MAX), "ID:AMQP_ULONG:18446744073709551615"),
+            (Value::Binary(b"\x00\xAB"), "ID:AMQP_BINARY:00AB"),
+            (
+                Value::String("ID:AMQP_ULONG:1"),
+                "ID:AMQP_STRING:ID:AMQP_ULONG:1",
+            ),
+        ] {
+            assert_eq!(write(&id), text);
+            assert_eq!(Id::read(text).value(), id);
+        }
+        assert_eq!(Id::read("ID:AMQP_NO_PREFIX:x"), Id::Text("x"));
+        for text in [
+            "ID:AMQP_ULONG:-1",
+            "ID:AMQP_BINARY:0",
+            "ID:AMQP_BINARY:0é",
+            "ID:AMQP_UUID:3031",
+            "ID:AMQP_MORE:1",
+        ] {
+            assert_eq!(Id::read(text), Id::Text(text));
+        }
+    }
+}

@@ -1,0 +1,234 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Links whose termini outlive them, and the deliveries that are resumed over them.
+
+use hind_amqp::codec::{
+    Attach, Disposition, Open, Outcome, Role, Symbol, TargetOrCoordinator, Transfer,
+};
+use hind_engine::command::{Command, Outcome as Fate, Subscription};
+use hind_engine::event::{Answer, Event, Refusal};
+use hind_engine::id::{ConsumerId, DeliveryId};
+use hind_engine::terminus::{End, Resumed, Tag, TerminusAttach, TerminusCommand};
+
+use crate::talk::{
+    Talk, begin, detach, map, message, open, receives_from, sends_to, settles, text, transfer,
+};
+
+/// The same link, settling second, with this expiry.
+pub fn kept<'a>(mut attach: Attach<'a>, policy: &'a str, timeout: u32) -> Attach<'a> {
+    let expiry = (Some(Symbol(policy)), Some(timeout));
+    if let Some(source) = &mut attach.source {
+        (source.expiry_policy, source.timeout) = expiry;
+    } else if let Some(TargetOrCoordinator::Target(target)) = &mut attach.target {
+        (target.expiry_policy, target.timeout) = expiry;
+    }
+    attach.rcv_settle_mode = Some(1);
+    attach
+}
+
+fn tag(text: &str) -> Tag {
+    text.as_bytes().into()
+}
+
+impl Talk {
+    /// What is asked about termini while the engine agrees to everything.
+    fn termini(&mut self) -> Vec<TerminusCommand> {
+        let all = self.agrees().into_iter();
+        all.filter_map(|command| match command {
+            Command::Terminus(_, command) => Some(command),
+            _ => None,
+        })
+        .collect()
+    }
+
+    /// Attaches a link, for which the engine finds this. What it was asked.
+    fn resumes(
+        &mut self,
+        attach: &Attach<'_>,
+        found: impl FnOnce(usize) -> Resumed,
+    ) -> TerminusAttach {
+        self.says(attach);
+        let Some(TerminusCommand::Attach(asked)) = self.termini().pop() else {
+            panic!("expected a question for the terminus");
+        };
+        self.hears([]);
+        let answer = Box::new(Answer::Terminus(found(asked.room)));
+        self.tell(Event::Answer(asked.ticket, answer));
+        self.agrees();
+        *asked
+    }
+}
+
+/// A client that sends again, of whose deliveries `a` and `b` were accepted.
+fn sender() -> Talk {
+    let mut talk = Talk::begun();
+    let unsettled = vec![tag("a"), tag("b")];
+    talk.resumes(&kept(sends_to("orders", 0), "never", 0), |_| Resumed {
+        unsettled,
+        ..Resumed::default()
+    });
+    talk.hears([
+        "attach unsettled=[a:accepted,b:accepted] target.timeout=60",
+        "flow",
+    ]);
+    talk
+}
+
+fn sender_settles(number: u32) -> Disposition<'static> {
+    Disposition {
+        role: Role::Sender,
+        ..settles(number, number, Outcome::Accepted)
+    }
+}
+
+#[test]
+fn amqp_3_5_6_the_answer_says_how_long_a_terminus_is_kept() {
+    for (policy, timeout, granted, seconds) in [
+        ("link-detach", 5, "link-detach", 5),
+        ("session-end", u32::MAX, "session-end", 3600),
+        ("never", 0, "connection-close", 60),
+    ] {
+        let mut talk = Talk::begun();
+        let attach = kept(receives_from("orders", 0), policy, timeout);
+        let asked = talk.resumes(&attach, |_| Resumed::default());
+        assert_eq!(asked.expiry.timeout.as_secs(), seconds);
+        talk.hears([&*format!(
+            "attach source.expiry-policy={granted} source.timeout={seconds}"
+        )]);
+    }
+}
+
+#[test]
+fn nothing_is_kept_for_what_clients_of_jms_say() {
+    let mut talk = Talk::begun();
+    talk.says(&Attach {
+        rcv_settle_mode: None,
+        ..kept(receives_from("orders", 0), "never", 0)
+    });
+    assert_eq!(talk.termini(), []);
+    talk.hears(["attach !unsettled !source.timeout"]);
+}
+
+#[test]
+fn amqp_2_6_13_what_has_gone_out_before_is_marked_as_resumed() {
+    let mut talk = Talk::begun();
+    let mut attach = kept(receives_from("orders", 0), "session-end", 5);
+    attach.unsettled = Some(map(2, b"\xa0\x01a\0\x53\x24\x45\xa0\x01b\x40"));
+    let asked = talk.resumes(&attach, |_| Resumed {
+        unsettled: vec![tag("b")],
+        last: DeliveryId(1),
+        ..Resumed::default()
+    });
+    assert_eq!(
+        asked.unsettled,
+        [(tag("a"), Some(Fate::Accepted)), (tag("b"), None)]
+    );
+    talk.gives(0, 10);
+    talk.deliver(0, message("old"));
+    talk.deliver(0, message("new"));
+    talk.hears([
+        "attach unsettled=[b:Null]",
+        "transfer delivery-tag=00000000000000000000000000000001 resume state=received(0,0) body=old",
+        "transfer delivery-tag=00000000000000000000000000000002 !resume !state body=new",
+    ]);
+}
+
+#[test]
+fn amqp_3_4_6_what_was_accepted_is_settled_and_not_taken_again() {
+    let mut talk = sender();
+    for (number, name, settled) in [(0, b"a", true), (1, b"b", false), (2, b"c", false)] {
+        let resumed = Transfer {
+            delivery_tag: Some(name),
+            resume: true,
+            settled,
+            ..transfer(number)
+        };
+        talk.sends(&resumed, &text("x"));
+    }
+    talk.hears(["disposition first=1 !settled state=accepted"]);
+    talk.says(&sender_settles(1));
+    let settled = |name| Command::Terminus(ConsumerId(0), TerminusCommand::Settle(tag(name)));
+    assert_eq!(talk.asked(), ["a", "b"].map(settled));
+}
+
+#[test]
+fn a_tag_is_remembered_until_its_sender_settles_and_a_terminus_until_its_link_is_closed() {
+    for closed in [false, true] {
+        let mut talk = sender();
+        talk.sends(&transfer(0), &text("x"));
+        assert!(
+            matches!(&talk.termini()[..], [TerminusCommand::Send(_, it, _)] if *it == tag("tag"))
+        );
+        talk.says(&sender_settles(0));
+        talk.says(&detach(0, closed));
+        assert_eq!(
+            talk.termini(),
+            [
+                TerminusCommand::Settle(tag("tag")),
+                TerminusCommand::Detach { closed }
+            ]
+        );
+    }
+}
+
+#[test]
+fn amqp_2_8_18_a_link_that_is_attached_elsewhere_is_stolen() {
+    let mut talk = sender();
+    talk.tell(Event::Detached(ConsumerId(0), Refusal::LinkStolen));
+    talk.hears(["detach closed error=amqp:link:stolen"]);
+}
+
+#[test]
+fn amqp_2_7_3_a_map_that_does_not_fit_is_incomplete_and_nothing_new_is_taken() {
+    let small = Open {
+        max_frame_size: Some(512),
+        ..open()
+    };
+    let mut talk = Talk::new().open(&small).begin(&begin());
+    let asked = talk.resumes(&kept(sends_to("orders", 0), "never", 0), |room| Resumed {
+        unsettled: (0..room).map(|n| tag(&format!("{n:32}"))).collect(),
+        is_incomplete: true,
+        ..Resumed::default()
+    });
+    assert!((2..10).contains(&asked.room));
+    talk.hears(["attach incomplete-unsettled", "flow"]);
+    talk.sends(&transfer(0), &text("x"));
+    talk.hears(["detach closed error=amqp:illegal-state"]);
+}
+
+#[test]
+fn amqp_2_7_3_the_keys_of_an_unsettled_map_are_tags() {
+    let mut talk = Talk::begun();
+    talk.says(&Attach {
+        unsettled: Some(map(1, b"\x40\x40")),
+        ..kept(sends_to("orders", 0), "never", 0)
+    });
+    talk.hears(["attach !target", "detach closed error=amqp:invalid-field"]);
+}
+
+#[test]
+fn a_sender_that_does_not_wait_for_outcomes_leaves_no_tags_and_keeps_its_credit() {
+    let mut talk = sender();
+    for number in 0..1500 {
+        talk.sends(&transfer(number), &text("x"));
+        talk.says(&sender_settles(number));
+        assert_eq!(
+            talk.termini().pop(),
+            Some(TerminusCommand::Settle(tag("tag")))
+        );
+    }
+}
+
+#[test]
+fn amqp_3_5_6_a_durable_subscription_outlives_the_time_out_of_its_deliveries() {
+    let mut attach = kept(receives_from("news", 0), "link-detach", 60);
+    attach.source.as_mut().expect("a source").durable = Some(2);
+    let mut talk = Talk::begun();
+    let End::Source(open) = talk.resumes(&attach, |_| Resumed::default()).end else {
+        panic!("expected a source");
+    };
+    assert!(matches!(
+        open.subscription,
+        Subscription::Named { durable: true, .. }
+    ));
+    talk.hears(["attach source.expiry-policy=never source.timeout=60"]);
+}
