@@ -30,11 +30,16 @@ class BrokerFailure(Exception):
     """The broker did not start, or ended when it should not have."""
 
 
+def ports_at(offset):
+    """All ports of an instance that is created with this offset."""
+    return [port + offset for port in [*DEFAULT_PORTS.values(), WEB_PORT]]
+
+
 def free_offset():
     """A port offset at which every default port can be bound."""
     for _ in range(200):
         offset = random.SystemRandom().randrange(1, 3900)
-        if all(can_bind(port + offset) for port in [*DEFAULT_PORTS.values(), WEB_PORT]):
+        if all(can_bind(port) for port in ports_at(offset)):
             return offset
     raise BrokerFailure("no port offset is free")
 

@@ -12,7 +12,9 @@ import contextlib
 import re
 import subprocess
 
-from broker import ACTIVE, PASSWORD, USER, Broker, BrokerFailure, Standby, arguments, free_offset, limit_time, wait_until
+from broker import ACTIVE, PASSWORD, USER, Broker, BrokerFailure, Standby, arguments, free_offset, limit_time, ports_at, wait_until
+from client import Client
+from management import over_stomp
 
 SECONDS = 60  # a JVM on a machine that others use, too
 MEMBER = ["--clustered", "--cluster-user", "cluster", "--cluster-password", "cluster-secret"]
@@ -122,7 +124,6 @@ def votes(hind, artemis):
     with member(hind, voter, [first, second]) as broker, half(Broker, first, second) as primary:
         all_know(hind, {"the voter": broker}, 2)
         with half(JavaStandby, second, first, ["--backup"]) as backup:
-            # The backup says that it has everything before its primary knows, and one killed between the two stops the primary.
             all_know(hind, {"the voter": broker}, 3)
             while not asks(primary, backup):
                 backup.start()
@@ -142,8 +143,17 @@ def pinging(xml):
     return re.sub("(<cluster-connection .*?</connector-ref>)", r"\1<check-period>1000</check-period>", xml, flags=re.DOTALL)
 
 
+def has_replica(primary):
+    """Whether it knows of a backup that has everything."""
+    with Client(primary.port("stomp")) as client:
+        client.subscribe("answers", routing="ANYCAST", ack="auto")
+        return over_stomp(client, "broker", _AMQ_Attribute="ReplicaSync") == (True, True)
+
+
 def asks(primary, backup):
     """The backup is killed: whether its primary waits for votes. It does not before it has heard of more nodes than one."""
+    # The backup says that it has everything before its primary knows, and one that is killed between the two is not voted on.
+    wait_until(lambda: has_replica(primary), SECONDS, "the primary has a replica")
     began = len(primary.log_text())
     backup.kill9()
     wait_until(lambda: re.search("AMQ221067|AMQ221083", primary.log_text(began)), SECONDS, "the primary thinks of a vote")
@@ -154,11 +164,12 @@ def asks(primary, backup):
 
 
 def offsets(count):
-    """So far apart that no port of one is another's."""
-    found = []
+    """Such that no port of one is another's."""
+    found, taken = [], set()
     while len(found) < count:
         offset = free_offset()
-        if all(abs(offset - other) > 10 for other in found):
+        if taken.isdisjoint(ports_at(offset)):
+            taken.update(ports_at(offset))
             found.append(offset)
     return found
 

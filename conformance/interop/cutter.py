@@ -7,13 +7,18 @@ import struct
 import threading
 
 
+# Clients first open what they use: a call that is cut then is the application's to repeat.
+BEFORE_THE_FIRST = 64 * 1024
+
+
 class Cutter:
-    """Passes bytes between its own `port` and the broker's; `with Cutter(port, seconds)` cuts all there is each `seconds`."""
+    """Passes bytes between its own `port` and the broker's; `with Cutter(port, seconds)` cuts all there is each `seconds` once much has passed."""
 
     def __init__(self, target, seconds):
         self.target = target
         self.seconds = seconds
         self.cuts = 0
+        self.passed = 0
         self.listener = socket.create_server(("127.0.0.1", 0))
         self.port = self.listener.getsockname()[1]
         self.open = set()
@@ -46,12 +51,14 @@ class Cutter:
         with contextlib.suppress(OSError):
             while data := source.recv(65536):
                 sink.sendall(data)
+                self.passed += len(data)
         self.close({source, sink})
 
     def cut_on(self):
         while not self.ended.wait(self.seconds):
-            self.cuts += 1
-            self.cut()
+            if self.passed >= BEFORE_THE_FIRST:
+                self.cuts += 1
+                self.cut()
 
     def cut(self):
         with self.lock:

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 
 // go-amqp, unmodified: `amqp_go HOST:PORT`. Scenario by scenario; the last line counts.
+// This client has no transactions.
 package main
 
 import (
@@ -204,6 +205,16 @@ func selected() {
 	c.close()
 }
 
+func browsed() {
+	c, where := open(""), fresh("browsed")
+	messages, expected := texts(5)
+	c.send(where, queue, messages...)
+	options := amqp.ReceiverOptions{SourceCapabilities: []string{queue}, SourceDistributionMode: amqp.SourceDistributionModeCopy}
+	same(expected, c.receiver(where, options).bodies(5), "browsed")
+	same(expected, c.consumer(where, queue).bodies(5), "consumed")
+	c.close()
+}
+
 func durable() {
 	where, container := fresh("durable"), fresh("container")
 	options := amqp.ReceiverOptions{Name: "mine", SourceCapabilities: []string{topic}, SourceDurability: amqp.DurabilityUnsettledState,
@@ -219,6 +230,26 @@ func durable() {
 	same("meanwhile", subscriber.accept(), "what was sent while away")
 	check(subscriber.Close(soon()), "the end of the subscription")
 	back.close()
+}
+
+func shared() {
+	where, one, other := fresh("shared"), open(""), open("")
+	options := amqp.ReceiverOptions{Name: where, SourceCapabilities: []string{topic, "shared", "global"}}
+	first := one.receiver(where, options)
+	one.send(where, topic, text("held"))
+	first.message()
+	second := other.receiver(where, options)
+	one.close()
+	same("held", second.accept(), "what the first has left")
+	other.close()
+}
+
+func scheduled() {
+	c, where, due := open(""), fresh("scheduled"), time.Now().UnixMilli()+1000
+	c.send(where, queue, &amqp.Message{Value: "later", Annotations: amqp.Annotations{"x-opt-delivery-time": due}})
+	c.consumer(where, queue).accept()
+	same(true, time.Now().UnixMilli() >= due, "its time has come")
+	c.close()
 }
 
 func sessions() {
@@ -271,7 +302,10 @@ func main() {
 		passes("a question with a dynamic address for the answer → is answered there", reply),
 		passes("released, modified, rejected → again, counted, in the dead-letter queue", outcomes),
 		passes("a selector → the messages that match", selected),
+		passes("a browser → sees what a consumer then takes", browsed),
 		passes("a durable subscriber is away → its messages wait", durable),
+		passes("a shared subscription → one takes what the other leaves", shared),
+		passes("a scheduled message → not before its time", scheduled),
 		passes("sessions begun and ended one after the other → each is answered", sessions),
 		passes("a wrong password → is refused", wrongPassword),
 	}

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 // rhea, unmodified, over TCP and WebSocket: `node features.js HOST PORT [like-artemis]`. Scenario by scenario; the last line counts.
+// This client has no transactions.
 'use strict';
 
 const assert = require('assert');
@@ -63,8 +64,8 @@ class Client {
     await event(sender, 'sender_close');
   }
 
-  async receiver(source) {
-    const receiver = this.connection.open_receiver({ source, credit_window: 100 });
+  async receiver(source, options = {}) {
+    const receiver = this.connection.open_receiver({ source, credit_window: 100, ...options });
     receiver.inbox = [];
     receiver.on('message', (context) => {
       receiver.inbox.push(context.message);
@@ -171,6 +172,48 @@ scenario('a selector → the messages that match', async () => {
   const receiver = await client.receiver({ ...queue(where), filter: rhea.filter.selector("colour = 'red'") });
   for (const colour of ['blue', 'red']) await client.send(where, 'queue', { body: colour, application_properties: { colour } });
   assert.deepStrictEqual(await bodies(receiver, 1), ['red']);
+  await client.close();
+});
+
+scenario('a browser → sees what a consumer then takes', async () => {
+  const client = await Client.open();
+  const where = fresh('browsed');
+  await client.send(where, 'queue', 'one', 'two');
+  for (const mode of ['copy', 'move']) {
+    assert.deepStrictEqual(await bodies(await client.receiver({ ...queue(where), distribution_mode: mode }), 2), ['one', 'two']);
+  }
+  await client.close();
+});
+
+scenario('a shared durable subscription → collects for whoever comes next', async () => {
+  const where = fresh('shared');
+  const source = { address: where, capabilities: ['topic', 'shared', 'global'], durable: 2, expiry_policy: 'never' };
+  const [away, next] = [await Client.open(), await Client.open()];
+  await away.receiver(source, { name: where });
+  await away.close();
+  await next.send(where, 'topic', 'meanwhile');
+  assert.deepStrictEqual(await bodies(await next.receiver(source, { name: where }), 1), ['meanwhile']);
+  await next.close();
+});
+
+scenario('a message that always fails → comes ten times, then to the dead-letter queue', async () => {
+  const client = await Client.open();
+  const where = fresh('failing');
+  const failing = await client.receiver(queue(where), { autoaccept: false });
+  failing.on('message', ({ delivery }) => delivery.modified({ delivery_failed: true }));
+  await client.send(where, 'queue', 'dead');
+  const dead = await client.receiver({ ...queue('DLQ'), filter: rhea.filter.selector(`_AMQ_ORIG_ADDRESS = '${where}'`) });
+  assert.deepStrictEqual(await bodies(dead, 1), ['dead']);
+  assert.deepStrictEqual(failing.inbox.map((one) => one.delivery_count || 0), [...Array(10).keys()]);
+  await client.close();
+});
+
+scenario('a scheduled message → not before its time', async () => {
+  const client = await Client.open();
+  const [where, due] = [fresh('scheduled'), Date.now() + 1000];
+  await client.send(where, 'queue', { body: 'later', message_annotations: { 'x-opt-delivery-time': rhea.types.wrap_long(due) } });
+  await message(await client.receiver(queue(where)));
+  assert(Date.now() >= due, 'it came early');
   await client.close();
 });
 

@@ -2,12 +2,17 @@
 //! fe2o3-amqp, unmodified: `amqp-rust URL`. Scenario by scenario; the last line counts.
 #![forbid(unsafe_code)]
 
+mod resuming;
+mod sources;
+
 use std::error::Error;
 use std::future::Future;
 use std::time::Duration;
 
+use fe2o3_amqp::link::receiver::CreditMode;
 use fe2o3_amqp::transaction::{
-    Controller, Transaction, TransactionDischarge, TransactionPosting, TransactionRetirement,
+    Controller, Transaction, TransactionAcquisition, TransactionDischarge, TransactionPosting,
+    TransactionRetirement,
 };
 use fe2o3_amqp::types::messaging::{Message, Source, Target};
 use fe2o3_amqp::{Connection, Delivery, Receiver, Sender, Session};
@@ -144,6 +149,42 @@ async fn transactions(url: &str) -> Outcome {
     client.close().await
 }
 
+async fn acquisition(url: &str) -> Outcome {
+    let mut client = Client::open(url).await?;
+    let mut sender = client.sender("rust.acquisition").await?;
+    for body in ["accepted", "only acquired"] {
+        sender.send(body).await?.accepted_or("not accepted")?;
+    }
+    let receiver = Receiver::builder()
+        .name("acquires")
+        .source("rust.acquisition")
+        .credit_mode(CreditMode::Manual);
+    let mut receiver = receiver.attach(&mut client.session).await?;
+    let controller = Controller::attach(&mut client.session, "controller").await?;
+    for commits in [false, true] {
+        let transaction = Transaction::declare(&controller, None).await?;
+        let mut acquired = transaction.acquire(&mut receiver, 2).await?;
+        let first = acquired.recv::<String>().await?;
+        expect(first.body().as_str(), "accepted")?;
+        expect(
+            acquired.recv::<String>().await?.body().as_str(),
+            "only acquired",
+        )?;
+        acquired.accept(&first).await?;
+        match commits {
+            true => acquired.commit().await?,
+            false => acquired.rollback().await?,
+        }
+    }
+    receiver.close().await?;
+    let mut receiver = client.receiver("rust.acquisition").await?;
+    expect(next(&mut receiver).await?.body().as_str(), "only acquired")?;
+    controller.close().await?;
+    receiver.close().await?;
+    sender.close().await?;
+    client.close().await
+}
+
 async fn scenario(title: &str, run: impl Future<Output = Outcome>) -> bool {
     match timeout(4 * WAIT, run).await {
         Ok(Ok(())) => {
@@ -168,6 +209,33 @@ async fn main() {
             transactions(&url),
         )
         .await,
+        scenario(
+            "acquired in a transaction → back after a rollback",
+            acquisition(&url),
+        )
+        .await,
+        scenario(
+            "a sender resumes without its answers → each message once",
+            resuming::sender(&url),
+        )
+        .await,
+        scenario(
+            "a receiver resumes → what it held was kept for it",
+            resuming::receiver(&url),
+        )
+        .await,
+        scenario("a dynamic node → takes the answer", sources::reply(&url)).await,
+        scenario(
+            "dead letters → browsed by a selector",
+            sources::dead_letters(&url),
+        )
+        .await,
+        scenario(
+            "a shared durable subscription → collects",
+            sources::subscription(&url),
+        )
+        .await,
+        scenario("scheduled → not before its time", sources::scheduled(&url)).await,
     ];
     let passed = ends.iter().filter(|end| **end).count();
     println!("{passed} passed, {} failed", ends.len() - passed);
