@@ -65,7 +65,7 @@ fn check(disk: &mut Disk, moment: &Moment, cut: usize) {
     let recovered = session::recover(disk)
         .unwrap_or_else(|why| panic!("after {cut} bytes of {:?}: {why}", moment.request));
     let mut model = moment.model.clone();
-    model.crashed();
+    model.crashed(&[]);
     let present = allowed::present(recovered.node());
     if let Err(why) = allowed::check(&model, &present) {
         panic!("after {cut} bytes of request {}: {why}", moment.number);

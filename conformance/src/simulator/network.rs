@@ -12,6 +12,8 @@ use super::random::Random;
 
 /// The longest a chunk travels, in nanoseconds.
 pub const DELAY_MAX: u64 = 400_000;
+/// The longest time that a broker waits for a silent replica before it serves without it, in nanoseconds.
+pub const SILENT_MAX: u64 = 5_000_000_000;
 
 /// One link for its whole life; never used twice.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

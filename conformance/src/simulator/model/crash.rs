@@ -5,12 +5,8 @@ use super::{ConnectionNumber, Fate, Model};
 
 impl Model {
     /// The broker has ended, in order or not: whatever was not durable is in doubt.
-    pub fn crashed(&mut self) {
-        self.crashed_beside(&[]);
-    }
-
-    /// The same, while some connections lead to the other broker, which may serve by the time that it hears them.
-    pub fn crashed_beside(&mut self, elsewhere: &[ConnectionNumber]) {
+    /// Connections that lead `elsewhere` go on: the other broker may serve by the time that it hears them.
+    pub fn crashed(&mut self, elsewhere: &[ConnectionNumber]) {
         let all = (0..self.connections.len()).map(ConnectionNumber);
         for connection in all.filter(|it| !elsewhere.contains(it)) {
             self.ended(connection, false);

@@ -5,8 +5,7 @@ use std::collections::BTreeMap;
 
 use super::{Model, PlaceId, Shade, TransactionNumber, Uid};
 use crate::simulator::disk::SLOW_MAX;
-use crate::simulator::mqtt::SILENT_MAX;
-use crate::simulator::network::DELAY_MAX;
+use crate::simulator::network::{DELAY_MAX, SILENT_MAX};
 use crate::simulator::settings::LARGE_FROM;
 
 /// The number of a subscription.

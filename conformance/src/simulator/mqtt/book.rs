@@ -8,11 +8,12 @@ use super::packet::Publish;
 use super::retained::History;
 use super::subscription::{Stage, Subscription, SubscriptionId};
 use super::will::Will;
-use super::{SILENT_MAX, SLACK, broken};
+use super::{SLACK, broken};
 use crate::simulator::check::{self, Violation};
 use crate::simulator::counters::Counters;
 use crate::simulator::disk::SLOW_MAX;
 use crate::simulator::model::{Fate, Message, Model, TOPIC, Uid};
+use crate::simulator::network::SILENT_MAX;
 
 /// A family of topics; a client subscribes to each by one filter at most, so that nothing comes twice by right.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

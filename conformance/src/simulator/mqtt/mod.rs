@@ -40,8 +40,6 @@ pub const CLIENTS: usize = 5;
 pub const SECOND: u64 = 1_000_000_000;
 /// What links, clients that look only now and then, and a process that is suspended may add to a time, in nanoseconds.
 pub const SLACK: u64 = 100_000_000;
-/// The longest time that a broker waits for a silent replica before it serves without it, in nanoseconds.
-pub const SILENT_MAX: u64 = 5 * SECOND;
 /// The keep alive that clients announce, in seconds.
 pub const KEEP_ALIVE: u16 = 1;
 /// How long the broker may take to miss a client.

@@ -371,7 +371,7 @@ impl World {
     fn has_served(&mut self, machine: usize) {
         let elsewhere = self.links.values().filter(|link| link.machine != machine);
         let elsewhere: Vec<_> = elsewhere.map(|link| link.connection).collect();
-        self.model.crashed_beside(&elsewhere);
+        self.model.crashed(&elsewhere);
     }
 
     /// Another broker serves.
