@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package hind.interop;
 
+import java.util.ArrayList;
 import java.util.List;
 import java.util.Map;
 import javax.jms.Connection;
@@ -40,14 +41,20 @@ final class Subscriptions {
         Session other = Client.auto(client.connect());
         Topic topic = client.topic(session);
         MessageConsumer alone = session.createConsumer(topic);
+        List<String> all = List.of("0", "1", "2", "3", "4", "5", "6", "7", "8", "9");
         for (boolean durable : new boolean[] {false, true}) {
             String name = durable ? "kept" : "passing";
             MessageConsumer one = durable ? session.createSharedDurableConsumer(topic, name) : session.createSharedConsumer(topic, name);
             MessageConsumer two = durable ? other.createSharedDurableConsumer(topic, name) : other.createSharedConsumer(topic, name);
+            // Clients send a consumer's credit without waiting for an answer, and whoever has none yet misses its turn. The
+            // answer to a later request of the same session says that it has arrived.
+            other.createTemporaryQueue().delete();
             Client.sendNumbers(session, topic, 10);
-            int got = Client.take(one, 5).size() + Client.take(two, 5).size();
-            Expect.equal(10, got, name + ", between both");
-            Expect.equal(10, Client.take(alone, 10).size(), "the unshared one");
+            List<String> shares = new ArrayList<>(Client.take(one, 5));
+            shares.addAll(Client.take(two, 5));
+            shares.sort(null);
+            Expect.equal(all, shares, name + ", between both");
+            Expect.equal(all, Client.take(alone, 10), "the unshared one");
             Expect.equal(null, one.receiveNoWait(), name + ", one more");
             one.close();
             two.close();
