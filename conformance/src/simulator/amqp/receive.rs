@@ -298,10 +298,9 @@ impl Client {
             };
             self.outcome(at, sent, said.state.as_ref(), scene)?;
         }
-        if said.settled || !self.may_speak(at) {
+        if said.settled {
             return Ok(Vec::new());
         }
-        scene.counters.hit("amqp_out.settles_last");
         let settled = Disposition {
             role: Role::Sender,
             first: said.first,
@@ -310,7 +309,13 @@ impl Client {
             state: None,
             batchable: false,
         };
-        Ok(frame(Self::channel(at), &settled, &[]))
+        let settled = frame(Self::channel(at), &settled, &[]);
+        if !self.may_speak(at) {
+            self.sessions[at].unsaid.extend(settled);
+            return Ok(Vec::new());
+        }
+        scene.counters.hit("amqp_out.settles_last");
+        Ok(settled)
     }
 
     fn outcome(

@@ -77,6 +77,8 @@ pub(super) struct Session {
     pub held: BTreeMap<u32, Held>,
     /// What has come, and was answered.
     pub awaited: BTreeMap<u32, Awaited>,
+    /// Frames that settle what has gone, kept back while the client is silent.
+    pub unsaid: Vec<u8>,
 }
 
 impl Session {

@@ -349,12 +349,15 @@ pub fn end(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
     if !client.sessions.iter().any(is_busy) {
         return client.leave(scene);
     }
-    // Whoever has been silent has left its broker without room.
+    // Whoever has been silent has left its broker without room, and gets no credit for what it has not settled.
     let sessions = 0..client.sessions.len();
     let open = sessions.filter(|at| client.sessions[*at].stage == session::Stage::Open);
     let open: Vec<usize> = open.collect();
-    let flows = open.into_iter().flat_map(|at| client.flow(at, None));
-    let bytes: Vec<u8> = flows.collect();
+    let mut bytes = Vec::new();
+    for at in open {
+        bytes.append(&mut client.sessions[at].unsaid);
+        bytes.extend(client.flow(at, None));
+    }
     match bytes.is_empty() {
         true => client.ping(),
         false => bytes,
