@@ -357,7 +357,7 @@ fn the_same_seed_is_the_same_run() {
 
 #[test]
 fn planted_bugs_are_found() {
-    for planted in Planted::ALL {
+    for planted in Planted::ALL.into_iter().filter(|it| !it.is_of_amqp_pairs()) {
         let (first, budget) = match planted.is_in_pages() {
             true => (Limits::FIRST_SEED, PLANTED_IN_PAGES_BUDGET),
             false if planted.is_of_mqtt() => (mqtt::FIRST_SEED, PLANTED_BUDGET),
@@ -378,6 +378,32 @@ fn planted_bugs_are_found() {
             .rfind(|line| line.starts_with("seed "))
             .unwrap_or_default();
         eprintln!("{planted:?}: {verdict}");
+        assert!(
+            seeds::run_one(seed, None).is_ok(),
+            "without the bug the seed passes"
+        );
+    }
+}
+
+/// A message may wait long for room in its session, so these are for the checks at the node to find, and no other.
+#[test]
+fn planted_bugs_that_no_client_of_amqp_can_see_are_found() {
+    let first = world::PAIRS + amqp::FIRST_SEED;
+    for (planted, verdict) in [
+        (Planted::ExpiresLate, "was dispatched at"),
+        (Planted::DeliversAfterHandOver, "this one delivers"),
+    ] {
+        let found = (first..first + PLANTED_BUDGET).find(|&seed| {
+            let options = Options {
+                seed,
+                quiet: true,
+                planted: Some(planted),
+                ..Options::default()
+            };
+            world::run(&options).is_err_and(|failure| failure.violation.what.contains(verdict))
+        });
+        let seed = found.unwrap_or_else(|| panic!("{planted:?} was not found"));
+        eprintln!("{planted:?}: seed {seed}");
         assert!(
             seeds::run_one(seed, None).is_ok(),
             "without the bug the seed passes"

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use hind_engine::command::Command;
-use hind_engine::event::Event;
+use hind_engine::event::{Delivery, Event};
 use hind_engine::id::ConnectionId;
 use hind_engine::notice::Notice;
 use hind_engine::protocol::{Close, Connection, Login, Outbound};
@@ -27,6 +27,7 @@ use hind_ha::pair::{PairSettings, Turning};
 use hind_ha::peer::PeerRequest;
 use hind_ha::{Node, Seed, Settings};
 
+use super::check::{self, Violation};
 use super::limits::Limits;
 use super::network::LinkId;
 use super::planted::Planted;
@@ -42,6 +43,8 @@ pub enum Deed {
     Bytes(LinkId, Bytes),
     /// Gives a message to a machine of AMQP, where it may wait for room in its session as others do in a socket.
     Deliver,
+    /// Breaks a promise in a way that no client can be sure of.
+    Breach(Violation),
     /// Ends a link after what was sent; in order (`true`) or because of a fault.
     Close(LinkId, bool),
     /// Opens its doors to clients.
@@ -84,6 +87,8 @@ struct Socket {
     patience: Option<Instant>,
     /// The link has ended, and the machine waits for another.
     is_away: bool,
+    /// The last one, for [`Planted::DeliversAfterHandOver`].
+    delivered: Option<Delivery>,
 }
 
 impl Socket {
@@ -169,8 +174,16 @@ impl Process {
 
     /// Starts, or tells the node something that is not about a connection.
     pub fn tell(&mut self, now: Now, input: Input) {
-        self.node.handle(now, input, &mut self.effects);
+        self.node.handle(self.told(now), input, &mut self.effects);
         self.settle(now);
+    }
+
+    /// The time as the node is told it.
+    fn told(&self, mut now: Now) -> Now {
+        if self.planted == Some(Planted::ExpiresLate) {
+            now.wall -= 20;
+        }
+        now
     }
 
     /// The process has come up.
@@ -216,6 +229,7 @@ impl Process {
             input,
             patience,
             is_away: false,
+            delivered: None,
         };
         self.sockets.insert(id, socket);
         if let Some(topology) = self.topology.clone().filter(|_| speaks == Speaks::Amqp) {
@@ -253,7 +267,7 @@ impl Process {
     /// When [`Process::expire`] must be called at the latest, in nanoseconds of virtual time.
     pub fn deadline(&self, now: Now) -> Option<u64> {
         let sockets = self.sockets.values().filter_map(Socket::deadline);
-        let earliest = sockets.chain(self.node.deadline(now)).min();
+        let earliest = sockets.chain(self.node.deadline(self.told(now))).min();
         earliest.map(|at| at.as_nanos())
     }
 
@@ -302,8 +316,15 @@ impl Process {
         let Some(socket) = self.sockets.get_mut(&id) else {
             return;
         };
-        if socket.speaks == Speaks::Amqp && matches!(event, Event::Deliver(_)) {
-            self.deeds.push_back(Deed::Deliver);
+        if let Event::Deliver(delivery) = &event {
+            let breach = check::time::on_dispatch(delivery, now).err();
+            self.deeds.extend(breach.map(Deed::Breach));
+            if socket.speaks == Speaks::Amqp {
+                self.deeds.push_back(Deed::Deliver);
+            }
+            if self.planted == Some(Planted::DeliversAfterHandOver) {
+                socket.delivered = Some(delivery.clone());
+            }
         }
         socket.machine.event(now, event, &mut out);
         if socket.machine.deadline().is_some() {
@@ -357,7 +378,7 @@ impl Process {
             } else {
                 Input::Client(id, commands)
             };
-            self.node.handle(now, input, &mut self.effects);
+            self.node.handle(self.told(now), input, &mut self.effects);
         }
     }
 
@@ -379,6 +400,11 @@ impl Process {
             self.announce(now, topology);
         }
         for (id, event) in effects.events {
+            if matches!(event, Event::Stopping)
+                && let Some(again) = self.sockets.get_mut(&id).and_then(|it| it.delivered.take())
+            {
+                self.event(now, id, Event::Deliver(again));
+            }
             self.event(now, id, event);
         }
         self.deeds

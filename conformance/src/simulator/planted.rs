@@ -43,11 +43,16 @@ pub enum Planted {
     /// Of a client that comes back over another link the host says that it has received one packet less than it has. The
     /// same as a session that counts wrongly what is confirmed.
     RepeatsPackets,
+    /// The node's wall clock is 20 ms behind. The same as a queue that dispatches what has just expired.
+    ExpiresLate,
+    /// Before clients are told to go, each is given its last message again. The same as a node that
+    /// goes on dispatching when it has handed over.
+    DeliversAfterHandOver,
 }
 
 impl Planted {
     /// All of them.
-    pub const ALL: [Self; 12] = [
+    pub const ALL: [Self; 14] = [
         Self::AcknowledgesBeforeSync,
         Self::ForgetsAcknowledgements,
         Self::TakesTornForWhole,
@@ -60,6 +65,8 @@ impl Planted {
         Self::ForgetsPreparedSends,
         Self::ForgetsPreparedAcknowledgements,
         Self::RepeatsPackets,
+        Self::ExpiresLate,
+        Self::DeliversAfterHandOver,
     ];
 
     /// Whether it shows only where messages go to pages.
@@ -88,6 +95,11 @@ impl Planted {
         )
     }
 
+    /// Whether it is for pairs with clients of AMQP.
+    pub fn is_of_amqp_pairs(self) -> bool {
+        matches!(self, Self::ExpiresLate | Self::DeliversAfterHandOver)
+    }
+
     /// Changes what recovery reads of a segment.
     pub fn spoil(self, segment: Segment, content: &mut [u8]) {
         match self {
@@ -95,7 +107,9 @@ impl Planted {
             | Self::DeletesPagesEarly
             | Self::LedgerDrifts
             | Self::CountsLittle
-            | Self::RepeatsPackets => {}
+            | Self::RepeatsPackets
+            | Self::ExpiresLate
+            | Self::DeliversAfterHandOver => {}
             Self::ForgetsAcknowledgements
             | Self::ForgetsPageAcknowledgements
             | Self::ForgetsPacketsSent

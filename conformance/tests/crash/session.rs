@@ -153,6 +153,7 @@ impl Session {
                     let received = self.with(number, |client, scene| client.receive(&bytes, scene));
                     received.unwrap_or_else(|violation| panic!("{violation}"));
                 }
+                Deed::Breach(violation) => panic!("{violation}"),
                 Deed::Close(link, orderly) => self.close(link, orderly),
                 Deed::Exit(_) | Deed::Again => panic!("nothing makes it end"),
                 Deed::Open
@@ -218,6 +219,7 @@ pub fn recover(disk: &mut Disk) -> Result<Process, String> {
             | Deed::Bytes(..)
             | Deed::Close(..)
             | Deed::Deliver
+            | Deed::Breach(_)
             | Deed::Peer(_)
             | Deed::Arbiter(_)
             | Deed::Turning(_) => {}

@@ -1,9 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A scheduled message never comes early, an expired one never comes late.
 
+use hind_engine::event::Delivery;
+use hind_engine::time::Now;
+
 use super::Violation;
 use crate::simulator::clock;
 use crate::simulator::model::{End, Model, Uid};
+
+/// A node gives a message to a protocol's machine. Here the time is exact; a client has to allow for whatever may hold the
+/// message up from here on.
+///
+/// # Errors
+/// It has expired.
+pub fn on_dispatch(delivery: &Delivery, now: Now) -> Result<(), Violation> {
+    let expires = delivery.message.expiration;
+    // One with a packet id has waited until that was durable, and is owed to its client from then on.
+    if delivery.packet.is_none() && (1..now.wall).contains(&expires) {
+        let what = format!("what expired at {expires} was dispatched at {}", now.wall);
+        return Err(Violation::new("time", what));
+    }
+    Ok(())
+}
 
 /// A message arrives at a subscription at `now`, nanoseconds of virtual time, having been under way for at most so long.
 ///

@@ -298,6 +298,7 @@ impl World {
                 self.carry(link, Direction::Down, bytes);
             }
             Deed::Deliver => check::late_answers::on_delivery(self.is_late())?,
+            Deed::Breach(violation) => return Err(violation),
             Deed::Close(link, orderly) => self.close(link, orderly),
             Deed::Open => return self.opened(),
             Deed::Exit(success) => self.exited(success),
