@@ -194,8 +194,8 @@ impl Client {
         for at in 0..self.sessions.len() {
             self.give_up_parts(at, scene);
             for sent in std::mem::take(&mut self.sessions[at].sent).into_values() {
+                sent.unheard(scene.model);
                 if let Sent::Message(uid) = sent {
-                    scene.model.unheard(uid);
                     self.unconfirmed.push(uid);
                 }
             }

@@ -121,9 +121,7 @@ impl Client {
             Performative::End(end) => {
                 let session = std::mem::take(&mut self.sessions[at]);
                 for sent in session.sent.into_values() {
-                    if let Sent::Message(uid) = sent {
-                        scene.model.unheard(uid);
-                    }
+                    sent.unheard(scene.model);
                 }
                 for link in session.links.into_values() {
                     if let Work::Consumes(consumer) = link.work {

@@ -4,7 +4,7 @@
 use std::collections::BTreeMap;
 
 use super::link::{Link, Work};
-use crate::simulator::model::{SubscriptionId, TransactionNumber, Uid};
+use crate::simulator::model::{Model, SubscriptionId, TransactionNumber, Uid};
 
 /// How far a session is.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
@@ -33,6 +33,17 @@ pub(super) enum Sent {
     RollBack,
     /// The end of a transaction that there is not any more.
     Late,
+}
+
+impl Sent {
+    /// Its session has ended before its outcome came.
+    pub fn unheard(&self, model: &mut Model) {
+        match *self {
+            Self::Message(uid) => model.unheard(uid),
+            Self::Commit(number) => model.commit_unheard(number),
+            _ => {}
+        }
+    }
 }
 
 /// A delivery of which nothing was said yet.

@@ -98,6 +98,13 @@ impl Model {
         }
     }
 
+    /// The answer to a COMMIT will not be heard any more: a full address may have refused it, as a whole.
+    pub fn commit_unheard(&mut self, number: TransactionNumber) {
+        if self.may_fail(number) {
+            self.doubt(|message| message.sending.transaction == Some(number));
+        }
+    }
+
     /// Whether the message was acknowledged in a transaction whose COMMIT may just be refused, because something sent in it
     /// found an address full: the broker undoes it, and then says so.
     pub fn may_be_undone(&self, copy: &Copy) -> bool {
