@@ -19,10 +19,12 @@ use crate::{delivery, transactions};
 impl Session {
     /// A message for one of the links; for one that is gone it is dropped, the engine takes it back.
     pub fn deliver(&mut self, delivery: Delivery, talk: &mut Talk<'_>) {
-        if self.outbox.is_busy() {
+        if !self.outbox.is_busy() {
+            return self.send_out(delivery, talk);
+        }
+        // By its turn another link may have the handle of one that is leaving [AMQP 2.6.2].
+        if let Some(Link::Sender(_)) = self.link(delivery.consumer.0 as u32) {
             self.outbox.wait(Next::Message(delivery));
-        } else {
-            self.send_out(delivery, talk);
         }
     }
 

@@ -331,3 +331,22 @@ fn a_message_that_goes_with_its_link_before_it_has_begun_leaves_no_gap_in_the_nu
         "transfer delivery-id=1 body=b",
     ]);
 }
+
+#[test]
+fn amqp_2_6_2_a_message_for_a_link_that_is_leaving_is_not_for_the_next_under_its_handle() {
+    let mut talk = Talk::receiving();
+    talk.attach(&receives_from("orders", 1));
+    talk.gives(1, 10);
+    talk.says(&Flow {
+        incoming_window: 0,
+        ..flow()
+    });
+    talk.deliver(0, message("waits"));
+    talk.says(&detach(1, true));
+    talk.deliver(1, message("crosses the detach"));
+    talk.agrees();
+    talk.hears(["detach handle=1"]);
+    talk.attach(&receives_from("invoices", 1));
+    talk.says(&flow());
+    talk.hears(["transfer handle=0 body=waits"]);
+}
