@@ -14,7 +14,7 @@ import sys
 import tempfile
 from pathlib import Path
 
-from amqp_broker import amqp_arguments, amqp_broker
+from amqp_broker import amqp_arguments, amqp_broker, is_artemis
 from broker import limit_time
 
 FEATURES = Path(__file__).parent / "amqp_go"
@@ -26,10 +26,10 @@ def queues_by_default(xml):
     return xml.replace('<address-setting match="#">', f'<address-setting match="#">{QUEUES}', 1)
 
 
-def features(address, scratch):
+def features(address, scratch, artemis):
     program = scratch / "amqp_go"
     subprocess.run(["go", "build", "-mod=readonly", "-o", str(program), "."], cwd=FEATURES, check=True)
-    return subprocess.run([str(program), address], check=False).returncode == 0
+    return subprocess.run([str(program), address] + ["artemis"] * artemis, check=False).returncode == 0
 
 
 def own_tests(address, scratch):
@@ -55,7 +55,7 @@ def main():
     limit_time(options.seconds)
     with tempfile.TemporaryDirectory(prefix="hind-amqp-go.") as scratch, amqp_broker(options, queues_by_default) as broker:
         address = f"{broker.host}:{broker.port('amqp')}"
-        passed = features(address, Path(scratch))
+        passed = features(address, Path(scratch), is_artemis(options))
         good, bad, told = own_tests(address, Path(scratch))
         broker.assert_alive()
         if options.record:

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 
-// go-amqp, unmodified: `amqp_go HOST:PORT`. Scenario by scenario; the last line counts.
+// go-amqp, unmodified: `amqp_go HOST:PORT [artemis]`. Scenario by scenario; the last line counts.
 // This client has no transactions.
 package main
 
@@ -10,6 +10,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
+	"slices"
 	"time"
 
 	"github.com/Azure/go-amqp"
@@ -252,6 +253,50 @@ func scheduled() {
 	c.close()
 }
 
+// Receivers close while messages are on their way to them, and the next ones get their handles.
+func comingAndGoing() {
+	const queues, count = 6, 300
+	producing, consuming := open(""), open("")
+	ends := make(chan any, 2*queues)
+	beside := func(work func()) {
+		defer func() { ends <- recover() }()
+		work()
+	}
+	for index := range queues {
+		where := fresh(fmt.Sprint("coming-and-going-", index))
+		var messages []*amqp.Message
+		for number := range count {
+			message := amqp.NewMessage([]byte("short"))
+			if index == 0 {
+				// Others wait in the session while such a body is read from its file.
+				message = amqp.NewMessage(make([]byte, 150_000))
+			}
+			message.ApplicationProperties = map[string]any{"queue": where, "number": number}
+			messages = append(messages, message)
+		}
+		go beside(func() { producing.send(where, queue, messages...) })
+		go beside(func() {
+			for seen := map[any]bool{}; len(seen) < count; {
+				receiver := consuming.receiver(where, amqp.ReceiverOptions{SourceCapabilities: []string{queue}})
+				message := receiver.message()
+				same[any](where, message.ApplicationProperties["queue"], "the queue of a message")
+				number := message.ApplicationProperties["number"]
+				same(false, seen[number], fmt.Sprint(number, " was accepted before"))
+				seen[number] = true
+				check(receiver.AcceptMessage(soon(), message), "accept")
+				check(receiver.Close(soon()), "the end of the receiver")
+			}
+		})
+	}
+	for range 2 * queues {
+		if problem := <-ends; problem != nil {
+			panic(problem)
+		}
+	}
+	producing.close()
+	consuming.close()
+}
+
 func sessions() {
 	c := open("")
 	for range 20 {
@@ -308,6 +353,10 @@ func main() {
 		passes("a scheduled message → not before its time", scheduled),
 		passes("sessions begun and ended one after the other → each is answered", sessions),
 		passes("a wrong password → is refused", wrongPassword),
+	}
+	// Artemis fails on the credit that this client gives behind its own detach.
+	if !slices.Contains(os.Args, "artemis") {
+		results = append(results, passes("receivers of one session come and go under load → each has its own queue's messages, once", comingAndGoing))
 	}
 	failed := len(results)
 	for _, passed := range results {

@@ -6,7 +6,7 @@ mod enlisted;
 mod leaving;
 mod second;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hind_engine::command::{Command, ConsumerCommand, ResourceCommand, SessionCommand};
 use hind_engine::event::{Answer, Refusal};
@@ -46,6 +46,8 @@ pub(crate) struct Session {
     links: Vec<Option<Link>>,
     /// Those by the client's.
     handles: BTreeMap<u32, u32>,
+    /// Handles that the client has detached and not used again; none is above [`HANDLE_MAX`].
+    detached: BTreeSet<u32>,
     /// The highest handle that the client takes.
     handle_max: u32,
     /// Number of the client's next transfer.
@@ -133,6 +135,7 @@ impl Session {
             id,
             links: Vec::new(),
             handles: BTreeMap::new(),
+            detached: BTreeSet::new(),
             handle_max: begin.handle_max.unwrap_or(u32::MAX),
             next_incoming: begin.next_outgoing_id,
             arrivals: Deliveries::default(),
@@ -230,6 +233,7 @@ impl Session {
             self.links.push(None);
         }
         self.handles.insert(attach.handle, handle);
+        self.detached.remove(&attach.handle);
         let place = self.place(handle);
         if let (Role::Sender, Some(TargetOrCoordinator::Coordinator(_))) =
             (attach.role, &attach.target)
@@ -298,7 +302,8 @@ impl Session {
         self.next_incoming = flow.next_outgoing_id;
         self.outbox
             .has_room(flow.next_incoming_id, flow.incoming_window);
-        let Some(remote) = flow.handle else {
+        // go-amqp tops up credit behind its own detach. By [AMQP 2.7.4] that would cost it all its other links.
+        let Some(remote) = flow.handle.filter(|it| !self.detached.contains(it)) else {
             if flow.echo {
                 self.say_flow(&Flow::default(), talk);
             }
@@ -375,6 +380,7 @@ impl Session {
         let handle = self.handle(detach.handle)?;
         // It may attach another link under it without waiting for the answer [AMQP 2.6.4].
         self.handles.remove(&detach.handle);
+        self.detached.insert(detach.handle);
         match self.link(handle) {
             Some(Link::Attaching(attaching)) => attaching.leaves = Some(detach.closed),
             Some(Link::Broken) => self.free(handle),

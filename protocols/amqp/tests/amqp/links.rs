@@ -152,6 +152,29 @@ fn amqp_2_7_3_a_handle_in_use_ends_the_session() {
     talk.hears(["end error=amqp:session:handle-in-use"]);
 }
 
+/// As go-amqp 1.7 says it, when the last message of its credit arrives while the receiver closes.
+#[test]
+fn amqp_2_7_4_credit_behind_the_clients_own_detach_is_passed_over() {
+    let mut talk = Talk::receiving();
+    let credit = Flow {
+        handle: Some(0),
+        delivery_count: Some(0),
+        link_credit: Some(1),
+        ..flow()
+    };
+    talk.says(&detach(0, true));
+    talk.says(&credit);
+    talk.agrees();
+    talk.says(&credit);
+    talk.hears(["detach handle=0 closed !error"]);
+    talk.attach(&receives_from("orders", 0));
+    talk.says(&Flow {
+        echo: true,
+        ..credit
+    });
+    talk.hears(["flow handle=0 link-credit=1"]);
+}
+
 #[test]
 fn amqp_2_8_17_a_handle_that_is_not_attached_ends_the_session() {
     let mut other = transfer(0);
