@@ -317,7 +317,7 @@ impl Process {
             return;
         };
         if let Event::Deliver(delivery) = &event {
-            let breach = check::time::on_dispatch(delivery, now).err();
+            let breach = check::time::on_dispatch(socket.speaks, delivery, now).err();
             self.deeds.extend(breach.map(Deed::Breach));
             if socket.speaks == Speaks::Amqp {
                 self.deeds.push_back(Deed::Deliver);

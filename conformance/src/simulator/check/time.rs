@@ -7,16 +7,17 @@ use hind_engine::time::Now;
 use super::Violation;
 use crate::simulator::clock;
 use crate::simulator::model::{End, Model, Uid};
+use crate::simulator::node::Speaks;
 
 /// A node gives a message to a protocol's machine. Here the time is exact; a client has to allow for whatever may hold the
 /// message up from here on.
 ///
 /// # Errors
 /// It has expired.
-pub fn on_dispatch(delivery: &Delivery, now: Now) -> Result<(), Violation> {
+pub fn on_dispatch(speaks: Speaks, delivery: &Delivery, now: Now) -> Result<(), Violation> {
     let expires = delivery.message.expiration;
-    // One with a packet id has waited until that was durable, and is owed to its client from then on.
-    if delivery.packet.is_none() && (1..now.wall).contains(&expires) {
+    // For MQTT the node itself holds it until its packet id is durable, or those of messages before it are.
+    if speaks != Speaks::Mqtt && (1..now.wall).contains(&expires) {
         let what = format!("what expired at {expires} was dispatched at {}", now.wall);
         return Err(Violation::new("time", what));
     }
