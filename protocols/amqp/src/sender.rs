@@ -32,8 +32,8 @@ pub(crate) struct Sender {
     pub kept: Option<(Tags, DeliveryId)>,
     /// Messages that have gone out, and credit that was used up (`delivery-count`).
     count: u32,
-    /// So far the client wants it to go.
-    limit: u32,
+    /// Messages that may still go out; below zero if the client has taken back what was used already.
+    left: i64,
     stop: Stop,
     /// What the client has said since it has asked for that.
     next: Option<Wish>,
@@ -84,7 +84,7 @@ impl Sender {
             acquires: None,
             kept: None,
             count: 0,
-            limit: 0,
+            left: 0,
             stop: Stop::No,
             next: None,
         }
@@ -93,6 +93,7 @@ impl Sender {
     /// A message goes out.
     pub fn sent(&mut self) {
         self.count = self.count.wrapping_add(1);
+        self.left -= 1;
     }
 
     /// What goes out from now on is acquired in this transaction, if the client has named one.
@@ -115,11 +116,12 @@ impl Sender {
             self.next = Some(wish);
             return false;
         }
-        let limit = wish.count.unwrap_or(0).wrapping_add(wish.credit);
-        let more = limit.wrapping_sub(self.limit).cast_signed();
-        self.limit = limit;
+        // Counts are serial numbers, credit is not: all of its 32 bits count.
+        let unseen = self.count.wrapping_sub(wish.count.unwrap_or(0));
+        let left = i64::from(wish.credit) - i64::from(unseen.cast_signed());
+        let more = left - std::mem::replace(&mut self.left, left);
         if more != 0 {
-            give(self.consumer, more.into(), talk);
+            give(self.consumer, more, talk);
         }
         if wish.drain || (wish.echo && more < 0) {
             self.stop = if wish.drain {
@@ -149,8 +151,9 @@ impl Sender {
     /// What the client is told then, and what it has said meanwhile.
     pub fn stopped(&mut self, handle: u32) -> (Flow<'static>, Option<Wish>) {
         let is_drained = self.stop == Stop::Drained;
-        if is_drained && self.credit() > 0 {
-            self.count = self.limit;
+        if is_drained {
+            self.count = self.count.wrapping_add(self.credit());
+            self.left = self.left.min(0);
         }
         self.stop = Stop::No;
         (self.state(is_drained, handle), self.next.take())
@@ -158,8 +161,7 @@ impl Sender {
 
     /// Messages that may still go out.
     pub fn credit(&self) -> u32 {
-        let left = self.limit.wrapping_sub(self.count);
-        if left > u32::MAX / 2 { 0 } else { left }
+        u32::try_from(self.left.max(0)).unwrap_or(u32::MAX)
     }
 
     /// What the client is told of it.

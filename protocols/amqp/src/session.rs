@@ -351,7 +351,7 @@ impl Session {
         let unseen = u32::from(unseen);
         let flow = Flow {
             delivery_count: state.delivery_count.map(|it| it.wrapping_sub(unseen)),
-            link_credit: state.link_credit.map(|it| it + unseen),
+            link_credit: state.link_credit.map(|it| it.saturating_add(unseen)),
             next_incoming_id: Some(self.next_incoming),
             incoming_window: WINDOW,
             next_outgoing_id: self.outbox.next_transfer(),

@@ -193,6 +193,24 @@ fn amqp_2_6_7_credit_counts_from_what_the_client_has_seen() {
 }
 
 #[test]
+fn amqp_2_6_7_the_most_credit_that_can_be_said_is_credit() {
+    let mut talk = Talk::begun();
+    talk.attach(&receives_from("orders", 0));
+    talk.says(&credit(0, u32::MAX));
+    assert_eq!(given(&mut talk), [i64::from(u32::MAX)]);
+    talk.deliver(0, message("x"));
+    talk.hears(["transfer body=x"]);
+    talk.says(&Flow {
+        drain: true,
+        ..credit(1, u32::MAX)
+    });
+    talk.agrees();
+    talk.hears(["flow delivery-count=0 link-credit=0 drain"]);
+    talk.says(&credit(0, 2));
+    assert_eq!(given(&mut talk), [2]);
+}
+
+#[test]
 fn amqp_2_6_7_credit_before_our_attach_counts_from_our_first() {
     let mut talk = Talk::begun();
     let early = Flow {
