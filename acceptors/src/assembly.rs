@@ -352,6 +352,7 @@ fn amqp(settings: &Settings, acceptor: &Acceptor) -> Result<Machine, BadParamete
     {
         options.idle_time_out = Some(ttl);
     }
+    options.peer_has_tls = pairing::has_tls(settings);
     options.core_subscription_names = settings.core_subscription_names;
     options.product = (
         "hind".to_owned(),

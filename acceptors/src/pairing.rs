@@ -248,6 +248,13 @@ fn own_connector(settings: &Settings) -> Option<&Connector> {
     Some(&connection.connector)
 }
 
+/// Whether the brokers of its cluster are reached under TLS, as its own connector says it.
+pub fn has_tls(settings: &Settings) -> bool {
+    let own = own_connector(settings).map(address);
+    let mut links = settings.connectors.iter();
+    links.any(|link| link.tls.is_some() && Some(&link.address) == own.as_ref())
+}
+
 /// What else clients and brokers have to know to reach a broker of this cluster, as its connector says it.
 pub fn reach(settings: &Settings) -> Vec<(String, String)> {
     const ADDRESS: [&str; 2] = ["host", "port"];

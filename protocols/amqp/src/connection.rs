@@ -474,7 +474,7 @@ impl Connection {
     fn leave(&mut self, now: Now, out: &mut Outbound) {
         let next = self.elsewhere();
         let mut info = BytesMut::new();
-        let error = failover::farewell(next.as_deref(), &mut info);
+        let error = failover::farewell(next.as_deref(), &self.options, &mut info);
         self.close(now, error, self.whereabouts(), out);
     }
 

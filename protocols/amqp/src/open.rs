@@ -5,9 +5,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use hind_engine::topology::{Topology, host_and_port};
+use hind_engine::topology::Topology;
 
 use crate::codec::{self, Encoder, Items, Map, Symbols, Value};
+use crate::failover;
 use crate::fault::{Fault, Scope, condition};
 use crate::options::Options;
 use crate::talk::say;
@@ -96,9 +97,9 @@ pub(crate) fn write(
         true => topology.backup.as_ref(),
         false => topology.worth_a_try(),
     });
-    if let Some(next) = next
-        && server(next, &mut servers)
-    {
+    let mut place = BytesMut::new();
+    if let Some(server) = next.and_then(|next| failover::server(next, options, &mut place)) {
+        Encoder::new(&mut servers).value(&Value::Map(server));
         let list = Items {
             count: 1,
             encoded: &servers,
@@ -124,24 +125,4 @@ pub(crate) fn write(
         })),
     };
     say(0, &open, out);
-}
-
-/// Appends where another broker is as clients read it: a map. `false`: the address is none.
-pub(crate) fn server(address: &str, out: &mut BytesMut) -> bool {
-    let Some((host, port)) = host_and_port(address) else {
-        return false;
-    };
-    let pairs = [
-        ("network-host", Value::String(host)),
-        ("hostname", Value::String(host)),
-        ("scheme", Value::String("amqp")),
-        ("port", Value::Int(port.into())),
-    ];
-    Encoder::new(out).map(2 * pairs.len(), |out| {
-        for (name, value) in &pairs {
-            out.value(&Value::Symbol(name));
-            out.value(value);
-        }
-    });
-    true
 }

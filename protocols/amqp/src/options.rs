@@ -43,6 +43,8 @@ pub struct Options {
     pub core_subscription_names: bool,
     /// What the open frame says that the broker is, and which version; the host's to set.
     pub product: (String, String),
+    /// The other broker of a pair is reached under TLS, as its connector says; the host's to set.
+    pub peer_has_tls: bool,
     /// The largest message that is held in memory, in bytes; the host's to set.
     pub small_message_bytes_max: usize,
     /// Ways to log in by an exchange; the host's to set.
@@ -68,6 +70,7 @@ impl Default for Options {
             multicast_prefixes: Vec::new(),
             core_subscription_names: false,
             product: ("hind".to_owned(), env!("CARGO_PKG_VERSION").to_owned()),
+            peer_has_tls: false,
             small_message_bytes_max: 100 * 1024 * 1024,
             methods: Vec::new(),
         }

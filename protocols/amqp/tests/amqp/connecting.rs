@@ -473,6 +473,38 @@ fn amqp_2_8_16_a_broker_that_hands_over_says_where_to_go() {
 }
 
 #[test]
+fn amqp_2_8_16_the_backup_and_the_heir_are_named_with_the_scheme_of_their_connector() {
+    for (peer_has_tls, scheme) in [(false, "amqp"), (true, "amqps")] {
+        let mut talk = Talk::with(Options {
+            peer_has_tls,
+            ..Options::default()
+        });
+        talk.tell(Event::Topology(Arc::new(Topology {
+            backup: Some("there.example:5672".into()),
+            is_here: true,
+            ..Topology::default()
+        })));
+        let mut talk = talk.let_in();
+        talk.says(&follower());
+        talk.agrees();
+        let there = format!(
+            "[hostname:there.example,network-host:there.example,port:5672,scheme:{scheme}]"
+        );
+        let opened = talk.said_one();
+        let properties = opened.get("properties").unwrap_or_default();
+        assert!(
+            properties.contains(&format!("failover-server-list:[{there}]")),
+            "{opened}"
+        );
+        talk.tell(served_elsewhere());
+        talk.tell(Event::Stopping);
+        talk.hears([&format!(
+            "close error=amqp:connection:redirect info={there}"
+        )]);
+    }
+}
+
+#[test]
 fn whoever_does_not_follow_redirects_is_left_without_a_word() {
     let mut talk = Talk::new();
     talk.tell(served_elsewhere());
