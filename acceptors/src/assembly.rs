@@ -22,8 +22,8 @@ use crate::host::login_modules;
 use crate::host::seats::Seats;
 use crate::host::turn::Brain;
 use crate::options::{
-    AcceptorOptions, BrokerOptions, Directories, JournalOptions, LoginOptions, Machine, Opening,
-    Protocol, Served,
+    AcceptorOptions, BrokerOptions, Directories, Domain, JournalOptions, LoginOptions, Machine,
+    Opening, Protocol, Served,
 };
 use crate::pairing;
 
@@ -162,7 +162,7 @@ pub fn node(settings: &Settings) -> io::Result<Box<dyn Brain>> {
     Ok(Box::new(Node::new(node, seed)))
 }
 
-/// Has the logins at all acceptors with this `securityDomain` judged by its own realm.
+/// Has the logins at all acceptors that name this domain judged by its own realm.
 pub fn judge(
     options: &mut BrokerOptions,
     settings: &Settings,
@@ -174,9 +174,31 @@ pub fn judge(
         authenticator: login_modules::with_members(member, authenticator),
         ..options.login.clone()
     }));
-    for door in &mut options.acceptors {
-        if door.params.get("securityDomain").map(String::as_str) == Some(domain) {
-            door.login = Some(Arc::clone(&desk));
+    let named = options
+        .acceptors
+        .iter_mut()
+        .flat_map(AcceptorOptions::domains);
+    for named in named.filter(|it| it.name == domain) {
+        named.desk = Some(Arc::clone(&desk));
+    }
+}
+
+/// Has the log name the acceptors that are to offer SCRAM and cannot, once their realms are known.
+pub fn warn_of_scram(options: &mut BrokerOptions, settings: &Settings) {
+    for acceptor in settings.acceptors.iter().filter(|it| it.offers_scram()) {
+        let Some(door) = options.acceptors.iter().find(|it| it.name == acceptor.name) else {
+            continue;
+        };
+        let mut domains = door.scram.iter().chain(&door.login);
+        let is_known = match domains.find_map(|it| it.desk.as_ref()) {
+            Some(desk) => !desk.methods().is_empty(),
+            None => !options.login.authenticator.methods().is_empty(),
+        };
+        if !is_known {
+            options.start_lines.push(Line::server_warn(format!(
+                "{}: acceptor {} does not offer SCRAM: no SCRAMPropertiesLoginModule is in force there (saslLoginConfigScope)",
+                acceptor.position, acceptor.name
+            )));
         }
     }
 }
@@ -264,6 +286,8 @@ fn acceptor_options(
     options.connections_allowed = acceptor
         .connections_allowed
         .map(|allowed| usize::try_from(allowed).unwrap_or(usize::MAX));
+    options.login = acceptor.security_domain().map(Domain::named);
+    options.scram = acceptor.scram_domain().map(Domain::named);
     options.tcp_no_delay = acceptor.tcp_no_delay;
     options.lock = acceptor
         .lock_coordinator

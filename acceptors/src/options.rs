@@ -323,7 +323,9 @@ pub struct AcceptorOptions {
     /// How TLS is spoken, if it is: then nothing else is.
     pub tls: Option<Arc<hind_tls::Server>>,
     /// Who checks logins here (`securityDomain`); `None`: whoever does so for the broker.
-    pub login: Option<Arc<LoginDesk>>,
+    pub login: Option<Domain>,
+    /// Who knows the clients of AMQP that log in by SCRAM (`saslLoginConfigScope`); `None`: whoever checks the others.
+    pub scram: Option<Domain>,
     /// Why the acceptor stays closed; `None` opens it.
     pub closed_reason: Option<String>,
     /// `webSocketMaxFramePayloadLength`, in bytes.
@@ -351,10 +353,35 @@ impl AcceptorOptions {
             lock: None,
             tls: None,
             login: None,
+            scram: None,
             closed_reason: None,
             web_socket_frame_max: 65536,
             web_socket_text: false,
             params: BTreeMap::new(),
+        }
+    }
+
+    /// The realms that it names.
+    pub fn domains(&mut self) -> impl Iterator<Item = &mut Domain> {
+        self.login.iter_mut().chain(&mut self.scram)
+    }
+}
+
+/// A realm of login.config that an acceptor names.
+#[derive(Clone, Debug)]
+pub struct Domain {
+    /// Its name.
+    pub name: String,
+    /// Its modules at work; `None` where login.config is not asked.
+    pub desk: Option<Arc<LoginDesk>>,
+}
+
+impl Domain {
+    /// One that has not been read.
+    pub fn named(name: &str) -> Self {
+        Self {
+            name: name.to_owned(),
+            desk: None,
         }
     }
 }

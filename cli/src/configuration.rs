@@ -215,9 +215,8 @@ fn bootstrap(instance: &Instance, path: &Path) -> Result<Bootstrap, Vec<Remark>>
 /// The domains that acceptors name for themselves, each once.
 fn security_domains(loaded: &Loaded) -> impl Iterator<Item = &str> {
     let acceptors = loaded.settings.acceptors.iter();
-    let parameters = acceptors.flat_map(|acceptor| &acceptor.parameters);
-    let named = parameters.filter(|parameter| parameter.name == "securityDomain");
-    let names: BTreeSet<&str> = named.map(|it| it.value.as_str()).collect();
+    let named = acceptors.flat_map(|it| [it.security_domain(), it.scram_domain()]);
+    let names: BTreeSet<&str> = named.flatten().collect();
     names.into_iter()
 }
 

@@ -23,7 +23,7 @@ pub struct Realms {
     pub first: Realm,
     /// For clients that have shown a certificate.
     pub certificates: Option<Realm>,
-    /// For those who come through acceptors with a `securityDomain`.
+    /// For those who come through acceptors with a `securityDomain` or a `saslLoginConfigScope`.
     pub doors: Vec<Realm>,
 }
 

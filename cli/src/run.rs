@@ -153,6 +153,7 @@ fn broker_options(
         let modules = modules(instance, realm)?;
         assembly::judge(&mut options, settings, &realm.name, modules);
     }
+    assembly::warn_of_scram(&mut options, settings);
     options.marker_directory = Some(folder.to_path_buf());
     Ok(options)
 }

@@ -102,6 +102,28 @@ pub struct Acceptor {
 }
 
 impl Acceptor {
+    /// Whether clients of AMQP are to log in by SCRAM here (`saslMechanisms`).
+    pub fn offers_scram(&self) -> bool {
+        let mechanisms = self.text("saslMechanisms").unwrap_or_default();
+        self.protocols.contains(&Protocol::Amqp) && mechanisms.contains("SCRAM")
+    }
+
+    /// The realm of login.config that knows those (`saslLoginConfigScope`); `None`: the one that judges everybody else here.
+    pub fn scram_domain(&self) -> Option<&str> {
+        self.text("saslLoginConfigScope")
+            .filter(|_| self.offers_scram())
+    }
+
+    /// The realm that judges logins here (`securityDomain`); `None`: the broker's.
+    pub fn security_domain(&self) -> Option<&str> {
+        self.text("securityDomain")
+    }
+
+    fn text(&self, name: &str) -> Option<&str> {
+        let last = self.parameters.iter().rfind(|it| it.name == name);
+        last.map(|it| it.value.as_str())
+    }
+
     /// Whether the other one is written alike, wherever that stands.
     pub fn is_alike(&self, other: &Self) -> bool {
         let parameters = |it: &Self| -> Vec<(String, String)> {

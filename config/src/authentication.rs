@@ -193,7 +193,7 @@ pub fn ask(module: &LoginModule, tables: &Tables, credentials: &Credentials<'_>)
         LoginModule::TextFileCertificate(module) => ask_names(tables.get(module), credentials),
         LoginModule::ExternalCertificate(module) => ask_certificate(module, credentials),
         LoginModule::Scram(_) => Answer::No(Reason::NoProof),
-        LoginModule::Ldap(_) => Answer::Ignored,
+        LoginModule::ScramProven | LoginModule::Ldap(_) => Answer::Ignored,
     }
 }
 

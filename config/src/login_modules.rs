@@ -11,7 +11,7 @@ use crate::nearest::nearest;
 const PACKAGE: &str = "org.apache.activemq.artemis.spi.core.security.jaas.";
 
 /// Login modules that Artemis ships and this broker does not have yet.
-const NOT_BUILT: [&str; 9] = [
+const NOT_BUILT: [&str; 8] = [
     "AbstractPrincipalLoginModule",
     "AuditLoginModule",
     "CertificateLoginModule",
@@ -20,16 +20,16 @@ const NOT_BUILT: [&str; 9] = [
     "KubernetesLoginModule",
     "OIDCLoginModule",
     "PrincipalConversionLoginModule",
-    "SCRAMLoginModule",
 ];
 
 /// Those that it has.
-const BUILT: [&str; 6] = [
+const BUILT: [&str; 7] = [
     "PropertiesLoginModule",
     "GuestLoginModule",
     "TextFileCertificateLoginModule",
     "ExternalCertificateLoginModule",
     "LDAPLoginModule",
+    "SCRAMLoginModule",
     "SCRAMPropertiesLoginModule",
 ];
 
@@ -56,6 +56,8 @@ pub enum LoginModule {
     ExternalCertificate(ExternalCertificateLogin),
     /// `SCRAMPropertiesLoginModule`: whoever proves in a SCRAM exchange that he knows his password; nobody who sends it.
     Scram(PropertiesLogin),
+    /// `SCRAMLoginModule`: whoever has proved that to another realm, with the roles that he has there; of others it says nothing.
+    ScramProven,
     /// `LDAPLoginModule`: asks a directory.
     Ldap(Box<LdapLogin>),
 }
@@ -139,6 +141,10 @@ pub(crate) fn understand(written: &WrittenModule) -> Result<LoginModule, Vec<Fil
     let module = match short {
         Some("PropertiesLoginModule") => options.properties().map(LoginModule::Properties),
         Some("SCRAMPropertiesLoginModule") => options.properties().map(LoginModule::Scram),
+        Some("SCRAMLoginModule") => {
+            options.only(&["debug"]);
+            Some(LoginModule::ScramProven)
+        }
         Some("GuestLoginModule") => Some(LoginModule::Guest(options.guest())),
         Some("TextFileCertificateLoginModule") => {
             options.certificates().map(LoginModule::TextFileCertificate)

@@ -23,11 +23,15 @@ scenario = Scenarios()
 METHOD, DATA = 0x15, 0x16
 CONTINUE, NOT_AUTHORIZED, BAD_METHOD, QUOTA = 0x18, 0x87, 0x8C, 0x97
 GUESTS = 3  # how far the acceptor that lets guests in is from the port of Core
+PROVED, UNPROVABLE = 4, 5  # the same of one whose realm lets in only who has proved his password, and of one that knows nobody who could
 DOMAIN = """
 proofs {
    org.apache.activemq.artemis.spi.core.security.jaas.SCRAMPropertiesLoginModule required
        org.apache.activemq.jaas.properties.user="scram-users.properties"
        org.apache.activemq.jaas.properties.role="scram-roles.properties";
+};
+proved {
+   org.apache.activemq.artemis.spi.core.security.jaas.SCRAMLoginModule required;
 };
 guests {
    org.apache.activemq.artemis.spi.core.security.jaas.PropertiesLoginModule sufficient
@@ -63,10 +67,14 @@ class Guarded(Broker):
             written_ = written_.replace(f"logger.audit_{logger}.level = OFF", f"logger.audit_{logger}.level = INFO")
         log.write_text(written_, encoding="utf-8")
         xml = etc / "broker.xml"
-        door = f'<acceptor name="guests">tcp://127.0.0.1:{self.port("core") + GUESTS}?protocols=AMQP;securityDomain=guests</acceptor>'
+        doors = [("guests", GUESTS, "securityDomain=guests"),
+                 ("proved", PROVED, "securityDomain=proved;saslMechanisms=SCRAM-SHA-512,PLAIN;saslLoginConfigScope=proofs"),
+                 ("unprovable", UNPROVABLE, "saslMechanisms=SCRAM-SHA-512;saslLoginConfigScope=guests")]
+        door = "".join(f'<acceptor name="{name}">tcp://127.0.0.1:{self.port("core") + far}?protocols=AMQP;{says}</acceptor>'
+                       for name, far, says in doors)
         changed = xml.read_text(encoding="utf-8").replace("<acceptors>", f"{LIMITS}<acceptors>{door}", 1)
         changed = changed.replace("protocols=MQTT", "protocols=MQTT;securityDomain=proofs", 1)
-        changed = acceptor_parameters("amqp", securityDomain="proofs", saslMechanisms="SCRAM-SHA-512,SCRAM-SHA-256")(changed)
+        changed = acceptor_parameters("amqp", saslLoginConfigScope="proofs", saslMechanisms="SCRAM-SHA-512,SCRAM-SHA-256")(changed)
         xml.write_text(changed.replace('roles="amq"', 'roles="amq,few"'), encoding="utf-8")
 
     def audited(self, *words):
@@ -131,9 +139,13 @@ def scram(broker):
 def amqp_scram(broker):
     assert not is_let_in(broker, user="ann", password="of-ann")
     assert not is_let_in(broker, user=None, password=None, allowed_mechs="ANONYMOUS")
+    assert not is_let_in(broker, port=broker.port("core") + PROVED, user=USER, password=PASSWORD)
+    warned = [line for line in broker.log_text().splitlines() if "does not offer SCRAM" in line]
+    assert len(warned) == 1 and "acceptor unprovable" in warned[0], warned
     if not Attempts.are_possible():
         return
     with Attempts() as attempt:
+        assert attempt(f"amqp://127.0.0.1:{broker.port('core') + PROVED}", "echo", "proved.there", "ann", "of-ann") == "done"
         for method in ("SCRAM-SHA-256", "SCRAM-SHA-512"):
             url = f"amqp://127.0.0.1:{broker.port('amqp')}?amqp.saslMechanisms={method}"
             for user in ("ann", "joe"):

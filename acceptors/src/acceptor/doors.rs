@@ -250,7 +250,8 @@ impl Acceptor {
         house: &Arc<House>,
         connections: &TaskTracker,
     ) -> Arc<Self> {
-        let login = options.login.as_ref().unwrap_or(&house.login);
+        let own = options.login.as_ref().and_then(|it| it.desk.as_ref());
+        let login = own.unwrap_or(&house.login);
         Arc::new(Self {
             spoken: options.protocols.iter().map(|it| it.protocol).collect(),
             login: Arc::clone(login),

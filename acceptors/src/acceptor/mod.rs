@@ -189,6 +189,8 @@ impl Acceptor {
         let machine = served
             .filter(|served| served.protocol == protocol)
             .find_map(|served| served.machine.as_ref())?;
+        let scram = self.options.scram.as_ref().and_then(|it| it.desk.as_ref());
+        let exchanges = scram.filter(|_| protocol == Protocol::Amqp);
         let id = self.house.connection_id();
         let opening = Opening {
             id,
@@ -196,7 +198,7 @@ impl Acceptor {
             seed: entropy::seed().unwrap_or(id.0),
             now: self.house.clock.now(),
             node_id: self.house.node_id.get().cloned().unwrap_or_default(),
-            methods: self.login.methods(),
+            methods: exchanges.unwrap_or(&self.login).methods(),
         };
         Some((id, machine(&opening)))
     }

@@ -128,22 +128,19 @@ impl BrokerFiles {
         Ok(doors)
     }
 
-    /// Logins at an acceptor with a `securityDomain` are judged as at the others that have it.
+    /// Logins at an acceptor that names a domain are judged as at the others that name it.
     fn judge(&self, door: &mut AcceptorOptions) {
-        const DOMAIN: &str = "securityDomain";
-        let Some(domain) = door.params.get(DOMAIN) else {
-            return;
-        };
-        let known = self.in_force.doors();
-        match known
-            .iter()
-            .find(|it| it.params.get(DOMAIN) == Some(domain))
-        {
-            Some(known) => door.login.clone_from(&known.login),
-            None => {
-                let why = format!("its securityDomain {domain} is read at the next start");
-                door.closed_reason = Some(why);
+        let mut known = self.in_force.doors();
+        let mut unread = None;
+        for domain in door.domains() {
+            let mut known = known.iter_mut().flat_map(AcceptorOptions::domains);
+            match known.find(|it| it.name == domain.name) {
+                Some(known) => domain.desk.clone_from(&known.desk),
+                None => unread = Some(domain.name.clone()),
             }
+        }
+        if let Some(name) = unread {
+            door.closed_reason = Some(format!("its domain {name} is read at the next start"));
         }
     }
 }
