@@ -288,6 +288,7 @@ fn acceptor_options(
         .map(|allowed| usize::try_from(allowed).unwrap_or(usize::MAX));
     options.login = acceptor.security_domain().map(Domain::named);
     options.scram = acceptor.scram_domain().map(Domain::named);
+    options.proxy_protocol = acceptor.proxy_protocol;
     options.tcp_no_delay = acceptor.tcp_no_delay;
     options.lock = acceptor
         .lock_coordinator

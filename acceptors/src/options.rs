@@ -320,6 +320,8 @@ pub struct AcceptorOptions {
     pub backlog: u32,
     /// It is open while this lock coordinator holds its lock; `None`: always.
     pub lock: Option<Arc<str>>,
+    /// `proxyProtocolEnabled`: every connection begins with a header that says whose it is.
+    pub proxy_protocol: bool,
     /// How TLS is spoken, if it is: then nothing else is.
     pub tls: Option<Arc<hind_tls::Server>>,
     /// Who checks logins here (`securityDomain`); `None`: whoever does so for the broker.
@@ -351,6 +353,7 @@ impl AcceptorOptions {
             receive_buffer: None,
             backlog: 1024,
             lock: None,
+            proxy_protocol: false,
             tls: None,
             login: None,
             scram: None,

@@ -81,6 +81,8 @@ pub struct Acceptor {
     pub handshake_timeout: Option<Duration>,
     /// How TLS is spoken here, if it is (`sslEnabled`): then nothing else is.
     pub tls: Option<hind_tls::Options>,
+    /// Every connection begins with a header of the PROXY protocol (`proxyProtocolEnabled`); else none may.
+    pub proxy_protocol: bool,
     /// False: opened by management only.
     pub auto_start: bool,
     /// Small packets leave at once.
@@ -225,6 +227,7 @@ fn acceptor(
             .and_then(|count| u64::try_from(count).ok()),
         handshake_timeout: seconds(number("handshake-timeout").unwrap_or(10)),
         tls,
+        proxy_protocol: yes("proxyProtocolEnabled", false),
         auto_start: yes("autoStart", true),
         tcp_no_delay: yes("tcpNoDelay", true),
         tcp_send_buffer_size: size("tcpSendBufferSize"),

@@ -6,7 +6,7 @@ use std::net::SocketAddr;
 use hind_ha::arbiter::codec as votes;
 use hind_ha::peer::codec;
 
-use super::Acceptor;
+use super::{Acceptor, proxy};
 use crate::host::lines::Line;
 use crate::options::Protocol;
 
@@ -19,6 +19,8 @@ pub enum Detected {
     Peer,
     /// Another broker that asks for a vote.
     Voter,
+    /// A proxy that says whose connection this is.
+    Proxy,
     /// An HTTP request: a WebSocket is about to be opened.
     Http,
     /// Not enough to tell.
@@ -32,8 +34,11 @@ pub const BYTES_MAX: usize = 128;
 
 /// Looks at the first bytes of a client of an acceptor that speaks `spoken`.
 ///
-/// An acceptor of one protocol leaves everything but HTTP to that protocol's machine, which knows how to complain.
+/// An acceptor of one protocol leaves everything but HTTP and proxies to that protocol's machine, which knows how to complain.
 pub fn detect(bytes: &[u8], spoken: &[Protocol]) -> Detected {
+    if proxy::begins(bytes) {
+        return Detected::Proxy;
+    }
     // Brokers meet where Core is spoken, as those in Java do.
     if spoken.contains(&Protocol::Core) {
         for (magic, detected) in [

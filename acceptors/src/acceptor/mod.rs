@@ -3,6 +3,7 @@
 
 pub mod detect;
 pub mod doors;
+mod proxy;
 mod standby;
 pub mod tls;
 pub mod websocket;
@@ -35,6 +36,7 @@ use crate::options::{AcceptorOptions, Opening, Protocol};
 use crate::socket::Socket;
 use detect::Detected;
 use doors::Closing;
+use proxy::Origin;
 use standby::Served;
 
 /// The machine of a connection.
@@ -129,9 +131,56 @@ impl Acceptor {
 
     /// Lets a connection begin, and run to its end. What its beginning needs is given back before it may be idle for long.
     async fn serve(&self, socket: TcpStream, peer: SocketAddr, silent: CancellationToken) {
-        if let Some(connection) = Box::pin(self.begin(socket, peer, silent)).await {
+        if let Some((connection, peer)) = Box::pin(self.enter(socket, peer, silent)).await {
             let end = connection.serve().await;
             self.ended(peer, &end);
+        }
+    }
+
+    /// Finds out where the client is, and begins its connection.
+    async fn enter(
+        &self,
+        mut socket: TcpStream,
+        peer: SocketAddr,
+        silent: CancellationToken,
+    ) -> Option<(Box<Connection>, SocketAddr)> {
+        let mut origin = Origin { peer, proxy: None };
+        if self.options.proxy_protocol {
+            let header = self.proxied(&mut socket, origin);
+            origin = self
+                .timely(header, self.handshake(), peer, &silent)
+                .await?
+                .ok()?;
+        }
+        Some((self.begin(socket, origin, silent).await?, origin.peer))
+    }
+
+    /// The time for a handshake that begins now.
+    fn handshake(&self) -> Option<Handshake> {
+        self.options.handshake_timeout.map(|timeout| Handshake {
+            until: self.house.clock.monotonic().after(timeout),
+            timeout,
+        })
+    }
+
+    /// What a step of the handshake comes to, unless its time is over before, or the doors close.
+    async fn timely<T>(
+        &self,
+        step: impl Future<Output = T>,
+        handshake: Option<Handshake>,
+        peer: SocketAddr,
+        silent: &CancellationToken,
+    ) -> Option<T> {
+        let until = handshake.map(|handshake| self.house.clock.at(handshake.until));
+        tokio::select! {
+            biased;
+            done = step => Some(done),
+            () = silence(silent) => None,
+            () = sleep_until(until) => {
+                let timeout = handshake.map_or(Duration::ZERO, |handshake| handshake.timeout);
+                self.ended(peer, &End::HandshakeTimeout(timeout));
+                None
+            }
         }
     }
 
@@ -139,9 +188,10 @@ impl Acceptor {
     async fn begin(
         &self,
         socket: TcpStream,
-        peer: SocketAddr,
+        origin: Origin,
         silent: CancellationToken,
     ) -> Option<Box<Connection>> {
+        let peer = origin.peer;
         let socket = match &self.options.tls {
             None => Socket::Plain(socket),
             Some(tls) => tokio::select! {
@@ -150,21 +200,8 @@ impl Acceptor {
                 () = silence(&silent) => return None,
             },
         };
-        let handshake = self.options.handshake_timeout.map(|timeout| Handshake {
-            until: self.house.clock.monotonic().after(timeout),
-            timeout,
-        });
-        let until = handshake.map(|handshake| self.house.clock.at(handshake.until));
-        let (wire, protocol, read) = tokio::select! {
-            biased;
-            recognised = self.recognise(socket, peer) => recognised?,
-            () = silence(&silent) => return None,
-            () = sleep_until(until) => {
-                let timeout = handshake.map_or(Duration::ZERO, |handshake| handshake.timeout);
-                self.ended(peer, &End::HandshakeTimeout(timeout));
-                return None;
-            }
-        };
+        let (first_bytes, handshake) = (self.recognise(socket, peer), self.handshake());
+        let (wire, protocol, read) = self.timely(first_bytes, handshake, peer, &silent).await??;
         if self.stopped.load(Ordering::Relaxed) {
             return None;
         }
@@ -174,7 +211,7 @@ impl Acceptor {
         };
         match self.served(&silent).await {
             Served::Here => {
-                Some(self.connection(wire, protocol, (id, machine), read, peer, handshake))
+                Some(self.connection(wire, protocol, (id, machine), read, origin, handshake))
             }
             Served::Elsewhere(topology) => {
                 standby::send_on(&self.house, wire, machine, topology, read).await;
@@ -209,7 +246,7 @@ impl Acceptor {
         protocol: Protocol,
         (id, mut machine): (ConnectionId, Speaker),
         read: BytesMut,
-        peer: SocketAddr,
+        origin: Origin,
         handshake: Option<Handshake>,
     ) -> Box<Connection> {
         if let Some(topology) = self.house.turn.topology() {
@@ -219,8 +256,9 @@ impl Acceptor {
         }
         let facts = ConnectionFacts {
             protocol: protocol.word(),
-            remote: Some(peer),
+            remote: Some(origin.peer),
             local: wire.local(),
+            proxy: origin.proxy,
         };
         let house = Arc::clone(&self.house);
         let entrance = Entrance {
@@ -261,7 +299,11 @@ impl Acceptor {
                 }
                 Detected::Http => return self.web_socket(socket, read, peer).await,
                 Detected::More => {}
-                Detected::Unknown => {
+                Detected::Proxy if !self.options.proxy_protocol => {
+                    self.wrong_about_proxy(peer);
+                    return None;
+                }
+                Detected::Proxy | Detected::Unknown => {
                     self.not_spoken(&read, peer);
                     return None;
                 }

@@ -145,6 +145,17 @@ pub struct ConnectionFacts {
     pub remote: Option<SocketAddr>,
     /// Where it was accepted.
     pub local: Option<SocketAddr>,
+    /// Who has said where it comes from, by the PROXY protocol.
+    pub proxy: Option<ProxyFacts>,
+}
+
+/// A proxy between a client and the broker.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct ProxyFacts {
+    /// Where the client has connected to.
+    pub address: SocketAddr,
+    /// Of the PROXY protocol, as Artemis names it: `V1` or `V2`.
+    pub version: &'static str,
 }
 
 impl ConnectionFacts {

@@ -156,8 +156,14 @@ pub(in crate::management) const CONNECTIONS: List<ConnectionRow> = List {
         column("clientID", Text, |of| of.at.client_id.as_ref().into()),
         column("localAddress", Text, |of| of.at.facts.local().into()),
         column("sessionCount", Plain, |of| of.at.sessions.into()),
-        column("proxyAddress", Text, |_| Json::Null),
-        column("proxyProtocolVersion", Text, |_| Json::Null),
+        column("proxyAddress", Text, |of| {
+            let proxy = of.at.facts.proxy;
+            proxy.map_or(Json::Null, |it| it.address.to_string().into())
+        }),
+        column("proxyProtocolVersion", Text, |of| {
+            let proxy = of.at.facts.proxy;
+            proxy.map_or(Json::Null, |it| it.version.into())
+        }),
     ],
     sorted_by: "connectionID",
 };

@@ -19,6 +19,7 @@ fn with_bob() -> Broker {
         protocol: "STOMP",
         remote: "10.0.0.7:50000".parse().ok(),
         local: "10.0.0.1:61613".parse().ok(),
+        proxy: None,
     };
     broker.input(Input::Introduced(ConnectionId(2), facts.into()));
     broker.consume(2, 7, "orders", Some(Anycast));
