@@ -289,6 +289,7 @@ fn acceptor_options(
     options.login = acceptor.security_domain().map(Domain::named);
     options.scram = acceptor.scram_domain().map(Domain::named);
     options.proxy_protocol = acceptor.proxy_protocol;
+    options.web_socket_compression = acceptor.web_socket_compression;
     options.tcp_no_delay = acceptor.tcp_no_delay;
     options.lock = acceptor
         .lock_coordinator

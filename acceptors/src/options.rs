@@ -334,6 +334,8 @@ pub struct AcceptorOptions {
     pub web_socket_frame_max: usize,
     /// `webSocketEncoderType=text`: frames go out as text where they are UTF-8.
     pub web_socket_text: bool,
+    /// `webSocketCompressionSupported`: messages are compressed for clients that ask for it.
+    pub web_socket_compression: bool,
     /// The parameters as written, for the log.
     pub params: BTreeMap<String, String>,
 }
@@ -360,6 +362,7 @@ impl AcceptorOptions {
             closed_reason: None,
             web_socket_frame_max: 65536,
             web_socket_text: false,
+            web_socket_compression: false,
             params: BTreeMap::new(),
         }
     }

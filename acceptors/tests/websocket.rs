@@ -188,3 +188,22 @@ fn a_slow_websocket_gets_everything_in_the_end() {
         left -= socket.read().expect("answers").len();
     }
 }
+
+#[test]
+fn compression_is_agreed_on_only_where_the_acceptor_has_it() {
+    for is_supported in [false, true] {
+        let (_, broker) = broker(|acceptor| acceptor.web_socket_compression = is_supported);
+        let request = format!("ws://{}/", address(&broker)).into_client_request();
+        let mut request = request.expect("a request");
+        let offers = "permessage-deflate; server_max_window_bits=9, permessage-deflate";
+        let offers = offers.parse().expect("a header");
+        request
+            .headers_mut()
+            .insert("Sec-WebSocket-Extensions", offers);
+        let socket = TcpStream::connect(address(&broker)).expect("connects");
+        let (_, response) = tungstenite::client(request, socket).expect("opens");
+        let agreed = response.headers().get("Sec-WebSocket-Extensions");
+        let agreed = agreed.map(|it| it.to_str().expect("text"));
+        assert_eq!(agreed, is_supported.then_some("permessage-deflate"));
+    }
+}

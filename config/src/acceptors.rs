@@ -83,6 +83,8 @@ pub struct Acceptor {
     pub tls: Option<hind_tls::Options>,
     /// Every connection begins with a header of the PROXY protocol (`proxyProtocolEnabled`); else none may.
     pub proxy_protocol: bool,
+    /// The messages of a WebSocket are compressed if its client asks for that (`webSocketCompressionSupported`).
+    pub web_socket_compression: bool,
     /// False: opened by management only.
     pub auto_start: bool,
     /// Small packets leave at once.
@@ -228,6 +230,7 @@ fn acceptor(
         handshake_timeout: seconds(number("handshake-timeout").unwrap_or(10)),
         tls,
         proxy_protocol: yes("proxyProtocolEnabled", false),
+        web_socket_compression: yes("webSocketCompressionSupported", false),
         auto_start: yes("autoStart", true),
         tcp_no_delay: yes("tcpNoDelay", true),
         tcp_send_buffer_size: size("tcpSendBufferSize"),

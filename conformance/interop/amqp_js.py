@@ -7,7 +7,7 @@ import sys
 from pathlib import Path
 
 from amqp_broker import amqp_arguments, amqp_broker, is_artemis
-from broker import limit_time
+from broker import acceptor_parameters, limit_time
 
 FEATURES = Path(__file__).parent / "amqp_js" / "features.js"
 
@@ -15,7 +15,7 @@ FEATURES = Path(__file__).parent / "amqp_js" / "features.js"
 def main():
     options = amqp_arguments(__doc__.splitlines()[0]).parse_args()
     limit_time(options.seconds)
-    with amqp_broker(options) as broker:
+    with amqp_broker(options, acceptor_parameters("artemis", webSocketCompressionSupported="true")) as broker:
         # WebSocket is served where all protocols share a port.
         command = ["node", str(FEATURES), broker.host, str(broker.port("core")), *["like-artemis"] * is_artemis(options)]
         status = subprocess.run(command, check=False, timeout=options.seconds - 10).returncode

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! An acceptor: accepts clients, recognises what they speak, and starts their connections.
 
+mod deflate;
 pub mod detect;
 pub mod doors;
 mod proxy;

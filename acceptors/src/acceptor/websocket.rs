@@ -13,12 +13,17 @@ use tokio_tungstenite::WebSocketStream;
 use tokio_tungstenite::tungstenite::error::ProtocolError;
 use tokio_tungstenite::tungstenite::handshake::server::{ErrorResponse, Request, Response};
 use tokio_tungstenite::tungstenite::http::{HeaderValue, StatusCode};
+use tokio_tungstenite::tungstenite::protocol::frame::Frame;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
 use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{self, Message};
 
+use super::deflate::{Agreement, Deflater, Inflated, Inflater};
 use crate::connection::outbox::Outbox;
 use crate::options::{AcceptorOptions, Protocol};
 use crate::socket::Socket;
+
+const EXTENSIONS: &str = "Sec-WebSocket-Extensions";
 
 /// A WebSocket whose opening handshake is done.
 ///
@@ -26,7 +31,9 @@ use crate::socket::Socket;
 /// `webSocketMaxFramePayloadLength` per frame.
 #[derive(Debug)]
 pub struct WebSocket {
-    stream: WebSocketStream<Socket>,
+    stream: WebSocketStream<Inflated>,
+    /// What goes out is compressed.
+    deflater: Option<Deflater>,
     text: bool,
     /// Nothing else may come in: what MQTT asks for [MQTT-6.0.0-1].
     binary_only: bool,
@@ -61,6 +68,13 @@ fn choose(offered: &[&str], options: &AcceptorOptions) -> Option<(Protocol, Opti
     })
 }
 
+/// What the headers of this name list, between commas.
+fn listed<'a>(request: &'a Request, name: &'static str) -> impl Iterator<Item = &'a str> {
+    let values = request.headers().get_all(name).into_iter();
+    let lists = values.filter_map(|value| value.to_str().ok());
+    lists.flat_map(|list| list.split(',')).map(str::trim)
+}
+
 /// Answers the opening handshake of which `read` has been read already.
 ///
 /// # Errors
@@ -71,17 +85,10 @@ pub async fn accept(
     read: Bytes,
     options: &AcceptorOptions,
 ) -> io::Result<(WebSocket, Protocol)> {
-    let mut chosen = None;
+    let (mut chosen, mut agreed) = (None, None);
     #[allow(clippy::result_large_err, reason = "the library's signature")]
     let answer = |request: &Request, mut response: Response| -> Result<Response, ErrorResponse> {
-        let offered: Vec<&str> = request
-            .headers()
-            .get_all("Sec-WebSocket-Protocol")
-            .iter()
-            .filter_map(|value| value.to_str().ok())
-            .flat_map(|value| value.split(','))
-            .map(str::trim)
-            .collect();
+        let offered: Vec<&str> = listed(request, "Sec-WebSocket-Protocol").collect();
         chosen = choose(&offered, options);
         let Some((_, word)) = chosen else {
             let mut refusal = ErrorResponse::new(Some("no such sub-protocol here".to_owned()));
@@ -92,6 +99,13 @@ pub async fn accept(
             response
                 .headers_mut()
                 .insert("Sec-WebSocket-Protocol", HeaderValue::from_static(word));
+        }
+        if options.web_socket_compression {
+            agreed = listed(request, EXTENSIONS).find_map(Agreement::of);
+        }
+        if let Some(agreed) = agreed {
+            let answer = HeaderValue::from_static(agreed.answer());
+            response.headers_mut().insert(EXTENSIONS, answer);
         }
         Ok(response)
     };
@@ -111,10 +125,13 @@ pub async fn accept(
         return Err(io::Error::other(error));
     }
     let (protocol, _) = chosen.ok_or(io::ErrorKind::InvalidData)?;
+    let inflater = agreed.map(|_| Inflater::new(options.web_socket_frame_max));
+    let socket = Inflated::new(socket, inflater);
     // Nothing the client has said is lost with the handshake's reader: a request with anything behind it is refused.
     let stream = WebSocketStream::from_raw_socket(socket, Role::Server, Some(config)).await;
     let socket = WebSocket {
         stream,
+        deflater: agreed.map(Deflater::new),
         text: options.web_socket_text && protocol != Protocol::Mqtt,
         binary_only: protocol == Protocol::Mqtt,
         flushing: false,
@@ -177,7 +194,7 @@ fn refusal(error: &tungstenite::Error, options: &AcceptorOptions) -> Option<Stri
 impl WebSocket {
     /// The socket under it.
     pub fn socket(&self) -> &Socket {
-        self.stream.get_ref()
+        &self.stream.get_ref().socket
     }
 
     /// Appends the payload of the frames that have arrived; pings are answered on the way.
@@ -229,7 +246,7 @@ impl WebSocket {
                 return Poll::Ready(Ok(()));
             }
             ready!(Pin::new(&mut self.stream).poll_ready(cx)).map_err(into_io)?;
-            let frame = self.frame(outbox.take_all());
+            let frame = self.frame(outbox.take_all())?;
             Pin::new(&mut self.stream)
                 .start_send(frame)
                 .map_err(into_io)?;
@@ -237,13 +254,15 @@ impl WebSocket {
         }
     }
 
-    fn frame(&self, payload: Bytes) -> Message {
-        if self.text
-            && let Ok(text) = payload.clone().try_into()
-        {
-            return Message::Text(text);
-        }
-        Message::Binary(payload)
+    fn frame(&mut self, payload: Bytes) -> io::Result<Message> {
+        let kind = match self.text && std::str::from_utf8(&payload).is_ok() {
+            true => Data::Text,
+            false => Data::Binary,
+        };
+        Ok(Message::Frame(match &mut self.deflater {
+            Some(deflater) => deflater.frame(kind, &payload)?,
+            None => Frame::message(payload, OpCode::Data(kind), true),
+        }))
     }
 
     /// Sends a close frame.

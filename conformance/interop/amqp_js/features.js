@@ -38,12 +38,16 @@ function event(emitter, name, failures = []) {
 
 /** One connection; what its receivers get waits in their `inbox`. */
 class Client {
-  static async open(transport = 'tcp', options = {}) {
+  static async open(transport = 'tcp', options = {}, perMessageDeflate = false) {
     const one = new Client();
     one.container = rhea.create_container();
     const how = { host, port, username: 'a', password: 'a', reconnect: false, ...options };
     if (transport !== 'tcp') {
-      how.connection_details = one.container.websocket_connect(WebSocket)(`ws://${host}:${port}`, transport, {});
+      const Watched = function (...told) {
+        one.socket = new WebSocket(...told);
+        return one.socket;
+      };
+      how.connection_details = one.container.websocket_connect(Watched)(`ws://${host}:${port}`, transport, { perMessageDeflate });
     }
     one.connection = one.container.connect(how);
     one.connection.on('disconnected', () => {});
@@ -127,6 +131,22 @@ scenario('a body of 10 MiB → arrives whole', () => large('tcp'));
 
 // rhea makes a WebSocket frame of each AMQP frame; Artemis allows 128 KiB for these and 64 KiB for those.
 betterThanArtemis('a body of 10 MiB over WebSocket → arrives whole', () => large(['amqp']));
+
+scenario('a WebSocket that asks for compression → has it both ways, and messages arrive whole', async () => {
+  const text = 'all of it '.repeat(5000);
+  const texts = [...Array(20).keys()].map((number) => `${number} ${text}`);
+  for (const asked of [{ threshold: 0 }, { serverNoContextTakeover: true, clientNoContextTakeover: true }]) {
+    const client = await Client.open(['amqp'], {}, asked);
+    assert.strictEqual(client.socket.extensions, 'permessage-deflate');
+    const where = fresh(`compressed-${Object.keys(asked)[0]}`);
+    const receiver = await client.receiver(queue(where));
+    await client.send(where, 'queue', ...texts);
+    assert.deepStrictEqual(await bodies(receiver, texts.length), texts);
+    const { bytesRead, bytesWritten } = client.socket._socket;
+    assert(Math.max(bytesRead, bytesWritten) < text.length, `${bytesRead} bytes came and ${bytesWritten} went`);
+    await client.close();
+  }
+});
 
 scenario('a topic → every subscriber has every message', async () => {
   const client = await Client.open();
