@@ -396,7 +396,7 @@ fn on_the_wire(event: &Event) -> usize {
     let body = message.body.inline().map_or(0, Bytes::len);
     let copied = if body < Segments::SHARED { body } else { 0 };
     // Core writes two bytes for a letter.
-    AROUND + 2 * message.properties.encoded().len() + copied
+    AROUND + 2 * message.carried_size() + copied
 }
 
 fn gone(error: io::Error) -> End {

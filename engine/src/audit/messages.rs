@@ -137,7 +137,7 @@ fn shown(message: &Message) -> impl fmt::Display {
             message.address,
             message.size(),
         )?;
-        for (place, (key, value)) in message.properties.iter().enumerate() {
+        for (place, (key, value)) in message.carried().enumerate() {
             let comma = if place == 0 { "" } else { "," };
             write!(f, "{comma}{key}={}", value.to_text())?;
         }

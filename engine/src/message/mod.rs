@@ -6,11 +6,13 @@ use std::sync::Arc;
 use crate::id::MessageId;
 use crate::selector;
 
+pub mod application;
 pub mod body;
 pub mod original;
 pub mod properties;
 pub mod published;
 
+pub use application::ApplicationProperties;
 pub use body::{Body, LargeBody};
 pub use original::Original;
 pub use properties::{Properties, PropertiesBuilder, Value};
@@ -75,7 +77,7 @@ pub struct Message {
     pub published: Option<Published>,
     /// How AMQP has encoded it, if it came by that.
     pub original: Option<Original>,
-    /// Typed properties, encoded.
+    /// Typed properties, encoded: all that the broker acts on. For what a user may have named, see [`Message::carried`].
     pub properties: Properties,
     /// The payload. For `Kind::Text` UTF-8 without any length prefix.
     pub body: Body,
@@ -164,8 +166,42 @@ impl Message {
             .flat_map(|published| published.translated(&self.properties));
         published
             .flat_map(Published::properties)
-            .chain(self.properties.iter())
+            .chain(self.carried())
             .chain(translated)
+    }
+
+    /// The properties that it carries, wherever they stand.
+    pub fn carried(&self) -> impl Iterator<Item = (&str, Value<'_>)> {
+        self.properties.iter().chain(self.lent().iter())
+    }
+
+    /// The first of those with that name.
+    pub fn carries(&self, name: &str) -> Option<Value<'_>> {
+        self.properties.get(name).or_else(|| self.lent().get(name))
+    }
+
+    /// About how long they are together, in bytes.
+    pub fn carried_size(&self) -> usize {
+        self.properties.encoded().len() + self.lent().size()
+    }
+
+    /// The same message with all that it carries among its `properties`, for whoever replaces some that a user has named.
+    #[must_use]
+    pub fn gathered(&self) -> Self {
+        let mut properties = PropertiesBuilder::with_capacity(self.carried_size());
+        for (name, value) in self.carried() {
+            properties.push(name, value);
+        }
+        Self {
+            original: self.original.clone().map(|it| it.lending(false)),
+            properties: properties.finish(),
+            ..self.clone()
+        }
+    }
+
+    fn lent(&self) -> ApplicationProperties<'_> {
+        let original = self.original.as_ref();
+        original.map(Original::properties).unwrap_or_default()
     }
 
     fn annotation<'a>(&'a self, name: &str) -> Option<selector::Value<'a>> {
@@ -181,7 +217,7 @@ impl Message {
     fn property<'a>(&'a self, name: &str) -> Option<selector::Value<'a>> {
         let published = self.published.as_ref();
         let found = published.and_then(|published| published.property(name));
-        let found = found.or_else(|| self.properties.get(name));
+        let found = found.or_else(|| self.carries(name));
         let translated = || {
             let mut all = published?.translated(&self.properties);
             all.find_map(|(key, value)| (key == name).then_some(value))

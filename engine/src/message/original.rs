@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What AMQP encodes around the body of a message, kept so that a client of AMQP is given the message byte for byte as it was
-//! sent. Everybody else reads properties and body.
+//! sent. Everybody else reads properties and body, most properties from here.
 
 use std::fmt;
 
 use smallvec::SmallVec;
+
+use super::application::ApplicationProperties;
 
 /// A message as its sender has encoded it, without its body or with it.
 ///
@@ -18,6 +20,7 @@ pub struct Original {
     head: u32,
     seams: u32,
     is_whole: bool,
+    lends_properties: bool,
 }
 
 impl Original {
@@ -54,6 +57,27 @@ impl Original {
             head: length(head),
             seams: length(seams),
             is_whole,
+            lends_properties: false,
+        }
+    }
+
+    /// The same, of a message that has its application properties nowhere else; `false`: it has none, or copies of them all.
+    #[must_use]
+    pub fn lending(mut self, lends_properties: bool) -> Self {
+        self.lends_properties = lends_properties;
+        self
+    }
+
+    /// What [`Original::lending`] has said.
+    pub const fn lends_properties(&self) -> bool {
+        self.lends_properties
+    }
+
+    /// The properties that the message has nowhere else.
+    pub fn properties(&self) -> ApplicationProperties<'_> {
+        match self.lends_properties {
+            true => ApplicationProperties::of(self.head()),
+            false => ApplicationProperties::default(),
         }
     }
 
@@ -115,6 +139,7 @@ impl fmt::Debug for Original {
             .field("tail", &self.tail())
             .field("seams", &self.seams())
             .field("is_whole", &self.is_whole())
+            .field("lends_properties", &self.lends_properties)
             .finish()
     }
 }

@@ -177,12 +177,13 @@ impl Queue {
 
     fn marked(&self, message: &Message) -> Option<Arc<Message>> {
         let key = self.options.group_first_key.as_deref()?;
+        let message = message.gathered();
         let mut builder: PropertiesBuilder = message.properties.without(&[key]);
         builder.push(key, Value::Boolean(true));
         let properties = builder.finish();
         Some(Arc::new(Message {
             properties,
-            ..message.clone()
+            ..message
         }))
     }
 

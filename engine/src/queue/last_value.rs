@@ -31,7 +31,7 @@ impl Queue {
     /// `_AMQ_LVQ_NAME`.
     fn value_of<'m>(&self, message: &'m Message) -> Option<Cow<'m, str>> {
         let key = self.options.last_value_key.as_deref();
-        let own = key.and_then(|key| message.properties.get(key));
+        let own = key.and_then(|key| message.carries(key));
         match own.or_else(|| message.properties.get(properties::LAST_VALUE))? {
             Value::Null => None,
             Value::Text(value) => Some(Cow::Borrowed(value)),

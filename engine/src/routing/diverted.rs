@@ -216,9 +216,10 @@ impl Engine {
 /// A message as it stands at the forwarding address: the same, with where it came from (manual, chapter Copied Message
 /// Properties).
 fn copy_of(original: &Original<'_>, divert: &Divert, forwarding: Arc<str>) -> Message {
-    let message = original.message;
-    let asked = message.properties.get(properties::ROUTING_TYPE);
     let headers = &divert.deployment.headers;
+    let gathered = (!headers.is_empty()).then(|| original.message.gathered());
+    let message = gathered.as_ref().unwrap_or(original.message);
+    let asked = message.properties.get(properties::ROUTING_TYPE);
     let mut replaced = vec![
         properties::ORIGINAL_ADDRESS,
         properties::ORIGINAL_QUEUE,

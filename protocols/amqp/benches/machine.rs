@@ -193,7 +193,7 @@ impl Client {
     }
 }
 
-/// A message, with what a client of JMS adds to it.
+/// A message, with what a client of JMS adds to it and six properties.
 fn payload(size: usize, jms: bool) -> BytesMut {
     let mut payload = BytesMut::new();
     let mut out = Encoder::new(&mut payload);
@@ -222,6 +222,13 @@ fn payload(size: usize, jms: bool) -> BytesMut {
             ..Properties::default()
         };
         properties.write(&mut out);
+        out.descriptor(Descriptor::Code(0x74));
+        out.map(12, |out| {
+            for name in ["tenant", "region", "kind", "source", "trace", "span"] {
+                out.value(&Value::String(name));
+                out.value(&Value::String("0af7651916cd43dd"));
+            }
+        });
     }
     out.descriptor(Descriptor::Code(0x75));
     out.value(&Value::Binary(&vec![b'x'; size]));

@@ -2,14 +2,15 @@
 //! Message of AMQP → engine message. The way back is in `delivery`.
 //!
 //! The bare message stays as it came: a body that is one run of bytes or text lies in it as a slice, and only what others
-//! could not read otherwise, maps and lists, is translated beside it. What others and selectors look for is copied into
-//! properties, by the names that Artemis gives them.
+//! could not read otherwise, maps and lists, is translated beside it. What the broker acts on is copied into properties, by the
+//! names that Artemis gives them; the other application properties are read from the message when somebody asks for them.
 
 use std::borrow::Cow;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
 use hind_engine::address::routing_type::RoutingType;
+use hind_engine::message::application::{self, ApplicationProperties};
 use hind_engine::message::properties::{
     ANNOTATION, CONTENT_TYPE, CORRELATION_ID, DUPLICATE_ID, GROUP_ID, GROUP_SEQUENCE,
     NATIVE_MESSAGE_ID, REPLY_TO, SCHEDULED_DELIVERY, TEXT_IS_NULL,
@@ -132,7 +133,7 @@ pub(crate) fn message(
             Original::whole(annotations, bare)
         }
     };
-    message.original = Some(original);
+    message.original = Some(original.lending(sections.application_properties.is_some()));
     Ok((Arc::new(message), routing))
 }
 
@@ -230,15 +231,12 @@ fn engine_properties(
     if let Some(properties) = &sections.properties {
         standard(properties, said, &mut builder);
     }
-    let application = sections.application_properties.unwrap_or_default();
-    for (key, value) in application.iter().map_while(Result::ok) {
-        let (Value::String(name) | Value::Symbol(name)) = key else {
-            continue;
-        };
-        if name == DUPLICATE_ID && !options.duplicate_detection {
-            continue;
+    if sections.application_properties.is_some() {
+        for (name, encoded) in ApplicationProperties::of(sections.bare).unread() {
+            if name != DUPLICATE_ID || options.duplicate_detection {
+                push(name, encoded, &mut builder);
+            }
         }
-        push(name, &value, &mut builder);
     }
     if matches!(sections.body, Body::Value(Value::Null)) && said.kind == Some(5) {
         builder.push(TEXT_IS_NULL, message::Value::Null);
@@ -260,9 +258,12 @@ fn annotations(
     let Some(annotations) = sections.message_annotations.filter(|_| said.has_others) else {
         return;
     };
+    let mut encoded = BytesMut::new();
     for (name, value) in pairs(&annotations) {
         if Annotations::default().place(name).is_none() {
-            push(&format!("{ANNOTATION}{name}"), &value, builder);
+            encoded.clear();
+            Encoder::new(&mut encoded).value(&value);
+            push(&format!("{ANNOTATION}{name}"), &encoded, builder);
         }
     }
 }
@@ -310,36 +311,13 @@ fn standard(properties: &Properties<'_>, said: Annotations, builder: &mut Proper
     }
 }
 
-/// Adds a property, if it is of a type that others know. Numbers without a sign stay as wide as they are if that can be.
-fn push(name: &str, value: &Value<'_>, builder: &mut PropertiesBuilder) {
-    let value = match *value {
-        Value::Null => message::Value::Null,
-        Value::Boolean(truth) => message::Value::Boolean(truth),
-        Value::Ubyte(n) => match i8::try_from(n) {
-            Ok(n) => message::Value::Byte(n),
-            Err(_) => message::Value::Short(n.into()),
-        },
-        Value::Ushort(n) => match i16::try_from(n) {
-            Ok(n) => message::Value::Short(n),
-            Err(_) => message::Value::Int(n.into()),
-        },
-        Value::Uint(n) => match i32::try_from(n) {
-            Ok(n) => message::Value::Int(n),
-            Err(_) => message::Value::Long(n.into()),
-        },
-        Value::Ulong(n) => message::Value::Long(n.cast_signed()),
-        Value::Byte(n) => message::Value::Byte(n),
-        Value::Short(n) => message::Value::Short(n),
-        Value::Int(n) => message::Value::Int(n),
-        Value::Long(n) | Value::Timestamp(n) => message::Value::Long(n),
-        Value::Float(n) => message::Value::Float(n),
-        Value::Double(n) => message::Value::Double(n),
-        Value::Binary(bytes) => message::Value::Bytes(bytes),
-        Value::String(text) | Value::Symbol(text) => message::Value::Text(text),
-        Value::Char(_) | Value::Uuid(_) => message::Value::Text(&text(value)),
-        _ => return,
-    };
-    builder.push(name, value);
+/// Adds a property with this encoded value, if it is of a type that others know.
+fn push(name: &str, encoded: &[u8], builder: &mut PropertiesBuilder) {
+    if let Some(value) = application::simple(encoded) {
+        builder.push(name, value);
+    } else if let Ok(value @ (Value::Char(_) | Value::Uuid(_))) = Value::read(encoded) {
+        builder.push(name, message::Value::Text(&text(&value)));
+    }
 }
 
 /// A single value as text, as somebody would write it.

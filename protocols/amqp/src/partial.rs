@@ -5,7 +5,7 @@ use bytes::{Bytes, BytesMut};
 use hind_engine::address::routing_type::RoutingType;
 use hind_engine::command::{Command, Send, UploadBegin, UploadCommand};
 use hind_engine::id::{SessionId, TransactionId, UploadId};
-use hind_engine::message::{Kind, Message, Original};
+use hind_engine::message::{ApplicationProperties, Kind, Message, Original};
 
 use crate::codec::{BodyHead, Sections, Transfer};
 use crate::convert::{self, JAVA_OBJECT, Target, Unfit};
@@ -243,7 +243,8 @@ impl Upload {
         let mut message = self.message;
         let seams = self.seams.finish();
         let original = Original::in_parts(&self.annotations, &self.head, &self.behind, &seams);
-        message.original = Some(original);
+        let has_properties = ApplicationProperties::of(&self.head).size() > 0;
+        message.original = Some(original.lending(has_properties));
         Send {
             message: message.into(),
             retain: false,

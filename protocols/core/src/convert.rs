@@ -201,7 +201,7 @@ pub(crate) fn head(
         _ => (name, core_value(value)),
     });
     let published = message.published.as_ref().map_or(0, |_| PUBLISHED);
-    let room = 2 * message.properties.encoded().len() + published;
+    let room = 2 * message.carried_size() + published;
     let head = builder.finish_with(shown, room, scratch.bytes());
     match dialect {
         Dialect::HornetQ => hornetq::shown(&head).unwrap_or(head),

@@ -128,7 +128,7 @@ fn to_properties(properties: PropertyBlock<'_>, options: &Options) -> Properties
 /// Appends what a message carries for a client of MQTT 5.0. What other protocols put into a message is given in the words
 /// of this one: their properties are user properties.
 pub(crate) fn carry(message: &Message, addresses: &WildcardSyntax, carried: &mut BytesMut) {
-    if message.properties.is_empty() {
+    if message.carried_size() == 0 {
         return;
     }
     // What may stand once only: others may give it by two names [MQTT 5.0 §2.2.2.2].
@@ -138,7 +138,7 @@ pub(crate) fn carry(message: &Message, addresses: &WildcardSyntax, carried: &mut
         seen |= bit;
         is_first
     };
-    for (name, value) in message.properties.iter() {
+    for (name, value) in message.carried() {
         match (name, value) {
             (PAYLOAD_FORMAT, value) => {
                 if first(1) {

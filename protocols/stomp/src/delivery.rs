@@ -52,7 +52,7 @@ pub(crate) fn write_head(
     } else {
         0
     };
-    head.reserve(OWN_HEADERS + message.properties.encoded().len() + body_copied);
+    head.reserve(OWN_HEADERS + message.carried_size() + body_copied);
     let mut writer = HeadWriter::new(head, ServerCommand::Message, version);
     routing_headers(&mut writer, delivery, subscription, &standard, version);
     message_headers(&mut writer, message, &standard);

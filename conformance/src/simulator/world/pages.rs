@@ -118,9 +118,9 @@ impl World {
 
 /// Which message it is: clients of STOMP say so in a property, those of MQTT in the body.
 fn uid(message: &hind_engine::message::Message) -> Option<Uid> {
-    let said = message.properties.text("uid");
+    let said = message.carries("uid");
     match (said, &message.body) {
-        (Some(said), _) => said.parse().ok().map(Uid),
+        (Some(said), _) => said.to_text().parse().ok().map(Uid),
         (None, Body::Inline(body)) => Message::read_uid(body),
         (None, Body::Large(_)) => None,
     }

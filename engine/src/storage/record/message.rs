@@ -17,6 +17,8 @@ const PUBLISHED: u8 = 8;
 const ORIGINAL: u8 = 16;
 /// How AMQP has encoded it is there as a whole, the body beside it for others.
 const WHOLE: u8 = 32;
+/// Its application properties stand there, and not among the others.
+const LENDS: u8 = 64;
 /// In the byte that says how it was published: two bits of QoS, and these.
 const RETAIN: u8 = 4;
 const STORED: u8 = 8;
@@ -109,10 +111,9 @@ impl MessageRecord {
             | bit(message.user_id.is_some(), HAS_USER_ID)
             | bit(message.body.large().is_some(), LARGE)
             | bit(message.published.is_some(), PUBLISHED)
-            | message
-                .original
-                .as_ref()
-                .map_or(0, |original| ORIGINAL | bit(original.is_whole(), WHOLE));
+            | message.original.as_ref().map_or(0, |original| {
+                ORIGINAL | bit(original.is_whole(), WHOLE) | bit(original.lends_properties(), LENDS)
+            });
         out.u64s([message.id.0, message.timestamp, message.expiration]);
         out.put(&[message.kind as u8, message.priority, bits, 0]);
         out.count(self.routes.len());
@@ -164,7 +165,8 @@ impl MessageRecord {
         let expiration = from.u64()?;
         let kind = Kind::from_number(from.u8()?)?;
         let priority = from.u8().filter(|priority| *priority <= 9)?;
-        let bits = from.bits(DURABLE | HAS_USER_ID | LARGE | PUBLISHED | ORIGINAL | WHOLE)?;
+        let bits =
+            from.bits(DURABLE | HAS_USER_ID | LARGE | PUBLISHED | ORIGINAL | WHOLE | LENDS)?;
         from.bits(0)?;
         let routes = decode_routes(&mut from)?;
         let address = LastAddress::share(&mut addresses.address, from.text()?);
@@ -182,13 +184,8 @@ impl MessageRecord {
                 let (annotations, head) = (from.u32()?, from.u32()?);
                 let (around, seams) = (from.block()?, from.block()?);
                 let is_whole = bits & WHOLE != 0;
-                Some(Original::stored(
-                    around,
-                    annotations,
-                    head,
-                    seams,
-                    is_whole,
-                )?)
+                let original = Original::stored(around, annotations, head, seams, is_whole)?;
+                Some(original.lending(bits & LENDS != 0))
             }
         };
         let properties = match from.block()? {

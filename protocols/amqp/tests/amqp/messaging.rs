@@ -9,7 +9,8 @@ use hind_amqp::codec::{Header, TargetOrCoordinator};
 use hind_engine::command::{ResourceCommand, Subscription};
 use hind_engine::event::{Answer, Event, QueueFacts, Refusal};
 use hind_engine::id::ConsumerId;
-use hind_engine::message::Message;
+use hind_engine::message::{self, Message};
+use hind_engine::selector::Selector;
 
 use crate::talk::{
     Talk, WALL, detach, link, map, opened, receives, receives_from, resources, selector, sends_to,
@@ -47,6 +48,108 @@ fn there_and_back(message: &[u8]) -> (Arc<Message>, Vec<u8>) {
 
 fn header(payload: &[u8]) -> Option<Header> {
     Sections::read(payload).expect("a message").header
+}
+
+/// A message with these pairs as its application properties, under that descriptor.
+fn with_properties(descriptor: &str, pairs: &[String]) -> Vec<u8> {
+    let encoded = octets(&pairs.concat());
+    let (size, count) = (encoded.len() + 4, 2 * pairs.len());
+    let head = format!("00 53 73 45 00 {descriptor} d1 {size:08x} {count:08x}");
+    [octets(&head), encoded, text("x")].concat()
+}
+
+fn selects(expression: &str, message: &Message) -> bool {
+    let selector = Selector::parse(expression).expect("a selector");
+    selector.expect("not blank").matches(message)
+}
+
+#[test]
+fn amqp_3_2_5_properties_of_every_simple_type_are_read_where_they_stand() {
+    use message::Value::{Boolean, Byte, Bytes, Double, Float, Int, Long, Null, Short, Text};
+    let table = [
+        ("40", Some(Null)),
+        ("41", Some(Boolean(true))),
+        ("42", Some(Boolean(false))),
+        ("56 01", Some(Boolean(true))),
+        ("50 7f", Some(Byte(127))),
+        ("50 80", Some(Short(128))),
+        ("51 ff", Some(Byte(-1))),
+        ("60 0102", Some(Short(0x102))),
+        ("60 ffff", Some(Int(0xffff))),
+        ("61 fffe", Some(Short(-2))),
+        ("43", Some(Int(0))),
+        ("52 ff", Some(Int(255))),
+        ("54 ff", Some(Int(-1))),
+        ("70 00000100", Some(Int(256))),
+        ("70 ffffffff", Some(Long(0xffff_ffff))),
+        ("71 fffffffe", Some(Int(-2))),
+        ("44", Some(Long(0))),
+        ("53 ff", Some(Long(255))),
+        ("55 ff", Some(Long(-1))),
+        ("80 0000000000000100", Some(Long(256))),
+        ("81 fffffffffffffffe", Some(Long(-2))),
+        ("83 0000000000000005", Some(Long(5))),
+        ("72 3f800000", Some(Float(1.0))),
+        ("82 3ff0000000000000", Some(Double(1.0))),
+        ("a0 01 07", Some(Bytes(&[7]))),
+        ("b0 00000001 07", Some(Bytes(&[7]))),
+        ("a1 02 c3a9", Some(Text("é"))),
+        ("b1 00000001 'a'", Some(Text("a"))),
+        ("a3 01 'a'", Some(Text("a"))),
+        ("a1 01 ff", None),
+        ("94 00000000000000000000000000000000", None),
+        ("c0 02 01 40", None),
+        ("00 00 53 01 40 a1 01 'a'", None),
+    ];
+    for descriptor in [
+        "53 74",
+        "80 0000000000000074",
+        "a3 1f 'amqp:application-properties:map'",
+    ] {
+        for (encoded, expected) in table {
+            let pairs = [
+                format!("a1 01 'p' {encoded}"),
+                "a1 04 'last' 54 07".to_owned(),
+            ];
+            let (message, _) = there_and_back(&with_properties(descriptor, &pairs));
+            assert!(message.properties.is_empty(), "{encoded} was copied");
+            assert_eq!(message.carries("p"), expected, "{encoded}");
+            let all = expected.map(|value| ("p", value)).into_iter();
+            let all: Vec<_> = all.chain([("last", Int(7))]).collect();
+            assert_eq!(message.all_properties().collect::<Vec<_>>(), all);
+            assert!(selects("last = 7", &message) && !selects("last = 8", &message));
+        }
+    }
+}
+
+#[test]
+fn what_the_broker_acts_on_and_what_is_no_text_yet_is_copied_and_seen_once() {
+    let pairs = [
+        "a1 06 'colour' a1 03 'red'",
+        "a1 0c '_AMQ_DUPL_ID' a1 01 'd'",
+        "a1 06 'letter' 73 00000061",
+        "a1 02 'id' 98 '0123456789abcdef'",
+    ];
+    let (message, _) = there_and_back(&with_properties("53 74", &pairs.map(str::to_owned)));
+    let names = |all: &mut dyn Iterator<Item = (&str, message::Value<'_>)>| {
+        all.map(|(name, _)| name).collect::<Vec<_>>().join(" ")
+    };
+    assert_eq!(
+        names(&mut message.properties.iter()),
+        "_AMQ_DUPL_ID letter id"
+    );
+    for message in [&*message, &message.gathered()] {
+        assert_eq!(
+            names(&mut message.all_properties()),
+            "_AMQ_DUPL_ID letter id colour"
+        );
+        let all = "colour = 'red' AND letter = 'a' AND id = '30313233-3435-3637-3839-616263646566'";
+        assert!(selects(all, message));
+    }
+    // As the copy in a dead-letter address is.
+    let mut copy = (*message).clone();
+    copy.properties = copy.properties.without(&["_AMQ_DUPL_ID"]).finish();
+    assert!(selects("_AMQ_DUPL_ID IS NULL AND colour = 'red'", &copy));
 }
 
 #[test]
