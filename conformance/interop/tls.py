@@ -7,6 +7,7 @@ Needs `openssl`; with `mvn` and `java` also JMS.
 
 import collections
 import random
+import re
 import shutil
 import socket
 import ssl
@@ -22,8 +23,9 @@ import stomp.exception
 from amqp_jms import Attempts
 from amqp_proton.client import Capability, is_let_in
 from amqp_proton.client import Client as Amqp
-from broker import Broker, arguments, limit_time
+from broker import Broker, Standby, arguments, limit_time, wait_until
 from client import Client, Refused
+from cluster import offsets
 from jms import Project
 from mqtt_client import Mqtt
 from proton import Delivery, SSLDomain
@@ -322,6 +324,39 @@ def amqp_jms(broker):
         for name, told, address, login, expected in cases:
             found = attempt(f"amqps://localhost:{broker.door(name)}?{told}", "echo", address, *login)
             assert found.startswith(expected), f"{name} {login}: expected {expected}, came {found}"
+
+
+def half(kind, program, offset, other, *role):
+    """One broker of a pair whose shared port and connectors have TLS."""
+    def secured(xml):
+        xml = re.sub(r"(<connector [^>]*>tcp://)127.0.0.1(:\d+)", rf"\1localhost\2?sslEnabled=true;trustStorePath={SERVER}", xml)
+        return xml.replace("protocols=CORE", f"sslEnabled=true;keyStorePath={SAMPLES / 'server.p12'};{STORE};protocols=CORE", 1)
+
+    member = ["--cluster-user", "pair", "--cluster-password", "pair-secret", "--static-cluster", f"tcp://127.0.0.1:{61616 + other}"]
+    return kind(program, ["--replicated", *role, *member], offset=offset, configure=secured)
+
+
+@scenario("Qpid's JMS client knows one broker of a pair under TLS: the backup sends it on, and the primary names the backup")
+def amqp_pair(broker):
+    if not Attempts.are_possible():
+        return
+    first, second = offsets(2)
+
+    def knowing(only):
+        trust = f"transport.trustStoreLocation={SAMPLES / 'trust-JKS.jks'}&failover.nested.transport.trustStorePassword=store-secret"
+        return f"failover:(amqps://localhost:{only.port('core')})?failover.maxReconnectAttempts=12&failover.nested.{trust}"
+
+    with (Attempts() as attempt, half(Broker, broker.program, first, second) as primary,
+          half(Standby, broker.program, second, first, "--backup") as backup, ThreadPoolExecutor() as threads):
+        assert (found := attempt(knowing(backup), "echo", "sent.on", "a", "a")) == "done", found
+        asking = threads.submit(attempt, knowing(primary), "ask", "changed.over", "a", "a")
+        with Amqp(primary) as client:
+            client.receiver("changed.over.question", QUEUE).accept()
+        primary.kill9()
+        wait_until(lambda: Broker.ready in backup.log_text(), what="the backup serves")
+        with Amqp(backup) as client:
+            client.send("changed.over", "answer", options=[QUEUE])
+        assert (found := asking.result()) == "done", found
 
 
 @scenario("a key store that cannot be opened: the broker says which file and why, and does not start")

@@ -56,6 +56,10 @@ public final class Attempts {
                 act(session, "send", name);
                 Expect.equal(name, ((TextMessage) session.createConsumer(queue).receive(Client.PATIENCE)).getText(), "text");
             }
+            case "ask" -> {
+                act(session, "send", name + ".question");
+                Expect.equal("answer", ((TextMessage) session.createConsumer(queue).receive(Client.PATIENCE)).getText(), "text");
+            }
             default -> throw new IllegalArgumentException(act);
         }
     }
