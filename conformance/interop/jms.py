@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """Runs the JMS scenarios of `jms/` with Artemis's own clients, of several releases, and with HornetQ's.
 
-Needs `mvn` and `java`; Maven fetches the clients from its registry. The other half of one story is paho-mqtt's.
+Needs `mvn` and `java`; Maven fetches the clients from its registry. The other halves of two stories are paho-mqtt's and proton's.
 """
 
 import shutil
@@ -11,9 +11,12 @@ import sys
 import tempfile
 from pathlib import Path
 
+from amqp_proton.client import Capability
+from amqp_proton.client import Client as Amqp
 from broker import Broker, arguments, limit_time
 from cutter import Cutter
 from mqtt_client import Mqtt, user_properties
+from proton import Message
 
 PROJECT = Path(__file__).parent / "jms"
 # Label → profile of pom.xml, the folder of its factory, and the acceptor it dials.
@@ -25,7 +28,7 @@ CLIENTS = {
 }
 # Those whose sessions are to survive their connection.
 CUT = {"artemis-jms-client-2.44.0"}
-STORIES = {"xa", "cuts", "mqtt"}
+STORIES = {"xa", "cuts", "mqtt", "amqp"}
 FULL = """<address-setting match="q.full-{policy}"><max-size-bytes>300000</max-size-bytes><address-full-policy>{word}</address-full-policy></address-setting>"""
 
 
@@ -81,7 +84,7 @@ def resources(names):
 def main():
     parser = arguments(__doc__.splitlines()[0])
     parser.add_argument("--client", action="append", choices=CLIENTS, help="only this one; may be given again")
-    parser.add_argument("names", nargs="*", help="only these scenarios; also xa, cuts and mqtt")
+    parser.add_argument("names", nargs="*", help="only these scenarios; also xa, cuts, mqtt and amqp")
     options = parser.parse_args()
     limit_time(options.seconds)
     failed = []
@@ -95,6 +98,8 @@ def main():
                     passed &= killed_between_phases(project, broker)
                 if not options.names or "mqtt" in options.names:
                     passed &= asked_over_mqtt(project, broker)
+                if not options.names or "amqp" in options.names:
+                    passed &= asked_over_amqp(project, broker)
                 if not options.names and label in CUT or "cuts" in options.names:
                     passed &= cut_each_second(project, broker)
                 broker.assert_alive()
@@ -127,6 +132,21 @@ def asked_over_mqtt(project, broker):
         back = answer.properties.ResponseTopic.removeprefix("jms/queue/")  # HornetQ's word for a queue, which `anycastPrefix` takes
         assert (answer.properties.CorrelationData, back) == (b"c-1", "q/mqtt"), answer.properties
         assert ("number", "42") in user_properties(answer), user_properties(answer)
+    return True
+
+
+def asked_over_amqp(project, broker):
+    """The same of a client of AMQP, whose message has an id of its own and more than JMS has a place for."""
+    queue = [Capability("queue")]
+    with Amqp(broker) as asking:
+        for colour in ("red", "blue"):
+            question = Message(body="which?", id=f"{colour}-1", content_type="a/b", content_encoding="gzip", reply_to_group_id="g",
+                               properties={"colour": colour})
+            asking.send("q.amqp", question, options=queue)
+        if not project.run(broker, "amqp:answer"):
+            return False
+        answer = asking.receiver("r.amqp", *queue).accept().message
+        assert (answer.body, answer.correlation_id, answer.reply_to_group_id) == ("this one", "blue-1", "h"), answer
     return True
 
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A message: an envelope the engine reads, properties it looks into, and a body it never touches.
 
+use std::borrow::Cow;
 use std::sync::Arc;
 
 use crate::id::MessageId;
@@ -148,6 +149,9 @@ impl selector::Fields for Message {
             "AMQUserID" => self.user_id.as_deref().map(selector::Value::Text),
             "AMQGroupID" => self.property(properties::GROUP_ID),
             "AMQGroupSequence" => self.property(properties::GROUP_SEQUENCE),
+            properties::AMQP_CONTENT_TYPE if self.original.is_some() => {
+                self.property(properties::CONTENT_TYPE)
+            }
             _ => match name.strip_prefix(properties::ANNOTATION_SELECTED) {
                 Some(annotation) => self.annotation(annotation),
                 None => self.property(name),
@@ -158,16 +162,32 @@ impl selector::Fields for Message {
 
 impl Message {
     /// All properties by name: those of its publishing first, then those it carries, then what of them has other names for
-    /// clients that do not speak MQTT. Its user may have given one name twice.
+    /// clients that do not speak MQTT or AMQP. Its user may have given one name twice.
     pub fn all_properties<'a>(&'a self) -> impl Iterator<Item = (&'a str, Value<'a>)> {
         let published = self.published.iter();
         let translated = published
             .clone()
             .flat_map(|published| published.translated(&self.properties));
+        let original = self.original.as_ref();
+        let content_type = original.and_then(|_| self.properties.get(properties::CONTENT_TYPE));
         published
             .flat_map(Published::properties)
             .chain(self.carried())
             .chain(translated)
+            .chain(content_type.map(|value| (properties::AMQP_CONTENT_TYPE, value)))
+    }
+
+    /// What clients of JMS and STOMP are shown as `NATIVE_MESSAGE_ID`, unless it carries that: the text that a sender of AMQP has
+    /// given it as its id (AMQP Binding for JMS 1.0, 3.2.1.1).
+    pub fn native_id(&self) -> Option<Cow<'_, str>> {
+        let id = self.original.as_ref().and(self.user_id.as_deref())?;
+        if self.properties.get(properties::NATIVE_MESSAGE_ID).is_some() {
+            return None;
+        }
+        Some(match id.starts_with("ID:") {
+            true => Cow::Borrowed(id),
+            false => Cow::Owned(format!("ID:AMQP_NO_PREFIX:{id}")),
+        })
     }
 
     /// The properties that it carries, wherever they stand.

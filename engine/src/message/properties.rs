@@ -65,10 +65,16 @@ pub const FOUND_OUT: [(&str, &str); 5] = [
     (ACTUAL_EXPIRY, "x-opt-ACTUAL-EXPIRY"),
     (INGRESS_TIMESTAMP, "x-opt-ingress-time"),
 ];
-/// The id of a request that is no text in its own protocol, in the words of JMS: its answer repeats it.
+/// The id that a sender of AMQP gave it, in the words of JMS: an answer repeats it.
 pub const NATIVE_MESSAGE_ID: &str = "NATIVE_MESSAGE_ID";
 /// Where its answer is to go, in JMS and STOMP.
 pub const REPLY_TO: &str = "JMSReplyTo";
+/// `content-type` of AMQP, as clients of JMS and STOMP know it from Artemis.
+pub const AMQP_CONTENT_TYPE: &str = "JMS_AMQP_ContentType";
+/// `content-encoding` of AMQP, likewise.
+pub const AMQP_CONTENT_ENCODING: &str = "JMS_AMQP_ContentEncoding";
+/// `reply-to-group-id` of AMQP, likewise.
+pub const AMQP_REPLY_TO_GROUP_ID: &str = "JMS_AMQP_ReplyToGroupID";
 /// An annotation that a sender of AMQP gave it: then comes its name.
 pub const ANNOTATION: &str = "JMS_AMQP_MA_";
 /// What stands before the name of an annotation in a selector.

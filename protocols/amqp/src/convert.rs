@@ -12,8 +12,9 @@ use bytes::{Bytes, BytesMut};
 use hind_engine::address::routing_type::RoutingType;
 use hind_engine::message::application::{self, ApplicationProperties};
 use hind_engine::message::properties::{
-    ANNOTATION, CONTENT_TYPE, CORRELATION_ID, DUPLICATE_ID, GROUP_ID, GROUP_SEQUENCE,
-    NATIVE_MESSAGE_ID, REPLY_TO, SCHEDULED_DELIVERY, TEXT_IS_NULL,
+    AMQP_CONTENT_ENCODING, AMQP_REPLY_TO_GROUP_ID, ANNOTATION, CONTENT_TYPE, CORRELATION_ID,
+    DUPLICATE_ID, GROUP_ID, GROUP_SEQUENCE, NATIVE_MESSAGE_ID, REPLY_TO, SCHEDULED_DELIVERY,
+    TEXT_IS_NULL,
 };
 use hind_engine::message::{self, Kind, Message, Original, PropertiesBuilder};
 use hind_engine::time::Now;
@@ -291,19 +292,24 @@ fn standard(properties: &Properties<'_>, said: Annotations, builder: &mut Proper
         Some(id) => {
             builder.push(CORRELATION_ID, message::Value::Text(&ids::write(&id)));
         }
-        None => {
-            let asks = properties.reply_to.is_some();
-            let id = properties.message_id.filter(|_| asks);
-            if let Some(id) = id.filter(|id| !matches!(id, Value::String(_))) {
-                builder.push(NATIVE_MESSAGE_ID, message::Value::Text(&ids::write(&id)));
-            }
+        None => {}
+    }
+    // Of a plain text the message's own id says all.
+    if let Some(Cow::Owned(id)) = properties.message_id.map(|id| ids::write(&id)) {
+        builder.push(NATIVE_MESSAGE_ID, message::Value::Text(&id));
+    }
+    for (name, text) in [
+        (CONTENT_TYPE, properties.content_type.map(|it| it.0)),
+        (
+            AMQP_CONTENT_ENCODING,
+            properties.content_encoding.map(|it| it.0),
+        ),
+        (GROUP_ID, properties.group_id),
+        (AMQP_REPLY_TO_GROUP_ID, properties.reply_to_group_id),
+    ] {
+        if let Some(text) = text {
+            builder.push(name, message::Value::Text(text));
         }
-    }
-    if let Some(content_type) = &properties.content_type {
-        builder.push(CONTENT_TYPE, message::Value::Text(content_type.0));
-    }
-    if let Some(group) = properties.group_id {
-        builder.push(GROUP_ID, message::Value::Text(group));
     }
     if let Some(sequence) = properties.group_sequence {
         let sequence = i32::try_from(sequence).unwrap_or(i32::MAX);
@@ -379,7 +385,11 @@ fn body<'a>(sections: &Sections<'a>, said: Annotations) -> (Kind, Content<'a>) {
             let kind = if is_text { Kind::Text } else { Kind::Default };
             (kind, Content::Translated(Bytes::new()))
         }
-        Body::Value(value) | Body::Sequence(value) => translated(&value),
+        Body::Value(value) => translated(&value),
+        Body::Sequence(_) => {
+            let mut encoded = BytesMut::new();
+            translated(&Value::List(sections.all_items(&mut encoded)))
+        }
     }
 }
 

@@ -7,9 +7,10 @@
 use bytes::{Bytes, BytesMut};
 use hind_engine::event::Delivery;
 use hind_engine::message::properties::{
-    ACTUAL_EXPIRY, ANNOTATION, CONNECTION_CLIENT_ID, CONTENT_TYPE, CORRELATION_ID, FOUND_OUT,
-    GROUP_ID, GROUP_SEQUENCE, NATIVE_MESSAGE_ID, ORIGINAL_ROUTING_TYPE, PREFIX, REPLY_TO, ROUTE_TO,
-    ROUTING_TYPE, SCHEDULED_DELIVERY, TEXT_IS_NULL, VALIDATED_USER,
+    ACTUAL_EXPIRY, AMQP_CONTENT_ENCODING, AMQP_CONTENT_TYPE, AMQP_REPLY_TO_GROUP_ID, ANNOTATION,
+    CONNECTION_CLIENT_ID, CONTENT_TYPE, CORRELATION_ID, FOUND_OUT, GROUP_ID, GROUP_SEQUENCE,
+    NATIVE_MESSAGE_ID, ORIGINAL_ROUTING_TYPE, PREFIX, REPLY_TO, ROUTE_TO, ROUTING_TYPE,
+    SCHEDULED_DELIVERY, TEXT_IS_NULL, VALIDATED_USER,
 };
 use hind_engine::message::{Body, Kind, Message, Original, Value};
 use hind_engine::time::Now;
@@ -205,11 +206,14 @@ fn amqp_value(value: Value<'_>) -> codec::Value<'_> {
 struct Sorted<'a> {
     annotations: SmallVec<[(&'a str, codec::Value<'a>); 8]>,
     application: SmallVec<[(&'a str, codec::Value<'a>); 12]>,
+    native_id: Option<Id<'a>>,
     correlation_id: Option<Id<'a>>,
     reply_to: Option<&'a str>,
     subject: Option<&'a str>,
     content_type: Option<&'a str>,
+    content_encoding: Option<&'a str>,
     group_id: Option<&'a str>,
+    reply_to_group_id: Option<&'a str>,
     group_sequence: Option<u32>,
     user: Option<&'a str>,
     text_is_null: bool,
@@ -243,7 +247,10 @@ impl<'a> Sorted<'a> {
             }
             (REPLY_TO, Value::Text(address)) => self.answer_to(address),
             (TYPE, Value::Text(text)) => self.subject = Some(text),
-            (CONTENT_TYPE, Value::Text(text)) => self.content_type = Some(text),
+            (CONTENT_TYPE | AMQP_CONTENT_TYPE, Value::Text(text)) => self.content_type = Some(text),
+            (AMQP_CONTENT_ENCODING, Value::Text(text)) => self.content_encoding = Some(text),
+            (AMQP_REPLY_TO_GROUP_ID, Value::Text(text)) => self.reply_to_group_id = Some(text),
+            (NATIVE_MESSAGE_ID, Value::Text(text)) => self.native_id = Some(Id::read(text)),
             (GROUP_ID, Value::Text(text)) => self.group_id = Some(text),
             (GROUP_SEQUENCE, value) => {
                 self.group_sequence = value.as_integer().and_then(|n| u32::try_from(n).ok());
@@ -311,20 +318,22 @@ fn translated<'a>(message: &'a Message, out: &mut BytesMut) -> Rest<'a> {
         _ => sorted.content_type,
     };
     let millis = |at: u64| (at > 0).then(|| at.cast_signed());
+    let symbol = |text: &'a str| text.is_ascii().then_some(Symbol(text));
+    let native_id = sorted.native_id.as_ref().map(Id::value);
     let properties = Properties {
-        message_id: message.user_id.as_deref().map(string),
+        message_id: native_id.or(message.user_id.as_deref().map(string)),
         user_id: sorted.user.map(str::as_bytes),
         to: Some(string(&message.address)),
         subject: sorted.subject,
         reply_to: sorted.reply_to.map(string),
         correlation_id: sorted.correlation_id.as_ref().map(Id::value),
-        content_type: content_type.map(Symbol),
-        content_encoding: None,
+        content_type: content_type.and_then(symbol),
+        content_encoding: sorted.content_encoding.and_then(symbol),
         absolute_expiry_time: millis(message.expiration),
         creation_time: millis(message.timestamp),
         group_id: sorted.group_id,
         group_sequence: sorted.group_sequence,
-        reply_to_group_id: None,
+        reply_to_group_id: sorted.reply_to_group_id,
     };
     properties.write(&mut out);
     if !sorted.application.is_empty() {

@@ -9,10 +9,11 @@ use std::sync::Arc;
 use bytes::Bytes;
 use hind_engine::address::routing_type::RoutingType;
 use hind_engine::message::properties::{
-    self, PropertiesBuilder, REPLY_TO, ROUTING_TYPE, TEXT_IS_NULL,
+    self, NATIVE_MESSAGE_ID, PropertiesBuilder, REPLY_TO, ROUTING_TYPE, TEXT_IS_NULL,
 };
 use hind_engine::message::{self, Kind, Message};
 use hind_engine::protocol::Scratch;
+use sha1::{Digest, Sha1};
 
 use crate::codec::{self, Body, Dialect, Head, HeadBuilder, Utf16, Uuid, hornetq, text_body};
 use crate::options::prefixed;
@@ -182,7 +183,7 @@ pub(crate) fn head(
     let builder = HeadBuilder {
         id: message.id.0.cast_signed(),
         address: Some(prefixed(prefix, &message.address)),
-        user_id: message.user_id.as_deref().and_then(uuid),
+        user_id: message.user_id.as_deref().map(uuid),
         kind: (message.kind as u8).cast_signed(),
         durable: message.durable,
         expiration: i64::try_from(message.expiration).unwrap_or(i64::MAX),
@@ -194,7 +195,10 @@ pub(crate) fn head(
     let answers = message.published.as_ref();
     let answers = answers.and_then(|_| message.properties.text(REPLY_TO));
     let answers = answers.map(|address| format!("{}{address}", topic_prefix(dialect)));
-    let properties = message.all_properties();
+    let native = message.native_id();
+    let native = native.as_deref().map(message::Value::Text);
+    let native = native.map(|id| (NATIVE_MESSAGE_ID, id));
+    let properties = message.all_properties().chain(native);
     let shown = properties.filter(|(name, _)| *name != TEXT_IS_NULL);
     let shown = shown.map(|(name, value)| match &answers {
         Some(topic) if name == REPLY_TO => (name, codec::Value::Text(topic.as_str())),
@@ -216,8 +220,13 @@ const fn topic_prefix(dialect: Dialect) -> &'static str {
     }
 }
 
-fn uuid(user_id: &str) -> Option<Uuid> {
-    Uuid::parse(user_id.strip_prefix(USER_ID).unwrap_or(user_id))
+/// A `JMSMessageID` can only be a UUID here. For any other id Artemis draws one with each delivery; this one is made of the id,
+/// so that a message that comes again is known by it.
+fn uuid(user_id: &str) -> Uuid {
+    Uuid::parse(user_id.strip_prefix(USER_ID).unwrap_or(user_id)).unwrap_or_else(|| {
+        let digest = Sha1::digest(user_id);
+        Uuid(*digest.first_chunk().expect("a digest has 20 bytes"))
+    })
 }
 
 /// The body of a message that lies in memory, as clients read one of its kind.

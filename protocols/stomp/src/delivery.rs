@@ -5,7 +5,8 @@ use bytes::BufMut;
 use hind_engine::address::routing_type::RoutingType;
 use hind_engine::event::Delivery;
 use hind_engine::message::properties::{
-    CONTENT_TYPE, GROUP_ID, INGRESS_TIMESTAMP, PREFIX, ROUTING_TYPE, VALIDATED_USER,
+    CONTENT_TYPE, GROUP_ID, INGRESS_TIMESTAMP, NATIVE_MESSAGE_ID, PREFIX, ROUTING_TYPE,
+    VALIDATED_USER,
 };
 use hind_engine::message::{Kind, Message, Value};
 use hind_engine::protocol::Segments;
@@ -69,6 +70,9 @@ pub(crate) fn write_head(
     }
     for (name, value) in &standard.others {
         writer.foreign(name, &value.to_text());
+    }
+    if let Some(id) = message.native_id() {
+        writer.text(NATIVE_MESSAGE_ID, &id);
     }
     if wants_content_length(message, version) {
         writer.number("content-length", message.body.len());

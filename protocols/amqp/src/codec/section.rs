@@ -6,7 +6,7 @@
 
 use super::composite::{Field as _, composite};
 use super::cursor::Cursor;
-use super::value::{Map, Value};
+use super::value::{Items, Map, Value};
 use super::{Composite, Malformed};
 
 composite! {
@@ -212,15 +212,37 @@ impl<'a> Sections<'a> {
     /// The bytes of all data sections, one behind the other.
     pub fn all_data(&self) -> bytes::Bytes {
         let mut all = bytes::BytesMut::new();
-        let mut cursor = Cursor::new(self.bare);
-        while let Ok(Value::Described(section)) = Value::next(&mut cursor) {
-            if section.descriptor.code() == Some(DATA)
-                && let Ok(Value::Binary(data)) = section.value()
-            {
+        for value in self.all(DATA) {
+            if let Value::Binary(data) = value {
                 all.extend_from_slice(data);
             }
         }
         all.freeze()
+    }
+
+    /// The values of all sequence sections as one list, which is written to `out`.
+    pub fn all_items<'o>(&self, out: &'o mut bytes::BytesMut) -> Items<'o> {
+        let mut count = 0;
+        for value in self.all(SEQUENCE) {
+            if let Value::List(items) = value {
+                count += items.count;
+                out.extend_from_slice(items.encoded);
+            }
+        }
+        Items {
+            count,
+            encoded: out,
+        }
+    }
+
+    /// What the sections of one kind hold.
+    fn all(&self, code: u64) -> impl Iterator<Item = Value<'a>> {
+        let mut cursor = Cursor::new(self.bare);
+        let sections = std::iter::from_fn(move || Value::next(&mut cursor).ok());
+        sections.filter_map(move |section| match section {
+            Value::Described(it) if it.descriptor.code() == Some(code) => it.value().ok(),
+            _ => None,
+        })
     }
 
     fn body_with(&self, code: u64, value: &Value<'a>) -> Result<Body<'a>, Malformed> {

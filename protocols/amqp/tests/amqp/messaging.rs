@@ -4,12 +4,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use bytes::BytesMut;
 use hind_amqp::codec::{Attach, Map, Role, Sections, Source, Symbol, Symbols, Target, Value};
-use hind_amqp::codec::{Header, TargetOrCoordinator};
+use hind_amqp::codec::{Composite, Encoder, Header, Properties, TargetOrCoordinator};
 use hind_engine::command::{ResourceCommand, Subscription};
 use hind_engine::event::{Answer, Event, QueueFacts, Refusal};
 use hind_engine::id::ConsumerId;
-use hind_engine::message::{self, Message};
+use hind_engine::message::{self, Kind, Message};
 use hind_engine::selector::Selector;
 
 use crate::talk::{
@@ -150,6 +151,60 @@ fn what_the_broker_acts_on_and_what_is_no_text_yet_is_copied_and_seen_once() {
     let mut copy = (*message).clone();
     copy.properties = copy.properties.without(&["_AMQ_DUPL_ID"]).finish();
     assert!(selects("_AMQ_DUPL_ID IS NULL AND colour = 'red'", &copy));
+}
+
+#[test]
+fn amqp_3_2_7_others_get_the_values_of_all_sequence_sections() {
+    let (whole, _) = there_and_back(&octets("00 53 76 c0 05 02 54 01 54 02"));
+    let parts = "00 53 76 c0 03 01 54 01 00 53 76 45 00 53 76 c0 03 01 54 02";
+    let (in_parts, _) = there_and_back(&octets(parts));
+    assert_eq!((in_parts.kind, &in_parts.body), (Kind::Stream, &whole.body));
+}
+
+#[test]
+fn amqp_3_2_4_what_has_no_place_in_jms_goes_there_and_back_by_the_names_of_artemis() {
+    let ids = [
+        (Value::String("mine"), "ID:AMQP_NO_PREFIX:mine"),
+        (Value::String("ID:mine"), "ID:mine"),
+        (Value::Ulong(7), "ID:AMQP_ULONG:7"),
+    ];
+    for (id, shown) in ids {
+        let sent = Properties {
+            message_id: Some(id),
+            to: Some(Value::String("orders")),
+            content_type: Some(Symbol("a/b")),
+            content_encoding: Some(Symbol("gzip")),
+            reply_to_group_id: Some("g"),
+            ..Properties::default()
+        };
+        let mut encoded = BytesMut::new();
+        sent.write(&mut Encoder::new(&mut encoded));
+        let (came, _) = there_and_back(&[&encoded[..], &text("x")].concat());
+        let native = came.native_id();
+        let native = native
+            .as_deref()
+            .map(|id| ("NATIVE_MESSAGE_ID", message::Value::Text(id)));
+        let mut copy = crate::talk::message("x");
+        let mut properties = message::PropertiesBuilder::default();
+        for (name, value) in came.all_properties().chain(native) {
+            properties.push(name, value);
+        }
+        copy.properties = properties.finish();
+        for (name, expected) in [
+            ("NATIVE_MESSAGE_ID", shown),
+            ("JMS_AMQP_ContentType", "a/b"),
+            ("JMS_AMQP_ContentEncoding", "gzip"),
+            ("JMS_AMQP_ReplyToGroupID", "g"),
+        ] {
+            assert_eq!(copy.properties.text(name), Some(expected));
+        }
+        let mut talk = Talk::receiving();
+        talk.deliver(0, copy);
+        let said = talk.said_one();
+        let back = Sections::read(&said.payload).expect("a message");
+        assert_eq!(back.properties, Some(sent));
+        assert_eq!(back.application_properties, None);
+    }
 }
 
 #[test]

@@ -63,6 +63,19 @@ fn a_consumer_reads_a_queue_that_exists_and_hears_of_it() {
 }
 
 #[test]
+fn an_id_that_is_no_uuid_becomes_one_that_is_the_same_each_time() {
+    let mut talk = Talk::consuming(Mode::Auto, -1);
+    let ids = ["ID:mine:1", "ID:mine:1", "ID:mine:2"].map(|id| {
+        let mut message = text("x");
+        message.user_id = Some(id.into());
+        talk.deliver(message);
+        let id = received(&mut talk).message.head.user_id();
+        id.expect("a JMSMessageID")
+    });
+    assert!(ids[0] == ids[1] && ids[1] != ids[2], "{ids:?}");
+}
+
+#[test]
 fn attempts_are_counted_from_one_and_browsers_make_none() {
     let mut talk = Talk::consuming(Mode::Auto, -1);
     talk.deliver(text("a"));

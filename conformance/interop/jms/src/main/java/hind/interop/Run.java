@@ -52,6 +52,7 @@ public final class Run {
         SCENARIOS.put("xa:recover", Branches::recover);
         SCENARIOS.put("cuts:load", Cuts::underLoad);
         SCENARIOS.put("mqtt:answer", Mqtt::answer);
+        SCENARIOS.put("amqp:answer", Amqp::answer);
     }
 
     private Run() {
