@@ -468,7 +468,8 @@ pub enum ResourceCommand {
     },
     /// Makes a queue.
     CreateQueue(Box<CreateQueue>),
-    /// Makes sure that messages can be sent to an address, which is made if settings and permissions allow that.
+    /// Makes sure that messages can be sent to an address, which is made if settings and permissions allow that; an anycast one
+    /// has to have a queue or a divert then.
     Target {
         /// Its name, or an FQQN.
         address: Arc<str>,

@@ -96,6 +96,17 @@ def missing(broker):
         assert outcome.state == Delivery.REJECTED, f"expected rejected, came {outcome}"
 
 
+@scenario("a queue that is not there and cannot be made → its producer is refused, not told that all is accepted")
+def without_queue(broker):
+    with Client(broker) as client:
+        closed, taken = fresh("no-queues"), fresh("taken")
+        client.manage("broker", "addAddressSettings", closed, json.dumps({"autoCreateAddresses": True, "autoCreateQueues": False}))
+        client.receiver(f"{taken}::{taken}", TOPIC)
+        for address in (closed, taken):
+            condition = refused(lambda: client.sender(address, QUEUE))  # noqa: B023
+            assert condition == "amqp:not-found", f"{address}: expected amqp:not-found, came {condition}"
+
+
 @scenario("a dynamic source → a node of one's own, which others reach while its owner is there")
 def dynamic_source(broker):
     with Client(broker) as owner, Client(broker) as other:

@@ -75,7 +75,17 @@ impl Engine {
             // Nothing is ever put on the address that management is asked at.
             return Ok(());
         }
-        self.target(from, session, &probe, turn).map(|_| ())
+        let target = self.target(from, session, &probe, turn)?;
+        // Where no queue is and none can be made all would be accepted and dropped. Of a topic that is expected.
+        let is_topic =
+            routing.is_none() && self.serves(target.address, Some(RoutingType::Multicast));
+        let leads_somewhere = target.queue.is_some()
+            || self.serves(target.address, routing)
+            || !self.diverts().of(address).is_empty();
+        match is_topic || leads_somewhere {
+            true => Ok(()),
+            false => Err(Refusal::AddressMissing(Arc::clone(address))),
+        }
     }
 
     fn create_address_for(

@@ -209,7 +209,7 @@ impl Engine {
     }
 
     /// Whether an address can take a message of that routing type as it stands.
-    fn serves(&self, address: AddressId, routing: Option<RoutingType>) -> bool {
+    pub(crate) fn serves(&self, address: AddressId, routing: Option<RoutingType>) -> bool {
         let Some(address) = self.state.addresses.get(address) else {
             return false;
         };

@@ -394,3 +394,39 @@ fn who_attaches_to_an_address_makes_it_and_finds_out_at_once_if_he_may_not() {
     assert!(refused.contains("AMQ229203"), "{refused}");
     assert!(broker.address_facts("open").exists);
 }
+
+#[test]
+fn nobody_attaches_to_an_anycast_address_that_cannot_have_a_queue() {
+    let closed = AddressSettingsOverrides {
+        auto_create_queues: Some(false),
+        ..AddressSettingsOverrides::default()
+    };
+    let mut broker = Broker::with(&[("closed.#", closed)]);
+    broker.connect(1, "a");
+    let subscription = CreateQueue {
+        routing: Some(Multicast),
+        ..queue("taken")
+    };
+    broker.resource(1, ResourceCommand::CreateQueue(Box::new(subscription)));
+    broker.told(1);
+    for (address, routing, is_granted) in [
+        ("closed.queue", Some(Anycast), false),
+        ("closed.queue", None, false),
+        ("closed.topic", Some(Multicast), true),
+        ("closed.topic", None, true),
+        ("taken", Some(Anycast), false),
+        ("taken", None, true),
+    ] {
+        let target = ResourceCommand::Target {
+            address: address.into(),
+            routing,
+        };
+        broker.resource(1, target);
+        let told = broker.told(1).concat();
+        assert_eq!(
+            told.starts_with("done"),
+            is_granted,
+            "{address} {routing:?}: {told}"
+        );
+    }
+}
