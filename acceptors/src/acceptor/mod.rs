@@ -12,7 +12,7 @@ pub mod websocket;
 use std::future::poll_fn;
 use std::io;
 use std::net::SocketAddr;
-use std::pin::Pin;
+use std::pin::{Pin, pin};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
@@ -147,7 +147,7 @@ impl Acceptor {
     ) -> Option<(Box<Connection>, SocketAddr)> {
         let mut origin = Origin { peer, proxy: None };
         if self.options.proxy_protocol {
-            let header = self.proxied(&mut socket, origin);
+            let header = pin!(self.proxied(&mut socket, origin));
             origin = self
                 .timely(header, self.handshake(), peer, &silent)
                 .await?
@@ -164,10 +164,11 @@ impl Acceptor {
         })
     }
 
-    /// What a step of the handshake comes to, unless its time is over before, or the doors close.
+    /// What a step of the handshake comes to, unless its time is over before, or the doors close. The step stays where it
+    /// is: each place that it was moved to would be memory of every client that says nothing.
     async fn timely<T>(
         &self,
-        step: impl Future<Output = T>,
+        step: Pin<&mut impl Future<Output = T>>,
         handshake: Option<Handshake>,
         peer: SocketAddr,
         silent: &CancellationToken,
@@ -197,12 +198,15 @@ impl Acceptor {
             None => Socket::Plain(socket),
             Some(tls) => tokio::select! {
                 biased;
-                socket = self.secure(tls, socket, peer) => socket?,
+                socket = Box::pin(self.secure(tls, socket, peer)) => socket?,
                 () = silence(&silent) => return None,
             },
         };
-        let (first_bytes, handshake) = (self.recognise(socket, peer), self.handshake());
-        let (wire, protocol, read) = self.timely(first_bytes, handshake, peer, &silent).await??;
+        let handshake = self.handshake();
+        let (wire, protocol, read) = {
+            let first_bytes = pin!(self.recognise(socket, peer));
+            self.timely(first_bytes, handshake, peer, &silent).await??
+        };
         if self.stopped.load(Ordering::Relaxed) {
             return None;
         }
@@ -298,7 +302,7 @@ impl Acceptor {
                     }
                     return None;
                 }
-                Detected::Http => return self.web_socket(socket, read, peer).await,
+                Detected::Http => return Box::pin(self.web_socket(socket, read, peer)).await,
                 Detected::More => {}
                 Detected::Proxy if !self.options.proxy_protocol => {
                     self.wrong_about_proxy(peer);
