@@ -290,7 +290,7 @@ impl Client {
         for distance in 0..=count {
             let number = said.first.wrapping_add(distance);
             let session = &mut self.sessions[at];
-            let settled = session.settled.remove(&number).map(Sent::Settled);
+            let settled = session.settled.remove(&number);
             let Some(sent) = session.sent.remove(&number).or(settled) else {
                 return broken(format!("{number} was not sent: {said:?}"));
             };
@@ -347,7 +347,7 @@ impl Client {
                     self.gone = Some(name);
                 }
             }
-            (Sent::Late, Some(Outcome::Rejected(_))) => {}
+            (Sent::Late | Sent::BrokenOff, Some(Outcome::Rejected(_))) => {}
             (
                 Sent::Message(uid) | Sent::InTransaction(uid) | Sent::Settled(uid),
                 Some(Outcome::Rejected(_)),

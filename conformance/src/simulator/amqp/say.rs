@@ -114,7 +114,7 @@ impl Client {
             };
             session.sent.insert(number, sent);
         } else if last > 0 {
-            session.settled.insert(number, uid);
+            session.settled.insert(number, Sent::Settled(uid));
         }
         let Some(link) = session.links.get_mut(&handle) else {
             return Vec::new();
@@ -178,7 +178,7 @@ impl Client {
         };
         scene.counters.hit("amqp_out.abort");
         scene.model.broken_off(connection, rest.uid);
-        session.sent.remove(&rest.number);
+        session.break_off(rest.number);
         session.next_outgoing = session.next_outgoing.wrapping_add(1);
         let aborted = Transfer {
             handle,
@@ -232,7 +232,7 @@ impl Client {
             Work::Produces(producer) => {
                 if let Some(rest) = producer.rest.take() {
                     scene.model.broken_off(connection, rest.uid);
-                    session.sent.remove(&rest.number);
+                    session.break_off(rest.number);
                 }
             }
             Work::Consumes(consumer) => {

@@ -28,6 +28,8 @@ pub(super) enum Sent {
     InTransaction(Uid),
     /// The client does not wait for one.
     Settled(Uid),
+    /// The client has aborted it, or detached its link, before all of it had gone.
+    BrokenOff,
     Declare(u32),
     Commit(TransactionNumber),
     RollBack,
@@ -82,8 +84,8 @@ pub(super) struct Session {
     pub links: BTreeMap<u32, Link>,
     /// By `delivery-id`, what has gone.
     pub sent: BTreeMap<u32, Sent>,
-    /// What has gone in parts of which only the last one said that it is settled: it may be refused before that.
-    pub settled: BTreeMap<u32, Uid>,
+    /// What has gone in parts of which only the last one said that it is settled, or was broken off: it may be refused before that.
+    pub settled: BTreeMap<u32, Sent>,
     /// What has come.
     pub held: BTreeMap<u32, Held>,
     /// What has come, and was answered.
@@ -93,6 +95,13 @@ pub(super) struct Session {
 }
 
 impl Session {
+    /// No outcome is awaited of this delivery any more, though a refusal may be on its way.
+    pub fn break_off(&mut self, number: u32) {
+        if self.sent.remove(&number).is_some() {
+            self.settled.insert(number, Sent::BrokenOff);
+        }
+    }
+
     /// The handle of the link that the broker calls so.
     pub fn handle_of(&self, remote: u32) -> Option<u32> {
         let mut links = self.links.iter();
