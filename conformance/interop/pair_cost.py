@@ -24,10 +24,10 @@ THROUGHPUT_MIN, CATCH_UP_MIN = 0.5, 100
 TICKS = os.sysconf("SC_CLK_TCK")
 
 
-def half(kind, hind, offset, other, *flags):
+def half(kind, hind, offset, other, *flags, configure=None):
     """One broker of the pair."""
     member = ["--cluster-user", "pair", "--cluster-password", "pair-secret", "--static-cluster", f"tcp://127.0.0.1:{61616 + other}"]
-    return kind(hind, ["--replicated", *flags, *member], offset=offset)
+    return kind(hind, ["--replicated", *flags, *member], offset=offset, configure=configure)
 
 
 def cpu(broker):

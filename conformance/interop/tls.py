@@ -28,6 +28,7 @@ from client import Client, Refused
 from cluster import offsets
 from jms import Project
 from mqtt_client import Mqtt
+from pair_cost import half
 from proton import Delivery, SSLDomain
 from scenarios import Scenarios
 
@@ -326,14 +327,10 @@ def amqp_jms(broker):
             assert found.startswith(expected), f"{name} {login}: expected {expected}, came {found}"
 
 
-def half(kind, program, offset, other, *role):
-    """One broker of a pair whose shared port and connectors have TLS."""
-    def secured(xml):
-        xml = re.sub(r"(<connector [^>]*>tcp://)127.0.0.1(:\d+)", rf"\1localhost\2?sslEnabled=true;trustStorePath={SERVER}", xml)
-        return xml.replace("protocols=CORE", f"sslEnabled=true;keyStorePath={SAMPLES / 'server.p12'};{STORE};protocols=CORE", 1)
-
-    member = ["--cluster-user", "pair", "--cluster-password", "pair-secret", "--static-cluster", f"tcp://127.0.0.1:{61616 + other}"]
-    return kind(program, ["--replicated", *role, *member], offset=offset, configure=secured)
+def secured(xml):
+    """A change of broker.xml: the shared port and the connectors have TLS."""
+    xml = re.sub(r"(<connector [^>]*>tcp://)127.0.0.1(:\d+)", rf"\1localhost\2?sslEnabled=true;trustStorePath={SERVER}", xml)
+    return xml.replace("protocols=CORE", f"sslEnabled=true;keyStorePath={SAMPLES / 'server.p12'};{STORE};protocols=CORE", 1)
 
 
 @scenario("Qpid's JMS client knows one broker of a pair under TLS: the backup sends it on, and the primary names the backup")
@@ -346,8 +343,8 @@ def amqp_pair(broker):
         trust = f"transport.trustStoreLocation={SAMPLES / 'trust-JKS.jks'}&failover.nested.transport.trustStorePassword=store-secret"
         return f"failover:(amqps://localhost:{only.port('core')})?failover.maxReconnectAttempts=12&failover.nested.{trust}"
 
-    with (Attempts() as attempt, half(Broker, broker.program, first, second) as primary,
-          half(Standby, broker.program, second, first, "--backup") as backup, ThreadPoolExecutor() as threads):
+    with (Attempts() as attempt, half(Broker, broker.program, first, second, configure=secured) as primary,
+          half(Standby, broker.program, second, first, "--backup", configure=secured) as backup, ThreadPoolExecutor() as threads):
         assert (found := attempt(knowing(backup), "echo", "sent.on", "a", "a")) == "done", found
         asking = threads.submit(attempt, knowing(primary), "ask", "changed.over", "a", "a")
         with Amqp(primary) as client:

@@ -125,7 +125,7 @@ impl Deflater {
 
 /// Turns the frames of one client into those that it would have sent without compression.
 ///
-/// *Limits*: a frame has `frame_max` bytes of payload at most, as it comes and inflated; no more is ever allocated for one.
+/// *Limits*: a frame has `frame_max` bytes of payload at most, as it comes and inflated: inflating stops there.
 #[derive(Debug)]
 pub(super) struct Inflater {
     stream: Decompress,

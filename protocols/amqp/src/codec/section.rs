@@ -220,8 +220,13 @@ impl<'a> Sections<'a> {
         all.freeze()
     }
 
-    /// The values of all sequence sections as one list, which is written to `out`.
-    pub fn all_items<'o>(&self, out: &'o mut bytes::BytesMut) -> Items<'o> {
+    /// The values of all sequence sections as one list; it is written to `out` if there are several.
+    pub fn all_items<'o>(&'o self, out: &'o mut bytes::BytesMut) -> Items<'o> {
+        if let Body::Sequence(Value::List(only)) = self.body
+            && self.all(SEQUENCE).nth(1).is_none()
+        {
+            return only;
+        }
         let mut count = 0;
         for value in self.all(SEQUENCE) {
             if let Value::List(items) = value {
