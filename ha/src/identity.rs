@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Who a broker is and what it has promised: the content of `node.state`, the one small file beside the journal.
 //!
-//! The fields are those of the HA protocol, §2; the bytes are in `engine/src/storage/FORMAT.md`, "node.state". The host
-//! replaces the file as a whole, so that it is never half-written: what does not verify is damage.
+//! The fields are those of `docs/ha-protocol.md`, §2; the bytes are in `engine/src/storage/FORMAT.md`, "node.state". The
+//! host replaces the file as a whole, so that it is never half-written: what does not verify is damage.
 
 use std::fmt;
 use std::sync::Arc;

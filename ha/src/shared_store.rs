@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Two brokers over one disk: whoever holds the lock of the store serves (ha-protocol, §5 with the lock file as register).
+//! Two brokers over one disk: the holder of the store's lock serves (`docs/ha-protocol.md`, §5, "Shared store").
 //!
 //! ```text
 //! AwaitingLock ─ locked, and not left to the other ─▶ recovers ─▶ Serving ─ the primary is back ─▶ Stopping ─▶ begins anew

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Two brokers of a pair have both accepted messages, each without the other: what the one that gives way has goes to the
-//! other one. ha-protocol, M2 to M6.
+//! other one. `docs/ha-protocol.md`, M2 to M6.
 //!
 //! The one that gives way says what is left of the messages both had ([`Item::Left`], [`Item::LeftInPages`]), so that what
 //! was consumed there is not consumed again, and then everything that only it has, as records of its own log.

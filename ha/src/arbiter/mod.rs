@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a third party keeps of a node id, and what the two brokers of a pair ask of it. ha-protocol, §2 and §5.
+//! What an arbiter stores for a node id, and the requests that a pair sends to it. `docs/ha-protocol.md`, §2 and §5.
 //!
 //! An arbiter — a lock manager, a witness, the voters of a cluster — keeps one [`Register`] and one lease. It only compares,
 //! sets, and counts time: who may serve follows from what stands in the register, and the brokers know the rules.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! One voice about who may serve: what a witness or a broker that votes keeps for each node id. ha-protocol, §7.
+//! One voter: the state that a witness or a voting broker keeps for each node id. `docs/ha-protocol.md`, §7.
 //!
 //! A seat compares ballots and counts time. That there is one register behind all seats is what the
 //! [`voters`](super::voters) make of it.

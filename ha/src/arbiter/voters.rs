@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Makes one register of several [seats](super::seat): what most of them have accepted stands there. ha-protocol, §7.
+//! One register over several [voters](super::seat): its value is what a majority accepted. `docs/ha-protocol.md`, §7.
 //!
 //! ```text
 //! to read     Look: most have accepted the same ────────────────────────────────▶ that stands there

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Who goes on when the two cannot see each other, where a third party decides. ha-protocol, §5.
+//! Who goes on when the two cannot see each other, where a third party decides. `docs/ha-protocol.md`, §5.
 //!
 //! Whoever is named in the arbiter's register as one that holds everything may become its holder, when the lease of the one
 //! before is over. The holder serves for as long as its lease runs; its replica renews it as well, so that a pair that is whole

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Whether the other side is there, and the lease that rides on the question. ha-protocol, L1.
+//! Whether the other side is there, and the lease that rides on the question. `docs/ha-protocol.md`, L1.
 
 use std::collections::VecDeque;
 use std::time::Duration;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Which brokers vote on this node id, where the cluster has enough of them. ha-protocol, §7.
+//! Which brokers vote on this node id, where the cluster has enough of them. `docs/ha-protocol.md`, §7.
 //!
 //! The list stands in `node.state`. Only a broker changes it that serves alone: nobody else may claim then, neither by the list
 //! before nor, where there was none, by itself. Its replica takes the new list when it counts, in the same write. So whoever

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Who goes on when the two cannot see each other, where no third party can say who lives. ha-protocol, §6.
+//! Who goes on when the two cannot see each other, where no third party can say who lives. `docs/ha-protocol.md`, §6.
 //!
 //! | policy | who goes on | who holds a lease | what it may do with it |
 //! |---|---|---|---|

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Two brokers of one node id: who serves, who follows, and who must wait. ha-protocol, §4 to §6. Who goes on when they cannot
-//! see each other is the [`isolation`]'s to say, or, where there is a third party, the [`arbitration`]'s.
+//! Two brokers of one node id: who serves, who follows, and who must wait. `docs/ha-protocol.md`, §4 to §6. Who goes on
+//! when they cannot see each other is the [`isolation`]'s to say, or, where there is a third party, the
+//! [`arbitration`]'s.
 //!
 //! ```text
 //!                 ┌──────── SOLE, consent, hand-over, proof of death ────────┐

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The half that does not serve: it follows, takes over, asks, or waits. ha-protocol, §6.
+//! The half that does not serve: it follows, takes over, asks, or waits. `docs/ha-protocol.md`, §6.
 
 use hind_engine::merge::Tail;
 use hind_engine::storage::{Branch, Position};

@@ -116,7 +116,7 @@ pub struct Rank {
     pub broker: BrokerId,
 }
 
-/// One message. ha-protocol, §3.
+/// One message. `docs/ha-protocol.md`, §3.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Message {
     /// Who I am.

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What goes wrong if a rule is left out, or if what the rules assume does not hold: each of these has to be found.
 //!
-//! The machine under test is the very one that ships: a rule is left out by what it hears, by what its disk keeps, or by what
-//! its host makes of its orders. Some rules of ha-protocol hold by the shape of the machine, so that leaving them out does no
-//! harm: *AskNoPromise*, because a consent ends with its link and whoever claims consents to nobody; *ProofOutlivesJoin*,
-//! because a proof is asked for and used in one state; *HandoverNoCatchUp*, because whatever is acknowledged is on both disks.
-//! Those about leases are looked for where leases decide who serves.
+//! The machine under test is the very one that ships: a rule is left out by what it hears, by what its disk keeps, or by
+//! what its host makes of its orders. Some rules of `docs/ha-protocol.md` hold by the shape of the machine, so that
+//! leaving them out does no harm: *AskNoPromise*, because a consent ends with its link and whoever claims consents to
+//! nobody; *ProofOutlivesJoin*, because a proof is asked for and used in one state; *HandoverNoCatchUp*, because whatever
+//! is acknowledged is on both disks. Those about leases are looked for where leases decide who serves.
 
 use hind_ha::peer::{Message, Rank};
 use hind_ha::policy::IsolationPolicy::{self, Available, Safe, SafeStandby};
 
-/// A broken rule or assumption; names of ha-protocol.
+/// A broken rule or assumption; names of `docs/ha-protocol.md`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Flaw {
     /// Acknowledges what is on its own disk only.
