@@ -4,7 +4,7 @@
 //! Lines a client may send: `login USER`, `put TEXT` (answered `ok N` when on disk), `now` (answered `ok N` at once),
 //! `flood COUNT SIZE` (that many lines), `big SIZE` then that many bytes, `pause`, `panic`, `bad`, `bye`. What is said after
 //! `now` may be `start` or `stop`: then the acceptor `other` is started or stopped.
-#![allow(dead_code, reason = "each test file uses a part")]
+#![allow(dead_code, reason = "each test binary uses a part")]
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io::{BufRead, BufReader, Write as _};

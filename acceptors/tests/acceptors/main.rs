@@ -1,0 +1,13 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Tests of the host that can share a process. The others are in `process/`.
+
+mod broker;
+mod bulk;
+mod cut_off;
+mod disk;
+mod group_commit;
+mod hand_over;
+#[path = "../toy/mod.rs"]
+mod toy;
+mod turn;
+mod websocket;

@@ -1,0 +1,315 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Broker properties over a broker.xml, among them all that Artemis 2.44 exported of a wide one (`exportConfigAsProperties`).
+
+use std::collections::BTreeSet;
+
+use hind_config::login_config::{ControlFlag, LoginConfig};
+use hind_config::{BrokerProperties, ConfigError, Loaded, load_with};
+
+const EXPORTED_XML: &str = include_str!("../data/exported/broker.xml");
+const EXPORTED: &str = include_str!("../data/exported/broker.properties");
+
+fn read(xml: &str, properties: &[BrokerProperties]) -> Result<Loaded, Vec<ConfigError>> {
+    load_with(
+        "broker.xml",
+        properties,
+        &mut |_| Ok(xml.to_owned()),
+        &|name| (name == "PORT").then(|| "5000".to_owned()),
+    )
+}
+
+/// `<core>` with `inside` in it, changed by `properties`.
+fn changed(inside: &str, properties: &str) -> Result<Loaded, Vec<ConfigError>> {
+    let xml =
+        format!("<configuration><core xmlns=\"urn:activemq:core\">{inside}</core></configuration>");
+    let properties = BrokerProperties::parse("broker.properties", properties).expect("properties");
+    read(&xml, &[properties])
+}
+
+/// Names and values in force.
+fn values(loaded: &Loaded) -> BTreeSet<(String, String)> {
+    let all = loaded.settings.effective().iter();
+    all.map(|it| (it.name.clone(), it.value.clone())).collect()
+}
+
+#[test]
+fn what_artemis_exports_says_the_same_as_the_broker_xml_that_it_had() {
+    let xml = read(EXPORTED_XML, &[]).expect("a configuration");
+    let exported = changed("", EXPORTED);
+    let exported = exported.unwrap_or_else(|errors| panic!("{errors:#?}"));
+    let unknown: Vec<String> = exported
+        .notes
+        .iter()
+        .map(ToString::to_string)
+        .filter(|note| note.contains("unknown"))
+        .collect();
+    assert_eq!(unknown, Vec::<String>::new());
+    let different: Vec<_> = values(&xml)
+        .difference(&values(&exported))
+        .cloned()
+        .collect();
+    assert_eq!(different, []);
+}
+
+#[test]
+fn a_queue_may_say_itself_on_which_address_it_is() {
+    let ordered = "queueConfigurations.q.address=a\n\
+         queueConfigurations.q.routingType=ANYCAST\n\
+         queueConfigurations.q.maxConsumers=5";
+    let lines: Vec<_> = ordered.lines().rev().collect();
+    let nested = "addressConfigurations.a.queueConfigs.q.routingType=ANYCAST\n\
+         addressConfigurations.a.queueConfigs.q.maxConsumers=5";
+    let expected = changed("", nested).expect("a configuration");
+    for properties in [ordered, &lines.join("\n")] {
+        let loaded = changed("", properties).expect("a configuration");
+        assert_eq!(values(&loaded), values(&expected), "{properties}");
+        assert!(loaded.notes.is_empty(), "{:?}", loaded.notes);
+    }
+}
+
+/// What is in force under `name`, in the order of the file.
+fn in_force<'a>(loaded: &'a Loaded, name: &str) -> Vec<&'a str> {
+    let all = loaded.settings.effective().iter();
+    let named = all.filter(|it| it.name == name);
+    named.map(|it| it.value.as_str()).collect()
+}
+
+fn errors(inside: &str, properties: &str) -> Vec<String> {
+    let errors = changed(inside, properties).expect_err("an error");
+    errors.iter().map(ToString::to_string).collect()
+}
+
+const ACCEPTOR: &str = "<acceptors><acceptor name=\"a\">tcp://0.0.0.0:1?protocols=STOMP;backlog=2</acceptor>\
+    <acceptor name=\"b\">tcp://0.0.0.0:3</acceptor></acceptors>";
+
+#[test]
+fn a_property_rules_over_the_broker_xml_and_a_later_one_over_it() {
+    let loaded = changed(
+        &format!("<name>x</name><journal-min-files>2</journal-min-files>{ACCEPTOR}"),
+        "name=y\nname=z\nacceptorConfigurations.a.params.port=${PORT}\n\
+         acceptorConfigurations.a.params.backlog=9\nacceptorConfigurations.a.params.protocols=-\nacceptorConfigurations.b=-\n\
+         acceptorConfigurations.c.factoryClassName=org.apache.activemq.artemis.core.remoting.impl.netty.NettyAcceptorFactory\n\
+         acceptorConfigurations.c.params.port=4\nacceptorConfigurations.c.extraParams.anycastPrefix=q.",
+    );
+    let settings = loaded.expect("a configuration").settings;
+    assert_eq!(settings.name, "z");
+    assert_eq!(settings.journal.min_files, 2);
+    let doors: Vec<_> = settings.acceptors.iter().collect();
+    let shown = |index: usize| {
+        let door = doors[index];
+        (door.name.as_str(), door.hosts[0].as_str(), door.port)
+    };
+    assert_eq!(doors.len(), 2);
+    assert_eq!(
+        (shown(0), doors[0].backlog),
+        (("a", "0.0.0.0", 5000), Some(9))
+    );
+    assert_eq!(doors[0].protocols.len(), 6);
+    assert_eq!(shown(1), ("c", "localhost", 4));
+    assert_eq!(doors[1].anycast_prefixes, ["q."]);
+}
+
+#[test]
+fn queues_stand_under_their_routing_type_whenever_that_is_said() {
+    let loaded = changed(
+        "",
+        "addressConfigurations.\"a.b\".queueConfigs.q.durable=false\n\
+         addressConfigurations.\"a.b\".queueConfigs.q.filterString=x = 1\n\
+         addressConfigurations.\"a.b\".queueConfigs.q.routingType=ANYCAST\n\
+         addressConfigurations.\"a.b\".queueConfigs.q.maxConsumers=5\n\
+         addressConfigurations.c.routingTypes=ANYCAST,MULTICAST\n\
+         addressConfigurations.c.queueConfigs.d.address=c",
+    );
+    let loaded = loaded.expect("a configuration");
+    assert_eq!(in_force(&loaded, "addresses[a.b]"), ["ANYCAST"]);
+    assert_eq!(
+        in_force(&loaded, "addresses[a.b]/ANYCAST[q]/durable"),
+        ["false"]
+    );
+    assert_eq!(
+        in_force(&loaded, "addresses[a.b]/ANYCAST[q]/max-consumers"),
+        ["5"]
+    );
+    assert_eq!(in_force(&loaded, "addresses[c]"), ["ANYCAST", "MULTICAST"]);
+    let queues: Vec<_> = loaded
+        .settings
+        .addresses
+        .iter()
+        .map(|it| it.queues.len())
+        .collect();
+    assert_eq!(queues, [1, 1]);
+}
+
+#[test]
+fn a_permission_is_given_to_a_role_and_taken_from_it() {
+    let xml = "<security-settings><security-setting match=\"#\"><permission type=\"send\" roles=\"a, b\"/>\
+        <permission type=\"browse\" roles=\"a\"/></security-setting></security-settings>";
+    let loaded = changed(
+        xml,
+        "securityRoles.#.a.send=false\nsecurityRoles.#.c.send=true\nsecurityRoles.#.a.browse=false\n\
+         securityRoles.\"events\\:\\:sub.1\".c.consume=true",
+    );
+    let loaded = loaded.expect("a configuration");
+    assert_eq!(in_force(&loaded, "security-settings[#]/send"), ["b,c"]);
+    assert_eq!(
+        in_force(&loaded, "security-settings[#]/browse"),
+        Vec::<&str>::new()
+    );
+    assert_eq!(
+        in_force(&loaded, "security-settings[events::sub.1]/consume"),
+        ["c"]
+    );
+}
+
+#[test]
+fn a_pair_is_made_by_properties_alone() {
+    let loaded = changed(
+        "",
+        "connectorConfigurations.me.params.port=1\nconnectorConfigurations.other.params.port=2\n\
+         clusterUser=u\nclusterPassword=p\n\
+         clusterConfigurations.c.connectorName=me\nclusterConfigurations.c.staticConnectors=other\n\
+         HAPolicyConfiguration=REPLICATION_BACKUP_QUORUM_VOTING\n\
+         HAPolicyConfiguration.allowFailBack=true\nHAPolicyConfiguration.groupName=g",
+    );
+    let loaded = loaded.expect("a configuration");
+    let name = "ha-policy/replication/backup/group-name";
+    assert_eq!(in_force(&loaded, name), ["g"]);
+}
+
+#[test]
+fn what_is_not_known_or_not_built_has_no_effect_and_is_said() {
+    let loaded = changed(
+        "",
+        "securityEnabld=false\naddressSettings.#.maxSizeByte=1\nAMQPConnections.m.uri=tcp://h:1",
+    );
+    let loaded = loaded.expect("a configuration");
+    let notes: Vec<String> = loaded.notes.iter().map(ToString::to_string).collect();
+    assert_eq!(
+        notes,
+        [
+            "broker.properties:1: unknown property securityEnabld in securityEnabld has no effect: \
+             did you mean securityEnabled?",
+            "broker.properties:2: unknown property maxSizeByte in addressSettings.#.maxSizeByte has no effect: \
+             did you mean maxSizeBytes?",
+            "broker.properties:3: <broker-connections> is not built yet and has no effect"
+        ]
+    );
+}
+
+#[test]
+fn wrong_values_and_keys_are_errors_with_their_place() {
+    let table = [
+        (
+            "\nsecurityEnabled=ture",
+            "broker.properties:2:1: \"ture\" is no value of <security-enabled>; expected true or false: did you mean true?",
+        ),
+        (
+            "acceptorConfigurations.a.params.backlog=x",
+            "broker.properties:1:1: \"x\" is no value of backlog; expected a whole number of 32 bits not below 1",
+        ),
+        (
+            "acceptorConfigurations.a.factoryClassName=invm.InVMAcceptorFactory",
+            "broker.properties:1:1: acceptorConfigurations.a.factoryClassName: Hind cannot load \"invm.InVMAcceptorFactory\"; \
+             expected org.apache.activemq.artemis.core.remoting.impl.netty.NettyAcceptorFactory or \
+             org.apache.activemq.artemis.core.remoting.impl.netty.NettyConnectorFactory",
+        ),
+        (
+            "name=-",
+            "broker.properties:1:1: name: \"-\" takes items of lists away, and this is none; \
+             expected a value, or another remove.value",
+        ),
+        (
+            "HAPolicyConfiguration.groupName=g",
+            "broker.properties:1:1: HAPolicyConfiguration.groupName: there is no policy that it belongs to; \
+             expected HAPolicyConfiguration before it",
+        ),
+        (
+            "addressSettings.\"a.b=1",
+            "broker.properties:1:1: addressSettings.\"a.b: a part of it is left open; expected \"",
+        ),
+        (
+            "securityRoles.#.a.send=yes",
+            "broker.properties:1:1: securityRoles.#.a.send: \"yes\" is no value of it; expected true or false",
+        ),
+    ];
+    for (properties, expected) in table {
+        assert_eq!(errors("", properties), [expected]);
+    }
+}
+
+#[test]
+fn json_and_system_properties_say_the_same() {
+    let json = r#"{"name": "j", "globalMaxMessages": 7, "addressSettings": {"a.b": {"expiryAddress": "e"}}}"#;
+    let json = BrokerProperties::parse("a.json", json).expect("JSON");
+    let pairs = [("brokerconfig.name", "s"), ("name", "t")];
+    let system = BrokerProperties::system("JAVA_ARGS", pairs);
+    let xml = "<configuration><core xmlns=\"urn:activemq:core\"/></configuration>";
+    let loaded = read(xml, &[json, system]).expect("a configuration");
+    assert_eq!(loaded.settings.name, "s");
+    assert_eq!(in_force(&loaded, "global-max-messages"), ["7"]);
+    assert_eq!(
+        in_force(&loaded, "address-settings[a.b]/expiry-address"),
+        ["e"]
+    );
+    let broken = BrokerProperties::parse("a.json", "{\n").expect_err("an error");
+    assert_eq!(broken.len(), 1);
+}
+
+#[test]
+fn security_domains_are_those_of_login_config() {
+    let domains = |text: &str| {
+        let properties = BrokerProperties::parse("a.properties", text).expect("properties");
+        LoginConfig::of_properties(&[properties], &|_| None)
+    };
+    let class = "org.apache.activemq.artemis.spi.core.security.jaas.GuestLoginModule";
+    let read = domains(&format!(
+        "jaasConfigs.\"my.realm\".modules.g.loginModuleClass={class}\n\
+         jaasConfigs.\"my.realm\".modules.g.controlFlag=sufficient\n\
+         jaasConfigs.\"my.realm\".modules.g.params.\"org.apache.activemq.jaas.guest.user\"=bob\n"
+    ));
+    let (file, config) = &read.expect("a domain")[0];
+    let realm = config.realm("my.realm").expect("understood");
+    assert_eq!(
+        (&**file, realm.entries[0].flag),
+        ("a.properties", ControlFlag::Sufficient)
+    );
+    assert!(realm.admits_guests());
+
+    let errors =
+        domains("jaasConfigs.r.modules.g.flag=x\njaasConfigs.s.modules.g.controlFlag=must");
+    let errors = errors.expect_err("what it demands would be lost");
+    assert!(
+        errors[0]
+            .to_string()
+            .starts_with("a.properties:1:1: jaasConfigs.r.modules.g.flag: it is no part")
+    );
+    assert!(
+        errors[1]
+            .to_string()
+            .contains("'must' is not a control flag")
+    );
+}
+
+#[test]
+fn no_line_makes_the_reader_panic_however_it_is_damaged() {
+    // The settings of addresses are exported twice.
+    let lines = EXPORTED
+        .lines()
+        .filter(|line| !line.starts_with("addressSettings"));
+    for line in lines {
+        let (key, value) = line.split_once('=').expect("a property");
+        let shorter = key.rsplit_once('.').map_or("", |(shorter, _)| shorter);
+        let damaged = [
+            format!("{shorter}={value}"),
+            format!("{key}.more={value}"),
+            format!("{key}=-"),
+            format!("{key}="),
+            format!("{key}=,=\u{fffd},"),
+            format!("{key}\"={value}"),
+        ];
+        for line in damaged {
+            // Right or wrong, it is said.
+            drop(changed(ACCEPTOR, &line));
+        }
+    }
+}

@@ -1,0 +1,12 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Integration tests of the configuration readers, in one binary.
+
+mod broker_properties;
+mod damaged_small_files;
+mod diverts;
+mod edit;
+mod limits;
+mod lock_coordinators;
+mod mutations;
+mod recorded;
+mod typed;

@@ -1,0 +1,5 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Integration tests of the engine, in one binary.
+
+mod journal;
+mod selector;

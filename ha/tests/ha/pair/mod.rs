@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The machine of a pair against every fault that `docs/ha-protocol.md` §9 names, by random walks: two machines, their
+//! disks, the links between them, clocks of different rates. Nothing acknowledged is ever missing where somebody serves,
+//! nobody serves beside another, and when the faults end the pair is whole again without anybody's help.
+//!
+//! The isolation policies `safe`, `safe-standby` and `available`, an arbiter, and other brokers that vote, each with seeds of its own.
+//! With `available` both may serve for a while; then nothing acknowledged by either is missing in the end.
+//!
+//! `PAIR_SEEDS=20000 cargo test -p hind-ha --test ha pair::` walks further; a failure names its seed, and
+//! `PAIR_SEED=n` walks that one with its story.
+
+mod arbiter;
+mod broker;
+mod electorate;
+mod flaw;
+mod merge;
+mod network;
+mod strangers;
+mod walk;
+
+use std::cell::Cell;
+use std::collections::{BTreeMap, BTreeSet};
+
+use flaw::Flaw;
+use hind_ha::policy::IsolationPolicy::{self, Available, Safe, SafeStandby};
+use walk::Walk;
+
+/// Seeds that have failed once.
+const FAILED: &[u64] = &[808, 2855, 2_000_042, 2_000_365];
+
+/// `None`: an arbiter decides. The last one learns of brokers that vote.
+const POLICIES: [Option<IsolationPolicy>; 5] = [
+    Some(Safe),
+    Some(SafeStandby),
+    Some(Available),
+    None,
+    Some(Safe),
+];
+
+fn number(name: &str) -> Option<u64> {
+    std::env::var(name).ok()?.parse().ok()
+}
+
+/// Each million of seeds has a policy of its own.
+const EACH: u64 = 1_000_000;
+
+/// From what to what a broker goes, and with which policies.
+type Graph = BTreeMap<(&'static str, &'static str), BTreeSet<&'static str>>;
+
+fn walk(seed: u64, story: bool, graph: &mut Graph) {
+    let policy = POLICIES[(seed / EACH) as usize % 5];
+    let outcome = std::panic::catch_unwind(|| Walk::new(seed, policy, story, None).run());
+    let Ok(changes) = outcome else {
+        panic!(
+            "{policy:?}; replay: PAIR_SEED={seed} cargo test -p hind-ha --test ha pair:: -- --nocapture"
+        );
+    };
+    for change in changes {
+        graph.entry(change).or_default().insert(match seed / EACH {
+            4 => "voters",
+            _ => policy.map_or("arbiter", IsolationPolicy::word),
+        });
+    }
+}
+
+#[test]
+fn nothing_acknowledged_is_lost_and_one_serves_and_the_pair_heals() {
+    let mut graph = Graph::new();
+    if let Some(seed) = number("PAIR_SEED") {
+        walk(seed, true, &mut graph);
+        return;
+    }
+    FAILED
+        .iter()
+        .for_each(|seed| walk(*seed, false, &mut graph));
+    let seeds = number("PAIR_SEEDS").unwrap_or(400);
+    for first in [0, EACH, 2 * EACH, 3 * EACH, 4 * EACH] {
+        (first..first + seeds).for_each(|seed| walk(seed, false, &mut graph));
+    }
+    let found = graph.iter().map(|((from, to), policies)| {
+        let policies: Vec<_> = policies.iter().copied().collect();
+        format!("{from} -> {to}: {}\n", policies.join(", "))
+    });
+    let found: String = found.collect();
+    let known = include_str!("graph.txt");
+    assert!(
+        found == known || seeds != 400,
+        "the states of a pair lead elsewhere than graph.txt says:\n{found}"
+    );
+}
+
+#[test]
+fn every_rule_that_is_left_out_is_missed_within_2000_seeds() {
+    // The hook serves the whole process: only this thread's expected panics are silenced.
+    thread_local!(static EXPECTED: Cell<bool> = const { Cell::new(false) });
+    let usual = std::panic::take_hook();
+    std::panic::set_hook(Box::new(move |panic| {
+        if !EXPECTED.get() {
+            usual(panic);
+        }
+    }));
+    EXPECTED.set(true);
+    let flaws = Flaw::ALL.iter();
+    let flaws = flaws.flat_map(|(flaw, policies)| policies.iter().map(|policy| (*flaw, *policy)));
+    let found = flaws.map(|(flaw, policy)| {
+        let fails = |seed: &u64| {
+            let walk = || Walk::new(*seed, policy, false, Some(flaw)).run();
+            std::panic::catch_unwind(walk).is_err()
+        };
+        (flaw, policy, (0..2_000).find(fails))
+    });
+    let found: Vec<_> = found.collect();
+    EXPECTED.set(false);
+    let missed: Vec<_> = found.iter().filter(|(.., seed)| seed.is_none()).collect();
+    assert!(missed.is_empty(), "{missed:?} of {found:?}");
+}

@@ -1,0 +1,39 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Bodies of large messages that one client reads at the same time.
+
+use hind_engine::address::routing_type::RoutingType::Anycast;
+use hind_engine::command::*;
+use hind_engine::id::*;
+
+use crate::scenarios::broker::*;
+use crate::scenarios::large_messages::{SIZE, delivered, next, open, send_large, windows};
+
+#[test]
+fn one_connection_reads_a_bounded_number_of_bodies_at_a_time_and_the_next_one_then() {
+    let mut settings = hind_ha::Settings::default();
+    settings.engine.limits.downloads = 1;
+    let mut broker = Broker::start(settings);
+    broker.connect(1, "a");
+    broker.connect(2, "b");
+    for _ in 0..2 {
+        send_large(&mut broker, message("q", ""), Some(Anycast));
+    }
+    for consumer in 1..=2 {
+        broker.consume_with(2, consumer, "q", Some(Anycast), |open| {
+            open.credit = Credit::messages(1);
+        });
+        let delivery = delivered(&mut broker, 2);
+        open(&mut broker, 2, consumer, &delivery);
+        next(&mut broker, 2, consumer);
+    }
+    let first = windows(&mut broker, 2).len();
+    assert!(first > 0 && first < SIZE, "one window: {first}");
+    next(&mut broker, 2, 2);
+    assert_eq!(windows(&mut broker, 2).len(), 0, "the second waits");
+    let close = Command::Download(DownloadId(1), DownloadCommand::Close);
+    broker.ask(2, close);
+    assert!(
+        windows(&mut broker, 2).len() > first,
+        "both that it asked for"
+    );
+}

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Notifications, with the properties that were recorded from Artemis 2.44.0.
+
+use hind_engine::address::routing_type::RoutingType::{Anycast, Multicast};
+use hind_engine::event::Event;
+use hind_engine::management::facts::AcceptorFacts;
+use hind_engine::message::Message;
+use hind_engine::security::permissions::{Permission, Permissions};
+use hind_ha::Settings;
+use hind_ha::input::Input;
+
+use crate::scenarios::broker::*;
+use crate::scenarios::management::{Ask, request};
+
+impl Broker {
+    /// The notifications that client 1 has been given since the last look.
+    fn notifications(&mut self) -> Vec<std::sync::Arc<Message>> {
+        let events = std::mem::take(&mut self.events).into_iter();
+        let mine = events.filter(|(to, _)| to.0 == 1);
+        let messages = mine.filter_map(|(_, event)| match event {
+            Event::Deliver(delivery) => Some(delivery.message),
+            _ => None,
+        });
+        messages.collect()
+    }
+}
+
+fn said(message: &Message, name: &str) -> String {
+    let value = message.properties.get(name);
+    value.map_or_else(
+        || "missing".to_owned(),
+        |value| value.to_text().into_owned(),
+    )
+}
+
+#[test]
+fn bindings_consumers_and_sessions_are_notified_of_to_whoever_listens() {
+    let mut broker = Broker::managed(Settings::default());
+    broker.consume(1, 2, "activemq.notifications", Some(Multicast));
+    broker.notifications();
+    broker.connect(2, "bob");
+    broker.consume(2, 5, "notif.q", Some(Anycast));
+    broker.lose(2);
+    let notifications = broker.notifications();
+    let kinds: Vec<String> = notifications
+        .iter()
+        .map(|it| said(it, "_AMQ_NotifType"))
+        .collect();
+    assert_eq!(
+        kinds,
+        [
+            "SESSION_CREATED",
+            "BINDING_ADDED",
+            "CONSUMER_CREATED",
+            "CONSUMER_CLOSED",
+            "SESSION_CLOSED"
+        ]
+    );
+    let consumer = &notifications[2];
+    for (name, value) in [
+        ("_AMQ_Address", "notif.q"),
+        ("_AMQ_RoutingName", "notif.q"),
+        ("_AMQ_Distance", "0"),
+        ("_AMQ_ConsumerCount", "1"),
+        ("_AMQ_ConsumerName", "5"),
+        ("_AMQ_User", "bob"),
+        ("_AMQ_ValidatedUser", "bob"),
+        ("_AMQ_CertSubjectDN", "unavailable"),
+        ("_AMQ_NotifTimestamp", "1000000"),
+    ] {
+        assert_eq!(said(consumer, name), value, "{name}");
+    }
+    assert_eq!((consumer.durable, consumer.priority), (true, 0));
+    assert!(said(&notifications[1], "_AMQ_ClusterName").starts_with("notif.q"));
+}
+
+#[test]
+fn nobody_listens_and_nothing_is_sent() {
+    let mut broker = Broker::managed(Settings::default());
+    broker.consume(1, 2, "#", Some(Multicast));
+    broker.notifications();
+    broker.connect(2, "bob");
+    broker.consume(2, 5, "notif.q", Some(Anycast));
+    assert!(broker.notifications().is_empty());
+}
+
+#[test]
+fn who_is_not_let_in_or_may_not_do_something_is_notified_of() {
+    let mut settings = Settings::default();
+    settings.engine.security_enabled = true;
+    let mut all = Permissions::default();
+    for permission in Permission::ALL {
+        all.grant(*permission, "admin");
+    }
+    let _ = settings.engine.security.insert("#", all);
+    let mut broker = Broker::managed(settings);
+    broker.consume(1, 2, "activemq.notifications", Some(Multicast));
+    broker.connect(2, "bob");
+    broker.notifications();
+    broker.send(2, message("orders", "x"), Some(Anycast));
+    let client = hind_engine::id::ConnectionId(2);
+    broker.input(Input::Rejected(client, Some("eve".to_owned())));
+    let notifications = broker.notifications();
+    assert_eq!(notifications.len(), 2);
+    for (which, name, value) in [
+        (0, "_AMQ_NotifType", "SECURITY_PERMISSION_VIOLATION"),
+        (0, "_AMQ_Address", "orders"),
+        (0, "_AMQ_CheckType", "SEND"),
+        (0, "_AMQ_User", "bob"),
+        (1, "_AMQ_NotifType", "SECURITY_AUTHENTICATION_VIOLATION"),
+        (1, "_AMQ_User", "eve"),
+    ] {
+        assert_eq!(said(&notifications[which], name), value, "{name}");
+    }
+}
+
+#[test]
+fn an_acceptor_that_is_stopped_or_started_is_notified_of() {
+    let mut settings = Settings::default();
+    settings.engine.management.acceptors = vec![AcceptorFacts {
+        name: "mqtt".into(),
+        parameters: [("port".to_owned(), "1883".to_owned())].into(),
+        lock: None,
+    }];
+    let mut broker = Broker::managed(settings);
+    broker.consume(1, 2, "activemq.notifications", Some(Multicast));
+    broker.notifications();
+    for operation in ["stop", "start"] {
+        let ask = request("acceptor.mqtt", &Ask::Operation(operation, ""));
+        broker.send(1, ask, None);
+    }
+    let notifications = broker.notifications().into_iter();
+    let notifications = notifications.filter(|it| it.properties.get("_AMQ_NotifType").is_some());
+    let notified: Vec<_> = notifications
+        .map(|it| (said(&it, "_AMQ_NotifType"), said(&it, "port")))
+        .collect();
+    let expected = ["ACCEPTOR_STOPPED", "ACCEPTOR_STARTED"];
+    assert_eq!(
+        notified,
+        expected.map(|it| (it.to_owned(), "1883".to_owned()))
+    );
+}

@@ -1,0 +1,122 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What is done to the messages of a queue reaches those that stand in pages.
+
+use hind_engine::address::routing_type::RoutingType::Anycast;
+use hind_engine::address::settings::AddressSettingsOverrides;
+use hind_engine::message::properties::{SCHEDULED_DELIVERY, Value};
+use hind_ha::Settings;
+
+use super::Ask::Operation;
+use crate::scenarios::broker::*;
+use crate::scenarios::paging::small;
+
+const COUNT: u32 = 60;
+
+/// `q` has three messages in memory and the rest in pages; every second one is red.
+fn broker() -> Broker {
+    let mut settings = Settings::default();
+    let paging = AddressSettingsOverrides {
+        dead_letter_address: Some(Some("dead".to_owned())),
+        expiry_address: Some(Some("dead".to_owned())),
+        ..small()
+    };
+    let _ = settings.engine.address_settings.insert("q", paging);
+    let mut broker = Broker::managed(settings);
+    for queue in ["other", "dead"] {
+        let create = format!(r#"["{queue}","{queue}",true,"ANYCAST"]"#);
+        assert_eq!(broker.result("broker", "createQueue", &create), "null");
+    }
+    for n in 0..COUNT {
+        let colour = if n % 2 == 0 { "red" } else { "blue" };
+        let sent = message("q", &format!("m{n}"));
+        let sent = with_property(sent, "colour", Value::Text(colour));
+        broker.send(1, sent, Some(Anycast));
+    }
+    broker.told(1);
+    assert_eq!(broker.queue_len("q"), Some(3), "in memory");
+    broker
+}
+
+fn every_second(first: u32) -> Vec<String> {
+    let numbers = (first..COUNT).step_by(2);
+    numbers.map(|n| format!("m{n}")).collect()
+}
+
+impl Broker {
+    /// The answer to an operation that takes several turns.
+    fn in_time(&mut self, operation: &str, with: &str) -> String {
+        let request = super::request("queue.q", &Operation(operation, with));
+        self.send(1, request, None);
+        (0..50).for_each(|_| self.pass(0));
+        let reply = self.reply().expect("an answer");
+        let body = reply.body.inline().expect("short");
+        String::from_utf8_lossy(body).into_owned()
+    }
+
+    fn all_of(&mut self, queue: &str) -> Vec<String> {
+        self.connect(7, "a");
+        self.consume(7, 7, queue, Some(Anycast));
+        let all = self.drain(7, 7);
+        self.lose(7);
+        all
+    }
+}
+
+#[test]
+fn messages_that_a_filter_takes_are_moved_removed_expired_or_buried_out_of_their_pages() {
+    for (operation, with, to) in [
+        ("moveMessages", r#"["colour = 'red'","other"]"#, "other"),
+        ("removeMessages", r#"["colour = 'red'"]"#, ""),
+        ("expireMessages", r#"["colour = 'red'"]"#, "dead"),
+        (
+            "sendMessagesToDeadLetterAddress",
+            r#"["colour = 'red'"]"#,
+            "dead",
+        ),
+    ] {
+        let mut broker = broker();
+        assert_eq!(broker.in_time(operation, with), "[30]", "{operation}");
+        assert_eq!(broker.count("q"), 30, "{operation}");
+        let digest = broker.node.engine().state().durable_digest();
+        broker.crash_and_restart();
+        let folded = broker.node.engine().state().durable_digest();
+        assert_eq!(folded, digest, "{operation}");
+        assert_eq!(broker.all_of("q"), every_second(1), "{operation}");
+        if !to.is_empty() {
+            assert_eq!(broker.all_of(to), every_second(0), "{operation}");
+        }
+        assert_eq!(broker.pages_left(), 0, "{operation}");
+    }
+}
+
+#[test]
+fn no_more_are_moved_than_was_said_and_what_a_consumer_has_is_left_alone() {
+    let mut broker = broker();
+    broker.connect(2, "a");
+    broker.consume_with(
+        2,
+        1,
+        "q",
+        Some(Anycast),
+        crate::scenarios::paging::one_by_one,
+    );
+    let with = r#"[1000,"colour = 'red'","other",false,20]"#;
+    assert_eq!(broker.in_time("moveMessages", with), "[20]");
+    assert_eq!((broker.count("q"), broker.count("other")), (40, 20));
+    assert_eq!(broker.all_of("other"), every_second(2)[..20]);
+}
+
+#[test]
+fn what_waits_for_its_time_in_a_page_need_not_wait_any_longer() {
+    let mut broker = broker();
+    let later = Value::Long(i64::MAX);
+    for n in 0..5 {
+        let sent = message("q", &format!("late{n}"));
+        let sent = with_property(sent, SCHEDULED_DELIVERY, later);
+        broker.send(1, sent, Some(Anycast));
+    }
+    assert_eq!(broker.all_of("q").len(), COUNT as usize);
+    assert_eq!(broker.in_time("deliverScheduledMessages", "[null]"), "");
+    let late: Vec<String> = (0..5).map(|n| format!("late{n}")).collect();
+    assert_eq!(broker.all_of("q"), late);
+}

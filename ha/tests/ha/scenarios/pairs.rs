@@ -1,0 +1,496 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Two whole nodes and a link between them: what clients of a replicated pair may count on.
+
+use std::sync::Arc;
+
+use hind_engine::address::routing_type::RoutingType::Anycast;
+use hind_engine::command::{Outcome, TransactionCommand};
+use hind_engine::id::{ConnectionId, Ticket, TransactionId};
+use hind_engine::storage::JournalSettings;
+use hind_engine::storage::request::{Completion, Request};
+use hind_ha::effect::{Door, Effects};
+use hind_ha::identity::Electorate;
+use hind_ha::input::{Input, Operation};
+use hind_ha::pair::{PairSettings, Turning};
+use hind_ha::peer::{Hello, LinkId, Loss, Message, PeerEvent, PeerRequest, Said};
+use hind_ha::policy::{ArbiterLoss, IsolationPolicy, MergePolicy};
+use hind_ha::{Node, Seed, Settings};
+
+use crate::scenarios::broker::*;
+
+/// The primary and the backup.
+pub(crate) struct Pair {
+    pub(crate) brokers: [Broker; 2],
+    pub(crate) link: LinkId,
+    is_linked: bool,
+    up: [bool; 2],
+}
+
+pub(crate) fn settings(primary: bool) -> Settings {
+    Settings {
+        pair: Some(PairSettings {
+            coordination: None,
+            primary,
+            group: Arc::from(""),
+            address: Arc::from("somewhere:61616"),
+            peer_address: None,
+            allow_failback: false,
+            saved_max: Some(2),
+            isolation: Some(IsolationPolicy::Safe),
+            arbiter_loss: ArbiterLoss::Stop,
+            merge: MergePolicy::Auto,
+        }),
+        ..Settings::default()
+    }
+}
+
+impl Pair {
+    pub(crate) fn start() -> Self {
+        Self::with(settings)
+    }
+
+    fn with_journal(journal: &JournalSettings) -> Self {
+        Self::with(|primary| Settings {
+            journal: journal.clone(),
+            ..settings(primary)
+        })
+    }
+
+    pub(crate) fn with(settings: impl Fn(bool) -> Settings) -> Self {
+        let mut pair = Self {
+            brokers: [true, false].map(|primary| Broker::come_up(settings(primary))),
+            link: LinkId(0),
+            is_linked: false,
+            up: [true; 2],
+        };
+        pair.connect();
+        pair
+    }
+
+    pub(crate) fn connect(&mut self) {
+        self.link_up();
+        self.talk();
+    }
+
+    /// Carries what the two say until neither says anything.
+    pub(crate) fn talk(&mut self) {
+        loop {
+            let said = [0, 1].map(|side| std::mem::take(&mut self.brokers[side].peers));
+            if said.iter().all(Vec::is_empty) {
+                return;
+            }
+            for (side, said) in said.into_iter().enumerate() {
+                said.into_iter()
+                    .for_each(|request| self.carry(side, request));
+            }
+            for side in 0..2 {
+                if self.brokers[side].doors.last() == Some(&Door::Again) {
+                    self.end_link(side);
+                    self.brokers[side].crash_and_come_up();
+                }
+            }
+        }
+    }
+
+    pub(crate) fn carry(&mut self, from: usize, request: PeerRequest) {
+        match request {
+            PeerRequest::Say(link, message) if self.is_linked && link == self.link => {
+                // A bad link would show in `Records` that do not verify.
+                let event = PeerEvent::Said(message);
+                self.brokers[1 - from].input(Input::Peer(link, event));
+            }
+            PeerRequest::Say(..) => {}
+            PeerRequest::HangUp(_) => self.end_link(from),
+            PeerRequest::Probe(link, _) => {
+                let refused = !self.up[1 - from];
+                let event = PeerEvent::Probed { refused };
+                self.brokers[from].input(Input::Peer(link, event));
+            }
+        }
+    }
+
+    /// One side has ended the link; the other one hears of it.
+    fn end_link(&mut self, by: usize) {
+        if std::mem::take(&mut self.is_linked) {
+            let lost = PeerEvent::Lost(Loss::Closed);
+            self.brokers[1 - by].input(Input::Peer(self.link, lost));
+        }
+    }
+
+    /// Nothing passes any more, and neither is told.
+    pub(crate) fn forget_link(&mut self) {
+        self.is_linked = false;
+    }
+
+    pub(crate) fn is_linked(&self) -> bool {
+        self.is_linked
+    }
+
+    /// A link opens; nothing has been said yet.
+    pub(crate) fn open_link(&mut self) {
+        self.link_up();
+    }
+
+    /// A process that was killed comes up, and an operator has it serve.
+    pub(crate) fn force(&mut self, side: usize) {
+        self.up[side] = true;
+        self.brokers[side].crash_and_come_up();
+        self.brokers[side].input(Input::Operator(Operation::Force));
+        assert_eq!(self.brokers[side].doors.last(), Some(&Door::Open));
+    }
+
+    pub(crate) fn kill(&mut self, side: usize) {
+        self.up[side] = false;
+        self.end_link(side);
+        self.talk();
+    }
+
+    pub(crate) fn restart(&mut self, side: usize) {
+        self.brokers[side].crash_and_come_up();
+        self.revive(side);
+        self.talk();
+    }
+
+    /// It has come up and is linked to the other one; nothing has been said yet.
+    pub(crate) fn revive(&mut self, side: usize) {
+        self.up[side] = true;
+        self.link_up();
+    }
+
+    fn link_up(&mut self) {
+        self.link = LinkId(self.link.0 + 1);
+        self.is_linked = true;
+        for broker in &mut self.brokers {
+            broker.input(Input::Peer(self.link, PeerEvent::Opened));
+        }
+    }
+
+    pub(crate) fn pass(&mut self, millis: u64) {
+        for _ in 0..millis / 100 {
+            for side in 0..2 {
+                if self.up[side] {
+                    self.brokers[side].pass(100);
+                }
+            }
+            self.talk();
+        }
+    }
+
+    pub(crate) fn digest(&self, side: usize) -> u64 {
+        self.brokers[side].node.engine().state().durable_digest()
+    }
+}
+
+#[test]
+fn a_replica_has_everything_that_was_acknowledged_and_serves_it_when_the_active_one_is_killed() {
+    let mut pair = Pair::start();
+    assert_eq!(pair.brokers[0].doors, [Door::Ajar, Door::Open]);
+    assert_eq!(pair.brokers[1].doors, [Door::Ajar]);
+    assert!(pair.brokers[1].turnings.contains(&Turning::InSync));
+    let active = &mut pair.brokers[0];
+    active.connect(1, "a");
+    let ticket = active.send(1, message("q", "x"), Some(Anycast));
+    assert_eq!(active.told(1), [""; 0], "the other disk has not answered");
+    pair.talk();
+    let done = format!("done {ticket}");
+    assert!(pair.brokers[0].told(1).contains(&done));
+    assert_eq!(pair.digest(0), pair.digest(1));
+    pair.pass(500);
+    pair.kill(0);
+    let standby = &mut pair.brokers[1];
+    assert_eq!(standby.doors, [Door::Ajar, Door::Open]);
+    standby.connect(2, "a");
+    standby.consume(2, 1, "q", None);
+    assert!(standby.told(2).contains(&"1 x #1".to_owned()));
+    standby.settle(2, 1, 1, Outcome::Accepted);
+    pair.restart(0);
+    assert_eq!(pair.brokers[0].doors, [Door::Ajar]);
+    assert!(pair.brokers[0].turnings.contains(&Turning::InSync));
+    assert_eq!(pair.digest(0), pair.digest(1));
+}
+
+#[test]
+fn an_active_one_goes_on_when_its_replica_cannot_take_over_which_is_at_once_if_that_is_dead() {
+    for is_dead in [false, true] {
+        let mut pair = Pair::start();
+        pair.pass(500);
+        match is_dead {
+            true => pair.kill(1),
+            false => pair.forget_link(),
+        }
+        pair.brokers[0].connect(1, "a");
+        let ticket = pair.brokers[0].send(1, message("q", "x"), Some(Anycast));
+        let done = format!("done {ticket}");
+        pair.pass(1_000);
+        assert_eq!(pair.brokers[0].told(1).contains(&done), is_dead);
+        pair.pass(3_000);
+        assert!(is_dead || pair.brokers[0].told(1).contains(&done));
+        pair.restart(1);
+        assert_eq!(pair.digest(0), pair.digest(1));
+    }
+}
+
+#[test]
+fn a_broker_that_is_stopped_hands_over_and_lets_its_clients_go() {
+    let mut pair = Pair::start();
+    pair.brokers[0].connect(1, "a");
+    pair.brokers[0].send(1, message("q", "x"), Some(Anycast));
+    pair.talk();
+    pair.brokers[0].input(Input::Operator(Operation::Stop));
+    pair.talk();
+    assert_eq!(pair.brokers[1].doors, [Door::Ajar, Door::Open]);
+    let stopping = pair.brokers[0].told(1);
+    assert!(
+        stopping
+            .last()
+            .is_some_and(|last| last.starts_with("Stopping")),
+        "{stopping:?}"
+    );
+    pair.brokers[0].lose(1);
+    assert_eq!(pair.brokers[0].doors.last(), Some(&Door::Exit(true)));
+    pair.kill(0);
+    assert_eq!(pair.brokers[1].queue_len("q"), Some(1));
+    pair.restart(0);
+    assert_eq!(pair.brokers[0].doors, [Door::Ajar]);
+    assert_eq!(pair.digest(0), pair.digest(1));
+}
+
+#[test]
+fn a_replica_that_comes_late_reads_the_log_and_does_not_hold_up_who_sends() {
+    let mut pair = Pair::start();
+    pair.kill(1);
+    pair.pass(3_000);
+    pair.brokers[0].is_checked = false;
+    pair.brokers[0].connect(1, "a");
+    for n in 0..30_000 {
+        let body = format!("{n:01000}");
+        pair.brokers[0].send(1, message("q", &body), Some(Anycast));
+    }
+    let told = pair.brokers[0].told(1);
+    assert_eq!(
+        told.iter().filter(|it| it.starts_with("done")).count(),
+        30_000
+    );
+    pair.brokers[1].is_checked = false;
+    pair.restart(1);
+    assert!(pair.brokers[1].turnings.contains(&Turning::InSync));
+    assert_eq!(pair.digest(0), pair.digest(1));
+}
+
+#[test]
+fn a_transaction_longer_than_some_segments_reaches_a_replica_that_comes_late() {
+    const TRANSACTION: TransactionId = TransactionId(5);
+    let mut pair = Pair::with_journal(&JournalSettings {
+        file_size: 8192,
+        ..JournalSettings::default()
+    });
+    pair.kill(1);
+    pair.pass(3_000);
+    let active = &mut pair.brokers[0];
+    active.connect(1, "a");
+    active.transaction(1, 5, TransactionCommand::Begin(SESSION));
+    for n in 0..16 {
+        let long = message("q", &format!("{n:04000}"));
+        active.send_in(1, long, Some(Anycast), Some(TRANSACTION));
+    }
+    active.transaction(1, 5, TransactionCommand::Commit(Some(Ticket(999))));
+    pair.restart(1);
+    assert!(pair.brokers[1].turnings.contains(&Turning::InSync));
+    assert_eq!(pair.digest(0), pair.digest(1));
+}
+
+#[test]
+fn a_link_that_opens_before_the_log_is_read_is_not_forgotten() {
+    let mut pair = Pair::start();
+    pair.kill(1);
+    let early = Input::Peer(LinkId(9), PeerEvent::Opened);
+    let mut late = Node::new(settings(false), Seed(1 << 64));
+    let mut effects = Effects::default();
+    let now = pair.brokers[0].now;
+    late.handle(now, early, &mut effects);
+    late.handle(now, Input::Start, &mut effects);
+    let read = effects.disk.contains(&Request::ReadState);
+    assert!(read && effects.peers.is_empty());
+    for answer in [
+        Completion::State(None),
+        Completion::Segments(Vec::new()),
+        Completion::Synced,
+    ] {
+        late.handle(now, Input::Disk(answer), &mut effects);
+    }
+    let hello = |it: &PeerRequest| matches!(it, PeerRequest::Say(LinkId(9), Message::Hello(_)));
+    assert!(effects.peers.iter().any(hello), "{:?}", effects.peers);
+}
+
+#[test]
+fn records_that_do_not_follow_end_the_link_and_the_replica_begins_again() {
+    let mut pair = Pair::start();
+    let bad = Message::Records(vec![bytes::Bytes::from_static(
+        b"not a record at all, but long enough to have a head",
+    )]);
+    let link = pair.link;
+    pair.brokers[1].input(Input::Peer(link, PeerEvent::Said(bad)));
+    let ended = pair.brokers[1].peers.contains(&PeerRequest::HangUp(link));
+    assert!(ended, "{:?}", pair.brokers[1].peers);
+    // What the other one had said before it heard of the end comes late, and changes nothing.
+    let active = pair.brokers[0].node.identity().expect("known").clone();
+    let late = Message::Hello(Hello {
+        broker: active.broker_id,
+        node: Some(active.node_id),
+        group: Arc::from(""),
+        primary: true,
+        isolation: Some(IsolationPolicy::Safe),
+        role: Said::Active,
+        epoch: active.epoch,
+        mark: active.mark,
+        history: active.history,
+        end: pair.brokers[0].node.storage().appended(),
+        address: Arc::from("somewhere:61616"),
+        electorate: Electorate::default(),
+    });
+    pair.brokers[1].input(Input::Peer(link, PeerEvent::Said(late)));
+    pair.talk();
+    pair.brokers[1].turnings.clear();
+    pair.connect();
+    pair.pass(2_500);
+    assert!(pair.brokers[1].turnings.contains(&Turning::InSync));
+    assert_eq!(pair.digest(0), pair.digest(1));
+}
+
+#[test]
+fn s8_an_operator_makes_the_survivor_serve_and_what_the_other_one_has_is_set_aside_on_its_return() {
+    let mut pair = Pair::start();
+    pair.pass(500);
+    // The network is cut, and then the host of the active one dies: nobody can say that it is dead.
+    pair.up[0] = false;
+    pair.is_linked = false;
+    pair.pass(3_000);
+    assert_eq!(pair.brokers[1].doors, [Door::Ajar]);
+    assert!(pair.brokers[1].turnings.contains(&Turning::MayNotTakeOver));
+    pair.brokers[1].input(Input::Operator(Operation::Force));
+    assert_eq!(pair.brokers[1].doors, [Door::Ajar, Door::Open]);
+    pair.restart(0);
+    pair.pass(500);
+    assert_eq!(pair.brokers[0].doors.last(), Some(&Door::Ajar));
+    assert_eq!(pair.digest(0), pair.digest(1));
+}
+
+#[test]
+fn who_served_by_force_gives_way_for_good_and_takes_the_other_ones_log() {
+    let mut pair = Pair::with_journal(&JournalSettings {
+        file_size: 8192,
+        ..JournalSettings::default()
+    });
+    pair.brokers[0].connect(1, "a");
+    pair.brokers[0].send(1, message("kept", "x"), Some(Anycast));
+    pair.talk();
+    pair.pass(500);
+    pair.kill(1);
+    pair.pass(3_000);
+    pair.kill(0);
+    pair.force(1);
+    let forced = &mut pair.brokers[1];
+    // It gives up what both logs had in common.
+    let before = forced.node.storage().oldest();
+    forced.connect(2, "a");
+    forced.send(2, message("q", "first"), Some(Anycast));
+    forced.consume(2, 1, "q", None);
+    forced.settle(2, 1, 1, Outcome::Accepted);
+    for n in 2..200 {
+        forced.send(2, message("q", &"y".repeat(500)), Some(Anycast));
+        forced.settle(2, 1, n, Outcome::Accepted);
+    }
+    assert!(forced.node.storage().oldest() > before);
+    forced.input(Input::Disconnected(ConnectionId(2)));
+    // The other one, which was the last to serve before, has more to say.
+    pair.restart(0);
+    for _ in 0..5 {
+        if !pair.is_linked {
+            pair.connect();
+        }
+        pair.pass(1_000);
+    }
+    assert_eq!(pair.brokers[0].doors.last(), Some(&Door::Open));
+    assert_eq!(pair.brokers[1].doors.last(), Some(&Door::Ajar));
+    assert_eq!(pair.brokers[1].queue_len("kept"), Some(1));
+    assert_eq!(pair.digest(0), pair.digest(1));
+}
+
+/// A pair whose halves cannot see each other, and neither is told.
+fn apart(isolation: IsolationPolicy) -> Pair {
+    let mut pair = Pair::with(|primary| {
+        let mut settings = settings(primary);
+        if let Some(pair) = &mut settings.pair {
+            pair.isolation = Some(isolation);
+        }
+        settings
+    });
+    for name in ["both", "taken", "seen"] {
+        pair.brokers[0].connect(1, name);
+        pair.brokers[0].send(1, message(name, name), Some(Anycast));
+        pair.talk();
+        pair.brokers[0].lose(1);
+    }
+    pair.talk();
+    pair.pass(500);
+    pair.is_linked = false;
+    pair
+}
+
+#[test]
+fn safe_standby_the_replica_serves_when_the_lease_of_the_active_one_is_over_and_that_has_stopped() {
+    let mut pair = apart(IsolationPolicy::SafeStandby);
+    let mut stopped_first = false;
+    for _ in 0..50 {
+        pair.pass(100);
+        let serves = |side: usize| pair.brokers[side].doors.last() == Some(&Door::Open);
+        assert!(!serves(0) || !serves(1), "two serve");
+        stopped_first |= !serves(0) && !serves(1);
+    }
+    assert!(stopped_first);
+    assert_eq!(pair.brokers[1].doors, [Door::Ajar, Door::Open]);
+    pair.connect();
+    pair.pass(1_000);
+    assert!(pair.brokers[0].turnings.contains(&Turning::InSync));
+    assert_eq!(pair.digest(0), pair.digest(1));
+}
+
+#[test]
+fn available_both_serve_and_what_either_has_accepted_or_given_away_is_true_of_both_when_they_meet()
+{
+    let mut pair = apart(IsolationPolicy::Available);
+    pair.pass(4_000);
+    for side in 0..2 {
+        assert_eq!(pair.brokers[side].doors.last(), Some(&Door::Open));
+        let broker = &mut pair.brokers[side];
+        broker.connect(5, "a");
+        let body = format!("from {side}");
+        let ticket = broker.send(5, message("both", &body), Some(Anycast));
+        let own = format!("own{side}");
+        broker.send(5, message(&own, &body), Some(Anycast));
+        assert!(broker.told(5).contains(&format!("done {ticket}")));
+        broker.lose(5);
+    }
+    // Each side has given away one of the messages that both had.
+    for (side, queue) in [(0, "taken"), (1, "seen")] {
+        let broker = &mut pair.brokers[side];
+        broker.connect(6, "a");
+        broker.consume(6, 1, queue, None);
+        broker.settle(6, 1, 1, Outcome::Accepted);
+        broker.lose(6);
+    }
+    pair.connect();
+    for _ in 0..20 {
+        if !pair.is_linked {
+            pair.connect();
+        }
+        pair.pass(200);
+    }
+    let serves = |side: usize| pair.brokers[side].doors.last() == Some(&Door::Open);
+    assert!(serves(0) != serves(1), "one of them serves");
+    assert_eq!(pair.digest(0), pair.digest(1));
+    let left = |queue| pair.brokers[0].queue_len(queue);
+    assert_eq!(left("both"), Some(3));
+    assert_eq!((left("own0"), left("own1")), (Some(1), Some(1)));
+    assert_eq!((left("taken"), left("seen")), (Some(0), Some(0)));
+}

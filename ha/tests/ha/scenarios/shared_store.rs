@@ -1,0 +1,269 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Two nodes, one disk and its lock: who serves, and when it gives way.
+
+use std::sync::Arc;
+
+use hind_engine::address::routing_type::RoutingType::Anycast;
+use hind_engine::id::ConnectionId;
+use hind_ha::Settings;
+use hind_ha::effect::Door;
+use hind_ha::input::{Input, Operation};
+use hind_ha::pair::Turning;
+use hind_ha::policy::Standby;
+use hind_ha::shared_store::{Legacy, Other, Signature, StoreEvent, StoreRequest, StoreSettings};
+
+use crate::scenarios::broker::*;
+use crate::scenarios::management::{Ask, request};
+
+const PRIMARY: usize = 0;
+const BACKUP: usize = 1;
+
+/// The pair, and what the host of each of them sees at the lock.
+struct Pair {
+    brokers: [Broker; 2],
+    holder: Option<usize>,
+    signature: Signature,
+    up: [bool; 2],
+}
+
+fn settings(primary: bool, failover_on_shutdown: bool) -> Settings {
+    let name = if primary { "primary" } else { "backup" };
+    Settings {
+        store: Some(StoreSettings {
+            primary,
+            address: Some(Arc::from(name)),
+            failover_on_shutdown,
+            standby: Standby::DEFAULT,
+        }),
+        ..Settings::default()
+    }
+}
+
+impl Pair {
+    /// Both have come up, and none has the lock.
+    fn new(failover_on_shutdown: bool) -> Self {
+        Self {
+            brokers: [true, false]
+                .map(|primary| Broker::come_up(settings(primary, failover_on_shutdown))),
+            holder: None,
+            signature: Signature::default(),
+            up: [true; 2],
+        }
+    }
+
+    /// The primary serves, and the backup knows.
+    fn serving(failover_on_shutdown: bool) -> Self {
+        let mut pair = Self::new(failover_on_shutdown);
+        pair.look(PRIMARY);
+        pair.look(BACKUP);
+        assert!(pair.brokers[PRIMARY].node.activation().serves());
+        pair
+    }
+
+    fn other(&self, side: usize) -> Other {
+        let name = if side == PRIMARY { "backup" } else { "primary" };
+        Other {
+            address: Some(Arc::from(name)),
+            waits: self.up[1 - side] && self.holder != Some(1 - side),
+        }
+    }
+
+    /// One side looks at the lock, as its host does all the time.
+    fn look(&mut self, side: usize) {
+        let other = self.other(side);
+        let event = match self.holder {
+            Some(holder) if holder == side => StoreEvent::Other(other),
+            Some(_) => {
+                let now = self.brokers[side].now.monotonic;
+                StoreEvent::Held(now, self.signature.clone())
+            }
+            None => {
+                self.holder = Some(side);
+                self.read_disk(side);
+                StoreEvent::Locked(self.signature.clone(), other)
+            }
+        };
+        self.brokers[side].input(Input::Store(event));
+        self.carry_out(side);
+    }
+
+    /// There is one disk: whoever has the lock sees what the other one has left.
+    fn read_disk(&mut self, side: usize) {
+        let [primary, backup] = &mut self.brokers;
+        let (from, to) = match side {
+            PRIMARY => (backup, primary),
+            _ => (primary, backup),
+        };
+        if from.state.is_some() {
+            to.files.clone_from(&from.files);
+            to.state.clone_from(&from.state);
+        }
+    }
+
+    fn carry_out(&mut self, side: usize) {
+        for request in std::mem::take(&mut self.brokers[side].store) {
+            assert_eq!(self.holder, Some(side), "{request:?} without the lock");
+            match request {
+                StoreRequest::Open => {}
+                StoreRequest::LetGo => self.holder = None,
+                StoreRequest::Sign(signature) => {
+                    self.signature = signature;
+                    let signed = StoreEvent::Signed(self.signature.legacy);
+                    self.brokers[side].input(Input::Store(signed));
+                    self.carry_out(side);
+                }
+            }
+        }
+        match self.brokers[side].doors.last() {
+            Some(Door::Exit(_)) => self.kill(side),
+            Some(Door::Again) => {
+                self.kill(side);
+                self.start(side);
+            }
+            _ => {}
+        }
+    }
+
+    fn kill(&mut self, side: usize) {
+        self.up[side] = false;
+        self.holder = self.holder.filter(|holder| *holder != side);
+    }
+
+    fn start(&mut self, side: usize) {
+        self.up[side] = true;
+        self.brokers[side].crash_and_come_up();
+    }
+
+    fn stop(&mut self, side: usize) {
+        self.brokers[side].input(Input::Operator(Operation::Stop));
+        self.carry_out(side);
+    }
+
+    fn serves(&self) -> [bool; 2] {
+        [PRIMARY, BACKUP].map(|side| self.up[side] && self.brokers[side].node.activation().serves())
+    }
+}
+
+#[test]
+fn whoever_waits_takes_over_from_a_dead_one_and_has_its_messages() {
+    let mut pair = Pair::serving(false);
+    assert_eq!(pair.serves(), [true, false]);
+    assert_eq!(pair.brokers[BACKUP].doors, [Door::Ajar]);
+    assert!(pair.brokers[BACKUP].node.served_elsewhere().is_some());
+    pair.brokers[PRIMARY].connect(1, "client");
+    pair.brokers[PRIMARY].send(1, message("work", "one"), Some(Anycast));
+    pair.kill(PRIMARY);
+    pair.look(BACKUP);
+    assert_eq!(pair.serves(), [false, true]);
+    assert!(pair.brokers[BACKUP].node.served_elsewhere().is_none());
+    assert!(
+        pair.brokers[BACKUP]
+            .turnings
+            .contains(&Turning::BackupServes)
+    );
+    assert_eq!(pair.brokers[BACKUP].queue_len("work"), Some(1));
+}
+
+#[test]
+fn the_backup_gives_way_to_a_primary_that_is_back_and_stands_by_again() {
+    let mut pair = Pair::serving(false);
+    pair.kill(PRIMARY);
+    pair.look(BACKUP);
+    pair.brokers[BACKUP].connect(1, "client");
+    pair.start(PRIMARY);
+    pair.look(PRIMARY);
+    assert_eq!(pair.serves(), [false, true]);
+    pair.look(BACKUP);
+    assert_eq!(pair.holder, Some(BACKUP), "a client has not left");
+    pair.brokers[BACKUP].input(Input::Disconnected(ConnectionId(1)));
+    pair.carry_out(BACKUP);
+    assert_eq!(pair.holder, None);
+    // Even if it is the first to look.
+    pair.look(BACKUP);
+    pair.look(PRIMARY);
+    pair.look(BACKUP);
+    assert_eq!(pair.serves(), [true, false]);
+    assert_eq!(pair.signature.legacy, Legacy::Open);
+}
+
+#[test]
+fn a_primary_that_wants_the_lock_and_does_not_take_it_is_waited_for_only_a_moment() {
+    let mut pair = Pair::serving(false);
+    pair.kill(PRIMARY);
+    pair.up[PRIMARY] = true;
+    pair.look(BACKUP);
+    assert_eq!(pair.holder, None);
+    pair.brokers[BACKUP].pass(4_000);
+    pair.look(BACKUP);
+    assert!(pair.serves()[BACKUP]);
+}
+
+#[test]
+fn after_an_orderly_stop_the_store_is_left_to_the_primary_unless_failover_on_shutdown_is_set() {
+    let mut pair = Pair::serving(false);
+    pair.stop(PRIMARY);
+    assert_eq!(pair.signature.legacy, Legacy::Kept);
+    pair.look(BACKUP);
+    assert_eq!((pair.serves(), pair.holder), ([false; 2], None));
+    assert!(
+        pair.brokers[BACKUP]
+            .turnings
+            .contains(&Turning::LeftToPrimary)
+    );
+    pair.start(PRIMARY);
+    pair.look(PRIMARY);
+    assert_eq!(pair.serves(), [true, false]);
+
+    let mut pair = Pair::serving(true);
+    pair.stop(PRIMARY);
+    pair.look(BACKUP);
+    assert_eq!(pair.serves(), [false, true]);
+}
+
+#[test]
+fn an_operator_makes_a_backup_serve_that_waits_for_a_primary_that_will_not_come() {
+    let mut pair = Pair::serving(false);
+    pair.stop(PRIMARY);
+    pair.look(BACKUP);
+    pair.brokers[BACKUP].input(Input::Operator(Operation::Force));
+    pair.look(BACKUP);
+    assert_eq!(pair.serves(), [false, true]);
+}
+
+#[test]
+fn a_backup_does_not_begin_a_new_store() {
+    let mut pair = Pair::new(false);
+    pair.up[PRIMARY] = false;
+    pair.look(BACKUP);
+    assert_eq!((pair.serves(), pair.holder), ([false; 2], None));
+}
+
+#[test]
+fn whoever_loses_the_lock_acknowledges_nothing_more() {
+    let mut pair = Pair::serving(false);
+    let lost = StoreEvent::Lost("gone".to_owned());
+    pair.brokers[PRIMARY].input(Input::Store(lost));
+    assert_eq!(pair.brokers[PRIMARY].doors.last(), Some(&Door::Exit(false)));
+    assert!(!pair.brokers[PRIMARY].node.activation().serves());
+    assert!(
+        pair.brokers[PRIMARY]
+            .store
+            .iter()
+            .all(|it| !matches!(it, StoreRequest::Sign(it) if it.legacy == Legacy::Kept))
+    );
+}
+
+#[test]
+fn an_operator_makes_the_one_that_waits_take_over_whatever_a_stop_would_do() {
+    let mut pair = Pair::serving(false);
+    pair.look(PRIMARY);
+    let primary = &mut pair.brokers[PRIMARY];
+    primary.connect(1, "admin");
+    let force = request("broker", &Ask::Operation("forceFailover", ""));
+    primary.send(1, force, None);
+    primary.input(Input::Disconnected(ConnectionId(1)));
+    pair.carry_out(PRIMARY);
+    assert_eq!(pair.up, [false, true]);
+    pair.look(BACKUP);
+    assert_eq!(pair.serves(), [false, true]);
+}
