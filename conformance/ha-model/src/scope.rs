@@ -1,0 +1,233 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Scopes: the finite instances of the models that the commands run.
+
+use crate::explore::{Liveness, SearchLimits, SearchOutcome, explore};
+use crate::mutant::{Mutant, MutantSet};
+use crate::pair::{Faults, Kind, Pair};
+use crate::voters::{self, Voters};
+use crate::walk::{WalkLimits, WalkOutcome, walk};
+
+/// An instance of either model.
+#[derive(Clone, Copy, Debug)]
+pub enum Scope {
+    Pair(Pair),
+    Voters(Voters),
+}
+
+impl Scope {
+    /// The name of the kind of arbiter, as the command line spells it.
+    pub fn kind_name(&self) -> String {
+        match self {
+            Self::Pair(pair) => format!("{:?}", pair.kind),
+            Self::Voters(_) => "Voters".to_owned(),
+        }
+    }
+
+    pub fn with_mutant(mut self, mutant: Mutant) -> Self {
+        let (Self::Pair(Pair { mutants, .. }) | Self::Voters(Voters { mutants, .. })) = &mut self;
+        *mutants = mutants.with(mutant);
+        self
+    }
+
+    pub fn explore(&self, limits: SearchLimits, liveness: Liveness) -> SearchOutcome {
+        match self {
+            Self::Pair(pair) => explore(pair, limits, liveness),
+            Self::Voters(voters) => explore(voters, limits, liveness),
+        }
+    }
+
+    pub fn walk(&self, seed: u64, limits: WalkLimits) -> WalkOutcome {
+        match self {
+            Self::Pair(pair) => walk(pair, seed, limits),
+            Self::Voters(voters) => walk(voters, seed, limits),
+        }
+    }
+}
+
+/// The scopes of the `explore` command, each with its name.
+pub fn search_scopes() -> Vec<(String, Scope)> {
+    let mut scopes = Vec::new();
+    for kind in Kind::ALL {
+        let mut add = |name, pair| scopes.push((format!("{kind:?}/{name}"), Scope::Pair(pair)));
+        add("wide", wide(kind));
+        add("deep", deep(kind));
+        add("crashy", crashy(kind));
+        add("many", many(kind));
+        add("rejoin", rejoin(kind));
+        if kind.has_arbiter() {
+            add("peerlease", peer_lease(kind));
+            add("forced", forced(kind));
+        }
+    }
+    scopes.push(("Voters".to_owned(), Scope::Voters(voters())));
+    scopes
+}
+
+/// The scopes of the `walk` command, each with its name. They allow far more faults than a search could cover.
+pub fn walk_scopes() -> Vec<(String, Scope)> {
+    let mut scopes = Vec::new();
+    for kind in Kind::ALL {
+        let mut add = |name, pair| scopes.push((format!("{kind:?}{name}"), Scope::Pair(pair)));
+        add("", long_walk(kind));
+        if kind.has_arbiter() {
+            add("/forced", forced_walk(kind));
+            add("/peerlease", peer_lease_walk(kind));
+        }
+    }
+    scopes.push(("Voters".to_owned(), Scope::Voters(voters_walk())));
+    scopes
+}
+
+/// Every kind of fault, two messages, one consumer acknowledgement. The other scopes are variations of it.
+pub fn wide(kind: Kind) -> Pair {
+    Pair {
+        kind,
+        mutants: MutantSet::default(),
+        messages: 2,
+        consumer_acks: 1,
+        faults: Faults {
+            crashes: 2,
+            link_failures: 2,
+            slow_ticks: 1,
+            witness_restarts: u8::from(kind == Kind::Witness),
+            hand_overs: 1,
+            forces: 0,
+            leaves: u8::from(kind.uses_marks()),
+        },
+        epoch_max: 8,
+        loss_only: false,
+        starts_sole: false,
+        peer_lease: false,
+    }
+}
+
+/// One message, one crash and one link failure: for counterexamples that need many steps.
+pub fn narrow(kind: Kind) -> Pair {
+    Pair {
+        messages: 1,
+        consumer_acks: 0,
+        faults: Faults {
+            crashes: 1,
+            link_failures: 1,
+            ..Faults::default()
+        },
+        ..wide(kind)
+    }
+}
+
+/// Few faults of each kind, so that the search reaches great depth or completes.
+pub fn deep(kind: Kind) -> Pair {
+    let mut pair = wide(kind);
+    pair.messages = 1;
+    pair.faults.crashes = 1;
+    pair.faults.link_failures = 1;
+    pair.faults.hand_overs = 0;
+    pair.faults.leaves = 0;
+    pair.epoch_max = 6;
+    pair
+}
+
+fn crashy(kind: Kind) -> Pair {
+    let mut pair = wide(kind);
+    pair.messages = 1;
+    pair.consumer_acks = 0;
+    pair.faults.crashes = 3;
+    pair.faults.link_failures = 1;
+    pair.faults.slow_ticks = 0;
+    pair
+}
+
+fn many(kind: Kind) -> Pair {
+    let mut pair = deep(kind);
+    pair.messages = 3;
+    pair.faults.crashes = 2;
+    pair.faults.slow_ticks = 0;
+    pair
+}
+
+fn rejoin(kind: Kind) -> Pair {
+    let mut pair = deep(kind);
+    pair.starts_sole = true;
+    pair.faults.link_failures = 3;
+    pair.faults.hand_overs = 1;
+    pair
+}
+
+pub fn peer_lease(kind: Kind) -> Pair {
+    let mut pair = wide(kind);
+    pair.peer_lease = true;
+    pair.messages = 1;
+    pair.faults.hand_overs = 0;
+    pair
+}
+
+fn forced(kind: Kind) -> Pair {
+    let mut pair = wide(kind);
+    pair.faults.forces = 1;
+    pair.faults.crashes = 1;
+    pair.faults.hand_overs = 0;
+    pair
+}
+
+pub fn voters() -> Voters {
+    Voters {
+        mutants: MutantSet::default(),
+        records_max: 2,
+        faults: voters::Faults {
+            crashes: 2,
+            link_failures: 1,
+            campaigns: 3,
+            voter_crashes: 1,
+        },
+    }
+}
+
+/// What the walks of a pair have in common.
+fn base_walk(kind: Kind) -> Pair {
+    let mut pair = wide(kind);
+    pair.messages = 3;
+    pair.consumer_acks = 3;
+    pair.faults.crashes = 5;
+    pair.faults.link_failures = 5;
+    pair.faults.slow_ticks = 3;
+    pair.epoch_max = 9;
+    pair
+}
+
+fn long_walk(kind: Kind) -> Pair {
+    let mut pair = base_walk(kind);
+    pair.faults.crashes = 6;
+    pair.faults.link_failures = 6;
+    pair.faults.slow_ticks = 4;
+    pair.faults.hand_overs = 2;
+    pair.faults.witness_restarts *= 2;
+    pair.faults.leaves *= 2;
+    pair
+}
+
+fn forced_walk(kind: Kind) -> Pair {
+    let mut pair = base_walk(kind);
+    pair.faults.forces = 2;
+    pair
+}
+
+fn peer_lease_walk(kind: Kind) -> Pair {
+    Pair {
+        peer_lease: true,
+        consumer_acks: 2,
+        ..base_walk(kind)
+    }
+}
+
+fn voters_walk() -> Voters {
+    Voters {
+        records_max: 6,
+        faults: voters::Faults {
+            crashes: 5,
+            link_failures: 4,
+            campaigns: 8,
+            voter_crashes: 4,
+        },
+        ..voters()
+    }
+}
