@@ -5,7 +5,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::edit::{CLASSES, Class, Edit, Random};
+use crate::edit::{self, CLASSES, Class, Edit, Random};
 use hind_config::{ConfigError, Effective, Loaded, Note, Origin, load};
 
 const BASES: [(&str, &str); 6] = [

@@ -82,7 +82,10 @@ fn children(file: &File, root: bool) -> Vec<String> {
             continue;
         };
         if let Some(path) = path_attribute(&file.text, at) {
-            found.push(format!("{folder}/{path}"));
+            found.push(match (path.strip_prefix("../"), folder.rsplit_once('/')) {
+                (Some(path), Some((parent, _))) => format!("{parent}/{path}"),
+                _ => format!("{folder}/{path}"),
+            });
         } else {
             found.push(format!("{base}/{module}.rs"));
             found.push(format!("{base}/{module}/mod.rs"));
