@@ -2,7 +2,7 @@
 # SPDX-License-Identifier: Apache-2.0
 """What a replicated pair costs, beside one broker alone, in the same minutes on this machine, over loopback.
 
-    python3 conformance/interop/pair_cost.py --hind target/release/hind
+    python3 conformance/interop/pair_cost.py --hind target/dist/hind
     python3 conformance/interop/pair_cost.py --hind … --rounds 3 --load-seconds 20 --stored 1024
 
 The load is our own `perf client`: persistent messages of 1 KiB, 200 of them under way. Both are measured in turns. Then the

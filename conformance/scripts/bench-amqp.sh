@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Measures AMQP of a release build on this machine, over loopback, beside Artemis in the same minutes.
+# Measures AMQP of a `dist` build on this machine, over loopback, beside Artemis in the same minutes.
 #
 #   ARTEMIS_HOME=FOLDER bash conformance/scripts/bench-amqp.sh [BENCH_FOLDER]
 #
@@ -8,7 +8,7 @@
 #
 #   ARTEMIS_HOME   an unpacked Apache Artemis
 #   ROUNDS         how often each broker is measured (3); the first time warms the JVM
-#   HIND           the program (target/release/hind)
+#   HIND           the program (target/dist/hind)
 #
 # The figure to trust is the ratio of broker CPU between two brokers measured in turns.
 
@@ -16,7 +16,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 bench="$(cd "${1:-../shared/bench}" 2>/dev/null && pwd)" || { echo "skipped: no load generator at ${1:-../shared/bench}"; exit 0; }
-: "${ROUNDS:=3}" "${ARTEMIS_HOME:=}" "${HIND:=target/release/hind}"
+: "${ROUNDS:=3}" "${ARTEMIS_HOME:=}" "${HIND:=target/dist/hind}"
 hind="$(realpath "$HIND")"
 source conformance/scripts/brokers.sh
 

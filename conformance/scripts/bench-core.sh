@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Measures Core of a release build on this machine, over loopback, beside Artemis in the same minutes: the load is Artemis's own
+# Measures Core of a `dist` build on this machine, over loopback, beside Artemis in the same minutes: the load is Artemis's own
 # `perf client`, a JMS client in Java.
 #
 #   ARTEMIS_HOME=FOLDER bash conformance/scripts/bench-core.sh
@@ -10,7 +10,7 @@
 #   SECONDS_EACH   how long each load lasts (15)
 #   PENDING        how many messages are on their way at once (200)
 #   ONLY           only scenarios whose name matches this pattern (.)
-#   HIND           the program (target/release/hind)
+#   HIND           the program (target/dist/hind)
 #
 # The figure to trust is the ratio of broker CPU between two brokers measured in turns. Messages per sync are counted where `perf`
 # can see system calls. Then the overhead of our own commands.
@@ -18,7 +18,7 @@
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
-: "${ROUNDS:=2}" "${SECONDS_EACH:=15}" "${PENDING:=200}" "${ONLY:=.}" "${ARTEMIS_HOME:=}" "${HIND:=target/release/hind}"
+: "${ROUNDS:=2}" "${SECONDS_EACH:=15}" "${PENDING:=200}" "${ONLY:=.}" "${ARTEMIS_HOME:=}" "${HIND:=target/dist/hind}"
 [[ -n $ARTEMIS_HOME ]] || { echo "skipped: no Artemis (ARTEMIS_HOME)"; exit 0; }
 hind="$(realpath "$HIND")"
 source conformance/scripts/brokers.sh

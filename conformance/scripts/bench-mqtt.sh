@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Measures MQTT of a release build on this machine, over loopback, beside Mosquitto and Artemis in the same minutes.
+# Measures MQTT of a `dist` build on this machine, over loopback, beside Mosquitto and Artemis in the same minutes.
 #
 #   bash conformance/scripts/bench-mqtt.sh [BENCH_FOLDER]
 #
@@ -11,7 +11,7 @@
 #   ROUNDS         how often each broker is measured (2)
 #   CONNECTIONS    idle connections (10000)
 #   ONLY           only scenarios whose name matches this pattern (.)
-#   HIND           the program (target/release/hind)
+#   HIND           the program (target/dist/hind)
 #
 # The figure to trust is the ratio of broker CPU between two brokers measured in turns.
 
@@ -19,7 +19,7 @@ set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 bench="$(cd "${1:-../shared/bench}" 2>/dev/null && pwd)" || { echo "skipped: no load generator at ${1:-../shared/bench}"; exit 0; }
-: "${ROUNDS:=2}" "${CONNECTIONS:=10000}" "${ONLY:=.}" "${ARTEMIS_HOME:=}" "${HIND:=target/release/hind}"
+: "${ROUNDS:=2}" "${CONNECTIONS:=10000}" "${ONLY:=.}" "${ARTEMIS_HOME:=}" "${HIND:=target/dist/hind}"
 mosquitto="${MOSQUITTO:-$(command -v mosquitto || true)}"
 hind="$(realpath "$HIND")"
 source conformance/scripts/brokers.sh

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # SPDX-License-Identifier: Apache-2.0
-# Measures STOMP, start-up, idle memory and recovery of a release build on this machine, over loopback.
+# Measures STOMP, start-up, idle memory and recovery of a `dist` build on this machine, over loopback.
 #
 #   bash conformance/scripts/bench-stomp.sh [BENCH_FOLDER]
 #
@@ -10,13 +10,13 @@
 #   ROUNDS            how often each broker is measured (2)
 #   RECOVERY_MESSAGES how many 1 KiB messages the recovered journal holds (1000000; 0 leaves it out)
 #   COLD              1: recovery is measured without the page cache, too; drops the whole machine's
-#   HIND              the program (target/release/hind)
+#   HIND              the program (target/dist/hind)
 
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 bench="$(cd "${1:-../shared/bench}" 2>/dev/null && pwd)" || { echo "skipped: no load generator at ${1:-../shared/bench}"; exit 0; }
-: "${ROUNDS:=2}" "${RECOVERY_MESSAGES:=1000000}" "${ARTEMIS_HOME:=}" "${HIND:=target/release/hind}"
+: "${ROUNDS:=2}" "${RECOVERY_MESSAGES:=1000000}" "${ARTEMIS_HOME:=}" "${HIND:=target/dist/hind}"
 hind="$(realpath "$HIND")"
 source conformance/scripts/brokers.sh
 
@@ -36,7 +36,7 @@ one_at_a_time() {
     start "$1"
     for _ in 1 2 3 4 5 6 7 8 9; do
         "$hind" perf-journal --journal "$scratch" --writes 3000 --tries 1 --json
-        target/release/one-at-a-time "$(stomp_port "$1")"
+        target/dist/one-at-a-time "$(stomp_port "$1")"
     done | python3 -c 'import json, statistics, sys
 lines = [json.loads(line) for line in sys.stdin]
 raw = [line["p50_ns"] / 1000 for line in lines if "p50_ns" in line]
@@ -130,7 +130,7 @@ heading "raw fdatasync of this disk, again"
 "$hind" perf-journal --journal "$scratch" --block-size 1024 2>&1 | head -40 || true
 
 heading "one at a time, a producer alone"
-cargo build --release --quiet -p hind-conformance --bin one-at-a-time
+cargo build --profile dist --quiet -p hind-conformance --bin one-at-a-time
 # What it sends stays on its queue, and is not what an existing instance is to start with.
 create alone "$hind" 3333
 one_at_a_time alone

@@ -9,14 +9,14 @@
 #
 #   ROUNDS      how often each is measured (3)
 #   PROTOCOLS   "stomp amqp"
-#   HIND        the program (target/release/hind)
+#   HIND        the program (target/dist/hind)
 
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/../.."
 
 bench="$(cd "${1:-../shared/bench}" 2>/dev/null && pwd)" || { echo "skipped: no load generator at ${1:-../shared/bench}"; exit 0; }
 command -v stunnel >/dev/null || { echo "skipped: no stunnel"; exit 0; }
-: "${ROUNDS:=3}" "${PROTOCOLS:=stomp amqp}" "${HIND:=target/release/hind}"
+: "${ROUNDS:=3}" "${PROTOCOLS:=stomp amqp}" "${HIND:=target/dist/hind}"
 hind="$(realpath "$HIND")"
 source conformance/scripts/brokers.sh
 plain=62727 secure=62728 tunnel=62729

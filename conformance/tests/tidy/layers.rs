@@ -90,7 +90,7 @@ fn packages(files: &[File]) -> Vec<(String, String, &File)> {
         .collect()
 }
 
-/// Cargo edges that DESIGN §1 does not draw, and packages it does not know.
+/// Cargo edges that `layers.txt` does not allow, and packages it does not know.
 pub fn package_findings(files: &[File]) -> Vec<String> {
     let allowed = rules("package");
     let refused = rules("package-refuses");
