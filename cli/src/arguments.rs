@@ -5,7 +5,7 @@ use crate::{
     activation, address, browser, check, completion, consumer, create, data, kill, lock, man, mask,
     perf, perf_journal,
 };
-use crate::{producer, queue, run, shell, stop, transfer, user, witness};
+use crate::{producer, queue, run, shell, stop, transfer, user, version, witness};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Args, CommandFactory, Parser, Subcommand};
 use std::ffi::OsString;
@@ -20,6 +20,9 @@ use std::ffi::OsString;
 pub struct Arguments {
     #[command(subcommand)]
     command: Option<Command>,
+    /// Print the version.
+    #[arg(short = 'V', long)]
+    version: bool,
 }
 
 #[derive(Debug, Subcommand)]
@@ -108,6 +111,7 @@ pub enum Request {
 /// Reads the words of a command line, the program's own name first.
 pub fn parse(words: &[OsString]) -> Request {
     match Arguments::try_parse_from(words) {
+        Ok(arguments) if arguments.version => Request::Help(format!("{}\n", version::name())),
         Ok(arguments) => Request::Run(arguments.command.map(Box::new)),
         Err(error) => match error.kind() {
             ErrorKind::DisplayHelp | ErrorKind::DisplayHelpOnMissingArgumentOrSubcommand => {

@@ -12,6 +12,8 @@ use std::net::IpAddr;
 use std::path::Path;
 
 const FOLDER: &str = "hind-instance";
+/// Long enough to type a CONNECT frame by hand; the usual 10 seconds are not.
+const STOMP_HANDSHAKE_SECONDS: u32 = 300;
 
 /// Runs `./hind-instance`, which is created on the first start: reachable from this machine only, for everybody on it.
 pub fn run() -> Outcome {
@@ -48,9 +50,10 @@ fn create_instance() -> Outcome {
         "--password",
         &password,
     ];
-    let Command::Create(arguments) = command(&words)? else {
+    let Command::Create(mut arguments) = command(&words)? else {
         unreachable!("the first word is create");
     };
+    arguments.acceptors.stomp_handshake_timeout = Some(STOMP_HANDSHAKE_SECONDS);
     let directory = std::path::absolute(FOLDER)
         .map_err(|error| Failure::io("find", Path::new(FOLDER), &error))?;
     create::write_instance(&arguments, directory).map(|_| ())
@@ -95,7 +98,7 @@ fn access(configuration: &Configuration) -> &'static str {
     match configuration.realms.as_ref().map(|realms| &realms.first) {
         None => "Security is off: every client may do everything, without a login.",
         Some(realm) if realm.admits_guests() => {
-            "Anonymous clients are allowed: nobody needs a password."
+            "Anonymous clients are allowed: no password is needed."
         }
         Some(_) => "Clients must log in.",
     }

@@ -13,12 +13,6 @@ pub fn broker_xml(plan: &Plan<'_>) -> String {
     let messages = limits
         .global_max_messages
         .map_or("-1".to_owned(), |count| count.to_string());
-    let sync_timeout = plan.tuning.as_ref().map_or(String::new(), |tuning| {
-        format!(
-            "      <page-sync-timeout>{}</page-sync-timeout>\n",
-            tuning.timeout
-        )
-    });
     fill(
         include_str!("../templates/broker.xml"),
         &[
@@ -36,7 +30,6 @@ pub fn broker_xml(plan: &Plan<'_>) -> String {
             ("journal-tuning", &journal_tuning(plan)),
             ("network-check", &network_check(arguments.ping.as_deref())),
             ("connectors", &connectors(plan)),
-            ("page-sync-timeout", &sync_timeout),
             (
                 "global-max-size",
                 &global_max_size(limits.global_max_size.as_deref()),
@@ -153,9 +146,16 @@ fn address(plan: &Plan<'_>, port: u16) -> String {
 
 fn other_acceptors(plan: &Plan<'_>) -> String {
     let ports = &plan.ports;
+    let mut stomp = include_str!("../templates/acceptor_stomp.xml").to_owned();
+    if let Some(seconds) = plan.arguments.acceptors.stomp_handshake_timeout {
+        stomp = stomp.replace(
+            "</acceptor>",
+            &format!(";handshake-timeout={seconds}</acceptor>"),
+        );
+    }
     let templates = [
         (include_str!("../templates/acceptor_amqp.xml"), ports.amqp),
-        (include_str!("../templates/acceptor_stomp.xml"), ports.stomp),
+        (stomp.as_str(), ports.stomp),
         (
             include_str!("../templates/acceptor_hornetq.xml"),
             ports.hornetq,
@@ -305,7 +305,6 @@ mod tests {
                     "<global-max-messages>-1<",
                     "<journal-buffer-timeout>100000<",
                     "<journal-max-io>1<",
-                    "<page-sync-timeout>100000<",
                 ],
             ),
             ("--name n&<m", &["<name>n&amp;&lt;m</name>"]),
@@ -433,7 +432,7 @@ mod tests {
             "--no-amqp-acceptor --no-hornetq-acceptor --no-mqtt-acceptor --no-stomp-acceptor --no-autotune",
         );
         assert_eq!(text.matches("<acceptor ").count(), 1);
-        assert!(!text.contains("journal-buffer-timeout") && !text.contains("page-sync-timeout"));
+        assert!(!text.contains("journal-buffer-timeout"));
         assert_eq!(written("").matches("<acceptor ").count(), 5);
     }
 
@@ -458,7 +457,7 @@ mod tests {
             journal-min-files journal-pool-files journal-device-block-size journal-file-size journal-buffer-timeout \
             journal-max-io network-check-period network-check-timeout network-check-list network-check-ping-command \
             network-check-ping6-command connectors disk-scan-period max-disk-usage critical-analyzer \
-            critical-analyzer-timeout critical-analyzer-check-period critical-analyzer-policy page-sync-timeout \
+            critical-analyzer-timeout critical-analyzer-check-period critical-analyzer-policy \
             global-max-size global-max-messages acceptors cluster-user cluster-password broadcast-groups \
             discovery-groups cluster-connections ha-policy security-settings address-settings addresses";
         assert_eq!(names, expected.split_whitespace().collect::<Vec<_>>());

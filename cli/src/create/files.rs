@@ -192,7 +192,13 @@ fn web(plan: &Plan<'_>) -> String {
         include_str!("../templates/bootstrap_web.xml"),
         &[("uri", &uri), ("ssl", &ssl)],
     );
-    filled.strip_suffix('\n').unwrap_or(&filled).to_owned()
+    let element = filled.trim_end();
+    if web.is_customised() {
+        format!("   <!-- The web server, reachable at this address only. -->\n{element}\n")
+    } else {
+        // As an element it would make every start report a setting that the user never chose.
+        format!("   <!-- This version has no web server.\n{element}\n   -->\n")
+    }
 }
 
 fn profile(plan: &Plan<'_>) -> String {

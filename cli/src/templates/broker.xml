@@ -59,7 +59,6 @@
 
       <critical-analyzer-policy>HALT</critical-analyzer-policy>
 
-@{page-sync-timeout}
 @{global-max-size}
       <!-- The number of messages in memory from which the address-full-policy acts; -1 is no limit. What is hit first,
            this or global-max-size, decides. -->

@@ -206,3 +206,26 @@ fn completions_and_manual_pages_come_from_the_same_definition() {
             .contains("user\\-command\\-user")
     );
 }
+
+#[test]
+fn the_version_flag_prints_the_first_line_of_the_version_command() {
+    let place = Place::new();
+    let command = place.hind(&["version"]).out;
+    let first = command.split_inclusive('\n').next().expect("a line");
+    assert!(
+        first.starts_with(concat!("Hind ", env!("CARGO_PKG_VERSION"))),
+        "{first}"
+    );
+    for flag in ["--version", "-V"] {
+        let done = place.hind(&[flag]);
+        assert_eq!((done.status, done.out.as_str()), (0, first), "{flag}");
+    }
+}
+
+#[test]
+fn a_fresh_instance_has_no_setting_without_effect() {
+    let place = Place::new();
+    assert_eq!(place.hind(&["create", "i", "--silent"]).status, 0);
+    let done = place.hind(&["check", "config", "i"]);
+    assert_eq!((done.out.as_str(), done.err.as_str()), ("i: valid\n", ""));
+}

@@ -68,18 +68,7 @@ fn every_recorded_file_that_asks_for_nothing_unbuilt_starts() {
 #[test]
 fn the_default_file_starts_without_a_warning() {
     let loaded = started("default");
-    let notes: Vec<String> = loaded
-        .notes
-        .iter()
-        .map(|note| format!("{:?} {note}", note.level))
-        .collect();
-    assert_eq!(
-        notes,
-        [
-            "Info default:75: <journal-device-block-size> has no effect: the operating system's own block size is used",
-            "Info default:152: useEpoll has no meaning without a JVM (also line 155, line 158, line 161, line 164)",
-        ]
-    );
+    assert!(loaded.notes.is_empty(), "{:?}", loaded.notes);
     let ports: Vec<u16> = loaded
         .settings
         .acceptors

@@ -348,7 +348,7 @@ fn nothing_written_means_the_defaults_of_the_code() {
     assert_eq!(settings.journal.kind, JournalType::Asyncio);
     assert_eq!(settings.journal.buffer_timeout, Duration::from_micros(500));
     assert_eq!(settings.ids.max_redelivery_records, Some(10));
-    assert_eq!(settings.paths.large_messages, "../data/largemessages");
+    assert_eq!(settings.paths.large_messages, "data/largemessages");
     assert!(settings.security.enabled && settings.acceptors.is_empty());
 }
 
@@ -419,7 +419,7 @@ fn what_is_harmless_starts_without_a_word() {
 
 #[test]
 fn what_has_no_effect_is_said_with_its_line() {
-    let acceptor = "<acceptors><acceptor name=\"a\">tcp://h:1?sslEnabled=true;useEpoll=true</acceptor></acceptors>";
+    let acceptor = "<acceptors><acceptor name=\"a\">tcp://h:1?sslEnabled=true;useEpoll=false</acceptor></acceptors>";
     assert_eq!(
         notes(acceptor),
         ["Info broker.xml:3: useEpoll has no meaning without a JVM"]
