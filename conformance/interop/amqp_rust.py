@@ -19,7 +19,7 @@ def main():
     limit_time(options.seconds)
     with tempfile.TemporaryDirectory(prefix="hind-amqp-rust.") as scratch, amqp_broker(options) as broker:
         run = ["cargo", "run", "--quiet", "--locked", "--manifest-path", str(PROJECT), "--", f"amqp://a:a@{broker.host}:{broker.port('amqp')}"]
-        status = subprocess.run(run, env=os.environ | {"CARGO_TARGET_DIR": scratch}, check=False).returncode
+        status = subprocess.run(run, env=os.environ | {"CARGO_TARGET_DIR": os.environ.get("HIND_INTEROP_TARGET_DIR", scratch)}, check=False).returncode
         broker.assert_alive()
         if status:
             broker.print_log()

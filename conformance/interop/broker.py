@@ -24,6 +24,7 @@ DEFAULT_PORTS = {"core": 61616, "amqp": 5672, "mqtt": 1883, "stomp": 61613, "hor
 WEB_PORT = 8161
 ACTIVE = "AMQ221007"
 DEATH_SIGNAL = 1  # prctl's PR_SET_PDEATHSIG
+RESERVED = []
 
 
 class BrokerFailure(Exception):
@@ -39,9 +40,21 @@ def free_offset():
     """A port offset at which every default port can be bound."""
     for _ in range(200):
         offset = random.SystemRandom().randrange(1, 3900)
-        if all(can_bind(port) for port in ports_at(offset)):
+        if all(reserve(port) and can_bind(port) for port in ports_at(offset)):
             return offset
     raise BrokerFailure("no port offset is free")
+
+
+def reserve(port):
+    """Keeps suites that run side by side off this port until this process ends, also while its broker is down."""
+    claim = socket.socket(socket.AF_UNIX)
+    try:
+        claim.bind(f"\0hind-interop-port-{port}")
+    except OSError:
+        claim.close()
+        return False
+    RESERVED.append(claim)
+    return True
 
 
 def can_bind(port):

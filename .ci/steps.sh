@@ -1,0 +1,82 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash
+# Runs named steps, alone or side by side, and reports their results. Sourced by `run` and `long`.
+
+: "${CI:=}" "${HIND_CI_ONLY:=}"
+scratch="$(mktemp -d "${TMPDIR:-/tmp}/hind-ci.XXXXXX")"
+trap 'rm -rf "$scratch"' EXIT
+# One line for each finished step: result, seconds, CPU seconds, name.
+results="$scratch/results"
+: >"$results"
+
+# required NAME COMMAND…: runs one step and prints its output in one piece. The other steps go on after a failure.
+# A step that cannot run prints a line that starts with "skipped: "; under CI=true that fails it.
+required() {
+    local name=$1 log status result=passed seconds user system TIMEFORMAT='%0R %0U %0S'
+    shift
+    log="$(mktemp "$scratch/step.XXXXXX")"
+    # Not `|| status=$?`: that would switch `set -e` off inside the step.
+    set +e
+    { time { (set -e; "$@") >"$log" 2>&1; }; } 2>"$log.time"
+    status=$?
+    set -e
+    read -r seconds user system < <(tail -n 1 "$log.time")
+    if ((status != 0)); then
+        result=FAILED
+    elif grep -q '^skipped: ' "$log"; then
+        if [[ $CI == true ]]; then result=FAILED; else result=skipped; fi
+    fi
+    {
+        flock 9
+        printf '\n=== %s\n' "$name"
+        cat "$log"
+        printf -- '--- %s: %s in %d s (exit status %d)\n' "$name" "$result" "$seconds" "$status"
+        echo "$result $seconds $((user + system)) $name" >&9
+    } 9>>"$results"
+}
+
+# step NAME COMMAND…: the same for a step that HIND_CI_ONLY may leave out.
+step() {
+    if [[ $1 == *"$HIND_CI_ONLY"* ]]; then required "$@"; fi
+}
+
+# pooled SLOTS NAME COMMAND…: starts a step in the background as soon as this shell runs fewer than SLOTS of them.
+pooled() {
+    while (($(jobs -pr | wc -l) >= $1)); do wait -n || true; done
+    step "${@:2}" &
+}
+
+# skip REASON: ends a step that cannot run here.
+skip() {
+    echo "skipped: $1"
+    exit 0
+}
+
+# needs PROGRAM…: skips the step unless all of them are installed.
+needs() {
+    local program
+    for program in "$@"; do
+        command -v "$program" >/dev/null || skip "$program is not installed"
+    done
+}
+
+# within SECONDS COMMAND…: a command that hangs fails instead.
+within() { timeout --kill-after=20 "$@"; }
+
+# at_idle_priority COMMAND…: runs on the CPU time that the suites leave. Linux divides CPU time among sessions first and
+# each broker has its own, so `nice` alone would still take half of it.
+at_idle_priority() {
+    setsid --wait sh -c '{ echo 19 >/proc/self/autogroup; } 2>/dev/null; exec nice -n 19 "$@"' idle timeout --kill-after=20 3600 "$@"
+}
+
+# Prints the table of steps; fails if a step failed or none ran.
+summary() {
+    printf '\n=== steps: result, seconds, CPU seconds\n'
+    sort -k2,2rn "$results"
+    printf '\n=== %d s in all\n' "$SECONDS"
+    awk '{ count[$1]++ }
+        END {
+            printf "steps: %d passed, %d failed, %d skipped\n", count["passed"], count["FAILED"], count["skipped"]
+            exit count["FAILED"] > 0 || NR == 0
+        }' "$results"
+}

@@ -1,0 +1,121 @@
+# SPDX-License-Identifier: Apache-2.0
+# shellcheck shell=bash
+# Installs the clients and servers of the interop suites, and runs a suite. Sourced by `run` and `long`.
+#
+# What is installed stays in the cache folder for the next run. Maven and Go keep their own caches.
+
+# shellcheck source=.ci/steps.sh
+source .ci/steps.sh
+
+cache="${HIND_CI_CACHE:-${XDG_CACHE_HOME:-$HOME/.cache}/hind-ci}"
+mkdir -p "$cache"
+python="$cache/venv/bin/python"
+artemis_version=2.44.0
+shared="../shared"
+
+export CARGO_TERM_COLOR=never PYTHONDONTWRITEBYTECODE=1 PIP_DISABLE_PIP_VERSION_CHECK=1
+export NODE_PATH="$cache/node/node_modules" HIND_INTEROP_TARGET_DIR="$cache/interop-target" PATH="$PATH:/usr/sbin"
+
+# cached NAME KEY COMMAND…: fills the cache's folder NAME by `COMMAND… FOLDER`, unless it was filled with the same KEY.
+cached() {
+    local folder="$cache/$1" key=$2
+    if [[ -f $folder/.key && $(<"$folder/.key") == "$key" ]]; then return; fi
+    rm -rf "$folder"
+    mkdir -p "$folder"
+    "${@:3}" "$folder"
+    printf '%s\n' "$key" >"$folder/.key"
+}
+
+# Debian's packages for the programs that are missing. Without root, the suites that need them are skipped.
+install_packages() {
+    local entry packages=()
+    for entry in etcd:etcd-server slapd:slapd haproxy:haproxy ip:iproute2 mkfs.ext4:e2fsprogs shellcheck:shellcheck \
+        mosquitto_pub:mosquitto-clients java:default-jdk-headless mvn:maven npm:npm go:golang-go; do
+        command -v "${entry%:*}" >/dev/null || packages+=("${entry#*:}")
+    done
+    if ((${#packages[@]} == 0)); then return; fi
+    needs apt-get
+    [[ $(id -u) == 0 ]] || skip "only root can install ${packages[*]}"
+    apt-get update --quiet >/dev/null
+    # RUNLEVEL keeps the packages from starting their servers.
+    DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 apt-get install --quiet --yes --no-install-recommends "${packages[@]}" >/dev/null
+}
+
+make_venv() {
+    python3 -m venv "$1"
+    "$1/bin/pip" install --quiet --requirement .ci/requirements.txt
+}
+
+install_python() {
+    needs python3
+    cached venv "$(python3 --version && cat .ci/requirements.txt)" make_venv
+}
+
+install_node() {
+    local packages=(mqtt@5.16.0 rhea@3.0.5 ws@8.18.3)
+    needs npm
+    cached node "${packages[*]}" npm install --no-audit --no-fund --loglevel=error "${packages[@]}" --prefix
+}
+
+maven() { within 900 mvn --quiet --batch-mode "$@"; }
+
+unpack_artemis() {
+    maven dependency:copy -Dartifact="org.apache.activemq:apache-artemis:$artemis_version:tar.gz:bin" -DoutputDirectory="$1"
+    tar -xzf "$1"/*.tar.gz -C "$1"
+    rm "$1"/*.tar.gz
+}
+
+# Maven's local repository is not safe for concurrent downloads, so everything is fetched before the suites start.
+install_java() {
+    local entry
+    needs java mvn "$python"
+    cached artemis "$artemis_version" unpack_artemis
+    for entry in jms:old jms:jakarta jms:hornetq amqp_jms:jakarta; do
+        maven --file "conformance/interop/${entry%:*}/pom.xml" --activate-profiles "${entry#*:}" dependency:resolve
+    done
+    maven --file conformance/interop/zookeeper/pom.xml dependency:resolve
+    if [[ -d $shared/interop/java ]]; then maven --file "$shared/interop/java/pom.xml" dependency:resolve; fi
+    # The HA suites run side by side and share these classes.
+    (cd conformance/interop && "$python" -c 'from ha.programs import USUAL, build_jms; build_jms(USUAL)')
+}
+
+install_tools() {
+    required "install: Debian packages" install_packages
+    required "install: Python" install_python
+    required "install: Node.js" install_node
+    required "install: Java" install_java
+}
+
+# suite SCRIPT ARGUMENT…: runs one Python suite against the program in $hind.
+suite() {
+    needs "$python"
+    within "${suite_seconds:-900}" "$python" "conformance/interop/$1" --hind "${hind:?}" "${@:2}"
+}
+
+# with PROGRAM,… COMMAND…: runs a command that needs these programs.
+with() {
+    local names
+    IFS=, read -ra names <<<"$1"
+    needs "${names[@]}"
+    "${@:2}"
+}
+
+# with_namespaces KIND COMMAND…: runs a command that makes `net` or `mount` namespaces.
+with_namespaces() {
+    unshare "--$1" true 2>/dev/null || skip "this user may not make $1 namespaces"
+    "${@:2}"
+}
+
+# pairs ARGUMENT…: HA scenarios, with each broker and the clients in a network namespace of their own.
+pairs() { with_namespaces net with ip,mvn suite ha.py --seconds $((${suite_seconds:-900} - 50)) "$@"; }
+
+# The first seed of each kind of simulation beside the plain one; docs/contributing.md lists the kinds.
+seed_kinds=(1000000 2000000 3000000 4000000 5000000 6000000 10000000 11000000 12000000 13000000 14000000 15000000 16000000
+    20000000 30000000 40000000 43000000 50000000)
+
+# seeds PLAIN EACH COMMAND…: runs the simulator with PLAIN plain seeds and EACH seeds of every other kind.
+seeds() {
+    local first
+    "${@:3}" --count "$1"
+    for first in "${seed_kinds[@]}"; do "${@:3}" --seeds "$first..$((first + $2))"; done
+}

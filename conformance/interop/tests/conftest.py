@@ -1,0 +1,48 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Fixtures of the pytest suites. Brokers come from `broker.py`, as in the script suites beside this folder."""
+
+from contextlib import ExitStack
+from pathlib import Path
+
+import pytest
+
+from broker import Broker
+
+
+def pytest_addoption(parser):
+    parser.addoption("--hind", default="target/release/hind", help="the program under test (default: %(default)s)")
+
+
+@pytest.fixture(scope="session")
+def hind(request):
+    """The program under test."""
+    program = Path(request.config.getoption("--hind")).resolve()
+    assert program.is_file(), f"{program} does not exist: build it, or name another by --hind"
+    return program
+
+
+@pytest.fixture
+def start_broker(hind):
+    """A function that creates and starts a broker from `Broker`'s arguments. The broker is removed after the test."""
+    with ExitStack() as brokers:
+
+        def start(kind=Broker, **options):
+            broker = brokers.enter_context(kind(hind, **options))
+            # pytest shows this output only for a test that failed.
+            brokers.callback(broker.print_log)
+            return broker
+
+        yield start
+
+
+@pytest.fixture
+def broker(start_broker):
+    """A running broker as `create` configures it, on free ports."""
+    return start_broker()
+
+
+def pytest_sessionfinish(session):
+    """Reports skipped tests in the words that fail a step under CI=true."""
+    reporter = session.config.pluginmanager.get_plugin("terminalreporter")
+    for report in reporter.stats.get("skipped", []):
+        reporter.write_line(f"skipped: {report.nodeid}: {report.longrepr[2]}")
