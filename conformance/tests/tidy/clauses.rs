@@ -68,9 +68,12 @@ pub fn findings(files: &[File]) -> Vec<String> {
     findings
 }
 
-/// The row of the README's table for each list that the README does not have: statements, how many are shown, how many
+/// The page whose table counts the clauses.
+pub const COUNTS_PAGE: &str = "docs/contributing.md";
+
+/// The row of that table for each list that `page` does not have: statements, how many are shown, how many
 /// have only a stated exception.
-pub fn uncounted(files: &[File], readme: &str) -> Vec<String> {
+pub fn uncounted(files: &[File], page: &str) -> Vec<String> {
     let lists = files
         .iter()
         .filter(|file| file.path.starts_with("conformance/clauses/"));
@@ -80,8 +83,8 @@ pub fn uncounted(files: &[File], readme: &str) -> Vec<String> {
         let (all, rest) = (clauses.len(), clauses.len() - shown);
         format!("| `{}` | {all} | {shown} | {rest} |", list.path)
     });
-    rows.filter(|row| !readme.contains(row.as_str()))
-        .map(|row| format!("README.md: no row {row}"))
+    rows.filter(|row| !page.contains(row.as_str()))
+        .map(|row| format!("{COUNTS_PAGE}: no row {row}"))
         .collect()
 }
 
@@ -177,7 +180,7 @@ mod tests {
     }
 
     #[test]
-    fn a_list_is_counted_in_the_readme() {
+    fn a_list_without_its_row_is_found() {
         let list = File {
             path: "conformance/clauses/x.toml".to_owned(),
             text:

@@ -22,6 +22,12 @@ const SPDX: &str = "SPDX-License-Identifier: Apache-2.0";
 const FILE_LINES_MAX: usize = 700;
 const MOD_FILE_LINES_MAX: usize = 500;
 const FUNCTION_LINES_MAX: usize = 100;
+const README_WORDS_MAX: usize = 1200;
+
+fn text_of<'a>(files: &'a [File], path: &str) -> &'a str {
+    let file = files.iter().find(|file| file.path == path);
+    &file.unwrap_or_else(|| panic!("{path} is missing")).text
+}
 
 fn rust(files: &[File]) -> impl Iterator<Item = &File> {
     files.iter().filter(|file| file.is_rust())
@@ -311,14 +317,29 @@ fn every_clause_has_a_test_or_a_reason() {
 }
 
 #[test]
-fn the_readme_counts_the_clauses() {
+fn the_contributing_page_counts_the_clauses() {
     let files = files();
-    let readme = files.iter().find(|file| file.path == "README.md");
-    let text = readme.map_or("", |readme| readme.text.as_str());
     report(
-        &clauses::uncounted(&files, text),
-        "Write the row into the README's table of statements.",
+        &clauses::uncounted(&files, text_of(&files, clauses::COUNTS_PAGE)),
+        "Write the row into that page's table of clauses.",
     );
+}
+
+#[test]
+fn the_readme_is_one_page_and_links_to_every_other() {
+    let files = files();
+    let readme = text_of(&files, "README.md");
+    let words = readme.split_whitespace().count();
+    assert!(
+        words <= README_WORDS_MAX,
+        "README.md has {words} words: move some to a page under docs/"
+    );
+    let pages = files
+        .iter()
+        .filter(|file| file.path.starts_with("docs/") && file.path.ends_with(".md"));
+    let unlinked = pages.filter(|page| !readme.contains(&format!("]({})", page.path)));
+    let findings: Vec<String> = unlinked.map(|page| page.path.clone()).collect();
+    report(&findings, "Add the page to the README's table.");
 }
 
 #[test]

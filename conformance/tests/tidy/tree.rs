@@ -10,6 +10,8 @@ const NOT_SOURCES: &[&str] = &[
     "target",
     "hind-instance",
     "__pycache__",
+    ".ruff_cache",
+    ".mypy_cache",
     "node_modules",
 ];
 
