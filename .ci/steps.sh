@@ -20,6 +20,8 @@ required() {
     { time { (set -e; "$@") >"$log" 2>&1; }; } 2>"$log.time"
     status=$?
     set -e
+    # Maven prints colour codes, and no line end after them, even in batch mode.
+    sed -i -e 's/\x1b\[[0-9;]*m//g' -e "\$a\\" "$log"
     read -r seconds user system < <(tail -n 1 "$log.time")
     if ((status != 0)); then
         result=FAILED
