@@ -384,6 +384,12 @@ impl Options<'_> {
             .is_some_and(|it| it.eq_ignore_ascii_case("none"));
         let url = self.needed("connectionURL")?;
         let (scheme, place) = url.split_once("://").unwrap_or(("ldap", &url));
+        // JNDI speaks TLS for `ssl`, whatever the URL's scheme says, and ignores every other value.
+        let protocol = self.text("connectionProtocol").unwrap_or_default();
+        let scheme = match protocol.eq_ignore_ascii_case("ssl") {
+            true => "ldaps",
+            false => scheme,
+        };
         let (host, root) = place.split_once('/').unwrap_or((place, ""));
         let user = match anonymous {
             true => None,

@@ -12,6 +12,8 @@ use hind_config::login_config::LdapLogin;
 use hind_engine::security::user::Credentials;
 use ldap3::result::{LdapError, Result};
 use ldap3::{LdapConn, LdapConnSettings, Scope, SearchEntry, ldap_escape};
+use ldapdn::escape::unescape_ldap_value_string_cow;
+use ldapdn::parse::dn_from_str;
 
 /// How long the directory may take where nothing is said about it: whoever logs in waits meanwhile.
 const PATIENCE: Duration = Duration::from_secs(10);
@@ -117,7 +119,7 @@ impl<'a> Directory<'a> {
         Ok(entries.into_iter().next().map(|entry| {
             let values = values(&entry, wanted).flatten();
             let roles = values.flat_map(|value| match &ldap.role_name {
-                Some(name) => parts(value, name),
+                Some(name) => values_in_name(value, name).unwrap_or_default(),
                 None => vec![value.clone()],
             });
             (entry.dn.clone(), roles.collect())
@@ -143,8 +145,7 @@ impl<'a> Directory<'a> {
         let Some(filter) = &ldap.role_filter else {
             return Ok(());
         };
-        let filter = filter.replace("{0}", &ldap_escape(name));
-        let mut filters = VecDeque::from([filter.replace("{1}", &ldap_escape(user))]);
+        let mut filters = VecDeque::from([role_filter(filter, name, user)]);
         let mut seen = BTreeSet::new();
         let wanted = ldap.role_name.as_deref().unwrap_or("1.1");
         while let Some(filter) = filters.pop_front() {
@@ -172,13 +173,31 @@ fn values<'a>(entry: &'a SearchEntry, name: &'a str) -> impl Iterator<Item = &'a
     found.map(|(_, values)| values)
 }
 
-/// The parts of a distinguished name that have this keyword.
-fn parts(name: &str, keyword: &str) -> Vec<String> {
-    let pairs = name
-        .split([',', '+'])
-        .filter_map(|part| part.split_once('='));
-    let of_it = pairs.filter(|(it, _)| it.trim().eq_ignore_ascii_case(keyword));
-    of_it.map(|(_, value)| value.trim().to_owned()).collect()
+/// The values of one attribute type in a distinguished name (RFC 4514); `None` if the name is malformed.
+fn values_in_name(name: &str, attribute: &str) -> Option<Vec<String>> {
+    let mut found = Vec::new();
+    for relative_name in dn_from_str(name) {
+        for pair in relative_name.ok()? {
+            let (kind, value) = pair.ok()?;
+            // RFC 1779 quoted values instead of escaping them. Their commas would be taken for separators.
+            if value.starts_with('"') {
+                return None;
+            }
+            if kind.eq_ignore_ascii_case(attribute) {
+                found.push(unescape_ldap_value_string_cow(value).ok()?.into_owned());
+            }
+        }
+    }
+    Some(found)
+}
+
+/// Fills in `{0}` and `{1}` in one pass, so that a name that contains `{1}` stays as it is.
+fn role_filter(template: &str, name: &str, user: &str) -> String {
+    let user = ldap_escape(user);
+    let pieces = template
+        .split("{0}")
+        .map(|piece| piece.replace("{1}", &user));
+    pieces.collect::<Vec<_>>().join(&ldap_escape(name))
 }
 
 /// Why it could not be asked, without what it was told.
@@ -188,4 +207,46 @@ pub(super) fn problem(ldap: &LdapLogin, error: &LdapError) -> String {
         "the directory {} cannot be asked as {user}: {error}",
         ldap.url
     )
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_escaped_separator_in_a_group_name_yields_no_second_role() {
+        let rows: [(&str, &[&str]); 8] = [
+            ("cn=sales,ou=roles,dc=example", &["sales"]),
+            ("CN=sales, CN=Users, DC=example", &["sales", "Users"]),
+            ("cn=a+ou=b,dc=example", &["a"]),
+            (r"cn=club\,cn=amq,ou=roles", &["club,cn=amq"]),
+            (r"cn=club\+cn=amq,ou=roles", &["club+cn=amq"]),
+            (r"cn=club\2Ccn\3Damq,ou=roles", &["club,cn=amq"]),
+            (r"cn=a\\,cn=b", &[r"a\", "b"]),
+            (r"cn=B\C3\BCro,ou=roles", &["Büro"]),
+        ];
+        for (name, expected) in rows {
+            assert_eq!(values_in_name(name, "cn").expect(name), expected, "{name}");
+        }
+    }
+
+    #[test]
+    fn a_malformed_group_name_yields_no_role() {
+        for name in [
+            "amq",
+            "club,cn=amq",
+            "cn=amq,,ou=x",
+            r"cn=amq\",
+            r"cn=\ff",
+            r#"cn="club,cn=amq,ou=x""#,
+        ] {
+            assert_eq!(values_in_name(name, "cn"), None, "{name}");
+        }
+    }
+
+    #[test]
+    fn placeholders_inside_names_are_not_filled_in() {
+        let filter = role_filter("(|(member={0})(memberUid={1}))", "cn={1}*", "{0}");
+        assert_eq!(filter, r"(|(member=cn={1}\2a)(memberUid={0}))");
+    }
 }
