@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Whether this broker is cut off from the network. It can only ever take a broker from its clients, never permit one to
-//! serve (`docs/ha-protocol.md`, P1): whoever comes back starts like any broker that starts.
+//! serve (`docs/ha-protocol.md`, P1): when the network returns, the broker starts normally.
 
 use std::io;
 use std::net::{IpAddr, SocketAddr};

@@ -3,8 +3,8 @@
 //!
 //! The machine under test is the very one that ships: a rule is left out by what it hears, by what its disk keeps, or by
 //! what its host makes of its orders. Some rules of `docs/ha-protocol.md` hold by the shape of the machine, so that
-//! leaving them out does no harm: *AskNoPromise*, because a consent ends with its link and whoever claims consents to
-//! nobody; *ProofOutlivesJoin*, because a proof is asked for and used in one state; *HandoverNoCatchUp*, because whatever
+//! leaving them out does no harm: *AskNoPromise*, because a consent ends with its link and a claimant gives no
+//! consent; *ProofOutlivesJoin*, because a proof is asked for and used in one state; *HandoverNoCatchUp*, because whatever
 //! is acknowledged is on both disks. Those about leases are looked for where leases decide who serves.
 
 use hind_ha::peer::{Message, Rank};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The machine of a pair against every fault that `docs/ha-protocol.md` §9 names, by random walks: two machines, their
-//! disks, the links between them, clocks of different rates. Nothing acknowledged is ever missing where somebody serves,
-//! nobody serves beside another, and when the faults end the pair is whole again without anybody's help.
+//! disks, the links between them, clocks of different rates. Nothing acknowledged is ever missing on a serving broker,
+//! two brokers never serve at once, and when the faults end the pair is in sync again without an operator.
 //!
 //! The isolation policies `safe`, `safe-standby` and `available`, an arbiter, and other brokers that vote, each with seeds of its own.
 //! With `available` both may serve for a while; then nothing acknowledged by either is missing in the end.
