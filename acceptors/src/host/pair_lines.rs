@@ -2,6 +2,7 @@
 //! What the log says about a pair: the ids and, where they fit, the words of the Java broker.
 
 use hind_engine::merge::Taken;
+use hind_engine::storage::Level;
 use hind_ha::pair::Turning;
 
 use super::lines::Line;
@@ -25,6 +26,7 @@ pub fn lines(turning: &Turning, version: &str, node_id: &str) -> Vec<Line> {
         ]
         .map(Line::server_info)
         .into(),
+        Turning::Level(level) => info(&pair_level(*level)),
         Turning::ReplicaLost { orderly: true } => {
             warn("AMQ222091: The backup node has been shut-down, replication will now stop")
         }
@@ -131,6 +133,19 @@ fn with_arbiter(turning: &Turning) -> Line {
         )),
         _ => Line::server_info("acknowledging again".to_owned()),
     }
+}
+
+fn pair_level(level: Level) -> String {
+    if level == Level::HIGHEST {
+        return format!(
+            "Both brokers support format level {level}: the pair now works at that level."
+        );
+    }
+    format!(
+        "The pair works at format level {level}, because the other broker does not support level {}. Upgrade it to use \
+         what that level adds.",
+        Level::HIGHEST
+    )
 }
 
 fn dropped(directory: &str) -> String {

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use hind_ha::peer::codec::{ANSWER, is_welcome};
+use hind_ha::peer::codec::{ANSWER, is_welcome, other_version};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::Instant;
 
@@ -62,7 +62,13 @@ async fn connect(peers: &Peers, address: &str) -> Option<(Socket, Option<bool>)>
     socket.flush().await.ok()?;
     let mut answer = [0; ANSWER];
     let welcome = match socket.read_exact(&mut answer).await {
-        Ok(_) => Some(is_welcome(&answer).ok()?),
+        Ok(_) => match other_version(&answer) {
+            Some(version) => {
+                peers.warn_of_version(address, version);
+                None
+            }
+            None => Some(is_welcome(&answer).ok()?),
+        },
         Err(_) => None,
     };
     Some((socket, welcome))

@@ -12,7 +12,7 @@ use std::time::Duration;
 
 use bytes::BytesMut;
 use hind_ha::input::Input;
-use hind_ha::peer::codec::{Greeting, answer};
+use hind_ha::peer::codec::{Greeting, VERSION, answer, other_version};
 use hind_ha::peer::{LinkId, Loss, PeerEvent, PeerRequest};
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -152,6 +152,15 @@ impl Peers {
     pub async fn admit(self: Arc<Self>, mut socket: Socket, mut read: BytesMut) {
         let greeting = tokio::time::timeout(PATIENCE, greeting(&mut socket, &mut read)).await;
         let Ok(Some(greeting)) = greeting else {
+            if let Some(version) = other_version(&read) {
+                let address = socket.tcp().peer_addr();
+                let address = address.map_or("an unknown address".to_owned(), |it| it.to_string());
+                self.warn_of_version(&address, version);
+                // The answer carries this broker's version, so that the other one can log the mismatch too.
+                if socket.write_all(&answer(false)).await.is_ok() {
+                    let _ = socket.flush().await;
+                }
+            }
             return;
         };
         let Some(options) = &self.options else {
@@ -172,6 +181,16 @@ impl Peers {
         };
         if answering().await.is_ok() && welcome {
             self.serve(socket, read).await;
+        }
+    }
+
+    fn warn_of_version(&self, address: &str, version: u32) {
+        if self.quota.admits("", "version", 1).is_some() {
+            Line::server_warn(format!(
+                "The broker at {address} uses version {version} of the replication protocol, this broker version {VERSION}. \
+                 They cannot form a pair; run compatible releases of Hind on both."
+            ))
+            .say();
         }
     }
 

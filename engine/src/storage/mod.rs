@@ -6,6 +6,7 @@ pub mod history;
 mod journal;
 pub mod large_message;
 pub mod layout;
+mod level;
 pub mod page;
 mod pieces;
 pub mod record;
@@ -15,6 +16,7 @@ mod settings;
 pub use journal::{
     Content, Damage, Footprint, Foreign, Liveness, Recovered, Replay, Storage, Stretch, Visitor,
 };
+pub use level::Level;
 pub use settings::JournalSettings;
 
 use std::fmt;

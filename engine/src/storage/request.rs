@@ -12,6 +12,13 @@ use crate::id::{LargeId, PageId};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Segment(pub u64);
 
+impl Segment {
+    /// The name of its file in the journal directory.
+    pub fn file_name(self) -> String {
+        format!("hind-data-{}.hjn", self.0)
+    }
+}
+
 /// A request to the disk. Requests are carried out in order; several batches may share one sync.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Request {

@@ -161,6 +161,7 @@ impl Pair {
         };
         active.progress = Progress::In;
         view.orders.push(Order::Tell(Turning::InSync));
+        self.report_level(view);
         self.fail_back_if_due(view);
     }
 

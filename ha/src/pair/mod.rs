@@ -23,6 +23,7 @@ mod beats;
 mod electorate;
 mod isolation;
 mod lease;
+mod level;
 mod meeting;
 mod order;
 mod passive;
@@ -33,7 +34,7 @@ mod topology;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
-use hind_engine::storage::{Branch, Position};
+use hind_engine::storage::{Branch, Level, Position};
 use hind_engine::time::Instant;
 
 use crate::identity::{Electorate, Mark, NodeId};
@@ -94,6 +95,8 @@ enum Then {
 struct Peer {
     beats: Beats,
     hello: Option<Hello>,
+    /// The highest format level that both ends support.
+    level: Level,
 }
 
 /// One half of a pair.
@@ -134,6 +137,8 @@ pub struct Pair {
     stopping: bool,
     /// What clients know of the pair.
     announced: Announced,
+    /// The level of the pair as the log last stated it.
+    reported_level: Level,
 }
 
 impl Pair {
@@ -158,6 +163,7 @@ impl Pair {
             lonely_until: None,
             refused: BTreeSet::new(),
             stopping: false,
+            reported_level: Level::HIGHEST,
         }
     }
 
@@ -224,6 +230,7 @@ impl Pair {
             PeerEvent::Probed { refused } => self.probed(link, refused, view),
             PeerEvent::Said(Message::Beat { nonce, lease }) => self.beat(link, nonce, lease, view),
             PeerEvent::Said(Message::Echo { nonce, lease }) => self.echoed(link, nonce, lease),
+            PeerEvent::Said(Message::Level(level)) => self.agree_on_level(link, level),
             PeerEvent::Said(message) if self.writing.is_some() => {
                 self.held.push_back((link, message));
             }
@@ -288,6 +295,7 @@ impl Pair {
                     *counted = true;
                     self.grant_first(view.now);
                     view.orders.push(Order::Tell(Turning::InSync));
+                    self.report_level(view);
                     if let Some(link) = self.partner {
                         say(link, Message::Counted, view);
                     }
@@ -407,8 +415,10 @@ impl Pair {
             Peer {
                 beats: Beats::new(view.now),
                 hello: None,
+                level: Level::FIRST,
             },
         );
+        say(link, Message::Level(Level::HIGHEST), view);
         let hello = self.hello(view);
         say(link, Message::Hello(hello), view);
     }
@@ -456,7 +466,8 @@ impl Pair {
             Message::HandOver { epoch } => self.handed_over(epoch, view),
             Message::Ask(rank) => self.asked(link, rank, view),
             Message::Consent { epoch } => self.consented(epoch, view),
-            Message::Hello(_)
+            Message::Level(_)
+            | Message::Hello(_)
             | Message::Records(_)
             | Message::Durable(_)
             | Message::File(..)

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use hind_engine::merge::{Tail, Taken};
-use hind_engine::storage::{Branch, Position};
+use hind_engine::storage::{Branch, Level, Position};
 use hind_engine::time::Instant;
 
 use crate::arbiter::Question;
@@ -96,6 +96,8 @@ pub enum Turning {
     Follows,
     /// The replica holds everything (AMQ221024), and may take over.
     InSync,
+    /// The pair works at this format level, the highest that both brokers support.
+    Level(Level),
     /// The replica is gone (AMQ222092, or AMQ222091 if it left in order): acknowledgements wait.
     ReplicaLost {
         /// It has said that it leaves.

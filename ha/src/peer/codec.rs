@@ -15,7 +15,7 @@ use hind_engine::id::{MessageId, PageId};
 use hind_engine::merge::{Progress, Tail};
 use hind_engine::storage::layout::{Reader, Sink};
 use hind_engine::storage::record::PagePlace;
-use hind_engine::storage::{Branch, Position};
+use hind_engine::storage::{Branch, Level, Position};
 
 use super::{FileMessage, Hello, Message, Rank, Said};
 use crate::identity::{BrokerId, Electorate, HistoryEntry, Mark, NodeId, list};
@@ -23,8 +23,12 @@ use crate::policy::IsolationPolicy;
 
 /// What a peer's connection begins with.
 pub const MAGIC: &[u8; 8] = b"HINDPEER";
-/// Brokers of different versions do not pair.
+/// The version of the greeting and the framing. Brokers of different versions do not pair; what may be sent within a
+/// version is decided by the [`Level`].
 pub const VERSION: u32 = 3;
+/// The upper half of the number in a `TAKEN` frame that carries a [`Message::Level`]. A broker of the first level closes
+/// the link on an unknown frame kind, but ignores `TAKEN` before `HELLO`. No byte count reaches this value.
+const LEVEL: u64 = 0xffff_ffff << 32;
 /// No frame is longer: records come in pieces far below it, unless one record is larger by itself.
 const FRAME_MAX: usize = (1 << 30) + (1 << 20);
 /// A user and a password that are longer are nobody's.
@@ -105,6 +109,12 @@ impl Greeting {
     }
 }
 
+/// The version in a greeting or an answer, if these bytes begin one of another version than [`VERSION`].
+pub fn other_version(bytes: &[u8]) -> Option<u32> {
+    let version = Reader(bytes.strip_prefix(MAGIC)?).u32()?;
+    (version != VERSION).then_some(version)
+}
+
 /// The answer to a greeting.
 pub fn answer(welcome: bool) -> Bytes {
     let mut out = BytesMut::new();
@@ -163,6 +173,7 @@ pub fn encode(message: &Message, out: &mut Vec<Bytes>) {
     frame.u32(0);
     let mut shared: &[Bytes] = &[];
     match message {
+        Message::Level(level) => number(kind::TAKEN, LEVEL | u64::from(level.0), &mut frame),
         Message::Hello(hello) => {
             frame.u8(kind::HELLO);
             encode_hello(hello, &mut frame);
@@ -274,7 +285,10 @@ fn message(mut from: Reader<'_>) -> Option<Message> {
             first: Position(from.u64()?),
         },
         kind::DURABLE => Message::Durable(Position(from.u64()?)),
-        kind::TAKEN => Message::Taken(from.u64()?),
+        kind::TAKEN => match from.u64()? {
+            number if number > LEVEL => Message::Level(Level(u32::try_from(number - LEVEL).ok()?)),
+            bytes => Message::Taken(bytes),
+        },
         kind::COUNTED_IN => Message::CountedIn { epoch: from.u64()? },
         kind::COUNTED => Message::Counted,
         kind::STEP_OUT => Message::StepOut,
@@ -417,6 +431,7 @@ mod tests {
             broker: BrokerId([4; 16]),
         };
         vec![
+            Message::Level(Level::HIGHEST),
             Message::Hello(hello),
             Message::Join { from: Position(1) },
             Message::JoinAt { first: Position(2) },

@@ -11,8 +11,8 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use hind_engine::merge::{Progress, Tail};
-use hind_engine::storage::Position;
 use hind_engine::storage::file::File;
+use hind_engine::storage::{Level, Position};
 
 use crate::identity::{BrokerId, Electorate, HistoryEntry, Mark, NodeId};
 use crate::policy::IsolationPolicy;
@@ -119,6 +119,9 @@ pub struct Rank {
 /// One message. `docs/ha-protocol.md`, §3.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Message {
+    /// The highest format level that the sender supports. It precedes the first [`Hello`] of a link; a broker of
+    /// [`Level::FIRST`] neither sends nor notices it.
+    Level(Level),
     /// Who I am.
     Hello(Hello),
     /// I have this log up to here and follow from there on.

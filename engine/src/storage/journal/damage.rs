@@ -6,8 +6,7 @@ use std::fmt;
 use super::super::Position;
 use super::super::request::Segment;
 
-/// A place of the log that cannot be read although it was on the disk: a fault of the disk or of somebody's hand. The
-/// broker does not start; an operator (or the replica) decides.
+/// A part of the journal that was synced and cannot be read.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Damage {
     /// The segment where reading stopped.
@@ -18,14 +17,23 @@ pub struct Damage {
     pub position: Position,
     /// What is wrong, for the operator.
     pub what: String,
+    /// The checksum holds but this build does not know the format. Such data is intact: it is never repaired or skipped.
+    pub is_newer: bool,
 }
 
 impl fmt::Display for Damage {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let state = match self.is_newer {
+            true => "has an unknown format",
+            false => "is damaged",
+        };
         write!(
             f,
-            "journal segment {} is damaged at byte {} (record {}): {}",
-            self.segment.0, self.offset, self.position.0, self.what
+            "journal file {} {state} at byte {} (record {}): {}",
+            self.segment.file_name(),
+            self.offset,
+            self.position.0,
+            self.what
         )
     }
 }

@@ -133,9 +133,7 @@ impl Replay {
             Found::Header(header) => self.enter(&header)?,
             Found::Nothing => self.without_header(segment, bytes)?,
             Found::Foreign => return Err(self.damaged(segment, 0, "not written by Hind")),
-            Found::Newer => {
-                return Err(self.damaged(segment, 0, "written by a newer version of Hind"));
-            }
+            Found::Newer => return Err(self.newer(segment, 0)),
         };
         if !enters {
             self.look_for_marks(segment, bytes, 0);
@@ -242,9 +240,8 @@ impl Replay {
             };
             let size = record_size(head.payload);
             if counts {
-                let record = record.filter(|record| head.suits(record)).ok_or_else(|| {
-                    self.damaged(segment, offset, "a record of a form that is not known")
-                })?;
+                let record = record.filter(|record| head.suits(record));
+                let record = record.ok_or_else(|| self.newer(segment, offset))?;
                 let held = Held {
                     record,
                     position: head.position,
@@ -348,6 +345,14 @@ impl Replay {
             offset: offset as u64,
             position: self.next,
             what: what.into(),
+            is_newer: false,
+        }
+    }
+
+    fn newer(&self, segment: Segment, offset: usize) -> Damage {
+        Damage {
+            is_newer: true,
+            ..self.damaged(segment, offset, "written by a newer version of Hind")
         }
     }
 
@@ -362,6 +367,7 @@ impl Replay {
                     offset: gap.offset as u64,
                     position: gap.position,
                     what,
+                    is_newer: false,
                 });
             }
             self.torn_bytes += gap.torn_bytes;

@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The format level: one number for everything on disk and between the brokers of a pair. FORMAT.md, "Levels".
+
+use std::fmt;
+
+/// A version of the journal, the pages, `node.state` and the replication stream.
+///
+/// A build reads every level up to [`Level::HIGHEST`] and refuses a higher one without changing it. A pair works at the
+/// highest level that both brokers support.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
+pub struct Level(pub u32);
+
+impl Level {
+    /// What release 0.1.0 writes. It is not stated in the data, nor announced to the peer.
+    pub const FIRST: Self = Self(1);
+    /// Adds the journal manifest, and the peer messages that repair a broker from its peer.
+    pub const REPAIR: Self = Self(2);
+    /// The highest level that this build reads and writes.
+    pub const HIGHEST: Self = Self::REPAIR;
+}
+
+impl fmt::Display for Level {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        self.0.fmt(f)
+    }
+}

@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The format level at which the two brokers of a pair work. `docs/ha-protocol.md`, §3.
+
+use hind_engine::storage::Level;
+
+use super::Pair;
+use super::order::{Order, Turning, View};
+use crate::peer::LinkId;
+
+impl Pair {
+    /// The highest level that this broker and the one at the other end of `link` both support. No message of a higher
+    /// level may be sent there.
+    pub fn level_of(&self, link: LinkId) -> Level {
+        self.links
+            .get(&link)
+            .map_or(Level::FIRST, |peer| peer.level)
+    }
+
+    pub(super) fn agree_on_level(&mut self, link: LinkId, theirs: Level) {
+        if let Some(peer) = self.links.get_mut(&link) {
+            peer.level = theirs.clamp(Level::FIRST, Level::HIGHEST);
+        }
+    }
+
+    /// Logs the pair's level if it is below this build's, or has risen.
+    pub(super) fn report_level(&mut self, view: &mut View<'_>) {
+        let Some(level) = self.partner.map(|link| self.level_of(link)) else {
+            return;
+        };
+        if std::mem::replace(&mut self.reported_level, level) != level {
+            view.orders.push(Order::Tell(Turning::Level(level)));
+        }
+    }
+}
