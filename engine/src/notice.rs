@@ -242,6 +242,13 @@ pub enum Notice {
         /// Bytes of a torn tail that were cut.
         torn: u64,
     },
+    /// Recovery has ignored records that a former holder of the store wrote too late.
+    LateTail {
+        /// Which records.
+        tail: crate::storage::LateTail,
+        /// The directory with a copy of them, or why there is none.
+        copy: Result<String, String>,
+    },
     /// The journal is damaged, or was written by something else: the broker does not start.
     Damaged(String),
     /// The disk failed: the broker stops.

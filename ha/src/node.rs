@@ -11,7 +11,7 @@ use hind_engine::notice::Notice;
 use hind_engine::settings::Settings as EngineSettings;
 use hind_engine::storage::record::BranchStart;
 use hind_engine::storage::request::{Completion, Request};
-use hind_engine::storage::{Branch, JournalSettings, Position, Storage};
+use hind_engine::storage::{Branch, JournalSettings, LateTail, Position, Storage};
 use hind_engine::time::{Instant, Now};
 
 use crate::activation::stage::Stage;
@@ -68,6 +68,8 @@ pub struct Node {
     pub(crate) store: Option<Store>,
     /// The other nodes of its cluster.
     pub(crate) members: Members,
+    /// Late tails that the disk is copying, in order.
+    pub(crate) late_tails: VecDeque<LateTail>,
 }
 
 /// Who has `node.state` written.
@@ -96,6 +98,7 @@ impl Node {
             half: settings.pair.clone().map(|pair| Half::new(Pair::new(pair))),
             store: settings.store.clone().map(Store::new),
             members: Members::default(),
+            late_tails: VecDeque::new(),
             settings,
             seed,
         }
@@ -398,6 +401,7 @@ impl Node {
                 self.tail_read(&content, effects);
             }
             Completion::SetAside(directory) => self.tail_copied(directory, effects),
+            Completion::CopiedAside(copy) => self.late_tail_copied(copy, effects),
             Completion::Cut => self.tail_cut(effects),
             Completion::Dropped => {}
             Completion::Segment(segment, content) => self.replay(segment, content, effects),

@@ -8,6 +8,7 @@ use std::time::Duration;
 use hind_engine::address::routing_type::RoutingType;
 use hind_engine::audit::AuditLogger;
 use hind_engine::notice::Notice;
+use hind_engine::storage::LateTail;
 use hind_ha::input::DiskUsage;
 
 use super::limit_lines;
@@ -379,6 +380,7 @@ impl Announcer {
                     format!("; {torn} bytes of an unfinished write at its end were cut")
                 }
             )),
+            Notice::LateTail { tail, copy } => late_tail(&tail, copy),
             Notice::Damaged(why) => Line::server_error(format!(
                 "AMQ224000: Failure in initialisation: the journal cannot be used: {why}"
             )),
@@ -389,6 +391,24 @@ impl Announcer {
             other => Line::server_info(format!("{other:?}")),
         }
     }
+}
+
+fn late_tail(tail: &LateTail, copy: Result<String, String>) -> Line {
+    let files: Vec<_> = tail.segments.iter().map(|it| it.file_name()).collect();
+    let copy = match copy {
+        Ok(directory) => format!(
+            "A copy is in {directory} beside the journal directory; delete it when you no longer need it."
+        ),
+        Err(error) => format!("No copy could be kept: {error}."),
+    };
+    Line::server_warn(format!(
+        "Late tail in {}: records {} to {} of epoch {} were written after another broker had taken over the journal, \
+         and are not applied. {copy}",
+        files.join(", "),
+        tail.first.0,
+        tail.last.0,
+        tail.branch.epoch
+    ))
 }
 
 /// Whether another tenth of a journal long enough to wait for has been read.

@@ -75,6 +75,7 @@ impl Broker {
                 Request::ReadSegment(_)
                 | Request::Release(_)
                 | Request::SetAside { .. }
+                | Request::CopyAside(_)
                 | Request::DropAside(_)
                 | Request::Cut { .. }
                 | Request::Page(_)

@@ -47,6 +47,9 @@ pub enum Request {
         /// number above all there are.
         directory: String,
     },
+    /// Copy exactly these segments into a new `oldreplica.N`, as [`Request::SetAside`] does. A failure stops nothing.
+    /// Answered by [`Completion::CopiedAside`].
+    CopyAside(Vec<Segment>),
     /// Delete a directory that was set aside. Answered by [`Completion::Dropped`], also if it was not there.
     DropAside(String),
     /// The log ends here, for good: the segment's file is cut off at this byte, or deleted if that is its first, and all
@@ -203,6 +206,8 @@ pub enum Completion {
     Synced,
     /// The segments have been copied into this directory, and are synced there with its name.
     SetAside(String),
+    /// The directory into which the segments have been copied and synced, or why they have not.
+    CopiedAside(Result<String, String>),
     /// A directory that was set aside is gone.
     Dropped,
     /// The log has been cut, and that is synced.

@@ -21,6 +21,7 @@ pub fn answer(request: Request) -> Option<Completion> {
         Request::Large(_) => return None,
         Request::Page(_)
         | Request::SetAside { .. }
+        | Request::CopyAside(_)
         | Request::DropAside(_)
         | Request::Cut { .. } => {
             unreachable!("nothing pages, and nobody follows: {request:?}")

@@ -117,6 +117,7 @@ impl Node {
                     records: recovered.records,
                     torn: recovered.torn_bytes,
                 });
+                self.copy_late_tails(recovered.late, effects);
                 self.activation = Stage::Syncing;
                 effects.disk.push(Request::SyncAll);
             }

@@ -167,6 +167,7 @@ impl Disk {
                 Request::SetAside { from, directory } => {
                     done.push(self.set_aside(from, &directory)?);
                 }
+                Request::CopyAside(segments) => done.push(self.copy_aside(&segments)),
                 Request::DropAside(name) => done.push(self.drop_aside(&name)?),
                 Request::Cut { segment, offset } => done.push(self.cut(segment, offset)?),
                 Request::Page(_) | Request::Large(_) => {

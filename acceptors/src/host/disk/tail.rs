@@ -3,7 +3,7 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 
 use hind_engine::storage::request::{Completion, Segment};
 
@@ -14,10 +14,12 @@ const UNFINISHED: &str = ".new";
 
 impl Disk {
     /// Where copies are put: beside the journal's directory.
-    fn beside(&self) -> &Path {
+    fn beside(&self) -> PathBuf {
         match self.path.parent() {
-            Some(parent) if !parent.as_os_str().is_empty() => parent,
-            _ => Path::new("."),
+            // The path of a shared store leads through its fence directory.
+            _ if self.path.ends_with("..") => self.path.join(".."),
+            Some(parent) if !parent.as_os_str().is_empty() => parent.to_owned(),
+            _ => PathBuf::from("."),
         }
     }
 
@@ -38,14 +40,29 @@ impl Disk {
     /// Copies the segments from this one on to `<stem>.<n>` beside the journal's directory. The name is there only with
     /// everything in it.
     pub(super) fn set_aside(&mut self, from: Segment, stem: &str) -> Result<Completion, Fault> {
-        let beside = self.beside();
+        let mut segments = self.segments()?;
+        segments.retain(|segment| *segment >= from);
+        self.copy(&segments, stem).map(Completion::SetAside)
+    }
+
+    /// Copies these segments to `oldreplica.<n>`. A failure stops nothing, and its partial copy does not keep the space.
+    pub(super) fn copy_aside(&self, segments: &[Segment]) -> Completion {
+        const STEM: &str = "oldreplica";
+        Completion::CopiedAside(self.copy(segments, STEM).map_err(|fault| {
+            let _ = next_number(&self.beside(), STEM);
+            fault.to_string()
+        }))
+    }
+
+    fn copy(&self, segments: &[Segment], stem: &str) -> Result<String, Fault> {
+        let beside = &self.beside();
         let name = format!(
             "{stem}.{}",
             next_number(beside, stem).during("list", beside)?
         );
         let unfinished = beside.join(format!("{name}{UNFINISHED}"));
         fs::create_dir(&unfinished).during("create", &unfinished)?;
-        for segment in self.segments()?.into_iter().filter(|it| *it >= from) {
+        for &segment in segments {
             let copy = unfinished.join(segment_name(segment));
             fs::copy(self.segment_path(segment), &copy).during("copy to", &copy)?;
             sync(&copy)?;
@@ -53,7 +70,7 @@ impl Disk {
         sync(&unfinished)?;
         fs::rename(&unfinished, beside.join(&name)).during("rename", &unfinished)?;
         sync(beside)?;
-        Ok(Completion::SetAside(name))
+        Ok(name)
     }
 
     /// Ends the log at this byte. Whenever the process dies over it, what is left is a log that ends there or later: the

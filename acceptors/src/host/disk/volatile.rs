@@ -39,6 +39,9 @@ impl VolatileDisk {
             ))),
             Request::SyncAll => Some(Completion::Synced),
             Request::SetAside { directory, .. } => Some(Completion::SetAside(directory)),
+            Request::CopyAside(_) => Some(Completion::CopiedAside(Err(
+                "persistence is off".to_owned()
+            ))),
             Request::DropAside(_) => Some(Completion::Dropped),
             Request::Cut { .. } => Some(Completion::Cut),
             Request::Page(_) | Request::Large(_) => {

@@ -337,6 +337,7 @@ impl Disk {
                 Completion::Synced
             }
             Request::SetAside { from, directory } => self.set_aside(from, &directory),
+            Request::CopyAside(segments) => self.copy_aside(&segments),
             Request::DropAside(name) => {
                 self.aside.remove(&name);
                 Completion::Dropped

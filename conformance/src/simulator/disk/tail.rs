@@ -7,13 +7,23 @@ use super::Disk;
 
 impl Disk {
     pub(super) fn set_aside(&mut self, from: Segment, stem: &str) -> Completion {
+        Completion::SetAside(self.copy(stem, |segment| *segment >= from))
+    }
+
+    pub(super) fn copy_aside(&mut self, segments: &[Segment]) -> Completion {
+        let name = self.copy("oldreplica", |segment| segments.contains(segment));
+        Completion::CopiedAside(Ok(name))
+    }
+
+    fn copy(&mut self, stem: &str, is_wanted: impl Fn(&Segment) -> bool) -> String {
         let number = |name: &String| name.strip_prefix(stem)?.strip_prefix('.')?.parse().ok();
         let last: u64 = self.aside.keys().filter_map(number).max().unwrap_or(0);
         let name = format!("{stem}.{}", last + 1);
-        let mut copy = self.files.clone().split_off(&from);
+        let mut copy = self.files.clone();
+        copy.retain(|segment, _| is_wanted(segment));
         copy.values_mut().for_each(super::File::sync);
         self.aside.insert(name.clone(), copy);
-        Completion::SetAside(name)
+        name
     }
 
     /// Ends the log at this byte; an error says that there is no such place.

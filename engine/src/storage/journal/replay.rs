@@ -11,6 +11,7 @@ use super::content::{Content, Verified};
 use super::damage::Damage;
 use super::head::{ALIGNMENT, Head, generation, record_size};
 use super::header::{Found, HEADER, Header};
+use super::held::{Held, HeldUnits, LateTail};
 use super::liveness::Liveness;
 
 /// Where recovered records go, in log order and by whole units.
@@ -18,8 +19,8 @@ pub type Visitor<'a> = dyn FnMut(&mut Liveness, Position, Record) + 'a;
 
 /// Reads the segments of a log, oldest first, and hands out what is whole.
 ///
-/// *Invariants*: positions handed out ascend by one; a unit is handed out only when its last record has been read; no
-/// bytes whatever make it panic.
+/// *Invariants*: positions handed out ascend by one; a unit is handed out only when its last record has been read and
+/// no later segment can replace it; no bytes whatever make it panic.
 #[derive(Debug)]
 pub struct Replay {
     to_read: VecDeque<Segment>,
@@ -28,7 +29,10 @@ pub struct Replay {
     /// The position that the next record must have; 0 = no header has been read.
     next: Position,
     branch: Option<Branch>,
-    unit: Unit,
+    /// Records of a unit whose end has not been read.
+    unit: Vec<Held>,
+    held: HeldUnits,
+    late: Vec<LateTail>,
     gap: Option<Gap>,
     /// Segments that no record was read from.
     stale: Vec<(Segment, u64)>,
@@ -36,22 +40,6 @@ pub struct Replay {
     records: u64,
     torn_bytes: u64,
     highest_epoch: u64,
-}
-
-/// Records read of a unit whose end has not been read.
-#[derive(Debug, Default)]
-struct Unit {
-    records: Vec<Held>,
-    /// The branch before the first of them.
-    branch: Option<Branch>,
-}
-
-#[derive(Debug)]
-struct Held {
-    record: Record,
-    position: Position,
-    segment: Segment,
-    size: u64,
 }
 
 /// Where reading stopped.
@@ -79,6 +67,8 @@ pub struct Recovered {
     pub branch: Option<Branch>,
     /// The highest epoch that anything readable speaks of, also what was cut: the next one has to be above it.
     pub highest_epoch: u64,
+    /// Records of an older epoch that were written too late, and were not handed out.
+    pub late: Vec<LateTail>,
 }
 
 /// What [`Storage`] goes on from.
@@ -103,7 +93,9 @@ impl Replay {
             live: Liveness::default(),
             next: Position(0),
             branch: None,
-            unit: Unit::default(),
+            unit: Vec::new(),
+            held: HeldUnits::default(),
+            late: Vec::new(),
             gap: None,
             stale: Vec::new(),
             whole_from: Position(0),
@@ -118,19 +110,37 @@ impl Replay {
         self.to_read.front().copied()
     }
 
-    /// Reads the whole content of the next segment and hands out the units that end in it.
+    /// Reads the whole content of the next segment. Its units are handed out once a later header shows that they are no
+    /// late tail, and at the latest with the last segment or an error.
     pub fn segment(
+        &mut self,
+        segment: Segment,
+        content: Content,
+        out: &mut Visitor<'_>,
+    ) -> Result<(), Damage> {
+        assert_eq!(self.to_read.pop_front(), Some(segment), "segments in order");
+        let read = self.read_segment(segment, content, out);
+        if read.is_err() || self.to_read.is_empty() {
+            self.hand_out_all(out);
+        }
+        read
+    }
+
+    fn read_segment(
         &mut self,
         segment: Segment,
         mut content: Content,
         out: &mut Visitor<'_>,
     ) -> Result<(), Damage> {
-        assert_eq!(self.to_read.pop_front(), Some(segment), "segments in order");
         let records = std::mem::take(&mut content.records);
         let bytes = &*content;
         let file_size = bytes.len() as u64;
         let enters = match Header::find(bytes, segment) {
-            Found::Header(header) => self.enter(&header)?,
+            Found::Header(header) if self.is_superseded(header.branch) => {
+                self.add_late_segment(segment, &records);
+                false
+            }
+            Found::Header(header) => self.enter(&header, out)?,
             Found::Nothing => self.without_header(segment, bytes)?,
             Found::Foreign => return Err(self.damaged(segment, 0, "not written by Hind")),
             Found::Newer => return Err(self.newer(segment, 0)),
@@ -153,23 +163,29 @@ impl Replay {
         Ok(())
     }
 
+    /// Whether the log has reached a higher epoch. A header or note of such an epoch is late, or was left in a recycled
+    /// file by a run whose use of the same number was lost with its directory entry.
+    fn is_superseded(&self, branch: Branch) -> bool {
+        self.branch.is_some_and(|own| branch.epoch < own.epoch)
+    }
+
     /// Whether the log goes on in the segment of this header.
-    fn enter(&mut self, header: &Header) -> Result<bool, Damage> {
+    fn enter(&mut self, header: &Header, out: &mut Visitor<'_>) -> Result<bool, Damage> {
         self.highest_epoch = self.highest_epoch.max(header.branch.epoch);
         if self.next.0 == 0 {
             self.next = header.first;
             self.branch = Some(header.branch);
             return Ok(true);
         }
-        if self
-            .branch
-            .is_some_and(|own| header.branch.epoch < own.epoch)
-        {
-            // Left in a recycled file by a run whose use of the same number was lost with its directory entry.
-            return Ok(false);
-        }
+        let last_read = Position(self.next.0 - 1);
         self.cut_unit(header);
+        if header.first < self.next {
+            self.cut_late_tail(header, last_read);
+        }
         if header.first == self.next {
+            while let Some(held) = self.held.pop_settled(header.segment, header.synced) {
+                self.hand_out(held, out);
+            }
             self.torn_bytes += self.gap.take().map_or(0, |gap| gap.torn_bytes);
             return Ok(true);
         }
@@ -185,9 +201,63 @@ impl Replay {
         Ok(false)
     }
 
+    /// Drops the records from the header's first position on, if it is the first header of a run in a higher epoch: that
+    /// run's recovery did not find them.
+    fn cut_late_tail(&mut self, header: &Header, last: Position) {
+        let Some(branch) = self.branch else { return };
+        let begins_run = header.synced.0 == header.first.0 - 1;
+        if !begins_run || header.branch.epoch <= branch.epoch {
+            return;
+        }
+        let Some(first) = self.held.cut(header.first) else {
+            return;
+        };
+        self.unit.clear();
+        self.gap = None;
+        self.next = first.position;
+        self.branch = first.before;
+        self.whole_from = self.whole_from.min(header.synced);
+        self.stale.extend(self.live.disown_after(first.segment));
+        let stale = self.stale.iter().map(|(segment, _)| *segment);
+        let later = stale.filter(|segment| *segment > first.segment);
+        self.add_late(LateTail {
+            branch,
+            first: first.position,
+            last,
+            segments: later.chain([first.segment]).collect(),
+        });
+    }
+
+    fn add_late_segment(&mut self, segment: Segment, records: &[Verified]) {
+        let heads = records.iter().map(|record| &record.head);
+        let mut heads = heads.filter(|head| head.kind != kind::SYNCED);
+        if let Some(first) = heads.next() {
+            let last = heads.next_back().unwrap_or(first);
+            self.add_late(LateTail {
+                branch: last.branch,
+                first: first.position,
+                last: last.position,
+                segments: vec![segment],
+            });
+        }
+    }
+
+    /// Keeps one tail for each epoch.
+    fn add_late(&mut self, mut tail: LateTail) {
+        if let Some(index) = self.late.iter().position(|it| it.branch == tail.branch) {
+            let known = self.late.remove(index);
+            tail.first = tail.first.min(known.first);
+            tail.last = tail.last.max(known.last);
+            tail.segments.extend(known.segments);
+        }
+        tail.segments.sort_unstable();
+        tail.segments.dedup();
+        self.late.push(tail);
+    }
+
     /// Drops the open unit if the header shows that an earlier recovery had found it not whole.
     fn cut_unit(&mut self, header: &Header) {
-        let Some(first) = self.unit.records.first().map(|held| held.position) else {
+        let Some(first) = self.unit.first().map(|held| held.position) else {
             return;
         };
         // A later run begins behind what it recovered and says so: the unit was not of it.
@@ -247,6 +317,8 @@ impl Replay {
                     position: head.position,
                     segment,
                     size: size as u64,
+                    before: self.branch,
+                    begins_unit: self.unit.is_empty(),
                 };
                 self.accept(&head, held, out);
             } else if let Some(Record::Synced(note)) = record {
@@ -267,41 +339,45 @@ impl Replay {
     }
 
     fn accept(&mut self, head: &Head, held: Held, out: &mut Visitor<'_>) {
-        if self.unit.records.is_empty() {
-            self.unit.branch = self.branch;
-        }
         self.branch = Some(head.branch);
         self.highest_epoch = self.highest_epoch.max(head.branch.epoch);
         self.next = self.next.next();
         if head.more {
-            self.unit.records.push(held);
+            self.unit.push(held);
             return;
         }
-        let Self {
-            unit,
-            live,
-            records,
-            ..
-        } = self;
-        for held in unit.records.drain(..).chain([held]) {
-            if let Some(key) = held.record.key() {
-                live.settle(key, held.segment, held.size);
-            }
-            *records += 1;
-            out(live, held.position, held.record);
+        for held in self.unit.drain(..).chain([held]) {
+            self.held.push(held);
         }
+        if self.to_read.is_empty() {
+            self.hand_out_all(out);
+        }
+    }
+
+    fn hand_out_all(&mut self, out: &mut Visitor<'_>) {
+        while let Some(held) = self.held.pop() {
+            self.hand_out(held, out);
+        }
+    }
+
+    fn hand_out(&mut self, held: Held, out: &mut Visitor<'_>) {
+        if let Some(key) = held.record.key() {
+            self.live.settle(key, held.segment, held.size);
+        }
+        self.records += 1;
+        out(&mut self.live, held.position, held.record);
     }
 
     /// Forgets the records of a unit that is not whole.
     fn drop_unit(&mut self) {
-        if let Some(first) = self.unit.records.first() {
+        if let Some(first) = self.unit.first() {
             self.next = first.position;
-            self.branch = self.unit.branch;
-            self.torn_bytes += self.unit.records.iter().map(|held| held.size).sum::<u64>();
+            self.branch = first.before;
+            self.torn_bytes += self.unit.iter().map(|held| held.size).sum::<u64>();
             // What was begun after its first record holds nothing else, and would mislead a later recovery once
             // the segment of that record is gone.
             self.stale.extend(self.live.disown_after(first.segment));
-            self.unit.records.clear();
+            self.unit.clear();
         }
     }
 
@@ -313,6 +389,9 @@ impl Replay {
             let Some(head) = Head::peek(bytes, offset, generation) else {
                 continue;
             };
+            if self.is_superseded(head.branch) {
+                continue;
+            }
             if (kind::BRANCH..=kind::PAGE_PURGED).contains(&head.kind) {
                 torn_to = torn_to.max(offset + record_size(head.payload));
             }
@@ -379,6 +458,7 @@ impl Replay {
             last: Position(self.next.0.saturating_sub(1)),
             branch: self.branch,
             highest_epoch: self.highest_epoch,
+            late: self.late,
         };
         storage.resume(Tail {
             last: recovered.last,

@@ -9,6 +9,7 @@ mod crash;
 mod damage;
 mod disk;
 mod heuristic;
+mod late_tail;
 mod model;
 mod mutation;
 mod pair;

@@ -221,6 +221,11 @@ impl Broker {
                 self.tails.push(name.clone());
                 Completion::SetAside(name)
             }
+            Request::CopyAside(_) => {
+                let name = format!("oldreplica.{}", self.tails.len() + 1);
+                self.tails.push(name.clone());
+                Completion::CopiedAside(Ok(name))
+            }
             Request::DropAside(name) => {
                 self.tails.retain(|it| *it != name);
                 Completion::Dropped

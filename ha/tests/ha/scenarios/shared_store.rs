@@ -5,6 +5,9 @@ use std::sync::Arc;
 
 use hind_engine::address::routing_type::RoutingType::Anycast;
 use hind_engine::id::ConnectionId;
+use hind_engine::notice::Notice;
+use hind_engine::random::Random;
+use hind_engine::storage::request::Batch;
 use hind_ha::Settings;
 use hind_ha::effect::Door;
 use hind_ha::input::{Input, Operation};
@@ -139,9 +142,101 @@ impl Pair {
         self.carry_out(side);
     }
 
+    /// The fault "lost lock": the other side takes the lock while this one still runs. Returns the batches that this
+    /// side had handed to its disk and that the other has not read. The fence reports none of them as stored.
+    fn lose_lock(&mut self, side: usize) -> Vec<Batch> {
+        let late = std::mem::take(&mut self.brokers[side].waiting);
+        self.kill(side);
+        self.look(1 - side);
+        let lost = StoreEvent::Lost("the lease has run out".to_owned());
+        self.brokers[side].input(Input::Store(lost));
+        late
+    }
+
     fn serves(&self) -> [bool; 2] {
         [PRIMARY, BACKUP].map(|side| self.up[side] && self.brokers[side].node.activation().serves())
     }
+}
+
+/// Writes batches into the files that `broker` sees, without its knowledge.
+fn write_late(broker: &mut Broker, batches: &[Batch]) {
+    for write in batches.iter().flat_map(|batch| &batch.writes) {
+        // The fence stops the creation of a file; a released one has been deleted.
+        if let Some(file) = broker.files.get_mut(&write.segment) {
+            let bytes = write.pieces.concat();
+            file[write.offset as usize..][..bytes.len()].copy_from_slice(&bytes);
+        }
+    }
+}
+
+fn send_all(broker: &mut Broker, queue: &str, count: u64) {
+    for _ in 0..count {
+        let mut message = message(queue, "body");
+        message.durable = true;
+        broker.send(1, message, Some(Anycast));
+    }
+}
+
+fn late_tails(broker: &Broker) -> usize {
+    let is_late = |notice: &&Notice| matches!(notice, Notice::LateTail { copy: Ok(_), .. });
+    broker.notices.iter().filter(is_late).count()
+}
+
+#[test]
+fn a_late_tail_is_not_applied_and_is_set_aside_once() {
+    let mut pair = Pair::serving(false);
+    pair.brokers[PRIMARY].connect(1, "client");
+    send_all(&mut pair.brokers[PRIMARY], "work", 2);
+    pair.brokers[PRIMARY].hold_disk = true;
+    send_all(&mut pair.brokers[PRIMARY], "work", 5);
+    let late = pair.lose_lock(PRIMARY);
+    pair.brokers[BACKUP].connect(1, "client");
+    send_all(&mut pair.brokers[BACKUP], "work", 1);
+    write_late(&mut pair.brokers[BACKUP], &late);
+    for warnings in [1, 0] {
+        pair.kill(BACKUP);
+        pair.start(BACKUP);
+        // The test's disk is the backup's copy.
+        pair.brokers[PRIMARY].state = None;
+        pair.look(BACKUP);
+        let backup = &pair.brokers[BACKUP];
+        assert_eq!(backup.queue_len("work"), Some(3));
+        assert_eq!(late_tails(backup), warnings);
+        assert_eq!(backup.tails, ["oldreplica.1"]);
+    }
+}
+
+#[test]
+fn locks_lost_at_random_moments_cost_no_acknowledged_message_and_add_no_late_one() {
+    let mut set_aside = 0;
+    for seed in 1..=6 {
+        let mut random = Random::new(seed);
+        let mut pair = Pair::serving(false);
+        let (mut side, mut expected) = (PRIMARY, 0);
+        for _ in 0..4 {
+            let [acknowledged, unanswered] = [(); 2].map(|()| 1 + random.number() % 4);
+            let broker = &mut pair.brokers[side];
+            broker.connect(1, "client");
+            send_all(broker, "work", acknowledged);
+            broker.hold_disk = true;
+            send_all(broker, "work", unanswered);
+            // Some of the unanswered batches reach the disk before the other broker reads it.
+            let early = random.number() % (unanswered + 1);
+            let batches: Vec<_> = broker.waiting.drain(..early as usize).collect();
+            write_late(broker, &batches);
+            expected += acknowledged + early;
+            let late = pair.lose_lock(side);
+            assert_eq!(pair.brokers[side].doors.last(), Some(&Door::Exit(false)));
+            pair.start(side);
+            side = 1 - side;
+            let broker = &mut pair.brokers[side];
+            let served = broker.queue_len("work");
+            assert_eq!(served, Some(expected as usize), "seed {seed}");
+            set_aside += late_tails(broker);
+            write_late(broker, &late);
+        }
+    }
+    assert!(set_aside > 0, "no seed left a late tail");
 }
 
 #[test]
