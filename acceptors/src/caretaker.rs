@@ -297,7 +297,8 @@ impl Caretaker {
             StoreRequest::Open => {
                 store.keep();
                 let (options, turn) = (&self.options, &self.house.turn);
-                let opened = tokio::task::block_in_place(|| self.disks.open(options, turn));
+                let opened =
+                    tokio::task::block_in_place(|| self.disks.open_shared(options, turn, store));
                 if let Err(error) = opened {
                     Line::server_error(error.to_string()).say();
                     self.failed = true;

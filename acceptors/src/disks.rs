@@ -3,7 +3,6 @@
 //! starts, or, if the store is shared, when its lock is there.
 
 use std::fmt;
-use std::fs;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -15,17 +14,20 @@ use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
 use crate::broker::Ending;
+use crate::host::data_directory;
 use crate::host::disk::Disk;
 use crate::host::disk::bulk::{self, Bulk, BulkQueue};
 use crate::host::disk::file_pool::FilePool;
-use crate::host::disk::group_commit::{self, DiskQueue};
+use crate::host::disk::group_commit::{self, DiskQueue, Executor};
 use crate::host::disk::pace::Pace;
 use crate::host::disk::volatile::VolatileDisk;
+use crate::host::fence::Fence;
 use crate::host::lines::Line;
 use crate::host::lock_file::LockFile;
 use crate::host::reserve::Reserve;
+use crate::host::store_lock::StoreLock;
 use crate::host::turn::{DiskPort, Turn};
-use crate::options::BrokerOptions;
+use crate::options::{BrokerOptions, Directories};
 
 /// Why a broker does not start.
 #[derive(Debug)]
@@ -61,7 +63,7 @@ pub struct Disks {
 /// What there is once they are open.
 #[derive(Default)]
 struct Opened {
-    lock: Option<LockFile>,
+    locks: Vec<LockFile>,
     threads: Vec<JoinHandle<()>>,
     pool: Option<Arc<FilePool>>,
 }
@@ -105,34 +107,67 @@ impl Disks {
         }
     }
 
-    /// Locks the folders, unless they are shared and locked already, and starts the threads; `turn` hears their answers.
+    /// Locks the folders and starts the threads; `turn` hears their answers.
     ///
     /// # Errors
     /// The folders cannot be used, or the system refuses threads.
     pub fn open(&self, options: &BrokerOptions, turn: &Arc<Turn>) -> Result<(), StartError> {
+        self.open_with(options, turn, None)
+    }
+
+    /// As [`Disks::open`], for a shared store whose lock this broker has taken.
+    pub fn open_shared(
+        &self,
+        options: &BrokerOptions,
+        turn: &Arc<Turn>,
+        store: &Arc<StoreLock>,
+    ) -> Result<(), StartError> {
+        self.open_with(options, turn, Some(store))
+    }
+
+    fn open_with(
+        &self,
+        options: &BrokerOptions,
+        turn: &Arc<Turn>,
+        store: Option<&Arc<StoreLock>>,
+    ) -> Result<(), StartError> {
         let directories = &options.directories;
         let mut opened = self.opened.lock();
         let unusable = failing("the directories for paging and large messages cannot be used");
         let Some(journal) = &options.journal else {
             let bulk = Bulk::temporary(directories).map_err(unusable)?;
-            opened.threads.push(start_bulk(bulk, &self.bulk, turn)?);
+            let thread = start_bulk(bulk, None, &self.bulk, turn)?;
+            opened.threads.push(thread);
             return Ok(());
         };
         prepare(&directories.journal, directories.create_journal)?;
         prepare(&directories.bindings, directories.create_bindings)?;
-        if options.store.is_none() {
-            opened.lock = Some(lock(options)?);
+        let unopened = failing("the journal cannot be opened");
+        match store {
+            Some(_) => Disk::refuse_foreign(directories).map_err(&unopened)?,
+            None => opened.locks = lock(options)?,
         }
-        let disk = Disk::open(directories, journal.clone())
-            .map_err(failing("the journal cannot be opened"))?;
         prepare(&directories.paging, true)?;
         prepare(&directories.large_messages, directories.create_journal)?;
-        let bulk = Bulk::open(directories).map_err(unusable)?;
+        sync_at_first_start(directories).map_err(failing("a data directory cannot be synced"))?;
+        let fence = store.map(|store| Fence::raise(Arc::clone(store), directories).map(Arc::new));
+        let fence = fence.transpose();
+        let fence = fence.map_err(failing("the shared store cannot be fenced"))?;
+        let disk = match &fence {
+            Some(fence) => Disk::open_shared(fence.directories(), journal.clone()),
+            None => Disk::open(directories, journal.clone()),
+        };
+        let disk = disk.map_err(unopened)?;
+        let bulk = match &fence {
+            Some(fence) => Bulk::open_shared(fence.directories()),
+            None => Bulk::open(directories),
+        };
+        let bulk = bulk.map_err(unusable)?;
         opened.pool = Some(Arc::clone(disk.pool()));
-        opened
-            .threads
-            .push(start_disk(disk, &self.queue, &self.reserve, turn)?);
-        opened.threads.push(start_bulk(bulk, &self.bulk, turn)?);
+        let thread = start_disk(disk, fence.clone(), &self.queue, &self.reserve, turn)?;
+        opened.threads.push(thread);
+        let thread = start_bulk(bulk, fence, &self.bulk, turn)?;
+        opened.threads.push(thread);
         Ok(())
     }
 
@@ -154,22 +189,50 @@ impl Disks {
     pub fn close(&self, ending: Ending) -> bool {
         self.queue.close();
         self.bulk.close();
-        let Opened { lock, threads, .. } = std::mem::take(&mut *self.opened.lock());
+        let Opened { locks, threads, .. } = std::mem::take(&mut *self.opened.lock());
         if ending == Ending::Killed {
             return true;
         }
         let outcomes: Vec<_> = threads.into_iter().map(JoinHandle::join).collect();
-        drop(lock);
+        drop(locks);
         outcomes.iter().all(Result::is_ok)
     }
 }
 
-fn lock(options: &BrokerOptions) -> Result<LockFile, StartError> {
+/// Locks the journal directory, and `node-manager-lock-directory`, where an Artemis with this configuration would lock.
+fn lock(options: &BrokerOptions) -> Result<Vec<LockFile>, StartError> {
+    let refused = failing("the data directory cannot be locked");
     let journal = &options.directories.journal;
-    LockFile::lock_within(journal, options.lock_patience, |error| {
+    let lock = LockFile::lock_within(journal, options.lock_patience, |error| {
         Line::server_info(format!("AMQ221034: Waiting to obtain the lock: {error}")).say();
-    })
-    .map_err(failing("the data directory cannot be locked"))
+    });
+    let mut locks = vec![lock.map_err(&refused)?];
+    let Some(directory) = &options.directories.lock else {
+        return Ok(locks);
+    };
+    match data_directory::create(directory).and_then(|()| LockFile::exclude_artemis(directory)) {
+        Ok(lock) => locks.push(lock),
+        Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Err(refused(error)),
+        Err(error) => Line::server_warn(format!(
+            "Cannot lock node-manager-lock-directory {}: {error}. Nothing keeps Artemis from starting on this \
+             broker's data; make the directory writable.",
+            directory.display()
+        ))
+        .say(),
+    }
+    Ok(locks)
+}
+
+/// `create` or an operator may have made the directories a moment ago, without syncing them.
+fn sync_at_first_start(directories: &Directories) -> io::Result<()> {
+    if directories.journal.join("node.state").exists() {
+        return Ok(());
+    }
+    data_directory::sync_ancestors(&[
+        &directories.journal,
+        &directories.paging,
+        &directories.large_messages,
+    ])
 }
 
 /// A folder that has to be there, or may be made.
@@ -178,7 +241,7 @@ pub(crate) fn prepare(directory: &Path, create: bool) -> Result<(), StartError> 
         return Ok(());
     }
     let prepared = if create {
-        fs::create_dir_all(directory)
+        data_directory::create(directory)
     } else {
         Err(io::ErrorKind::NotFound.into())
     };
@@ -190,6 +253,7 @@ pub(crate) fn prepare(directory: &Path, create: bool) -> Result<(), StartError> 
 
 fn start_disk(
     mut disk: Disk,
+    fence: Option<Arc<Fence>>,
     queue: &Arc<DiskQueue>,
     reserve: &Arc<Reserve>,
     turn: &Arc<Turn>,
@@ -198,8 +262,12 @@ fn start_disk(
     let kept = Arc::clone(&reserve);
     let workers = Handle::current();
     let runtime = workers.clone();
+    let mut journal: Executor = Box::new(move |requests| disk.execute_all(requests.drain(..)));
+    if let Some(fence) = fence {
+        journal = fence.guard(journal);
+    }
     group_commit::start(
-        Box::new(move |requests| disk.execute_all(requests.drain(..))),
+        journal,
         Arc::clone(queue),
         move |completions| {
             reserve.round(&runtime);
@@ -220,11 +288,15 @@ fn start_disk(
 
 fn start_bulk(
     bulk: Bulk,
+    fence: Option<Arc<Fence>>,
     queue: &Arc<BulkQueue>,
     turn: &Arc<Turn>,
 ) -> Result<JoinHandle<()>, StartError> {
     let turn = Arc::clone(turn);
-    bulk::start(bulk, Arc::clone(queue), move |completions| {
+    bulk::start(bulk, Arc::clone(queue), move |mut completions| {
+        if let Some(fence) = &fence {
+            completions = fence.screen(completions);
+        }
         turn.submit_all(completions.into_iter().map(Input::Disk));
     })
     .map_err(failing("the disk thread cannot be started"))

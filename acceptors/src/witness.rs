@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A witness: a small process that does nothing but vote on which of two brokers may serve.
 
-use std::fs;
 use std::io;
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -18,6 +17,7 @@ use tokio::sync::mpsc;
 use crate::acceptor::tls;
 use crate::booth::{Booth, BoothOptions, about};
 use crate::host::clock::Clock;
+use crate::host::data_directory;
 use crate::host::lines::Line;
 use crate::host::lock_file::LockFile;
 use crate::host::signals::Signals;
@@ -41,7 +41,7 @@ pub struct WitnessOptions {
 /// # Errors
 /// The folder or the address cannot be used, or what was written there cannot be read; or the disk fails later on.
 pub fn run(options: WitnessOptions) -> io::Result<()> {
-    fs::create_dir_all(&options.data).map_err(about(&options.data))?;
+    data_directory::create(&options.data).map_err(about(&options.data))?;
     let _lock = LockFile::lock_at(&options.data.join("witness.lock"))?;
     let path = options.data.join("witness.state");
     let member = options.member;

@@ -1,5 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Two processes cannot open one data directory.
+//! File locks that keep a second broker, Hind or Artemis, out of a data directory.
+//!
+//! Hind locks with `flock`, Java with `fcntl` record locks, and on a local file system neither kind sees the other. A
+//! journal directory therefore gets both. The record locks are open file description (OFD) locks: they conflict with
+//! Java's, and do not end when the process closes another descriptor of the file.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -7,18 +11,22 @@ use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-use rustix::fs::FlockOperation;
+use nix::fcntl::{FcntlArg, fcntl};
+use nix::libc;
+use rustix::fs::{AtFlags, CWD, FlockOperation, StatxFlags};
 use rustix::io::Errno;
 
 /// A lock on a data directory, held as long as this value lives and let go by the kernel with the process.
 #[derive(Debug)]
 pub struct LockFile {
     file: File,
+    /// Beside the lock of a journal directory: see [`LockFile::exclude_artemis`].
+    _artemis: Option<File>,
 }
 
 impl LockFile {
-    /// As [`LockFile::lock`], but as long as `patience` allows: a process that was killed with gigabytes in its hands
-    /// takes the kernel a second or two to bury. `waiting` is told once whom it waits for.
+    /// As [`LockFile::lock_journal`], but retries for as long as `patience` allows: the kernel takes a second or two to
+    /// end a large process that was killed. `waiting` is called once, with the first refusal.
     ///
     /// # Errors
     /// As [`LockFile::lock`].
@@ -31,7 +39,7 @@ impl LockFile {
         let began = Instant::now();
         let mut first = true;
         loop {
-            match Self::lock(directory) {
+            match Self::lock_journal(directory) {
                 Err(error)
                     if error.kind() == io::ErrorKind::WouldBlock && began.elapsed() < patience =>
                 {
@@ -53,6 +61,48 @@ impl LockFile {
         Self::lock_at(&directory.join(Self::NAME))
     }
 
+    /// As [`LockFile::lock`], and against Artemis too.
+    ///
+    /// # Errors
+    /// As [`LockFile::lock`].
+    pub fn lock_journal(directory: &Path) -> io::Result<Self> {
+        let artemis = Self::exclude_artemis(directory)?;
+        let file = Self::lock(directory)?.file;
+        // Artemis takes this lock to write its state byte, which would overwrite a shared store's signature. A refusal is
+        // no reason to wait: on SMB the `flock` above is itself a record lock, and conflicts with this one.
+        let _ = lock_records(&file, libc::F_WRLCK);
+        Ok(Self {
+            file,
+            _artemis: Some(artemis.file),
+        })
+    }
+
+    /// Locks `serverlock.1` in `directory`, which an active Artemis holds exclusively (`FileLockNodeManager`). The lock is
+    /// shared, so that `server.lock` alone decides between two Hind brokers.
+    ///
+    /// # Errors
+    /// Artemis holds it, or the file cannot be opened.
+    pub fn exclude_artemis(directory: &Path) -> io::Result<Self> {
+        let path = directory.join("serverlock.1");
+        // A shared lock needs no write access to a file that Artemis created as another user.
+        let file = File::open(&path).or_else(|_| open(&path))?;
+        match lock_records(&file, libc::F_RDLCK) {
+            Err(nix::Error::EAGAIN | nix::Error::EACCES) => {
+                let text = format!("{} (Apache ActiveMQ Artemis)", locked_by(&file, &path));
+                Err(io::Error::new(io::ErrorKind::WouldBlock, text))
+            }
+            // Artemis cannot run on a file system without record locks.
+            Ok(()) | Err(_) => Ok(Self::of(file)),
+        }
+    }
+
+    fn of(file: File) -> Self {
+        Self {
+            file,
+            _artemis: None,
+        }
+    }
+
     /// The file by which a data directory is locked.
     pub const NAME: &str = "server.lock";
 
@@ -61,23 +111,12 @@ impl LockFile {
     /// # Errors
     /// As [`LockFile::lock`].
     pub fn lock_at(path: &Path) -> io::Result<Self> {
-        let file = OpenOptions::new()
-            .read(true)
-            .write(true)
-            .create(true)
-            .truncate(false)
-            .open(path)
-            .map_err(|error| {
-                io::Error::other(format!("cannot open {}: {error}", path.display()))
-            })?;
+        let file = open(path)?;
         match rustix::fs::flock(&file, FlockOperation::NonBlockingLockExclusive) {
-            Ok(()) => Ok(Self { file }),
+            Ok(()) => Ok(Self::of(file)),
             Err(Errno::WOULDBLOCK) => Err(io::Error::new(
                 io::ErrorKind::WouldBlock,
-                match holder(&file) {
-                    Some(pid) => format!("{} is locked by process {pid}", path.display()),
-                    None => format!("{} is locked by another process", path.display()),
-                },
+                locked_by(&file, path),
             )),
             Err(error) => Err(io::Error::other(format!(
                 "cannot lock {}: {error}",
@@ -112,6 +151,23 @@ impl LockFile {
         Ok((own.dev(), own.ino()) == (there.dev(), there.ino()))
     }
 
+    /// The first 4 KiB of the file, read through the descriptor that holds the lock. SMB refuses any other descriptor,
+    /// and NFS fails this one once the server has revoked the lock.
+    ///
+    /// # Errors
+    /// It cannot be read.
+    pub fn read<'a>(&self, buffer: &'a mut [u8; 4096]) -> io::Result<&'a [u8]> {
+        let mut filled = 0;
+        loop {
+            match self.file.read_at(&mut buffer[filled..], filled as u64) {
+                Ok(0) => return Ok(&buffer[..filled]),
+                Ok(read) => filled += read,
+                Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
+                Err(error) => return Err(error),
+            }
+        }
+    }
+
     /// Replaces the content of the file, for good.
     ///
     /// # Errors
@@ -120,6 +176,49 @@ impl LockFile {
         self.file.write_all_at(content, 0)?;
         self.file.set_len(content.len() as u64)?;
         self.file.sync_data()
+    }
+}
+
+/// Makes a network file system ask its server about `path` instead of answering from its cache.
+///
+/// # Errors
+/// The file no longer exists, or the server cannot be asked.
+pub(super) fn revalidate(path: &Path) -> io::Result<()> {
+    let (flags, fields) = (AtFlags::STATX_FORCE_SYNC, StatxFlags::BASIC_STATS);
+    match rustix::fs::statx(CWD, path, flags, fields) {
+        Ok(_) => Ok(()),
+        // Before Linux 4.11. NFS also asks its server when a file is opened.
+        Err(Errno::NOSYS) => File::open(path).map(drop),
+        Err(error) => Err(error.into()),
+    }
+}
+
+fn open(path: &Path) -> io::Result<File> {
+    OpenOptions::new()
+        .read(true)
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .open(path)
+        .map_err(|error| io::Error::other(format!("cannot open {}: {error}", path.display())))
+}
+
+/// Takes an OFD lock of this kind on the whole file, without waiting.
+fn lock_records(file: &File, kind: libc::c_int) -> nix::Result<()> {
+    let whole = libc::flock {
+        l_type: kind as libc::c_short,
+        l_whence: libc::SEEK_SET as libc::c_short,
+        l_start: 0,
+        l_len: 0,
+        l_pid: 0,
+    };
+    fcntl(file, FcntlArg::F_OFD_SETLK(&whole)).map(drop)
+}
+
+fn locked_by(file: &File, path: &Path) -> String {
+    match holder(file) {
+        Some(pid) => format!("{} is locked by process {pid}", path.display()),
+        None => format!("{} is locked by another process", path.display()),
     }
 }
 

@@ -18,7 +18,7 @@ use hind_ha::shared_store::{Legacy, Other, Signature, StoreEvent};
 use parking_lot::{Condvar, Mutex};
 
 use super::clock::Clock;
-use super::lock_file::LockFile;
+use super::lock_file::{LockFile, revalidate};
 use super::turn::Turn;
 
 /// How often whoever waits tries the lock.
@@ -32,6 +32,7 @@ const LEAVE: Duration = Duration::from_millis(500);
 #[derive(Debug)]
 pub struct StoreLock {
     directory: PathBuf,
+    store_path: PathBuf,
     primary: bool,
     address: Option<Arc<str>>,
     state: Mutex<State>,
@@ -48,9 +49,29 @@ struct State {
     kept: bool,
     /// What was written beside it.
     written: Option<String>,
+    /// Why it is lost, once it is.
+    loss: Option<String>,
     /// Not to be tried.
     left: bool,
     over: bool,
+}
+
+impl State {
+    fn is_held_at(&self, path: &Path) -> Result<(), String> {
+        let lock = self.store.as_ref().ok_or("this broker has released it")?;
+        let unreadable = |error: io::Error| format!("the file cannot be checked: {error}");
+        if !lock.is_at(path).map_err(unreadable)? {
+            return Err("the file was replaced".to_owned());
+        }
+        let mut buffer = [0; 4096];
+        let content = lock.read(&mut buffer).map_err(unreadable)?;
+        match &self.written {
+            Some(written) if written.as_bytes() != content => {
+                Err("another broker has written to the file".to_owned())
+            }
+            _ => Ok(()),
+        }
+    }
 }
 
 impl StoreLock {
@@ -58,6 +79,7 @@ impl StoreLock {
     pub fn new(directory: &Path, primary: bool, address: Option<Arc<str>>) -> Self {
         Self {
             directory: directory.to_owned(),
+            store_path: directory.join(LockFile::NAME),
             primary,
             address,
             state: Mutex::default(),
@@ -91,14 +113,16 @@ impl StoreLock {
             .map(drop)
     }
 
-    /// What there is to tell, and when to look again; `None`: never.
-    fn look(&self, now: Instant) -> Option<(Option<StoreEvent>, Duration)> {
+    /// One step of [`StoreLock::watch`]: the event for the node, and when to look again; `None`: never.
+    pub fn look(&self, now: Instant) -> Option<(Option<StoreEvent>, Duration)> {
         let mut state = self.state.lock();
         if state.over {
             return None;
         }
         if state.kept {
-            return Some((Some(self.look_around(&mut state)), LOOK));
+            // The journal verifies the lock after each sync, and must not wait for this thread's calls.
+            drop(state);
+            return Some((Some(self.look_around()), LOOK));
         }
         if state.store.is_some() {
             return Some((None, TRY));
@@ -121,15 +145,22 @@ impl StoreLock {
                 state.role = None;
             }
         }
-        let path = self.store_path();
-        let signature = || read(&path).map(|text| parse(&text)).unwrap_or_default();
+        let signature = || {
+            let text = read(&self.store_path);
+            text.map(|text| parse(&text)).unwrap_or_default()
+        };
         if state.role.is_none() {
             return Some(StoreEvent::Held(now, signature()));
         }
-        match LockFile::lock_at(&path) {
+        match LockFile::lock_journal(&self.directory) {
             Ok(lock) => {
+                // If it cannot be read, the lock is released and tried again.
+                let mut buffer = [0; 4096];
+                let content = lock.read(&mut buffer).ok()?;
+                // Artemis leaves a binary node id in the file.
+                let signature = str::from_utf8(content).map(parse).unwrap_or_default();
                 state.store = Some(lock);
-                Some(StoreEvent::Locked(signature(), self.other()))
+                Some(StoreEvent::Locked(signature, self.other()))
             }
             Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
                 Some(StoreEvent::Held(now, signature()))
@@ -139,23 +170,46 @@ impl StoreLock {
         }
     }
 
-    /// Looks whether the lock is still there and who else is.
-    fn look_around(&self, state: &mut State) -> StoreEvent {
-        let lock = state.store.as_ref();
-        let path = self.store_path();
-        let same = lock.map_or(Ok(false), |lock| lock.is_at(&path));
-        let text = read(&path);
-        let written = state.written.as_ref();
-        let lost = match (same, text) {
-            (Ok(true), Ok(text)) if written.is_none_or(|written| *written == text) => {
-                return StoreEvent::Other(self.other());
+    /// Checks that the lock is still held, and whether the other broker has come.
+    fn look_around(&self) -> StoreEvent {
+        // A failure shows in `verify`, with its cause.
+        let _ = revalidate(&self.store_path);
+        match self.verify() {
+            Ok(()) => StoreEvent::Other(self.other()),
+            Err(loss) => {
+                self.state.lock().kept = false;
+                StoreEvent::Lost(loss)
             }
-            (Ok(true), Ok(_)) => "another broker has written to it".to_owned(),
-            (Ok(false), _) => "the file is not the one that was locked".to_owned(),
-            (Err(error), _) | (_, Err(error)) => error.to_string(),
+        }
+    }
+
+    /// Checks that the locked file is still `server.lock`, and still holds this broker's signature.
+    ///
+    /// # Errors
+    /// It is not, or that cannot be determined; the text is for the log. Every later call fails too.
+    pub fn verify(&self) -> Result<(), String> {
+        let state = self.state.lock();
+        if let Some(loss) = &state.loss {
+            return Err(loss.clone());
+        }
+        let cause = match state.is_held_at(&self.store_path) {
+            Ok(()) => return Ok(()),
+            Err(cause) => cause,
         };
-        state.kept = false;
-        StoreEvent::Lost(format!("the lock {} is lost: {lost}", path.display()))
+        drop(state);
+        Err(self.lose(&cause))
+    }
+
+    /// Records that the lock is lost, and returns the text for the log. The first cause is kept.
+    pub(super) fn lose(&self, cause: &str) -> String {
+        let text = || {
+            format!(
+                "The lock {} is lost: {cause}. Another broker may be using the store, so this one acknowledges \
+                 nothing more. Check the file server, then start this broker again.",
+                self.store_path.display()
+            )
+        };
+        self.state.lock().loss.get_or_insert_with(text).clone()
     }
 
     /// The node keeps the lock that it was offered.
@@ -176,6 +230,7 @@ impl StoreLock {
     /// # Errors
     /// The store cannot be written, or the lock is not held.
     pub fn sign(&self, signature: &Signature) -> io::Result<()> {
+        self.verify().map_err(io::Error::other)?;
         let mut state = self.state.lock();
         let lock = state.store.as_ref().ok_or(io::ErrorKind::NotFound)?;
         let text = line(signature);
@@ -192,10 +247,6 @@ impl StoreLock {
             ..State::default()
         };
         self.ended.notify_all();
-    }
-
-    fn store_path(&self) -> PathBuf {
-        self.directory.join(LockFile::NAME)
     }
 
     fn role_path(&self, primary: bool) -> PathBuf {

@@ -5,6 +5,7 @@ mod broker;
 mod bulk;
 mod cut_off;
 mod disk;
+mod fence;
 mod group_commit;
 mod hand_over;
 #[path = "../toy/mod.rs"]

@@ -11,6 +11,7 @@ from broker import Broker
 
 def pytest_addoption(parser):
     parser.addoption("--hind", default="target/release/hind", help="the program under test (default: %(default)s)")
+    parser.addoption("--artemis", help="bin/artemis of an Artemis distribution; without it, tests that need one are skipped")
 
 
 @pytest.fixture(scope="session")
@@ -19,6 +20,15 @@ def hind(request):
     program = Path(request.config.getoption("--hind")).resolve()
     assert program.is_file(), f"{program} does not exist: build it, or name another by --hind"
     return program
+
+
+@pytest.fixture(scope="session")
+def artemis(request):
+    """The launcher of a real Artemis."""
+    launcher = request.config.getoption("--artemis")
+    if not launcher or not Path(launcher).is_file():
+        pytest.skip("--artemis names no Artemis")
+    return Path(launcher).resolve()
 
 
 @pytest.fixture

@@ -33,6 +33,9 @@ pub struct Bulk {
 }
 
 impl Bulk {
+    /// So many bytes of pages are kept when they are deleted, to be written over.
+    const IDLE: u64 = 128 << 20;
+
     /// Opens the directories of a broker that keeps what it is given. They need not exist yet.
     ///
     /// # Errors
@@ -40,7 +43,18 @@ impl Bulk {
     pub fn open(directories: &Directories) -> io::Result<Self> {
         foreign::refuse_pages(&directories.paging)?;
         foreign::refuse_bodies(&directories.large_messages)?;
-        Ok(Self::new(directories, false))
+        Ok(Self::new(directories, false, Self::IDLE))
+    }
+
+    /// Opens the directories of a shared store, behind its [`Fence`](crate::host::fence::Fence). Deleted pages are not
+    /// recycled, because a former holder of the store may still have one open.
+    ///
+    /// # Errors
+    /// As [`Bulk::open`].
+    pub fn open_shared(directories: &Directories) -> io::Result<Self> {
+        foreign::refuse_pages(&directories.paging)?;
+        foreign::refuse_bodies(&directories.large_messages)?;
+        Ok(Self::new(directories, false, 0))
     }
 
     /// The directories of a broker that keeps nothing (`persistence-enabled` is false): as in Artemis, its messages go
@@ -51,15 +65,13 @@ impl Bulk {
     pub fn temporary(directories: &Directories) -> io::Result<Self> {
         foreign::refuse_pages(&directories.paging)?;
         foreign::refuse_bodies(&directories.large_messages)?;
-        Ok(Self::new(directories, true))
+        Ok(Self::new(directories, true, Self::IDLE))
     }
 
-    fn new(directories: &Directories, temporary: bool) -> Self {
-        /// So many bytes of pages are kept when they are deleted, to be written over.
-        const IDLE: u64 = 128 << 20;
+    fn new(directories: &Directories, temporary: bool, idle_max: u64) -> Self {
         let (pages, bodies) = (&directories.paging, &directories.large_messages);
         Self {
-            pages: Folder::new(pages, ("hind-page-", ".hpg"), temporary, IDLE),
+            pages: Folder::new(pages, ("hind-page-", ".hpg"), temporary, idle_max),
             bodies: Folder::new(bodies, ("hind-large-", ".hlm"), temporary, 0),
             failed: false,
         }

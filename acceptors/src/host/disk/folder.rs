@@ -15,6 +15,7 @@ use rustix::fs::Advice;
 use super::doomed::Doomed;
 use super::idle::Idle;
 use super::{During, Fault, write_gathered};
+use crate::host::data_directory;
 use crate::host::lock_file::LockFile;
 
 /// What is behind the name of a file that was set aside.
@@ -260,7 +261,7 @@ impl Folder {
 
     /// An empty file, old content gone.
     fn create(&mut self, number: u64) -> Result<&mut Open, Fault> {
-        fs::create_dir_all(&self.path).during("create", &self.path)?;
+        data_directory::create(&self.path).during("create", &self.path)?;
         self.hold()?;
         let path = self.file_path(number);
         let (file, length) = match self.idle.take(&path).during("create", &path)? {
@@ -396,12 +397,13 @@ impl Open {
     }
 }
 
-/// An empty file, old content gone.
+/// An empty file. An old one is replaced, not truncated: a former holder of a shared store may still have it open.
 fn create(path: &Path) -> io::Result<File> {
-    OpenOptions::new()
-        .read(true)
-        .write(true)
-        .create(true)
-        .truncate(true)
-        .open(path)
+    match File::create_new(path) {
+        Err(error) if error.kind() == io::ErrorKind::AlreadyExists => {
+            fs::remove_file(path)?;
+            File::create_new(path)
+        }
+        created => created,
+    }
 }

@@ -18,6 +18,7 @@ pub mod group_commit;
 mod idle;
 pub mod pace;
 pub mod read_ahead;
+mod shared;
 mod tail;
 pub mod volatile;
 
@@ -50,6 +51,8 @@ pub struct Disk {
     pool: Arc<FilePool>,
     /// Segments being read in recovery; nothing is written meanwhile.
     ahead: Option<ReadAhead>,
+    /// In a shared store: the newest segment that existed when this broker took the lock.
+    inherited: Option<Segment>,
     failed: bool,
 }
 
@@ -100,8 +103,7 @@ impl Disk {
     /// # Errors
     /// It cannot be read, or holds the files of another broker.
     pub fn open(directories: &Directories, options: JournalOptions) -> io::Result<Self> {
-        foreign::refuse_journal(&directories.journal, "activemq-data-", ".amq")?;
-        foreign::refuse_journal(&directories.bindings, "activemq-bindings-", ".bindings")?;
+        Self::refuse_foreign(directories)?;
         let path = directories.journal.clone();
         let pool = FilePool::open(
             &path,
@@ -116,6 +118,7 @@ impl Disk {
             open: BTreeMap::new(),
             pool: Arc::new(pool),
             ahead: None,
+            inherited: None,
             failed: false,
         })
     }
@@ -223,7 +226,12 @@ impl Disk {
     fn opened(&mut self, segment: Segment, first_write: bool) -> Result<&mut Open, Fault> {
         if !self.open.contains_key(&segment) {
             let path = self.segment_path(segment);
-            let file = match OpenOptions::new().read(true).write(true).open(&path) {
+            let existing = match self.inherited {
+                // In a shared store, a file of that name can only be another broker's.
+                Some(_) if first_write => Err(io::ErrorKind::NotFound.into()),
+                _ => OpenOptions::new().read(true).write(true).open(&path),
+            };
+            let file = match existing {
                 Ok(file) => file,
                 Err(error) if error.kind() == io::ErrorKind::NotFound && first_write => {
                     let file = self.pool.take(&path).during("create", &path)?;
@@ -269,7 +277,9 @@ impl Disk {
         self.ahead = None;
         self.open.remove(&segment);
         let path = self.segment_path(segment);
-        if path.exists() {
+        if path.exists() && self.is_inherited(segment) {
+            fs::remove_file(&path).during("delete", &path)?;
+        } else if path.exists() {
             self.pool.give(&path).during("recycle", &path)?;
         }
         Ok(())
