@@ -48,7 +48,7 @@ const PLANTED_BUDGET: u64 = 200;
 const PLANTED_IN_PAGES_BUDGET: u64 = 500;
 
 /// What clients do and meet; every one of it has to happen within the budget.
-const EXERCISED: [&str; 182] = [
+const EXERCISED: [&str; 183] = [
     "command.abort",
     "command.ack",
     "command.ack_in_transaction",
@@ -225,6 +225,7 @@ const EXERCISED: [&str; 182] = [
     "core_out.xa_prepare",
     "core_out.xa_rollback",
     "core_out.xa_start",
+    "check.mqtt_clean_session_wills_after_crash",
     "check.mqtt_promises",
     "check.mqtt_retained",
     "check.mqtt_shared_promises",

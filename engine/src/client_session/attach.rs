@@ -10,6 +10,9 @@
 //! ```
 //!
 //! The will is sent before the session ends; whoever takes the session up in time is spared it (MQTT 5.0, 3.1.3.2.2).
+//!
+//! A session that ends with its connection is in the log only if it has a will, as a record with expiry 0. After a crash
+//! or a failover that record is an expired session like any other: its will is published and it is removed.
 
 use std::sync::Arc;
 
@@ -23,6 +26,9 @@ use crate::message::Qos;
 use crate::queue::Queue;
 use crate::security::user::Identity;
 use crate::storage::record::{Flight, Record, SignedWill};
+
+/// Wills and expired sessions handled in one turn. After a failover, the wills of all clients are due at once.
+const DUE_PER_TURN: usize = 256;
 
 impl Engine {
     /// A client does something with its client session.
@@ -114,6 +120,10 @@ impl Engine {
                 .identity
                 .clone()
         };
+        if let Some(before) = self.state.client_sessions.of_client(&attach.client_id) {
+            // Its will or expiry may be due and not handled yet. Resuming it would cancel them.
+            self.look_at_client_session(before.id, turn);
+        }
         self.admit_client_session(&attach)?;
         if let Some(client) = self.clients.get_mut(from) {
             client.durable_leave = attach.durable_leave;
@@ -178,7 +188,8 @@ impl Engine {
         session.left = 0;
         session.expiry = expiry;
         session.will = will;
-        if session.kept {
+        if session.logged || session.will.is_some() {
+            // CONNACK waits for this record [MQTT-3.1.2-8].
             let record = Record::ClientSession(session.record());
             self.commit(Some(from), &[record], true, turn);
         }
@@ -283,7 +294,7 @@ impl Engine {
 
     /// Sends wills and ends sessions whose time has come.
     pub(crate) fn expire_client_sessions(&mut self, turn: &mut Turn<'_>) {
-        for id in self.state.client_sessions.due(turn.now.wall) {
+        for id in self.state.client_sessions.due(turn.now.wall, DUE_PER_TURN) {
             self.look_at_client_session(id, turn);
         }
     }
@@ -294,7 +305,7 @@ impl Engine {
         let Some(session) = self.state.client_sessions.get(id) else {
             return;
         };
-        let kept = session.kept;
+        let (kept, logged) = (session.kept, session.logged);
         let sent = session.packets.all_sent();
         let subscriptions = self.state.client_sessions.subscriptions_of(id);
         let subscriptions: Vec<_> = subscriptions.into_iter().cloned().collect();
@@ -304,12 +315,14 @@ impl Engine {
         for record in subscriptions {
             self.drop_subscription(None, &record, turn);
         }
-        if kept {
-            // Whoever begins anew is told so, and must not find it there again.
+        if logged {
             self.commit(None, &[Record::ClientSessionRemoved(id)], true, turn);
-            self.state.client_sessions.ended = turn.storage.appended();
         } else {
             self.state.client_sessions.remove(id);
+        }
+        if kept {
+            // A client that is told that it has no session must not find this one after a crash.
+            self.state.client_sessions.ended = turn.storage.appended();
         }
     }
 

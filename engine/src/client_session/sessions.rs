@@ -23,11 +23,13 @@ pub struct ClientSession {
     pub id: ClientSessionId,
     /// Whose it is.
     pub client_id: Arc<str>,
-    /// It is in the log, because it outlives its connection.
+    /// It outlives its connection, so its subscriptions and packets are in the log.
     pub kept: bool,
-    /// What it counts for among those that do, in bytes.
+    /// Its record is in the log: it is kept, or it has a will, which must survive a crash of the broker.
+    pub(crate) logged: bool,
+    /// What it counts for among the kept sessions, in bytes.
     weight: u64,
-    /// How long it does.
+    /// How long it outlives its connection.
     pub expiry: SessionExpiry,
     /// Since when it has had no connection, ms since 1970; 0 = it has one.
     pub left: u64,
@@ -54,6 +56,7 @@ impl ClientSession {
             id,
             client_id,
             kept,
+            logged: kept,
             weight: 0,
             expiry: SessionExpiry::AT_ONCE,
             left: 0,
@@ -81,17 +84,18 @@ impl ClientSession {
         }
     }
 
-    /// What the log says of it when it is written now.
+    /// Its current record. Unless the session is kept, the record exists only for the will and has no packets.
     pub(crate) fn record(&self) -> ClientSessionRecord {
+        let packets = self.kept.then_some(&self.packets);
         ClientSessionRecord {
             id: self.id,
             client_id: self.client_id.clone(),
             expiry: self.expiry,
             left: self.left,
             will: self.will.clone(),
-            sent: self.packets.all_sent(),
-            received: self.packets.all_received(),
-            inbound: self.packets.all_inbound(),
+            sent: packets.map(Packets::all_sent).unwrap_or_default(),
+            received: packets.map(Packets::all_received).unwrap_or_default(),
+            inbound: packets.map(Packets::all_inbound).unwrap_or_default(),
         }
     }
 }
@@ -267,10 +271,10 @@ impl ClientSessions {
         self.alarms.first().map(|(at, _)| *at)
     }
 
-    /// Sessions whose time has come.
-    pub(crate) fn due(&self, wall: u64) -> Vec<ClientSessionId> {
+    /// At most `limit` sessions whose will or expiry is due, earliest first.
+    pub(crate) fn due(&self, wall: u64, limit: usize) -> Vec<ClientSessionId> {
         let due = self.alarms.range(..=(wall, ClientSessionId(u64::MAX)));
-        due.map(|(_, id)| *id).collect()
+        due.take(limit).map(|(_, id)| *id).collect()
     }
 
     /// When the session's will is to be sent, and when it ends.
@@ -386,14 +390,16 @@ impl ClientSessions {
             let client_id = record.client_id.clone();
             Box::new(ClientSession::new(record.id, client_id, true))
         });
-        session.kept = true;
-        let before = std::mem::replace(&mut session.weight, weight::of_session(record));
-        self.memory = self.memory + session.weight - before;
+        session.logged = true;
         session.expiry = record.expiry;
         session.left = record.left;
         session.will = record.will.clone();
-        let packets = &mut session.packets;
-        packets.restore(&record.sent, &record.received, &record.inbound);
+        if session.kept {
+            let before = std::mem::replace(&mut session.weight, weight::of_session(record));
+            self.memory = self.memory + session.weight - before;
+            let packets = &mut session.packets;
+            packets.restore(&record.sent, &record.received, &record.inbound);
+        }
         self.by_client.insert(record.client_id.clone(), record.id);
     }
 
@@ -451,7 +457,7 @@ impl ClientSessions {
     /// The record of a session of the log.
     pub(crate) fn record(&self, id: ClientSessionId) -> Option<ClientSessionRecord> {
         let session = self.by_id.get(&id)?;
-        session.kept.then(|| session.record())
+        session.logged.then(|| session.record())
     }
 
     /// The record of a subscription.
@@ -461,8 +467,8 @@ impl ClientSessions {
 
     /// What is durable of them, a line for each session and subscription.
     pub fn lines(&self) -> Vec<String> {
-        let kept = self.iter().filter(|session| session.kept);
-        let sessions = kept.map(|session| format!("{:?}", session.record()));
+        let logged = self.iter().filter(|session| session.logged);
+        let sessions = logged.map(|session| format!("{:?}", session.record()));
         let subscriptions = self.subscriptions.values();
         sessions
             .chain(subscriptions.map(|record| format!("{record:?}")))

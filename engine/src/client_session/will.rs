@@ -35,7 +35,7 @@ impl Engine {
             return;
         };
         // In one unit with the message: it is sent once, whatever crashes.
-        let sent = session.kept.then(|| session.left_record());
+        let sent = session.logged.then(|| session.left_record());
         self.execute_will(&will, sent.into_iter().collect(), turn);
     }
 

@@ -15,7 +15,7 @@ use crate::storage::record::{ClientSessionRecord, Record, SubscriptionRecord};
 pub(super) fn apart(state: &State, highest_id: u64) -> Vec<Item> {
     let sessions = &state.client_sessions;
     let mut items = Vec::new();
-    for session in sessions.iter().filter(|session| session.kept) {
+    for session in sessions.iter().filter(|session| session.logged) {
         let subscriptions = sessions.subscriptions_of(session.id);
         let new = subscriptions.into_iter().filter(|it| it.id.0 > highest_id);
         let new: Vec<_> = new.cloned().map(Record::Subscription).collect();
@@ -41,9 +41,10 @@ impl Engine {
     ) {
         let there = record.id;
         let here = self.state.client_sessions.of_client(&record.client_id);
+        let outlives_connection = record.expiry != SessionExpiry::AT_ONCE;
         let here = match here {
             Some(session) => session.kept.then_some(session.id),
-            None if taking.is_new(there.0) && record.expiry != SessionExpiry::AT_ONCE => {
+            None if taking.is_new(there.0) && (outlives_connection || record.will.is_some()) => {
                 let id = ClientSessionId(self.new_id(turn));
                 let left = match record.left {
                     0 => turn.now.wall.max(1),
@@ -52,7 +53,8 @@ impl Engine {
                 let record = ClientSessionRecord { id, left, ..record };
                 self.commit(None, &[Record::ClientSession(record)], true, turn);
                 self.date_client_session(id);
-                Some(id)
+                // Otherwise it ends as soon as its will is published, and needs no subscriptions.
+                outlives_connection.then_some(id)
             }
             None => None,
         };

@@ -323,9 +323,12 @@ impl Book {
         let homes = homes.filter(|one| one.strand == Strand::Home && one.is_sure());
         for one in homes {
             let sent = self.wills.iter();
-            let sent = sent.filter(|will| will.must_be_sent(now, model.crashes));
+            let sent = sent.filter(|will| will.must_be_sent(now));
             for will in sent.filter(|will| one.since < will.heard) {
                 counters.hit("check.mqtt_wills");
+                if will.is_of_clean_session && will.survived_crash {
+                    counters.hit("check.mqtt_clean_session_wills_after_crash");
+                }
                 if !one.seen.contains_key(&will.uid) {
                     return broken(format!("a will is missing at {now}: {will:?}"));
                 }

@@ -255,7 +255,9 @@ impl Client {
             connection,
             delay: delay.min(self.expiry),
             accepted: false,
-            fragile: (self.expiry == 0).then_some(scene.model.crashes),
+            is_of_clean_session: self.expiry == 0,
+            survived_crash: false,
+            crashes: scene.model.crashes,
             stage: will::Stage::Registered,
             heard: scene.now,
         });

@@ -33,8 +33,12 @@ pub struct Will {
     pub delay: u32,
     /// CONNACK came.
     pub accepted: bool,
-    /// It is not in the log: a crash after so many may lose it.
-    pub fragile: Option<u32>,
+    /// Its session ends with the connection.
+    pub is_of_clean_session: bool,
+    /// The broker crashed while its client was connected.
+    pub survived_crash: bool,
+    /// How often the broker had crashed when its client connected.
+    pub crashes: u32,
     /// What is known.
     pub stage: Stage,
     /// When its connection was last heard of, or had said its last word: who subscribed before has to get it.
@@ -45,6 +49,7 @@ impl Will {
     /// Its connection has ended. `orderly`: by the client's own DISCONNECT, which the broker has read.
     pub fn lost(&mut self, orderly: bool, said: bool, heard: u64, noticed: u64, crashes: u32) {
         self.heard = heard;
+        self.survived_crash = crashes > self.crashes;
         self.stage = match (orderly, said) {
             (true, _) => Stage::Left(crashes),
             (false, true) => Stage::Doubtful,
@@ -103,14 +108,13 @@ impl Will {
         }
     }
 
-    /// Whether it must have been sent by now.
-    pub fn must_be_sent(&self, now: u64, crashes: u32) -> bool {
-        let kept = self.fragile.is_none_or(|before| before == crashes);
+    /// Whether it must have been sent by now. No crash or failover after CONNACK excuses the broker.
+    pub fn must_be_sent(&self, now: u64) -> bool {
         let sent = match self.stage {
             Stage::Certain => true,
             Stage::Due(_, latest) => now > latest.saturating_add(SLACK),
             _ => false,
         };
-        sent && kept && self.accepted
+        sent && self.accepted
     }
 }

@@ -3,14 +3,19 @@
 
 use crate::scenarios::broker::*;
 use crate::scenarios::client::*;
+use crate::scenarios::merging::{available, heal};
+use crate::scenarios::pairs::Pair;
 
 use hind_engine::address::matches::Matches;
 use hind_engine::address::name::WildcardSyntax;
 use hind_engine::address::routing_type::RoutingType::Multicast;
 use hind_engine::client_session::SessionExpiry;
 use hind_engine::command::*;
+use hind_engine::message::Qos;
 use hind_engine::security::permissions::{Permission, Permissions};
+use hind_engine::storage::JournalSettings;
 use hind_ha::Settings;
+use hind_ha::input::{Input, Operation};
 
 /// A broker with somebody who listens for wills.
 fn broker() -> Broker {
@@ -131,7 +136,7 @@ fn a_crash_is_a_lost_connection_and_the_will_is_sent_once() {
 fn it_is_sent_before_the_session_ends_so_the_session_gets_its_own_too() {
     let mut broker = broker();
     broker.attach(1, with_will("c", 60, 10));
-    broker.subscribe(1, 1, "c", "wills", hind_engine::message::Qos::AtLeastOnce);
+    broker.subscribe(1, 1, "c", "wills", Qos::AtLeastOnce);
     broker.lose(1);
     broker.pass(10_000);
     assert_eq!(broker.told(9), SENT);
@@ -155,4 +160,216 @@ fn a_client_without_the_permission_has_no_will() {
     broker.attach(1, with_will("c", 0, 0));
     broker.lose(1);
     assert_eq!(broker.told(9), [""; 0]);
+}
+
+/// Gives `broker` a durable subscription to the wills, whose queue counts how many were published.
+fn record_wills(broker: &mut Broker) {
+    broker.attach(8, attach("recorder"));
+    broker.subscribe(8, 1, "recorder", "wills", Qos::AtLeastOnce);
+    broker.lose(8);
+}
+
+fn recorded(broker: &Broker) -> usize {
+    broker.queue_len("recorder.wills").expect("subscribed")
+}
+
+fn recording_broker() -> Broker {
+    let mut broker = Broker::with(&[]);
+    record_wills(&mut broker);
+    broker
+}
+
+fn recording_pair(mut pair: Pair) -> Pair {
+    let active = &mut pair.brokers[0];
+    active.attach(8, attach("recorder"));
+    pair.talk();
+    pair.brokers[0].subscribe(8, 1, "recorder", "wills", Qos::AtLeastOnce);
+    pair.talk();
+    pair.brokers[0].lose(8);
+    pair.pass(500);
+    pair
+}
+
+fn restart(broker: &mut Broker) {
+    broker.crash_and_restart();
+    broker.pass(0);
+}
+
+fn has_session(broker: &Broker, client_id: &str) -> bool {
+    let sessions = &broker.node.engine().state().client_sessions;
+    sessions.of_client(client_id).is_some()
+}
+
+#[test]
+fn the_will_of_a_clean_session_is_published_once_after_a_crash_whatever_its_delay() {
+    for delay in [0, 60] {
+        let mut broker = recording_broker();
+        broker.attach(1, with_will("c", delay, 0));
+        for _ in 0..2 {
+            restart(&mut broker);
+            assert_eq!(recorded(&broker), 1, "delay {delay}");
+            assert!(!has_session(&broker, "c"));
+        }
+    }
+}
+
+#[test]
+fn a_crash_while_the_will_is_being_published_publishes_it_once() {
+    let mut broker = recording_broker();
+    broker.attach(1, with_will("c", 0, 0));
+    broker.hold_disk = true;
+    broker.lose(1);
+    restart(&mut broker);
+    assert_eq!(recorded(&broker), 1);
+}
+
+#[test]
+fn a_will_that_was_published_or_discarded_does_not_return_after_a_crash() {
+    for wanted in [false, true] {
+        let mut broker = recording_broker();
+        broker.attach(1, with_will("c", 0, 0));
+        let leave = ClientSessionCommand::Leave {
+            will: wanted,
+            expiry: None,
+        };
+        broker.session(1, leave);
+        restart(&mut broker);
+        assert_eq!(recorded(&broker), usize::from(wanted));
+    }
+}
+
+#[test]
+fn a_clean_session_waits_for_the_disk_only_if_it_has_a_will() {
+    let mut broker = recording_broker();
+    broker.hold_disk = true;
+    assert_eq!(broker.attach(1, with_will("c", 0, 0)), [""; 0]);
+    let without_will = Attach {
+        will: None,
+        ..with_will("d", 0, 0)
+    };
+    assert_eq!(broker.attach(2, without_will), [ATTACHED]);
+    broker.complete_disk();
+    assert_eq!(broker.told(1), [ATTACHED]);
+}
+
+const ATTACHED: &str = "attached 0 new [] []";
+
+#[test]
+fn the_subscriptions_and_packets_of_a_clean_session_with_a_will_are_not_logged() {
+    let mut broker = Broker::with(&[]);
+    broker.attach(1, with_will("c", 0, 0));
+    let not_durable = |open: &mut ConsumerOpen| {
+        if let Subscription::Named { durable, .. } = &mut open.subscription {
+            *durable = false;
+        }
+    };
+    broker.subscribe_with(1, 1, "c", "t", Qos::AtLeastOnce, not_durable);
+    let end = broker.node.storage().appended();
+    let digest = broker.node.engine().state().durable_digest();
+    broker.publish_once(1, 7, published("t", "c", Qos::ExactlyOnce));
+    assert!(broker.told(1).iter().any(|it| it.contains("packet 1")));
+    assert_eq!(broker.node.engine().state().durable_digest(), digest);
+    broker.pubrel(1, 7);
+    broker.puback(1, 1);
+    assert_eq!(broker.node.storage().appended(), end);
+    let sessions = &broker.node.engine().state().client_sessions;
+    assert_eq!(sessions.memory(), 0);
+}
+
+#[test]
+fn a_client_that_returns_right_after_a_crash_does_not_cancel_a_will_that_is_due() {
+    for (expiry, answer) in [(0, ATTACHED), (60, "attached 0 present [] []")] {
+        let mut broker = recording_broker();
+        broker.attach(1, with_will("c", 0, expiry));
+        broker.crash_and_restart();
+        assert_eq!(broker.attach(1, attach("c")), [answer]);
+        assert_eq!(recorded(&broker), 1, "expiry {expiry}");
+    }
+}
+
+#[test]
+fn compaction_keeps_the_will_of_a_clean_session() {
+    let mut broker = Broker::start(Settings {
+        journal: JournalSettings {
+            file_size: 8192,
+            ..JournalSettings::default()
+        },
+        ..Settings::default()
+    });
+    record_wills(&mut broker);
+    broker.attach(1, with_will("c", 0, 0));
+    let with_the_will = *broker.files.keys().last().expect("a segment");
+    for client in 10..1_000 {
+        broker.attach(client, with_will("other", 0, 0));
+        let leave = ClientSessionCommand::Leave {
+            will: false,
+            expiry: None,
+        };
+        broker.session(client, leave);
+        broker.lose(client);
+    }
+    assert!(!broker.files.contains_key(&with_the_will));
+    restart(&mut broker);
+    assert_eq!(recorded(&broker), 1);
+}
+
+#[test]
+fn many_wills_that_are_due_together_take_several_turns() {
+    const CLIENTS: usize = 600;
+    let mut broker = recording_broker();
+    broker.is_checked = false;
+    for client in 0..CLIENTS {
+        broker.attach(10 + client as u64, with_will(&format!("c{client}"), 0, 0));
+    }
+    restart(&mut broker);
+    assert!(recorded(&broker) < CLIENTS);
+    while recorded(&broker) < CLIENTS {
+        let before = recorded(&broker);
+        let deadline = broker.node.deadline(broker.now);
+        assert!(deadline.is_some_and(|at| at <= broker.now.monotonic));
+        broker.pass(0);
+        assert!((1..CLIENTS / 2).contains(&(recorded(&broker) - before)));
+    }
+    assert_eq!(recorded(&broker), CLIENTS);
+}
+
+#[test]
+fn the_backup_publishes_the_will_of_a_clean_session_once_after_a_failover_or_a_hand_over() {
+    for is_orderly in [false, true] {
+        let mut pair = recording_pair(Pair::start());
+        pair.brokers[0].attach(1, with_will("c", 0, 0));
+        pair.talk();
+        assert_eq!(pair.digest(0), pair.digest(1));
+        if is_orderly {
+            pair.brokers[0].input(Input::Operator(Operation::Stop));
+            pair.talk();
+            pair.brokers[0].lose(1);
+        }
+        pair.kill(0);
+        pair.pass(500);
+        assert_eq!(recorded(&pair.brokers[1]), 1);
+        pair.restart(0);
+        pair.pass(500);
+        pair.kill(1);
+        pair.pass(500);
+        assert_eq!(recorded(&pair.brokers[0]), 1);
+    }
+}
+
+#[test]
+fn a_merge_publishes_the_will_of_a_clean_session_that_the_yielding_broker_had_not_published() {
+    let mut pair = recording_pair(Pair::with(available));
+    pair.cut();
+    pair.pass(5_000);
+    let [primary, backup] = &mut pair.brokers;
+    assert_eq!(backup.attach(1, with_will("c", 0, 0)), [ATTACHED]);
+    backup.crash_and_come_up();
+    // Each restart begins an epoch, so the backup has the lower one and yields before its first timer.
+    primary.crash_and_come_up();
+    primary.crash_and_come_up();
+    assert_eq!((recorded(primary), recorded(backup)), (0, 0));
+    assert_eq!(heal(&mut pair), 0);
+    pair.pass(500);
+    assert_eq!(recorded(&pair.brokers[0]), 1);
+    assert!(!has_session(&pair.brokers[0], "c"));
 }
