@@ -6,6 +6,7 @@ mod client_commands;
 mod commands;
 mod configuration;
 mod create;
+mod golden;
 mod large_messages;
 mod mqtt;
 mod own_broker;

@@ -53,20 +53,25 @@ fn configure(place: &Place, elements: &str) -> String {
 }
 
 impl Running {
-    /// Starts the broker and waits until it serves.
-    pub fn start(place: &Place, flags: &[&str]) -> Self {
+    /// Starts the broker and returns at once. `port` stays 0.
+    pub fn spawn(place: &Place, flags: &[&str]) -> Self {
         let mut command = place.command(&place.path("i/bin/artemis"), &[&["run"], flags].concat());
         let mut process = command
             .stdout(Stdio::piped())
             .spawn()
             .expect("the broker starts");
         let lines = BufReader::new(process.stdout.take().expect("piped"));
-        let mut running = Self {
+        Self {
             process,
             lines,
             seen: Vec::new(),
             port: 0,
-        };
+        }
+    }
+
+    /// Starts the broker and waits until it serves.
+    pub fn start(place: &Place, flags: &[&str]) -> Self {
+        let mut running = Self::spawn(place, flags);
         let door = running.wait_for("AMQ221020: Started");
         let (_, port) = door.split_once("127.0.0.1:").expect("an address");
         let port: String = port.chars().take_while(char::is_ascii_digit).collect();

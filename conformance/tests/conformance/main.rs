@@ -3,5 +3,6 @@
 
 mod amqp_codec;
 mod crash;
+mod golden;
 mod simulation;
 mod stomp;

@@ -1,0 +1,47 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The golden data in `conformance/golden` is complete. `cli/tests/hind/golden` opens it with the program.
+
+mod peer_stream;
+
+use std::collections::BTreeSet;
+use std::fs;
+use std::path::{Path, PathBuf};
+
+/// The highest record kind of each level, from level 1 on.
+const LAST_KINDS: [u8; 1] = [36];
+
+fn level(number: usize) -> PathBuf {
+    Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("golden/level-{number}"))
+}
+
+/// The kinds of the records in a segment file. It follows `FORMAT.md` and shares no code with the broker's reader.
+fn kinds_in(segment: &[u8]) -> Vec<u8> {
+    let number = |bytes: &[u8]| u32::from_le_bytes(bytes[..4].try_into().expect("four bytes"));
+    assert!(segment.starts_with(b"HINDJRNL"));
+    let generation = number(&segment[16..]);
+    let (mut rest, mut kinds) = (&segment[64..], Vec::new());
+    while rest.len() >= 40 && number(&rest[4..]) == generation {
+        let end = 40 + number(&rest[8..]) as usize;
+        assert_eq!(crc32c::crc32c(&rest[8..end]), number(rest));
+        kinds.push(rest[12]);
+        rest = &rest[end.next_multiple_of(8)..];
+    }
+    kinds
+}
+
+#[test]
+fn the_journals_of_every_level_hold_every_record_kind_of_that_level() {
+    for (number, last) in (1..).zip(LAST_KINDS) {
+        let mut kinds = BTreeSet::new();
+        for broker in ["single", "primary", "backup"] {
+            let journal = level(number).join(broker).join("journal");
+            for entry in fs::read_dir(journal).expect("a journal") {
+                let path = entry.expect("an entry").path();
+                if path.extension().is_some_and(|it| it == "hjn") {
+                    kinds.extend(kinds_in(&fs::read(path).expect("a segment")));
+                }
+            }
+        }
+        assert_eq!(kinds, (1..=last).collect(), "level {number}");
+    }
+}

@@ -1,0 +1,192 @@
+// SPDX-License-Identifier: Apache-2.0
+//! This build reads and writes the bytes that brokers of earlier levels exchange.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use bytes::{Bytes, BytesMut};
+use hind_engine::id::{LargeId, MessageId, PageId, PreparedId, QueueId};
+use hind_engine::index_set::IndexSet;
+use hind_engine::merge::{Item, Progress, Tail};
+use hind_engine::storage::file::File;
+use hind_engine::storage::record::{PagePlace, Record};
+use hind_engine::storage::{Branch, Position};
+use hind_ha::identity::{BrokerId, Electorate, HistoryEntry, Mark, NodeId};
+use hind_ha::peer::codec::{self, Greeting};
+use hind_ha::peer::{FileMessage, Hello, Message, Rank, Said};
+use hind_ha::policy::IsolationPolicy;
+
+/// The lines of a level's `peer-stream.txt`: a name, and bytes in hexadecimal.
+fn golden(level: usize) -> BTreeMap<String, Vec<u8>> {
+    let file = super::level(level).join("peer-stream.txt");
+    let text = std::fs::read_to_string(file).expect("the golden stream");
+    let entry = |line: &str| {
+        let (name, digits) = line.split_once(' ').expect("a name and bytes");
+        let byte = |at| u8::from_str_radix(&digits[at..at + 2], 16).expect("hexadecimal");
+        let bytes = (0..digits.len()).step_by(2).map(byte);
+        (name.to_owned(), bytes.collect())
+    };
+    text.lines().map(entry).collect()
+}
+
+fn hello() -> Hello {
+    Hello {
+        broker: BrokerId([1; 16]),
+        node: Some(NodeId([2; 16])),
+        group: "pair".into(),
+        primary: true,
+        isolation: Some(IsolationPolicy::SafeStandby),
+        role: Said::Active,
+        epoch: 7,
+        mark: Mark::In,
+        history: vec![HistoryEntry {
+            branch: Branch {
+                epoch: 6,
+                holder: 1,
+            },
+            first: Position(3),
+            forced: true,
+            in_sync: vec![BrokerId([3; 16])],
+            highest_id: 5,
+        }],
+        end: Position(9),
+        address: "a.example:61616".into(),
+        electorate: Electorate {
+            version: 2,
+            seats: vec!["w.example:7000".into()],
+        },
+    }
+}
+
+fn of_the_pair() -> Vec<(&'static str, Message)> {
+    let rank = Rank {
+        mark: 1,
+        epoch: 2,
+        end: Position(3),
+        primary: false,
+        broker: BrokerId([4; 16]),
+    };
+    let beat = Message::Beat {
+        nonce: 5,
+        lease: true,
+    };
+    let echo = Message::Echo {
+        nonce: 6,
+        lease: false,
+    };
+    vec![
+        ("hello", Message::Hello(hello())),
+        ("join", Message::Join { from: Position(1) }),
+        ("join-at", Message::JoinAt { first: Position(2) }),
+        ("records", Message::Records(vec!["records".into()])),
+        ("durable", Message::Durable(Position(3))),
+        ("counted-in", Message::CountedIn { epoch: 4 }),
+        ("counted", Message::Counted),
+        ("beat", beat),
+        ("echo", echo),
+        ("leave", Message::Leave),
+        ("hand-over", Message::HandOver { epoch: 7 }),
+        ("ask", Message::Ask(rank)),
+        ("consent", Message::Consent { epoch: 8 }),
+        ("step-out", Message::StepOut),
+    ]
+}
+
+fn of_files() -> Vec<(&'static str, Message)> {
+    let page = |message| Message::File(File::Page(PageId(5)), message);
+    let body = |message| Message::File(File::Body(LargeId(6)), message);
+    let bytes = Bytes::from("part");
+    let append = FileMessage::Append {
+        offset: 7,
+        pieces: vec![bytes.clone()],
+    };
+    vec![
+        ("file-append", page(append)),
+        ("file-seal", body(FileMessage::Seal)),
+        ("file-delete", page(FileMessage::Delete)),
+        ("file-want", body(FileMessage::Want { offset: 8 })),
+        ("file-piece", body(FileMessage::Piece { offset: 9, bytes })),
+        ("file-gone", page(FileMessage::Gone)),
+        ("taken", Message::Taken(9)),
+    ]
+}
+
+fn of_a_merge() -> Vec<(&'static str, Message)> {
+    let tail = Tail {
+        branch: Branch {
+            epoch: 9,
+            holder: 10,
+        },
+        after: Position(11),
+        highest_id: 12,
+    };
+    let progress = Progress {
+        message: MessageId(13),
+        place: Some(PagePlace {
+            page: PageId(14),
+            index: 15,
+        }),
+    };
+    let (queue, message, branch) = (QueueId(1), MessageId(2), PreparedId(6));
+    let record = Item::Record(Record::Acknowledge { queue, message });
+    let left = Item::Left {
+        queue,
+        of: (message, MessageId(9)),
+        messages: vec![MessageId(4)],
+    };
+    let mut indices = IndexSet::default();
+    indices.insert(3);
+    let pages = vec![(PageId(5), indices)];
+    let in_pages = Item::LeftInPages { queue, pages };
+    let of_branch = Item::OfBranch(Record::PreparedEnded(branch));
+    let rescue = |item: Item| {
+        assert_eq!(Item::decode(&item.encode()).as_ref(), Some(&item));
+        Message::Rescue(item.encode())
+    };
+    vec![
+        ("tail", Message::Tail(tail)),
+        ("known", Message::Known(progress)),
+        ("rescue-record", rescue(record)),
+        ("rescue-left", rescue(left)),
+        ("rescue-left-in-pages", rescue(in_pages)),
+        ("rescue-branches", rescue(Item::Branches(vec![branch]))),
+        ("rescue-of-branch", rescue(of_branch)),
+        ("rescue-end", Message::Rescue(Bytes::new())),
+        ("merged", Message::Merged(16)),
+    ]
+}
+
+/// Checks each message against the golden frame of its name, in both directions. Returns the kinds of those frames.
+fn check_frames(level: usize, messages: Vec<(&str, Message)>) -> BTreeSet<u8> {
+    let golden = golden(level);
+    let check = |(name, message): (&str, Message)| {
+        let mut encoded = Vec::new();
+        codec::encode(&message, &mut encoded);
+        assert_eq!(encoded.concat(), golden[name], "{name}");
+        let mut input = BytesMut::from(&golden[name][..]);
+        assert_eq!(codec::decode(&mut input), Ok(Some(message)), "{name}");
+        golden[name][4]
+    };
+    messages.into_iter().map(check).collect()
+}
+
+#[test]
+fn every_frame_of_level_1_has_its_golden_bytes() {
+    let messages = [of_the_pair(), of_files(), of_a_merge()].concat();
+    assert_eq!(check_frames(1, messages), (1..=20).collect());
+}
+
+#[test]
+fn the_greeting_and_its_answers_have_their_golden_bytes() {
+    let golden = golden(1);
+    let greeting = Greeting {
+        user: "pair".into(),
+        password: "golden".into(),
+    };
+    assert_eq!(greeting.encode(), golden["greeting"]);
+    let mut input = BytesMut::from(&golden["greeting"][..]);
+    assert_eq!(Greeting::take(&mut input), Ok(Some(greeting)));
+    for (name, is_welcome) in [("welcome", true), ("refusal", false)] {
+        assert_eq!(codec::answer(is_welcome), golden[name]);
+        assert_eq!(codec::is_welcome(&golden[name]), Ok(is_welcome));
+    }
+}
