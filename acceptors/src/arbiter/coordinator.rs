@@ -3,17 +3,20 @@
 //!
 //! The lock is trusted no longer than its keeper promises, and let go only when the acceptors are closed.
 
+use std::ops::ControlFlow;
 use std::sync::Arc;
 use std::time::Duration;
 
 use hind_engine::management::facts::LockState;
+use hind_engine::time::Instant;
 use hind_ha::arbiter::{Answer, Question, Register};
 use hind_ha::identity::BrokerId;
 use tokio::sync::{oneshot, watch};
-use tokio::time::{Instant, timeout, timeout_at};
+use tokio::time::timeout;
 
 use super::lock::{LockOptions, Manager, Request};
 use crate::host::chores::{Chore, Chores};
+use crate::host::clock::Clock;
 use crate::host::entropy;
 
 /// So long before it ends a lock is given up: acceptors take some time to close.
@@ -69,6 +72,7 @@ impl Coordinators {
             let keeper = Keeper {
                 manager: Manager::new(&options.lock),
                 options,
+                clock: Clock::start(),
                 me: BrokerId(me.to_be_bytes()),
                 chores: Arc::clone(chores),
                 wish: news,
@@ -112,6 +116,7 @@ impl Coordinators {
 struct Keeper {
     manager: Manager,
     options: CoordinatorOptions,
+    clock: Clock,
     me: BrokerId,
     chores: Arc<Chores>,
     wish: watch::Receiver<Wish>,
@@ -152,7 +157,7 @@ impl Keeper {
         self.manager.ask(request).await
     }
 
-    /// The lock, and until when it is held; `None`: somebody else has it, or nobody answers.
+    /// The lock, and when to give it up unless it is renewed; `None`: it is taken, or the request failed.
     async fn claim(&mut self) -> Option<(Register, Instant)> {
         let Answer::Stands {
             register: expected,
@@ -166,38 +171,56 @@ impl Keeper {
             holder: self.me,
             in_sync: vec![self.me],
         };
-        let began = Instant::now();
+        let (clock, began) = (self.clock, self.clock.monotonic());
         let question = Question::Set {
             expected,
             value: value.clone(),
         };
-        match self.ask(question).await? {
-            Answer::Done { trusted } => Some((value, began + trusted)),
-            _ => None,
-        }
+        let Answer::Done { trusted } = self.ask(question).await? else {
+            return None;
+        };
+        // A grant that has expired on its way, as over a suspension of the host, must not open the acceptors.
+        let until = began.after(trusted.saturating_sub(MARGIN));
+        (clock.monotonic() < until).then_some((value, until))
     }
 
-    /// Holds it for as long as it is wanted; whether it was lost.
+    /// Holds the lock for as long as it is wanted; returns whether it was lost.
     async fn hold(&mut self, register: &Register, mut until: Instant) -> bool {
+        let clock = self.clock;
         loop {
-            let left = until.saturating_duration_since(Instant::now() + MARGIN);
-            if left.is_zero() {
-                return true;
-            }
-            let pause = self.options.check_period.min(left / 3);
-            let changes = self.becomes(|wish| wish != Wish::Hold);
-            if timeout(pause, changes).await.is_ok() {
-                return false;
-            }
-            let began = Instant::now();
-            let question = Question::Set {
-                expected: Some(register.clone()),
-                value: register.clone(),
+            let pause = self
+                .options
+                .check_period
+                .min(until.since(clock.monotonic()) / 3);
+            let renewal = async {
+                let changes = self.becomes(|wish| wish != Wish::Hold);
+                if timeout(pause, changes).await.is_ok() {
+                    return ControlFlow::Break(false);
+                }
+                let began = clock.monotonic();
+                let question = Question::Set {
+                    expected: Some(register.clone()),
+                    value: register.clone(),
+                };
+                match self.ask(question).await {
+                    Some(Answer::Done { trusted }) => {
+                        ControlFlow::Continue(began.after(trusted.saturating_sub(MARGIN)))
+                    }
+                    Some(Answer::Stands { .. }) => ControlFlow::Break(true),
+                    _ => {
+                        tokio::time::sleep(AGAIN).await;
+                        ControlFlow::Continue(until)
+                    }
+                }
             };
-            match timeout_at(until - MARGIN, self.ask(question)).await {
-                Ok(Some(Answer::Done { trusted })) => until = began + trusted,
-                Ok(Some(Answer::Stands { .. })) | Err(_) => return true,
-                Ok(_) => tokio::time::sleep(AGAIN.min(left)).await,
+            let outcome = tokio::select! {
+                biased;
+                () = clock.sleep_until(until) => ControlFlow::Break(true),
+                outcome = renewal => outcome,
+            };
+            match outcome {
+                ControlFlow::Continue(renewed) => until = renewed,
+                ControlFlow::Break(lost) => return lost,
             }
         }
     }
