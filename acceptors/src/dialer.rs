@@ -8,10 +8,10 @@ use std::sync::Arc;
 use hind_engine::topology::host_and_port;
 use hind_tls::Client;
 use parking_lot::Mutex;
-use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 use crate::host::lines::Line;
+use crate::resolver::Resolver;
 use crate::socket::Socket;
 
 /// The connectors of a broker. By itself there are none, and everybody is reached in the clear.
@@ -26,24 +26,39 @@ struct Ways {
     own: Option<Client>,
     /// Whose certificates have been refused, and the log says so.
     refused: Mutex<BTreeSet<String>>,
+    resolver: Resolver,
 }
 
 impl Dialer {
     /// One that knows these connectors by their addresses, and by `own` everybody who is found in another way.
     pub fn new(named: BTreeMap<String, Option<Client>>, own: Option<Client>) -> Self {
+        Self::with_resolver(named, own, Resolver::default())
+    }
+
+    pub(crate) fn with_resolver(
+        named: BTreeMap<String, Option<Client>>,
+        own: Option<Client>,
+        resolver: Resolver,
+    ) -> Self {
         Self(Arc::new(Ways {
             named,
             own,
             refused: Mutex::default(),
+            resolver,
         }))
     }
 
-    /// A connection to this address (`host:port`), through its handshake.
+    /// The cache of host names. A caller with a time limit resolves an address before the limit begins.
+    pub(crate) fn resolver(&self) -> &Resolver {
+        &self.0.resolver
+    }
+
+    /// Connects to `address` (`host:port`), trying each address of the host, and completes the TLS handshake if there is one.
     ///
     /// # Errors
-    /// Nobody is there, or it is not who it should be. The log says so once for each address.
+    /// The name does not resolve, no address accepts, or the handshake fails. A failed handshake is logged once for each address.
     pub async fn connect(&self, address: &str) -> io::Result<Socket> {
-        let socket = TcpStream::connect(address).await?;
+        let socket = self.0.resolver.connect(address).await?;
         socket.set_nodelay(true)?;
         let named = self.0.named.get(address);
         let Some(client) = named.unwrap_or(&self.0.own) else {
@@ -63,7 +78,9 @@ impl Dialer {
             Err(error) => {
                 let is_about_tls = error.kind() == io::ErrorKind::InvalidData;
                 if is_about_tls && refused.insert(address.to_owned()) {
-                    Line::server_warn(format!("no TLS with the broker at {address}: {error}"))
+                    Line::server_warn(format!(
+                        "TLS handshake with {address} failed: {error}. It is unreachable until the certificates and trust stores of both sides match."
+                    ))
                         .say();
                 }
                 Err(error)

@@ -95,7 +95,11 @@ async fn ask(brokers: &BTreeSet<String>, member: &Greeting, dialer: &Dialer) -> 
     for address in brokers {
         let (address, question) = (address.clone(), question.clone());
         let mut way = Way::new(0, &address, member, dialer);
+        let resolver = dialer.resolver().clone();
         asked.spawn(async move {
+            resolver
+                .resolve_some(std::slice::from_ref(&address), 1)
+                .await;
             let reply = timeout(PATIENCE, way.ask(1, &question)).await;
             reply.ok().flatten().map(|_| address)
         });

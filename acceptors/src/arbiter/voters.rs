@@ -56,6 +56,10 @@ type Heard = (usize, u64, Option<Reply>);
 impl Client {
     /// Asks these seats; `None`: those that the question names.
     pub fn new(member: &Greeting, seats: Option<&Vec<String>>, dialer: &Dialer) -> Self {
+        // A backup may ask for the first time at a failover, which should not depend on the resolver.
+        for address in seats.into_iter().flatten() {
+            dialer.resolver().prefetch(address);
+        }
         Self {
             member: member.clone(),
             dialer: dialer.clone(),
@@ -69,9 +73,11 @@ impl Client {
         let version = asked.electorate.version;
         self.polled.take_if(|(polled, _)| *polled != version);
         let seats = self.fixed.as_ref().unwrap_or(&asked.electorate.seats);
+        let majority = seats.len() / 2 + 1;
+        self.dialer.resolver().resolve_some(seats, majority).await;
         let begin = || (version, Poll::new(seats, &self.member, &self.dialer));
         let (_, poll) = self.polled.get_or_insert_with(begin);
-        poll.ask(asked).await
+        timeout(PATIENCE, poll.ask(asked)).await.ok()?
     }
 }
 

@@ -27,6 +27,8 @@ pub(super) async fn keep(peers: Arc<Peers>, address: String) {
     let mut told = false;
     let mut pause = PAUSE;
     loop {
+        // The lookup is not part of the time limit. The resolver logs a failure, and the connection then fails too.
+        let _ = peers.dialer.resolver().resolve(&address).await;
         match tokio::time::timeout(PATIENCE, connect(&peers, &address)).await {
             Ok(Some((socket, Some(true)))) => {
                 told = false;

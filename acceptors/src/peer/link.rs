@@ -126,7 +126,12 @@ async fn hear(
         let mut events = Vec::new();
         loop {
             match decode(&mut input) {
-                Ok(Some(message)) => events.push(PeerEvent::Said(message)),
+                Ok(Some(message)) => {
+                    if let Message::Hello(hello) = &message {
+                        peers.prepare_for_loss(id, hello);
+                    }
+                    events.push(PeerEvent::Said(message));
+                }
                 Ok(None) => break,
                 Err(_) => return Err(io::ErrorKind::InvalidData.into()),
             }

@@ -3,6 +3,7 @@
 
 mod dial;
 mod link;
+mod probe;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::io;
@@ -13,10 +14,9 @@ use std::time::Duration;
 use bytes::BytesMut;
 use hind_ha::input::Input;
 use hind_ha::peer::codec::{Greeting, VERSION, answer, other_version};
-use hind_ha::peer::{LinkId, Loss, PeerEvent, PeerRequest};
+use hind_ha::peer::{Hello, LinkId, Loss, PeerEvent, PeerRequest};
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::net::TcpStream;
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
 
@@ -28,6 +28,7 @@ use crate::host::{discovery, entropy};
 use crate::options::PeerOptions;
 use crate::socket::Socket;
 use link::Outlet;
+use probe::Prober;
 
 /// How long a peer may take to say who it is, and an address to accept or refuse.
 const PATIENCE: Duration = Duration::from_millis(500);
@@ -37,6 +38,7 @@ const PATIENCE: Duration = Duration::from_millis(500);
 pub struct Peers {
     options: Option<PeerOptions>,
     dialer: Dialer,
+    prober: Arc<Prober>,
     links: Mutex<BTreeMap<LinkId, Arc<Outlet>>>,
     next: AtomicU64,
     /// Where somebody has announced himself.
@@ -56,6 +58,7 @@ impl Peers {
     pub fn new(options: Option<PeerOptions>, dialer: Dialer) -> Self {
         Self {
             options,
+            prober: Arc::new(Prober::new(dialer.resolver().clone())),
             dialer,
             ..Self::default()
         }
@@ -140,11 +143,17 @@ impl Peers {
         }
     }
 
-    /// Whether anybody listens at the address. Only a refusal says that nobody does: whatever else goes wrong may be the
-    /// network.
+    /// Resolves, while the link is up, the addresses that a failover will need.
+    fn prepare_for_loss(&self, link: LinkId, hello: &Hello) {
+        self.prober.announced(link, &hello.address);
+        for voter in &hello.electorate.seats {
+            self.dialer.resolver().prefetch(voter);
+        }
+    }
+
+    /// Reports whether the peer of a closed link is proven dead.
     async fn probe(self: Arc<Self>, link: LinkId, address: Arc<str>) {
-        let connecting = tokio::time::timeout(PATIENCE, TcpStream::connect(&*address)).await;
-        let refused = matches!(connecting, Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused);
+        let refused = self.prober.is_refused(link, &address).await;
         self.tell(link, PeerEvent::Probed { refused });
     }
 
@@ -199,8 +208,12 @@ impl Peers {
         let id = LinkId(self.next.fetch_add(1, Ordering::Relaxed) + 1);
         let outlet = Arc::new(Outlet::default());
         self.links.lock().insert(id, Arc::clone(&outlet));
+        if let Ok(remote) = socket.tcp().peer_addr() {
+            self.prober.opened(id, remote);
+        }
         self.tell(id, PeerEvent::Opened);
         let loss = link::run(&self, id, socket, read, &outlet).await;
+        self.prober.closed(id);
         // If it is not there any more the node has ended it, and knows.
         if self.links.lock().remove(&id).is_some() {
             self.tell(id, PeerEvent::Lost(loss));
