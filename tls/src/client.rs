@@ -7,12 +7,17 @@ use std::sync::Arc;
 use rustls::ClientConfig;
 use rustls::SignatureScheme;
 use rustls::client::ResolvesClientCert;
-use rustls::pki_types::ServerName;
+use rustls::client::danger::ServerCertVerifier;
+use rustls::crypto::CryptoProvider;
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
 use rustls::sign::CertifiedKey;
 
 use crate::error::Error;
 use crate::identity;
 use crate::options::Options;
+use crate::pem::Pem;
+use crate::store::KeyEntry;
 use crate::{suites, trust};
 
 /// Everything a connector needs to speak TLS.
@@ -29,9 +34,43 @@ impl Client {
     /// A file or a parameter cannot be used; the text says which and why.
     pub fn open(options: &Options, folder: &Path) -> Result<Self, Error> {
         let provider = Arc::new(suites::provider(&options.suites)?);
-        let versions = suites::versions(&options.versions)?;
         let servers = trust::of_servers(options, &provider, folder)?;
         let keys = identity::of(options, &provider, folder)?.map(|identity| identity.keys);
+        Self::new(options, provider, servers, keys.unwrap_or_default())
+    }
+
+    /// A client with a connector's defaults and these certificates as its stores.
+    ///
+    /// # Errors
+    /// A certificate or the key cannot be used.
+    pub fn from_pem(pem: &Pem) -> Result<Self, Error> {
+        let unreadable = |error| Error::new(format!("cannot read PEM: {error}"));
+        let certificates = |text: &str| {
+            let all = CertificateDer::pem_slice_iter(text.as_bytes());
+            all.collect::<Result<Vec<_>, _>>().map_err(unreadable)
+        };
+        let provider = Arc::new(suites::provider(&[])?);
+        let servers = trust::of_servers_among(certificates(&pem.trusted)?, &provider)?;
+        let mut keys = Vec::new();
+        if let Some((chain, key)) = &pem.identity {
+            let entry = KeyEntry {
+                alias: String::new(),
+                key: Ok(PrivateKeyDer::from_pem_slice(key.as_bytes()).map_err(unreadable)?),
+                chain: certificates(chain)?,
+            };
+            let key = identity::certified(entry, &provider).map_err(Error::new)?;
+            keys.push(Arc::new(key));
+        }
+        Self::new(&Options::connector(), provider, servers, keys)
+    }
+
+    fn new(
+        options: &Options,
+        provider: Arc<CryptoProvider>,
+        servers: Arc<dyn ServerCertVerifier>,
+        keys: Vec<Arc<CertifiedKey>>,
+    ) -> Result<Self, Error> {
+        let versions = suites::versions(&options.versions)?;
         let config = ClientConfig::builder_with_provider(provider)
             .with_protocol_versions(&versions)
             .map_err(|error| {
@@ -39,7 +78,7 @@ impl Client {
             })?
             .dangerous()
             .with_custom_certificate_verifier(servers)
-            .with_client_cert_resolver(Arc::new(Keys(keys.unwrap_or_default())));
+            .with_client_cert_resolver(Arc::new(Keys(keys)));
         Ok(Self {
             config: Arc::new(config),
             name: options.sni_name.clone(),

@@ -76,7 +76,10 @@ pub(crate) fn entries(
 }
 
 /// A key with its own certificate first, and then those who vouch for it.
-fn certified(entry: KeyEntry, provider: &CryptoProvider) -> Result<CertifiedKey, String> {
+pub(crate) fn certified(
+    entry: KeyEntry,
+    provider: &CryptoProvider,
+) -> Result<CertifiedKey, String> {
     let named = if entry.alias.is_empty() {
         String::new()
     } else {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the stores of a connector hold, as text: for libraries that speak TLS by themselves.
+//! What the stores of a connector hold, as text: a value that settings can carry and compare.
 
 use std::fmt;
 use std::path::Path;

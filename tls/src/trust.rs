@@ -227,6 +227,28 @@ pub(crate) fn of_servers(
     }))
 }
 
+/// As [`of_servers`] with a connector's defaults and a trust store of these certificates.
+///
+/// # Errors
+/// None of them can be used.
+pub(crate) fn of_servers_among(
+    trusted: Vec<CertificateDer<'static>>,
+    provider: &Arc<CryptoProvider>,
+) -> Result<Arc<dyn ServerCertVerifier>, Error> {
+    let pinned = trusted.iter().map(|it| it.to_vec()).collect();
+    let mut roots = RootCertStore::empty();
+    roots.add_parsable_certificates(trusted);
+    let chains = WebPkiServerVerifier::builder_with_provider(roots.into(), Arc::clone(provider))
+        .build()
+        .map_err(|error| Error::new(format!("trustStorePath: {error}")))?;
+    Ok(Arc::new(Servers {
+        pinned,
+        chains: Some(chains),
+        provider: Arc::clone(provider),
+        names: true,
+    }))
+}
+
 #[derive(Debug)]
 struct Servers {
     pinned: BTreeSet<Vec<u8>>,

@@ -16,9 +16,11 @@ use hind_ha::arbiter::{Answer, Question, Register};
 use parking_lot::Mutex;
 use tokio::task::{AbortHandle, spawn_blocking};
 
+use super::file_lock::FileLock;
 use super::lock::Request;
-use crate::host::lock_file::LockFile;
 
+/// How long the file system may take. A request that is given up may still take effect.
+const TIMEOUT: Duration = Duration::from_millis(500);
 /// When to try a lock again that somebody holds.
 const AGAIN: Duration = Duration::from_millis(250);
 /// How long its holder goes on without having seen it: a file system that hangs is noticed by then.
@@ -28,7 +30,7 @@ const TRUSTED: Duration = Duration::from_secs(3);
 pub(super) struct Manager {
     folder: PathBuf,
     /// What is held, if anything.
-    lock: Arc<Mutex<Option<LockFile>>>,
+    lock: Arc<Mutex<Option<FileLock>>>,
     /// The last question: a file system that hangs may hold it for as long as it likes.
     asked: Option<AbortHandle>,
 }
@@ -42,8 +44,14 @@ impl Manager {
         }
     }
 
-    /// `None`: the folder cannot be used, or not now.
-    pub async fn ask(&mut self, asked: Request) -> Option<Answer> {
+    /// After an error, the request may or may not have taken effect.
+    pub async fn ask(&mut self, asked: Request) -> Result<Answer, String> {
+        let answer = self.answer_in_time(asked).await;
+        let answer = answer.unwrap_or_else(|| Err(io::ErrorKind::TimedOut.into()));
+        answer.map_err(|error| format!("{}: {error}", self.folder.display()))
+    }
+
+    async fn answer_in_time(&mut self, asked: Request) -> Option<io::Result<Answer>> {
         if self.asked.as_ref().is_some_and(|it| !it.is_finished()) {
             return None;
         }
@@ -51,35 +59,29 @@ impl Manager {
         let answering = move || answer(&folder, &mut lock.lock(), asked);
         let answering = spawn_blocking(answering);
         self.asked = Some(answering.abort_handle());
-        answering.await.ok()?.ok()
+        tokio::time::timeout(TIMEOUT, answering).await.ok()?.ok()
     }
 }
 
-fn answer(folder: &Path, held: &mut Option<LockFile>, asked: Request) -> io::Result<Answer> {
+fn answer(folder: &Path, held: &mut Option<FileLock>, asked: Request) -> io::Result<Answer> {
     let name = &asked.name;
     let path = folder.join(name);
     let kept = folder.join(format!("{name}.register"));
     // A folder that was removed and made again has another lock.
-    if held
-        .as_ref()
-        .is_some_and(|lock| !matches!(lock.is_at(&path), Ok(true)))
-    {
-        *held = None;
-    }
+    held.take_if(|lock| !lock.is_at(&path));
     let stands = |leased| {
         let register = read(&kept)?;
         Ok(Answer::Stands { register, leased })
     };
     let Question::Set { expected, value } = asked.question else {
-        let taken = held.is_none() && LockFile::is_locked(&path)?;
+        let taken = held.is_none() && FileLock::is_locked(&path)?;
         return stands(taken.then_some(AGAIN));
     };
     if held.is_none() {
-        match LockFile::lock_at(&path) {
-            Ok(lock) => *held = Some(lock),
-            Err(error) if error.kind() == io::ErrorKind::WouldBlock => return stands(Some(AGAIN)),
-            Err(error) => return Err(error),
-        }
+        *held = FileLock::try_lock(&path)?;
+    }
+    if held.is_none() {
+        return stands(Some(AGAIN));
     }
     let register = read(&kept)?;
     let serves = register
@@ -106,7 +108,10 @@ fn read(path: &Path) -> io::Result<Option<Register>> {
     match fs::read(path) {
         Ok(bytes) => match register_from_bytes(&bytes) {
             Some(register) => Ok(Some(register)),
-            None => Err(io::ErrorKind::InvalidData.into()),
+            None => {
+                let problem = format!("{} does not hold a register", path.display());
+                Err(io::Error::new(io::ErrorKind::InvalidData, problem))
+            }
         },
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(None),
         Err(error) => Err(error),

@@ -2,17 +2,18 @@
 //! Lock managers: each keeps a register and a lock for every name.
 
 use std::path::{Path, PathBuf};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use hind_ha::arbiter::{Answer, Asked, Question};
 use hind_ha::identity::BrokerId;
 use hind_ha::policy::{Etcd, TlsParameters, ZooKeeper};
 use hind_tls::Pem;
 
-use super::{etcd, file, within, zookeeper};
+use super::{etcd, file, zookeeper};
+use crate::host::lines::Line;
 
-/// How long a file system may take. What is given up may still be done.
-const PATIENCE: Duration = Duration::from_millis(500);
+/// How long the answer to a holder is delayed if an Artemis broker has taken its lock.
+const TAKEN_PAUSE: Duration = Duration::from_millis(250);
 
 /// Which one, and where.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -73,7 +74,13 @@ impl From<Asked> for Request {
     }
 }
 
-pub(super) enum Manager {
+/// The client of one lock. It logs why requests fail.
+pub(super) struct Manager {
+    backend: Backend,
+    failures: RecentFailures,
+}
+
+enum Backend {
     Files(file::Manager),
     ZooKeeper(Box<zookeeper::Manager>),
     Etcd(etcd::Manager),
@@ -81,23 +88,103 @@ pub(super) enum Manager {
 
 impl Manager {
     pub fn new(options: &LockOptions) -> Self {
-        match options {
-            LockOptions::Files(folder) => Self::Files(file::Manager::new(folder)),
-            LockOptions::ZooKeeper(options, pem) => Self::ZooKeeper(Box::new(
+        let backend = match options {
+            LockOptions::Files(folder) => Backend::Files(file::Manager::new(folder)),
+            LockOptions::ZooKeeper(options, pem) => Backend::ZooKeeper(Box::new(
                 zookeeper::Manager::new(options.clone(), pem.clone()),
             )),
             LockOptions::Etcd(options, pem) => {
-                Self::Etcd(etcd::Manager::new(options.clone(), pem.as_ref()))
+                Backend::Etcd(etcd::Manager::new(options, pem.as_ref()))
             }
+        };
+        Self {
+            backend,
+            failures: RecentFailures::default(),
         }
     }
 
-    /// `None`: nobody knows what has become of the question.
+    /// `None`: the request failed, and may or may not have taken effect.
     pub async fn ask(&mut self, request: Request) -> Option<Answer> {
-        match self {
-            Self::Files(manager) => within(PATIENCE, manager.ask(request)).await,
-            Self::ZooKeeper(manager) => manager.ask(&request).await,
-            Self::Etcd(manager) => manager.ask(request).await,
+        let (service, outcome) = match &mut self.backend {
+            Backend::Files(manager) => ("the lock folder", manager.ask(request.clone()).await),
+            Backend::ZooKeeper(manager) => ("ZooKeeper", manager.ask(&request).await),
+            Backend::Etcd(manager) => ("etcd", manager.ask(request.clone()).await),
+        };
+        match outcome {
+            Ok(answer) => {
+                // Artemis leaves the register as it is, and a broker that finds itself there asks again at once.
+                if let Answer::Stands {
+                    register: Some(register),
+                    leased: Some(_),
+                } = &answer
+                    && register.holder == request.broker
+                    && matches!(request.question, Question::Set { .. })
+                {
+                    tokio::time::sleep(TAKEN_PAUSE).await;
+                }
+                Some(answer)
+            }
+            Err(cause) => {
+                if self.failures.is_new(Instant::now(), &cause) {
+                    Line::server_warn(format!(
+                        "Request to {service} failed: {}. The lock {:?} cannot be taken or renewed until a retry succeeds.",
+                        escape_controls(&cause),
+                        request.name
+                    ))
+                    .say();
+                }
+                None
+            }
         }
+    }
+}
+
+/// The failures that were logged in the last minute. A failed request is repeated four times a second.
+#[derive(Default)]
+struct RecentFailures(Vec<(Instant, String)>);
+
+impl RecentFailures {
+    const KEPT_FOR: Duration = Duration::from_secs(60);
+    const COUNT_MAX: usize = 5;
+
+    /// Whether to log this failure.
+    fn is_new(&mut self, now: Instant, cause: &str) -> bool {
+        self.0
+            .retain(|(at, _)| now.duration_since(*at) < Self::KEPT_FOR);
+        let is_new = self.0.len() < Self::COUNT_MAX && self.0.iter().all(|it| it.1 != cause);
+        if is_new {
+            self.0.push((now, cause.to_owned()));
+        }
+        is_new
+    }
+}
+
+/// Keeps a server's text on one line of the log.
+fn escape_controls(text: &str) -> String {
+    let mut escaped = String::new();
+    for character in text.chars() {
+        match character.is_control() {
+            true => escaped.extend(character.escape_default()),
+            false => escaped.push(character),
+        }
+    }
+    escaped
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn each_failure_is_logged_once_a_minute_and_at_most_five_are() {
+        let (mut failures, start) = (RecentFailures::default(), Instant::now());
+        let logged = ["a", "b", "a", "c", "d", "e", "f"].map(|it| failures.is_new(start, it));
+        assert_eq!(logged, [true, true, false, true, true, true, false]);
+        assert!(failures.is_new(start + Duration::from_secs(60), "a"));
+    }
+
+    #[test]
+    fn a_servers_text_stays_on_one_line() {
+        assert_eq!(escape_controls("\"é\"\n\x1b"), "\"é\"\\n\\u{1b}");
     }
 }

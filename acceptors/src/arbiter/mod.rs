@@ -5,6 +5,7 @@ mod coordinator;
 mod electors;
 mod etcd;
 mod file;
+mod file_lock;
 mod lock;
 mod voters;
 mod zookeeper;
@@ -87,7 +88,7 @@ impl Way {
     /// `None`: nobody knows what has become of the question.
     async fn ask(&mut self, asked: Asked) -> Option<Answer> {
         match self {
-            Self::Voters(client) => within(PATIENCE, client.ask(&asked)).await,
+            Self::Voters(client) => client.ask(&asked).await,
             Self::Lock(manager) => manager.ask(asked.into()).await,
         }
     }
@@ -145,14 +146,6 @@ async fn carry(mut way: Way, mut questions: mpsc::UnboundedReceiver<Asked>, turn
         let Some(turn) = turn.upgrade() else { return };
         turn.submit(Input::Arbiter(at, answer));
     }
-}
-
-async fn within(
-    patience: Duration,
-    answering: impl Future<Output = Option<Answer>>,
-) -> Option<Answer> {
-    let answer = tokio::time::timeout(patience, answering).await;
-    answer.ok().flatten()
 }
 
 #[cfg(test)]

@@ -1,0 +1,121 @@
+# SPDX-License-Identifier: Apache-2.0
+"""Peers and arbiters behind a slow or dead name server. Each broker has a mount namespace with its own /etc/resolv.conf."""
+
+import ctypes
+import os
+import random
+import re
+import shutil
+import socket
+import socketserver
+import subprocess
+import threading
+import time
+
+import pytest
+
+from arbiter_tls import Locked, Server, locked
+from broker import ACTIVE, Broker, Standby, free_offset, wait_until
+from ha.arbiter import MEMBER, manager
+from lock_services import free_port, run_etcd
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0 or subprocess.run(["unshare", "--mount", "true"], check=False).returncode != 0,
+                                reason="this user may not make mount namespaces")
+
+SECONDS = 60
+CLONE_NEWNS, MS_BIND, MS_REC, MS_PRIVATE = 0x20000, 0x1000, 0x4000, 0x40000
+
+
+class Query(socketserver.BaseRequestHandler):
+    """Answers every A query with the server's addresses, later than any time limit of a connection."""
+
+    def handle(self):
+        query, channel = self.request
+        time.sleep(0.8)
+        if not self.server.is_dead:
+            question = query[12:query.index(0, 12) + 5]
+            addresses = self.server.addresses if question[-4:-2] == b"\0\1" else []
+            header = query[:2] + b"\x81\x80\0\1" + len(addresses).to_bytes(2, "big") + bytes(4)
+            records = b"".join(b"\xc0\x0c\0\1\0\1\0\0\0\0\0\4" + socket.inet_aton(address) for address in addresses)
+            channel.sendto(header + question + records, self.client_address)
+
+
+class NameServer(socketserver.ThreadingUDPServer):
+    is_dead = False
+    addresses = ("127.0.0.1",)
+
+    def __init__(self, home):
+        self.host = f"127.53.{random.randrange(256)}.{random.randrange(1, 255)}"
+        super().__init__((self.host, 53), Query)
+        self.settings = home / "resolv.conf"
+        self.settings.write_text(f"nameserver {self.host}\n", encoding="utf-8")
+
+    def use(self):
+        """Runs in a broker's process before the program."""
+        libc = ctypes.CDLL(None)
+        assert libc.unshare(CLONE_NEWNS) == 0
+        assert libc.mount(None, b"/", None, MS_REC | MS_PRIVATE, None) == 0
+        assert libc.mount(bytes(self.settings), b"/etc/resolv.conf", None, MS_BIND, None) == 0
+
+
+@pytest.fixture
+def names(tmp_path):
+    with NameServer(tmp_path) as server:
+        threading.Thread(target=server.serve_forever, args=(0.05,), daemon=True).start()
+        yield server
+        server.shutdown()
+
+
+@pytest.fixture
+def start_pair(start_broker, names):
+    """A function that starts a pair whose connectors have host names. `witness` is a `host:port`."""
+
+    def start(witness=None):
+        def configure(xml):
+            xml = re.sub(r"(<connector [^>]*>\s*tcp://)127.0.0.1:(\d+)", r"\1broker-\2.test:\2", xml)
+            if witness:
+                xml = xml.replace("<connectors>", f'<connectors><connector name="witness">tcp://{witness}</connector>', 1)
+                xml = re.sub(r"<(primary|backup)/>", r"<\1></\1>", xml)
+                xml = re.sub("<(primary|backup)>", r"\g<0><witness>witness</witness>", xml)
+            return xml
+
+        def one(kind, offset, other, *role):
+            flags = ["--replicated", *role, *MEMBER, "--static-cluster", f"tcp://127.0.0.1:{61616 + other}"]
+            return start_broker(kind, create_flags=flags, offset=offset, configure=configure, in_child=names.use)
+
+        first, second = free_offset(), free_offset()
+        return one(Broker, first, second), one(Standby, second, first, "--backup")
+
+    return start
+
+
+def assert_fails_over_without_names(names, primary, backup):
+    wait_until(lambda: "AMQ221031" in backup.log_text(), SECONDS, "the backup's announcement")
+    names.is_dead = True
+    primary.kill9()
+    wait_until(lambda: ACTIVE in backup.log_text(), SECONDS, "the failover")
+
+
+def test_a_pair_forms_behind_a_slow_name_server_and_fails_over_when_it_is_dead(names, start_pair):
+    # No broker listens at the second address, so its refusals are no proof of death.
+    names.addresses = ("127.0.0.1", "127.0.0.9")
+    primary, backup = start_pair()
+    warning = f"name servers in /etc/resolv.conf: {names.host}"
+    wait_until(lambda: warning in primary.log_text() and warning in backup.log_text(), SECONDS, "both brokers' warning")
+    assert_fails_over_without_names(names, primary, backup)
+
+
+def test_a_witness_is_reached_at_its_second_address_and_without_the_name_server(hind, names, start_pair, tmp_path):
+    names.addresses = ("127.0.0.1", "127.0.0.200")
+    port = free_port()
+    # A listener with a full backlog drops further connection requests.
+    with (socket.create_server(("127.0.0.1", port), backlog=0), socket.create_connection(("127.0.0.1", port)),
+          Server(tmp_path / "witness.log", [hind, "witness", "--listen", f"127.0.0.200:{port}", "--data", tmp_path / "witness", *MEMBER])):
+        assert_fails_over_without_names(names, *start_pair(witness=f"witness.test:{port}"))
+
+
+@pytest.mark.skipif(not shutil.which("etcd"), reason="etcd is not installed")
+def test_etcd_is_reached_behind_a_slow_name_server(names, start_broker, tmp_path):
+    with run_etcd(tmp_path) as etcd:
+        broker = start_broker(Locked, configure=locked(manager("etcd", endpoints=f"etcd.test:{etcd.port}")), in_child=names.use)
+        wait_until(lambda: broker.accepts("stomp"), SECONDS, "the lock")
