@@ -207,6 +207,7 @@ fn house(
         turn: Arc::new(turn),
         backlog,
         login: Arc::new(LoginDesk::new(options.login.clone())),
+        login_budget: Arc::default(),
         quota: Quota::default(),
         node_id: OnceLock::new(),
         names: Names::default(),

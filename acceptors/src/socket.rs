@@ -3,12 +3,15 @@
 
 use std::io::{self, IoSlice};
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll};
 
 use hind_tls::Certificate;
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
-use tokio_rustls::TlsStream;
+use tokio_rustls::{TlsStream, server};
+
+use crate::connection::login_budget::{Account, Metered};
 
 /// Either of them.
 #[derive(Debug)]
@@ -17,6 +20,22 @@ pub enum Socket {
     Plain(TcpStream),
     /// The handshake is done.
     Tls(Box<TlsStream<TcpStream>>),
+    /// As [`Socket::Plain`], accepted by an acceptor.
+    Accepted(Metered),
+    /// As [`Socket::Tls`], accepted by an acceptor.
+    AcceptedTls(Box<server::TlsStream<Metered>>),
+}
+
+/// Evaluates `$call` with the stream of whichever variant.
+macro_rules! with_stream {
+    ($socket:expr, $stream:ident => $call:expr) => {
+        match $socket {
+            Socket::Plain($stream) => $call,
+            Socket::Tls($stream) => $call,
+            Socket::Accepted($stream) => $call,
+            Socket::AcceptedTls($stream) => $call,
+        }
+    };
 }
 
 impl Socket {
@@ -25,14 +44,19 @@ impl Socket {
         match self {
             Self::Plain(socket) => socket,
             Self::Tls(socket) => socket.get_ref().0,
+            Self::Accepted(socket) => socket.tcp(),
+            Self::AcceptedTls(socket) => socket.get_ref().0.tcp(),
         }
     }
 
     /// The certificate that the other side has shown, if it has.
     pub fn certificate(&self) -> Option<Certificate> {
-        let Self::Tls(socket) = self else { return None };
-        let (_, session) = socket.get_ref();
-        Certificate::read(session.peer_certificates()?.first()?)
+        let chain = match self {
+            Self::Plain(_) | Self::Accepted(_) => None,
+            Self::Tls(socket) => socket.get_ref().1.peer_certificates(),
+            Self::AcceptedTls(socket) => socket.get_ref().1.peer_certificates(),
+        };
+        Certificate::read(chain?.first()?)
     }
 
     /// Waits until there is something to read without holding a buffer for it. Under TLS there is one anyway.
@@ -41,8 +65,26 @@ impl Socket {
     /// The other side is gone.
     pub async fn readable(&self) -> io::Result<()> {
         match self {
-            Self::Plain(socket) => socket.readable().await,
-            Self::Tls(_) => Ok(()),
+            Self::Plain(_) | Self::Accepted(_) => self.tcp().readable().await,
+            Self::Tls(_) | Self::AcceptedTls(_) => Ok(()),
+        }
+    }
+
+    /// The account in the login budget, while the budget applies to this connection.
+    pub(crate) fn account(&self) -> Option<&Arc<Account>> {
+        match self {
+            Self::Plain(_) | Self::Tls(_) => None,
+            Self::Accepted(socket) => socket.account(),
+            Self::AcceptedTls(socket) => socket.get_ref().0.account(),
+        }
+    }
+
+    /// Takes the connection out of the login budget.
+    pub(crate) fn exempt(&mut self) {
+        match self {
+            Self::Plain(_) | Self::Tls(_) => {}
+            Self::Accepted(socket) => socket.exempt(),
+            Self::AcceptedTls(socket) => socket.get_mut().0.exempt(),
         }
     }
 }
@@ -53,15 +95,12 @@ impl AsyncRead for Socket {
         cx: &mut Context<'_>,
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain(socket) => Pin::new(socket).poll_read(cx, buffer),
-            Self::Tls(socket) => match Pin::new(socket).poll_read(cx, buffer) {
-                // Many clients close the connection without a word of TLS. No protocol here takes that for the end of a frame.
-                Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {
-                    Poll::Ready(Ok(()))
-                }
-                read => read,
-            },
+        match with_stream!(self.get_mut(), stream => Pin::new(stream).poll_read(cx, buffer)) {
+            // Many clients close the connection without a word of TLS. No protocol here takes that for the end of a frame.
+            Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {
+                Poll::Ready(Ok(()))
+            }
+            read => read,
         }
     }
 }
@@ -72,10 +111,7 @@ impl AsyncWrite for Socket {
         cx: &mut Context<'_>,
         bytes: &[u8],
     ) -> Poll<io::Result<usize>> {
-        match self.get_mut() {
-            Self::Plain(socket) => Pin::new(socket).poll_write(cx, bytes),
-            Self::Tls(socket) => Pin::new(socket).poll_write(cx, bytes),
-        }
+        with_stream!(self.get_mut(), stream => Pin::new(stream).poll_write(cx, bytes))
     }
 
     fn poll_write_vectored(
@@ -83,10 +119,7 @@ impl AsyncWrite for Socket {
         cx: &mut Context<'_>,
         pieces: &[IoSlice<'_>],
     ) -> Poll<io::Result<usize>> {
-        match self.get_mut() {
-            Self::Plain(socket) => Pin::new(socket).poll_write_vectored(cx, pieces),
-            Self::Tls(socket) => Pin::new(socket).poll_write_vectored(cx, pieces),
-        }
+        with_stream!(self.get_mut(), stream => Pin::new(stream).poll_write_vectored(cx, pieces))
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -94,16 +127,10 @@ impl AsyncWrite for Socket {
     }
 
     fn poll_flush(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain(socket) => Pin::new(socket).poll_flush(cx),
-            Self::Tls(socket) => Pin::new(socket).poll_flush(cx),
-        }
+        with_stream!(self.get_mut(), stream => Pin::new(stream).poll_flush(cx))
     }
 
     fn poll_shutdown(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        match self.get_mut() {
-            Self::Plain(socket) => Pin::new(socket).poll_shutdown(cx),
-            Self::Tls(socket) => Pin::new(socket).poll_shutdown(cx),
-        }
+        with_stream!(self.get_mut(), stream => Pin::new(stream).poll_shutdown(cx))
     }
 }

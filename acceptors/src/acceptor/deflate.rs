@@ -261,7 +261,11 @@ impl AsyncRead for Inflated {
             return socket.poll_read(cx, buffer);
         };
         while this.plain.is_empty() {
+            let buffered = this.came.len();
             if let Some(frame) = inflater.next(&mut this.came)? {
+                if let Some(account) = socket.account() {
+                    account.add_input(frame.len().saturating_sub(buffered - this.came.len()))?;
+                }
                 this.plain = frame;
                 continue;
             }

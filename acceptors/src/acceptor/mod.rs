@@ -28,6 +28,7 @@ use tokio_util::io::poll_read_buf;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::connection::login_budget::{self, Metered};
 use crate::connection::wire::Wire;
 use crate::connection::{Connection, End, Entrance, Handshake};
 use crate::host::lines::Line;
@@ -132,16 +133,34 @@ impl Acceptor {
 
     /// Lets a connection begin, and run to its end. What its beginning needs is given back before it may be idle for long.
     async fn serve(&self, socket: TcpStream, peer: SocketAddr, silent: CancellationToken) {
+        let account = self.house.login_budget.open();
+        let socket = Metered::new(socket, Arc::clone(&account));
         if let Some((connection, peer)) = Box::pin(self.enter(socket, peer, silent)).await {
             let end = connection.serve().await;
             self.ended(peer, &end);
         }
+        if account.was_refused() {
+            self.over_login_budget(peer);
+        }
+    }
+
+    fn over_login_budget(&self, peer: SocketAddr) {
+        self.say("login budget", LINES_PER_MINUTE, || {
+            Line::server_warn(format!(
+                "Closed the connection from {peer} on acceptor {}: connections that have not logged in have used up their \
+                 shared budget of {} MiB. Clients that need at most {} KiB to log in are not affected. If this continues, \
+                 restrict who can reach the acceptor.",
+                self.options.name,
+                login_budget::LIMIT >> 20,
+                login_budget::ALLOWANCE >> 10
+            ))
+        });
     }
 
     /// Finds out where the client is, and begins its connection.
     async fn enter(
         &self,
-        mut socket: TcpStream,
+        mut socket: Metered,
         peer: SocketAddr,
         silent: CancellationToken,
     ) -> Option<(Box<Connection>, SocketAddr)> {
@@ -189,13 +208,13 @@ impl Acceptor {
     /// Recognises the protocol within the time for the handshake.
     async fn begin(
         &self,
-        socket: TcpStream,
+        socket: Metered,
         origin: Origin,
         silent: CancellationToken,
     ) -> Option<Box<Connection>> {
         let peer = origin.peer;
         let socket = match &self.options.tls {
-            None => Socket::Plain(socket),
+            None => Socket::Accepted(socket),
             Some(tls) => tokio::select! {
                 biased;
                 socket = Box::pin(self.secure(tls, socket, peer)) => socket?,
@@ -293,10 +312,13 @@ impl Acceptor {
                     return Some((Wire::Plain(socket), protocol, read));
                 }
                 Detected::Peer => {
+                    // Peers and voters have 4 KiB for their greeting, which carries their credentials.
+                    socket.exempt();
                     tokio::spawn(Arc::clone(&self.house.peers).admit(socket, read));
                     return None;
                 }
                 Detected::Voter => {
+                    socket.exempt();
                     if let Some(booth) = self.house.booth.get() {
                         tokio::spawn(Arc::clone(booth).vote(socket, read));
                     }

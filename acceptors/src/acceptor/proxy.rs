@@ -10,9 +10,9 @@ use std::net::SocketAddr;
 use hind_engine::management::facts::ProxyFacts;
 use proxy_header::{Error, ParseConfig, ProxyHeader};
 use tokio::io::AsyncReadExt;
-use tokio::net::TcpStream;
 
 use super::{Acceptor, LINES_PER_MINUTE};
+use crate::connection::login_budget::Metered;
 use crate::host::lines::Line;
 
 /// What a header begins with, by its version.
@@ -69,17 +69,13 @@ impl Acceptor {
     ///
     /// # Errors
     /// The other side is gone, or has said something else; then the log says so.
-    pub(super) async fn proxied(
-        &self,
-        socket: &mut TcpStream,
-        direct: Origin,
-    ) -> io::Result<Origin> {
+    pub(super) async fn proxied(&self, socket: &mut Metered, direct: Origin) -> io::Result<Origin> {
         const STEP: usize = 256;
         let mut bytes = Vec::new();
         loop {
             let taken = bytes.len();
             bytes.resize(taken + STEP, 0);
-            let seen = socket.peek(&mut bytes[taken..]).await?;
+            let seen = socket.tcp().peek(&mut bytes[taken..]).await?;
             if seen == 0 {
                 return Err(io::ErrorKind::UnexpectedEof.into());
             }

@@ -7,13 +7,14 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use hind_tls::{Certificate, Server};
-use tokio::net::{TcpStream, lookup_host};
+use tokio::net::lookup_host;
 use tokio::task::spawn_blocking;
 use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::rustls::server::Acceptor as Hello;
 use tokio_rustls::rustls::{self, InvalidMessage};
 
 use super::{Acceptor, LINES_PER_MINUTE};
+use crate::connection::login_budget::Metered;
 use crate::host::lines::Line;
 use crate::options::AcceptorOptions;
 use crate::socket::Socket;
@@ -23,7 +24,7 @@ impl Acceptor {
     pub(super) async fn secure(
         &self,
         tls: &Server,
-        socket: TcpStream,
+        socket: Metered,
         peer: SocketAddr,
     ) -> Option<Socket> {
         let why = match shake_hands(tls, socket, peer).await {
@@ -45,10 +46,10 @@ impl Acceptor {
 /// Why that came to nothing; `None`: he has looked whether somebody listens, and has gone.
 pub(crate) async fn shake_hands(
     tls: &Server,
-    socket: TcpStream,
+    socket: impl Into<Metered>,
     peer: SocketAddr,
 ) -> Result<Socket, Option<String>> {
-    let shaking = greet(tls, socket, peer);
+    let shaking = greet(tls, socket.into(), peer);
     let shaken = match tls.handshake_timeout() {
         Some(patience) => tokio::time::timeout(patience, shaking).await,
         None => Ok(shaking.await),
@@ -61,7 +62,7 @@ pub(crate) async fn shake_hands(
     }
 }
 
-async fn greet(tls: &Server, socket: TcpStream, peer: SocketAddr) -> io::Result<Socket> {
+async fn greet(tls: &Server, socket: Metered, peer: SocketAddr) -> io::Result<Socket> {
     let hello = LazyConfigAcceptor::new(Hello::default(), socket).await?;
     let name = hello.client_hello().server_name().map(str::to_owned);
     if !tls.answers_to(name.as_deref()) {
@@ -71,7 +72,7 @@ async fn greet(tls: &Server, socket: TcpStream, peer: SocketAddr) -> io::Result<
         )));
     }
     let stream = hello.into_stream(tls.config()).await?;
-    let socket = Socket::Tls(Box::new(stream.into()));
+    let socket = Socket::AcceptedTls(Box::new(stream));
     if tls.verifies_host()
         && let Some(certificate) = socket.certificate()
         && !is_for(&certificate, peer).await

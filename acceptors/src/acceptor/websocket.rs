@@ -32,7 +32,9 @@ const EXTENSIONS: &str = "Sec-WebSocket-Extensions";
 #[derive(Debug)]
 pub struct WebSocket {
     stream: WebSocketStream<Inflated>,
-    /// What goes out is compressed.
+    /// The client accepts compressed messages.
+    compression: Option<Agreement>,
+    /// Created after login, because it is large. Earlier messages go out uncompressed [RFC 7692 6].
     deflater: Option<Deflater>,
     text: bool,
     /// Nothing else may come in: what MQTT asks for [MQTT-6.0.0-1].
@@ -131,7 +133,8 @@ pub async fn accept(
     let stream = WebSocketStream::from_raw_socket(socket, Role::Server, Some(config)).await;
     let socket = WebSocket {
         stream,
-        deflater: agreed.map(Deflater::new),
+        compression: agreed,
+        deflater: None,
         text: options.web_socket_text && protocol != Protocol::Mqtt,
         binary_only: protocol == Protocol::Mqtt,
         flushing: false,
@@ -197,6 +200,10 @@ impl WebSocket {
         &self.stream.get_ref().socket
     }
 
+    pub(crate) fn socket_mut(&mut self) -> &mut Socket {
+        &mut self.stream.get_mut().socket
+    }
+
     /// Appends the payload of the frames that have arrived; pings are answered on the way.
     ///
     /// # Errors
@@ -259,6 +266,9 @@ impl WebSocket {
             true => Data::Text,
             false => Data::Binary,
         };
+        if self.deflater.is_none() && self.socket().account().is_none() {
+            self.deflater = self.compression.map(Deflater::new);
+        }
         Ok(Message::Frame(match &mut self.deflater {
             Some(deflater) => deflater.frame(kind, &payload)?,
             None => Frame::message(payload, OpCode::Data(kind), true),

@@ -5,9 +5,11 @@
 //! asks, write what it says; again while anything happened. An idle connection holds no buffer: bytes are read into
 //! one that its worker thread shares among all connections, and only an unfinished frame is kept.
 
+mod admission;
 mod alarm;
 mod arrival;
 mod intake;
+pub mod login_budget;
 pub mod outbox;
 pub mod permits;
 pub mod succession;
@@ -36,6 +38,8 @@ use hind_tls::Certificate;
 use crate::host::House;
 use crate::host::login::LoginDesk;
 use crate::host::mailbox::Mailbox;
+use crate::options::Protocol;
+use admission::Admission;
 use alarm::Alarm;
 use arrival::Arrival;
 pub(crate) use intake::farewell;
@@ -85,6 +89,9 @@ pub struct Connection {
     machine: Box<dyn protocol::Connection>,
     member: Member,
     entrance: Entrance,
+    admission: Admission,
+    /// The protocol sets no time limit for the first login.
+    may_stay_anonymous: bool,
     heard: VecDeque<Event>,
     /// The beginning of a frame whose end has not come yet, and what the machine has left unread.
     input: BytesMut,
@@ -148,12 +155,17 @@ impl Connection {
         entrance: Entrance,
     ) -> Box<Self> {
         let mailbox = Arc::new(Mailbox::default());
+        let protocol = Protocol::ALL
+            .into_iter()
+            .find(|it| it.word() == facts.protocol);
         house.turn.join(id, Arc::clone(&mailbox), facts);
         Box::new(Self {
             wire,
             machine,
             member: Member { id, mailbox, house },
             entrance,
+            admission: Admission::AwaitingCredentials,
+            may_stay_anonymous: protocol.is_some_and(Protocol::opens_sessions_later),
             heard: VecDeque::new(),
             input: read,
             outbox: Outbox::default(),
@@ -241,9 +253,8 @@ impl Connection {
         let expired = self.expire(cx, now)?;
         self.submit();
         let was_full = self.outbox.is_full();
-        if let Poll::Ready(written) = self.wire.poll_write(cx, &mut self.outbox) {
-            written.map_err(gone)?;
-        }
+        let written = self.wire.poll_write(cx, &mut self.outbox).map_err(gone)?;
+        self.account_for_step(read, written.is_ready())?;
         Ok(arrived || heard || read || expired || (was_full && !self.outbox.is_full()))
     }
 
@@ -258,6 +269,7 @@ impl Connection {
         if self.machine.paused() {
             self.look_for_an_end()?;
         }
+        self.notice_verdict();
         let mut heard = std::mem::take(&mut self.heard);
         while !self.outbox.is_full() && !heard.is_empty() {
             self.tell(now, &mut heard)?;
@@ -345,12 +357,7 @@ impl Connection {
             self.succeed(&mut out.succession);
         }
         if let Some(login) = out.login.take() {
-            let mailbox = Arc::clone(&self.member.mailbox);
-            let (turn, id) = (Arc::clone(&self.member.house.turn), self.member.id);
-            let rejected = move |user| turn.submit(Input::Rejected(id, user));
-            let certificate = self.entrance.certificate.clone();
-            let desk = &self.entrance.desk;
-            desk.check(login, certificate, mailbox, rejected);
+            self.check_login(login);
         }
         let close = out.close.take();
         SHARED_OUT.set(out);

@@ -44,6 +44,11 @@ impl Outbox {
         self.len == 0
     }
 
+    /// How many bytes are left to write.
+    pub(super) fn bytes(&self) -> usize {
+        self.len
+    }
+
     /// How many bytes it takes until it is full.
     pub fn room(&self) -> usize {
         Self::HIGH_WATER.saturating_sub(self.len)

@@ -124,6 +124,8 @@ impl Connection {
             return Ok(false);
         };
         self.settle_in(arrival);
+        // The socket continues a session that has logged in.
+        self.wire.exempt();
         self.drive(|machine, out| machine.reconnected(now, out))?;
         self.feed(now)?;
         Ok(true)

@@ -4,12 +4,14 @@
 use std::io;
 use std::net::SocketAddr;
 use std::pin::Pin;
+use std::sync::Arc;
 use std::task::{Context, Poll, ready};
 
 use bytes::BytesMut;
 use tokio::io::AsyncWrite;
 use tokio_util::io::poll_read_buf;
 
+use super::login_budget::Account;
 use super::outbox::Outbox;
 use crate::acceptor::websocket::WebSocket;
 use crate::socket::Socket;
@@ -48,6 +50,20 @@ impl Wire {
             Self::Plain(socket) => Some(socket),
             Self::WebSocket(socket) => Some(socket.socket()),
             Self::Lost => None,
+        }
+    }
+
+    /// See [`Socket::account`].
+    pub(crate) fn account(&self) -> Option<&Arc<Account>> {
+        self.socket()?.account()
+    }
+
+    /// See [`Socket::exempt`].
+    pub(crate) fn exempt(&mut self) {
+        match self {
+            Self::Plain(socket) => socket.exempt(),
+            Self::WebSocket(socket) => socket.socket_mut().exempt(),
+            Self::Lost => {}
         }
     }
 

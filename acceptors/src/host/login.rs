@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::fmt;
 use std::hash::{BuildHasher, RandomState};
-use std::sync::Arc;
+use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
 use hind_engine::event::{Event, Refusal};
@@ -112,14 +112,16 @@ impl LoginDesk {
             answer(&mailbox, self.admit(ticket, identity, takes_over));
             return;
         }
-        let desk = Arc::clone(self);
+        let (desk, connection) = (Arc::clone(self), Arc::downgrade(&mailbox));
+        drop(mailbox);
         tokio::spawn(async move {
             let user = applicant.credentials.user.clone();
             let certificate = applicant.certificate.clone();
             let found = match is_refuted {
-                true => Err(Rejected),
-                false => desk.ask(applicant).await,
+                true => Some(Err(Rejected)),
+                false => desk.ask(applicant, &connection).await,
             };
+            let Some(found) = found else { return };
             let event = match found {
                 Ok(identity) => desk.admit(ticket, identity, takes_over),
                 Err(Rejected) => {
@@ -130,7 +132,9 @@ impl LoginDesk {
                     Event::Refused(Some(ticket), refusal)
                 }
             };
-            answer(&mailbox, event);
+            if let Some(mailbox) = connection.upgrade() {
+                answer(&mailbox, event);
+            }
         });
     }
 
@@ -142,9 +146,16 @@ impl LoginDesk {
         }
     }
 
-    async fn ask(self: &Arc<Self>, applicant: Applicant) -> Result<Identity, Rejected> {
+    /// `None` if the connection ended while the login was queued. Checking it anyway would let clients that connect and
+    /// leave grow the queue without limit.
+    async fn ask(
+        self: &Arc<Self>,
+        applicant: Applicant,
+        connection: &Weak<Mailbox>,
+    ) -> Option<Result<Identity, Rejected>> {
         // The semaphore is never closed; were it, nobody would be let in.
-        let _slot = self.slots.acquire().await.map_err(|_| Rejected)?;
+        let _slot = self.slots.acquire().await.ok()?;
+        connection.upgrade()?;
         let desk = Arc::clone(self);
         let asked = tokio::task::spawn_blocking(move || {
             let authenticator = &desk.options.authenticator;
@@ -154,7 +165,7 @@ impl LoginDesk {
             Ok(identity)
         });
         // A login module that panics lets nobody in.
-        asked.await.unwrap_or(Err(Rejected))
+        Some(asked.await.unwrap_or(Err(Rejected)))
     }
 
     fn remembered(&self, applicant: &Applicant) -> Option<Identity> {
@@ -251,6 +262,41 @@ mod tests {
             credentials,
             certificate: None,
         }
+    }
+
+    /// Rejects every login, and records the user.
+    #[derive(Default)]
+    struct Recording(Mutex<Vec<String>>);
+
+    impl Authenticator for Recording {
+        fn check(&self, applicant: &Applicant) -> Result<Identity, Rejected> {
+            self.0.lock().extend(applicant.credentials.user.clone());
+            Err(Rejected)
+        }
+    }
+
+    #[tokio::test]
+    async fn a_queued_login_is_not_checked_after_its_connection_has_ended() {
+        let recording = Arc::new(Recording::default());
+        let options = crate::options::BrokerOptions::new("b", Arc::<Recording>::clone(&recording));
+        let desk = Arc::new(LoginDesk::new(options.login));
+        let (rejections, mut rejected) = tokio::sync::mpsc::unbounded_channel();
+        let open = Arc::new(Mailbox::default());
+        for (user, mailbox) in [("gone", Arc::default()), ("ann", Arc::clone(&open))] {
+            let login = Login {
+                credentials: applicant(user, "secret").credentials,
+                exchanged: None,
+                takes_over: None,
+                ticket: Ticket(0),
+            };
+            let rejections = rejections.clone();
+            desk.check(login, None, mailbox, move |user| {
+                drop(rejections.send(user))
+            });
+        }
+        drop(rejections);
+        while rejected.recv().await.is_some() {}
+        assert_eq!(*recording.0.lock(), ["ann"]);
     }
 
     #[test]

@@ -39,6 +39,7 @@ use hind_engine::id::ConnectionId;
 use tokio::sync::watch;
 
 use crate::booth::Booth;
+use crate::connection::login_budget::LoginBudget;
 use crate::connection::succession::Names;
 use crate::peer::Peers;
 use backlog::Backlog;
@@ -64,6 +65,8 @@ pub struct House {
     pub backlog: Arc<Backlog>,
     /// Who checks logins.
     pub login: Arc<LoginDesk>,
+    /// The memory of connections that have not logged in.
+    pub(crate) login_budget: Arc<LoginBudget>,
     /// How often the same thing is logged.
     pub quota: Quota,
     /// The node's id, once it has said it: before any door opens.
