@@ -26,6 +26,7 @@ use crate::host::lines::{self, Announcer, Line};
 use crate::host::markers::{self, Marker};
 use crate::host::pair_lines;
 use crate::host::signals::Signals;
+use crate::host::state_report;
 use crate::host::store_lock::StoreLock;
 use crate::host::watchdog::{self, Watchdog};
 use crate::network_check;
@@ -134,7 +135,7 @@ impl Caretaker {
                     }
                     None => {}
                 },
-                () = Signals::next(&mut signals) => self.ask_to_stop(&mut last_moment).await,
+                () = Signals::next_reporting(&mut signals, || self.state()) => self.ask_to_stop(&mut last_moment).await,
                 Some(()) = stopping.recv() => self.ask_to_stop(&mut last_moment).await,
                 () = abandoned.notified() => self.ask_to_stop(&mut last_moment).await,
                 () = &mut cut_off, if last_moment.is_none() => {
@@ -359,6 +360,11 @@ impl Caretaker {
             abandoned.notify_one();
         });
         true
+    }
+
+    fn state(&self) -> String {
+        let (uptime, acceptors) = (self.began.elapsed(), self.acceptors.addresses());
+        state_report::state(&self.house, uptime, &acceptors, self.connections.len())
     }
 
     fn look_for_markers(&self) -> Option<Marker> {

@@ -80,8 +80,8 @@ pub struct BrokerOptions {
     pub disk_scan_period: Option<Duration>,
     /// Which of the file systems under its folders counts then.
     pub fullest_disk: Fullest,
-    /// Whether the process is the broker's own: SIGTERM and SIGINT stop it, and it takes all the file descriptors it may
-    /// have.
+    /// Whether the process is the broker's own: SIGTERM, SIGINT and SIGHUP stop it, SIGQUIT logs its state, and it takes
+    /// all the file descriptors it may have.
     pub signals: bool,
     /// Who checks logins, and how.
     pub login: LoginOptions,

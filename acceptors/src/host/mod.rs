@@ -28,6 +28,7 @@ pub mod reserve;
 mod scram;
 pub mod seats;
 pub mod signals;
+pub(crate) mod state_report;
 pub mod store_lock;
 pub mod turn;
 pub mod watchdog;
