@@ -13,6 +13,7 @@ use x509_parser::prelude::FromDer;
 use crate::error::Error;
 use crate::options::Options;
 use crate::store::{KeyEntry, Store};
+use crate::weakness;
 
 /// Keys that can be shown; at least one.
 #[derive(Debug)]
@@ -87,7 +88,12 @@ pub(crate) fn certified(
     };
     let key = entry.key.map_err(|problem| problem.to_string())?;
     let key = provider.key_provider.load_private_key(key);
-    let key = key.map_err(|error| format!("the key{named} cannot be used: {error}"))?;
+    let key = key.map_err(
+        |error| match entry.chain.first().and_then(weakness::of_key) {
+            Some(reason) => format!("the key{named} cannot be used: {reason} ({error})"),
+            None => format!("the key{named} cannot be used: {error}"),
+        },
+    )?;
     let mut chain = entry.chain;
     if let Some(public) = key.public_key() {
         let is_own = |certificate: &CertificateDer<'static>| {

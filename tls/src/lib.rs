@@ -13,10 +13,12 @@ mod file_stamp;
 mod identity;
 mod options;
 mod pem;
+mod relaxed;
 mod server;
 mod store;
 mod suites;
 mod trust;
+mod weakness;
 
 pub use certificate::Certificate;
 pub use client::Client;

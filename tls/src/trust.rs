@@ -12,11 +12,12 @@ use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier};
 use rustls::crypto::{CryptoProvider, verify_tls12_signature, verify_tls13_signature};
 use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, ServerName, UnixTime};
-use rustls::server::WebPkiClientVerifier;
 use rustls::server::danger::{ClientCertVerified, ClientCertVerifier};
+use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{
     CertificateError, DigitallySignedStruct, DistinguishedName, RootCertStore, SignatureScheme,
 };
+use webpki::{KeyUsage, OwnedCertRevocationList, RevocationCheckDepth, UnknownStatusPolicy};
 use x509_parser::certificate::X509Certificate;
 use x509_parser::pem::Pem;
 use x509_parser::prelude::FromDer;
@@ -24,7 +25,9 @@ use x509_parser::prelude::FromDer;
 use crate::certificate::common_name;
 use crate::error::Error;
 use crate::options::{ClientAuth, Options};
+use crate::relaxed::{Relaxed, RelaxedChains};
 use crate::store::{Store, find, read};
+use crate::weakness;
 
 /// Whom a trust store names.
 struct Trusted {
@@ -32,6 +35,63 @@ struct Trusted {
     pinned: BTreeSet<Vec<u8>>,
     roots: Arc<RootCertStore>,
     revoked: Vec<CertificateRevocationListDer<'static>>,
+}
+
+/// What Java accepts beyond rustls's own verifiers.
+#[derive(Debug)]
+struct Exceptions {
+    pinned: BTreeSet<Vec<u8>>,
+    relaxed: RelaxedChains,
+}
+
+impl Exceptions {
+    fn new(trusted: &Trusted, options: &Options, provider: &CryptoProvider) -> Result<Self, Error> {
+        let lists = trusted.revoked.iter();
+        let lists = lists.map(|list| OwnedCertRevocationList::from_der(list).map(Into::into));
+        let revoked = lists.collect::<Result<_, _>>();
+        let relaxed = RelaxedChains {
+            roots: Arc::clone(&trusted.roots),
+            revoked: revoked.map_err(|error| Error::new(format!("crlPath: {error}")))?,
+            depth: match options.only_end_entity {
+                true => RevocationCheckDepth::EndEntity,
+                false => RevocationCheckDepth::Chain,
+            },
+            unknown_status: match options.soft_fail {
+                true => UnknownStatusPolicy::Allow,
+                false => UnknownStatusPolicy::Deny,
+            },
+            algorithms: provider.signature_verification_algorithms.all,
+        };
+        let pinned = trusted.pinned.clone();
+        Ok(Self { pinned, relaxed })
+    }
+
+    /// Decides on a chain that rustls has refused with `error`. The host name is not checked.
+    fn reconsider(
+        &self,
+        error: rustls::Error,
+        end_entity: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+        usage: KeyUsage,
+        now: UnixTime,
+    ) -> Result<(), rustls::Error> {
+        let verdict = self.relaxed.verify(end_entity, intermediates, usage, now);
+        verdict.unwrap_or(Err(error)).map_err(|error| {
+            let chain = std::iter::once(end_entity).chain(intermediates);
+            let trusted = self.pinned.iter().map(Vec::as_slice);
+            weakness::explain(error, weakness::of_chain(chain.map(AsRef::as_ref), trusted))
+        })
+    }
+}
+
+/// Runs a check of a handshake signature with a form of the certificate that `webpki` can take the key from.
+fn with_key_of(
+    certificate: &CertificateDer<'_>,
+    verify: impl FnOnce(&CertificateDer<'_>) -> Result<HandshakeSignatureValid, rustls::Error>,
+) -> Result<HandshakeSignatureValid, rustls::Error> {
+    let relaxed = Relaxed::end_entity(certificate);
+    verify(relaxed.as_ref().map_or(certificate, |it| &it.der))
+        .map_err(|error| weakness::explain(error, weakness::of_key(certificate)))
 }
 
 /// The certificates of those who are trusted: whom the store names, or without one those whom the system trusts.
@@ -112,6 +172,7 @@ pub(crate) fn of_clients(
         return Ok(WebPkiClientVerifier::no_client_auth());
     }
     let trusted = trusted(options, folder)?;
+    let exceptions = Exceptions::new(&trusted, options, provider)?;
     let mut builder = WebPkiClientVerifier::builder_with_provider(
         Arc::clone(&trusted.roots),
         Arc::clone(provider),
@@ -131,15 +192,12 @@ pub(crate) fn of_clients(
     let chains = builder
         .build()
         .map_err(|error| Error::new(format!("trustStorePath: {error}")))?;
-    Ok(Arc::new(Clients {
-        pinned: trusted.pinned,
-        chains,
-    }))
+    Ok(Arc::new(Clients { exceptions, chains }))
 }
 
 #[derive(Debug)]
 struct Clients {
-    pinned: BTreeSet<Vec<u8>>,
+    exceptions: Exceptions,
     chains: Arc<dyn ClientCertVerifier>,
 }
 
@@ -158,11 +216,16 @@ impl ClientCertVerifier for Clients {
         intermediates: &[CertificateDer<'_>],
         now: UnixTime,
     ) -> Result<ClientCertVerified, rustls::Error> {
-        if self.pinned.contains(end_entity.as_ref()) {
-            return Ok(ClientCertVerified::assertion());
+        if !self.exceptions.pinned.contains(end_entity.as_ref())
+            && let Err(error) = self
+                .chains
+                .verify_client_cert(end_entity, intermediates, now)
+        {
+            let usage = KeyUsage::client_auth();
+            self.exceptions
+                .reconsider(error, end_entity, intermediates, usage, now)?;
         }
-        self.chains
-            .verify_client_cert(end_entity, intermediates, now)
+        Ok(ClientCertVerified::assertion())
     }
 
     fn verify_tls12_signature(
@@ -171,8 +234,9 @@ impl ClientCertVerifier for Clients {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.chains
-            .verify_tls12_signature(message, certificate, signature)
+        with_key_of(certificate, |it| {
+            self.chains.verify_tls12_signature(message, it, signature)
+        })
     }
 
     fn verify_tls13_signature(
@@ -181,8 +245,9 @@ impl ClientCertVerifier for Clients {
         certificate: &CertificateDer<'_>,
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
-        self.chains
-            .verify_tls13_signature(message, certificate, signature)
+        with_key_of(certificate, |it| {
+            self.chains.verify_tls13_signature(message, it, signature)
+        })
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
@@ -199,10 +264,10 @@ pub(crate) fn of_servers(
     provider: &Arc<CryptoProvider>,
     folder: &Path,
 ) -> Result<Arc<dyn ServerCertVerifier>, Error> {
-    let mut pinned = BTreeSet::new();
     let mut chains = None;
     if !options.trust_all {
         let trusted = trusted(options, folder)?;
+        let exceptions = Exceptions::new(&trusted, options, provider)?;
         let mut builder =
             WebPkiServerVerifier::builder_with_provider(trusted.roots, Arc::clone(provider));
         if !trusted.revoked.is_empty() {
@@ -217,10 +282,9 @@ pub(crate) fn of_servers(
         let built = builder
             .build()
             .map_err(|error| Error::new(format!("trustStorePath: {error}")))?;
-        (pinned, chains) = (trusted.pinned, Some(built));
+        chains = Some((built, exceptions));
     }
     Ok(Arc::new(Servers {
-        pinned,
         chains,
         provider: Arc::clone(provider),
         names: options.verify_host,
@@ -251,9 +315,8 @@ pub(crate) fn of_servers_among(
 
 #[derive(Debug)]
 struct Servers {
-    pinned: BTreeSet<Vec<u8>>,
     /// `None`: every certificate is believed.
-    chains: Option<Arc<WebPkiServerVerifier>>,
+    chains: Option<(Arc<WebPkiServerVerifier>, Exceptions)>,
     provider: Arc<CryptoProvider>,
     /// The certificate has to name the host.
     names: bool,
@@ -281,21 +344,32 @@ impl ServerCertVerifier for Servers {
         now: UnixTime,
     ) -> Result<ServerCertVerified, rustls::Error> {
         use CertificateError::{NotValidForName, NotValidForNameContext};
-        let is_pinned = self.pinned.contains(end_entity.as_ref());
-        let checked = match &self.chains {
-            Some(chains) if !is_pinned => chains
-                .verify_server_cert(end_entity, intermediates, server_name, ocsp_response, now)
-                .map(|_| ()),
-            _ => {
-                let certificate = rustls::server::ParsedCertificate::try_from(end_entity)?;
-                rustls::client::verify_server_name(&certificate, server_name)
-            }
+        // rustls looks at names last: everything else is as it should be.
+        let is_about_name = |error: &rustls::Error| {
+            matches!(
+                error,
+                rustls::Error::InvalidCertificate(NotValidForName | NotValidForNameContext { .. })
+            )
         };
-        match checked {
-            // Names are looked at last: everything else is as it should be.
-            Err(rustls::Error::InvalidCertificate(
-                NotValidForName | NotValidForNameContext { .. },
-            )) if self.name(end_entity, server_name) => {}
+        if let Some((chains, exceptions)) = &self.chains
+            && !exceptions.pinned.contains(end_entity.as_ref())
+            && let Err(error) = chains.verify_server_cert(
+                end_entity,
+                intermediates,
+                server_name,
+                ocsp_response,
+                now,
+            )
+            && !is_about_name(&error)
+        {
+            let usage = KeyUsage::server_auth();
+            exceptions.reconsider(error, end_entity, intermediates, usage, now)?;
+        }
+        let relaxed = Relaxed::end_entity(end_entity);
+        let parsed =
+            ParsedCertificate::try_from(relaxed.as_ref().map_or(end_entity, |it| &it.der))?;
+        match rustls::client::verify_server_name(&parsed, server_name) {
+            Err(error) if is_about_name(&error) && self.name(end_entity, server_name) => {}
             other => other?,
         }
         Ok(ServerCertVerified::assertion())
@@ -308,7 +382,9 @@ impl ServerCertVerifier for Servers {
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
         let algorithms = &self.provider.signature_verification_algorithms;
-        verify_tls12_signature(message, certificate, signature, algorithms)
+        with_key_of(certificate, |it| {
+            verify_tls12_signature(message, it, signature, algorithms)
+        })
     }
 
     fn verify_tls13_signature(
@@ -318,7 +394,9 @@ impl ServerCertVerifier for Servers {
         signature: &DigitallySignedStruct,
     ) -> Result<HandshakeSignatureValid, rustls::Error> {
         let algorithms = &self.provider.signature_verification_algorithms;
-        verify_tls13_signature(message, certificate, signature, algorithms)
+        with_key_of(certificate, |it| {
+            verify_tls13_signature(message, it, signature, algorithms)
+        })
     }
 
     fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {

@@ -5,6 +5,9 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use hind_tls::{Certificate, Client, Options, Server};
+use rustls::pki_types::pem::PemObject;
+use rustls::pki_types::{CertificateDer, PrivateKeyDer};
+use rustls::sign::{CertifiedKey, SingleCertAndKey};
 use rustls::{ClientConnection, ConnectionCommon, Error, ServerConnection};
 
 fn samples() -> PathBuf {
@@ -46,7 +49,13 @@ fn meet(server: &Server, connector: &str, host: &str) -> Result<Option<String>, 
     let name = client
         .server_name(host)
         .map_err(|error| error.to_string())?;
-    let mut calls = ClientConnection::new(client.config(), name).expect("a client");
+    handshake(
+        server,
+        ClientConnection::new(client.config(), name).expect("a client"),
+    )
+}
+
+fn handshake(server: &Server, mut calls: ClientConnection) -> Result<Option<String>, String> {
     let mut answers = ServerConnection::new(server.config()).expect("a server");
     while calls.is_handshaking() || answers.is_handshaking() {
         carry(&mut calls, &mut answers).map_err(|error| format!("server: {error}"))?;
@@ -180,4 +189,154 @@ fn files_that_another_names_are_read_again_too() {
     server.refresh().expect_err("no certificate");
     put("client.pem", "client.pem");
     assert_eq!(server.refresh(), Ok((true, Vec::new())));
+}
+
+/// A file of `tests/certificates`, relative to [`samples`].
+fn unusual(name: &str) -> String {
+    format!("../../../tests/certificates/{name}.pem")
+}
+
+/// A handshake of each TLS version, in which a client presents this chain and signs with this key.
+fn present(chain: &str, key: &str, trust: &str) -> [Result<Option<String>, String>; 2] {
+    let chain = CertificateDer::pem_file_iter(samples().join(unusual(chain))).expect("a file");
+    let chain: Vec<_> = chain.map(|it| it.expect("a certificate")).collect();
+    let key = PrivateKeyDer::from_pem_file(samples().join(key)).expect("a key");
+    let key = rustls::crypto::aws_lc_rs::sign::any_supported_type(&key).expect("usable");
+    let options = Options::connector()
+        .parse(parameters(TRUST))
+        .expect("valid");
+    let client = Client::open(&options, &samples()).expect("opens");
+    let mut config = Arc::unwrap_or_clone(client.config());
+    config.client_auth_cert_resolver =
+        Arc::new(SingleCertAndKey::from(CertifiedKey::new(chain, key)));
+    let config = Arc::new(config);
+    ["TLSv1.2", "TLSv1.3"].map(|version| {
+        let server = acceptor(&format!(
+            "{SERVER} needClientAuth=true enabledProtocols={version} {trust}"
+        ));
+        let name = client.server_name("localhost").expect("a name");
+        handshake(
+            &server,
+            ClientConnection::new(Arc::clone(&config), name).expect("a client"),
+        )
+    })
+}
+
+fn trusting(name: &str) -> String {
+    format!("trustStorePath={}", unusual(name))
+}
+
+#[test]
+fn client_certificates_that_java_accepts_are_accepted() {
+    let rows = [
+        ("version-1", "version-1"),
+        ("policies", "policies"),
+        ("sha-1", "sha-1"),
+        ("version-1", "authority"),
+        ("ca", "authority"),
+        ("policies", "authority"),
+        ("below-policies", "authority"),
+    ];
+    for (chain, trusted) in rows {
+        for outcome in present(chain, &unusual("key"), &trusting(trusted)) {
+            assert_eq!(outcome, Ok(Some("CN=localhost".to_owned())), "{chain}");
+        }
+        for outcome in present(chain, "client-key.pem", &trusting(trusted)) {
+            let refusal = outcome.expect_err("signed with another key");
+            assert!(refusal.contains("BadSignature"), "{chain}: {refusal}");
+        }
+    }
+}
+
+#[test]
+fn such_a_certificate_still_has_to_pass_every_other_check() {
+    let trust = format!(
+        "{} crlPath={} crcOptions=SOFT_FAIL",
+        trusting("authority"),
+        unusual("revocations")
+    );
+    let rows = [
+        ("forged", "BadSignature"),
+        ("forged-version-1", "BadSignature"),
+        ("expired", "expired"),
+        ("revoked", "Revoked"),
+        ("only-signs-certificates", "CaUsedAsEndEntity"),
+        ("only-signs-code", "RequiredEkuNotFound"),
+        ("unknown-critical", "UnsupportedCriticalExtension"),
+        ("below-version-1", "UnsupportedCertVersion"),
+    ];
+    for (chain, cause) in rows {
+        for outcome in present(chain, &unusual("key"), &trust) {
+            let refusal = outcome.expect_err(chain);
+            assert!(
+                refusal.starts_with("server:") && refusal.contains(cause),
+                "{chain}: {refusal}"
+            );
+        }
+    }
+    assert!(
+        present("ca", &unusual("key"), &trust)
+            .iter()
+            .all(Result::is_ok)
+    );
+}
+
+#[test]
+fn weak_cryptography_is_refused_with_its_cause() {
+    let rows = [
+        ("sha-1", "authority", "CN=localhost is signed with SHA-1"),
+        (
+            "rsa-1024",
+            "authority",
+            "CN=localhost has an RSA key of 1024 bits",
+        ),
+        (
+            "below-rsa-1024",
+            "short-authority",
+            "CN=Short has an RSA key of 1024 bits",
+        ),
+    ];
+    for (chain, trusted, cause) in rows {
+        for outcome in present(chain, &unusual("key"), &trusting(trusted)) {
+            let refusal = outcome.expect_err(chain);
+            assert!(refusal.contains(cause), "{chain}: {refusal}");
+        }
+    }
+    let own = format!("keyStorePath={}", unusual("rsa-1024"));
+    let options = Options::acceptor().parse(parameters(&own)).expect("valid");
+    let error = Server::open(options, &samples())
+        .expect_err("too short")
+        .to_string();
+    assert!(error.contains("an RSA key of 1024 bits"), "{error}");
+}
+
+#[test]
+fn server_certificates_follow_the_same_rules_and_must_name_the_host() {
+    let folder = tempfile::tempdir().expect("a folder");
+    let server = |chain: &str| {
+        let read = |name| std::fs::read(samples().join(unusual(name))).expect("a file");
+        std::fs::write(
+            folder.path().join("keys"),
+            [read("key"), read(chain)].concat(),
+        )
+        .expect("written");
+        let options = Options::acceptor()
+            .parse(parameters("keyStorePath=keys"))
+            .expect("valid");
+        Server::open(options, folder.path()).expect("opens").0
+    };
+    let trust = trusting("authority");
+    for chain in ["version-1", "ca", "below-policies"] {
+        assert_eq!(
+            meet(&server(chain), &trust, "localhost"),
+            Ok(None),
+            "{chain}"
+        );
+        let refusal = meet(&server(chain), &trust, "other.example").expect_err(chain);
+        assert!(refusal.contains("not valid for name"), "{refusal}");
+    }
+    for (chain, cause) in [("forged", "BadSignature"), ("sha-1", "signed with SHA-1")] {
+        let refusal = meet(&server(chain), &trust, "localhost").expect_err(chain);
+        assert!(refusal.contains(cause), "{refusal}");
+    }
 }
