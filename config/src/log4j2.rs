@@ -1,10 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `log4j2.properties`: levels of loggers, and the appenders they write to, as far as they mean something without Log4j.
 
+mod file_pattern;
+mod rollover;
+
 use crate::file_error::FileError;
 use crate::nearest::nearest;
 use crate::properties_file::{Entry, PropertiesFile};
+pub use file_pattern::{FilePattern, Part, Unit};
 use hind_engine::audit::Audit;
+use rollover::Unread;
+pub use rollover::{Numbering, Rollover, Trigger};
 use std::collections::BTreeMap;
 use std::str::FromStr;
 use std::time::Duration;
@@ -87,6 +93,8 @@ pub struct Appender {
     pub target: Target,
     /// Pattern layout, in Log4j's conversion words.
     pub pattern: String,
+    /// How its file is archived; `None` for the console.
+    pub rollover: Option<Rollover>,
 }
 
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -95,7 +103,7 @@ pub enum Target {
     Stderr,
     File {
         path: String,
-        /// Name of a finished file, with `%d{…}` in it; `None` is a file that grows.
+        /// `filePattern` as written; [`Appender::rollover`] has its meaning.
         rolled: Option<String>,
     },
 }
@@ -342,17 +350,24 @@ impl Reader<'_> {
             );
             self.notes.push(FileError::at(line, 1, message));
         }
-        for setting in group
-            .iter()
-            .filter(|setting| !is_appender_key(setting.path))
-        {
-            self.no_effect(&format!("appender.{id}.{}", setting.path), setting.line);
-        }
+        let mut unread = Unread {
+            id,
+            settings: group.iter().filter(|it| !is_common(it)).collect(),
+            notes: Vec::new(),
+        };
+        let is_rolling = get("type").is_some_and(|it| it.to_lowercase().starts_with("rolling"));
+        let rollover = match &target {
+            Target::File { path, .. } if is_rolling => Some(unread.rollover(path)),
+            Target::File { path, .. } => Some(Rollover::daily(path)),
+            Target::Stdout | Target::Stderr => None,
+        };
+        unread.finish(self);
         let pattern = get("layout.pattern").unwrap_or(DEFAULT_PATTERN).to_owned();
         Some(Appender {
             name: get("name").unwrap_or(id).to_owned(),
             target,
             pattern,
+            rollover,
         })
     }
 
@@ -396,6 +411,13 @@ impl Reader<'_> {
                 break;
             };
             out.push_str(before.strip_suffix('$').unwrap_or(before));
+            rest = after;
+            if let Some(format) = name.strip_prefix("date:")
+                && entry.key.ends_with(".filePattern")
+            {
+                out.push_str(&format!("%d{{{format}}}"));
+                continue;
+            }
             let (name, default) = name
                 .split_once(":-")
                 .map_or((name, None), |(name, default)| (name, Some(default)));
@@ -414,7 +436,6 @@ impl Reader<'_> {
                     format!("{}: '${{{name}}}' is not defined", entry.key),
                 ),
             }
-            rest = after;
         }
         out.push_str(rest);
         out
@@ -430,19 +451,13 @@ impl Reader<'_> {
     }
 }
 
-/// Rolling policies are read as "daily", which is what they are in the files that `create` writes.
-fn is_appender_key(path: &str) -> bool {
-    matches!(
-        path,
-        "type"
-            | "name"
-            | "target"
-            | "fileName"
-            | "filePattern"
-            | "layout.type"
-            | "layout.pattern"
-            | "append"
-    ) || path.starts_with("policies.")
+/// Whether Hind follows the setting in every kind of appender.
+fn is_common(setting: &Setting<'_>) -> bool {
+    match setting.path {
+        "type" | "name" | "target" | "fileName" | "layout.type" | "layout.pattern" => true,
+        "append" => setting.value.trim().eq_ignore_ascii_case("true"),
+        _ => false,
+    }
 }
 
 #[cfg(test)]

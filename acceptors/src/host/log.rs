@@ -1,23 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The log: lines on stdout and in files that are rolled every day, in log4j's patterns or as JSON.
+//! The log: lines on stdout and in rolling files, in log4j's patterns or as JSON.
 
+mod archives;
 pub mod pattern;
+mod rolling_file;
+mod schedule;
 
-use std::collections::VecDeque;
+use std::collections::{BTreeMap, VecDeque};
 use std::fmt::{self, Write as _};
-use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 use std::sync::OnceLock;
 use std::time::{Duration, Instant};
 
+use hind_config::log4j2::Rollover;
 use jiff::Zoned;
-use jiff::civil::Date;
 use parking_lot::Mutex;
 use pattern::{Pattern, Said};
+use rolling_file::RollingFile;
 use tracing::field::{Field, Visit};
 pub use tracing::level_filters::LevelFilter;
-use tracing::{Event, Metadata, Subscriber};
+use tracing::{Event, Level, Metadata, Subscriber};
 use tracing_subscriber::Registry;
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use tracing_subscriber::reload::{self, Handle};
@@ -35,12 +38,14 @@ pub struct LogOptions {
     pub routes: Vec<Route>,
     /// JSON instead of the appenders' patterns.
     pub json: bool,
+    /// How files are archived, by the appender's place. Any other file is archived daily as `<file>.<date>`.
+    pub rollovers: BTreeMap<usize, Rollover>,
 }
 
 /// A place for lines.
 #[derive(Clone, Debug)]
 pub struct Appender {
-    /// A file, rolled every day to `<file>.<date>`; `None` for stdout.
+    /// A file, archived as [`LogOptions::rollovers`] says; `None` for stdout.
     pub file: Option<PathBuf>,
     /// How its lines look.
     pub pattern: String,
@@ -72,9 +77,13 @@ impl Default for LogOptions {
                 additive: false,
             }],
             json: false,
+            rollovers: BTreeMap::new(),
         }
     }
 }
+
+/// The logger of warnings about the log itself.
+const SERVER: &str = "org.apache.activemq.artemis.core.server";
 
 /// The log of this process, to be given other options.
 static INSTALLED: OnceLock<Handle<Log, Registry>> = OnceLock::new();
@@ -84,7 +93,7 @@ static INSTALLED: OnceLock<Handle<Log, Registry>> = OnceLock::new();
 /// # Errors
 /// A file cannot be opened, or a log is installed already.
 pub fn install(options: LogOptions) -> io::Result<()> {
-    let (log, handle) = reload::Layer::new(Log::open(options)?);
+    let (log, handle) = reload::Layer::new(Log::open(options, true)?);
     let subscriber = tracing_subscriber::registry().with(log);
     tracing::subscriber::set_global_default(subscriber).map_err(io::Error::other)?;
     // Only one gets so far.
@@ -100,67 +109,25 @@ pub fn change(options: LogOptions) -> io::Result<()> {
     let installed = INSTALLED.get();
     let installed = installed.ok_or_else(|| io::Error::other("no log is installed"))?;
     installed
-        .reload(Log::open(options)?)
+        .reload(Log::open(options, false)?)
         .map_err(io::Error::other)
 }
 
 /// Where lines go.
 trait Output: Send {
-    /// Writes one line. `today` is the day on which it was written.
-    fn line(&mut self, today: Date, line: &str) -> io::Result<()>;
+    /// Writes one line that was logged at `now`.
+    fn line(&mut self, now: &Zoned, line: &str) -> io::Result<()>;
+
+    /// A failure of this output that has not been logged yet.
+    fn take_problem(&mut self) -> Option<String> {
+        None
+    }
 }
 
 impl Output for io::Stdout {
-    fn line(&mut self, _today: Date, line: &str) -> io::Result<()> {
+    fn line(&mut self, _now: &Zoned, line: &str) -> io::Result<()> {
         self.write_all(line.as_bytes())?;
         self.flush()
-    }
-}
-
-/// A file that is rolled every day.
-struct DailyFile {
-    path: PathBuf,
-    file: File,
-    day: Date,
-}
-
-impl DailyFile {
-    fn open(path: &Path) -> io::Result<Self> {
-        if let Some(directory) = path.parent() {
-            fs::create_dir_all(directory)?;
-        }
-        let file = OpenOptions::new().create(true).append(true).open(path)?;
-        let meta = file.metadata()?;
-        let day = match meta.modified() {
-            Ok(modified) if meta.len() > 0 => Zoned::try_from(modified).map(|it| it.date()),
-            _ => Ok(Zoned::now().date()),
-        };
-        Ok(Self {
-            path: path.to_owned(),
-            file,
-            day: day.map_err(io::Error::other)?,
-        })
-    }
-
-    fn roll(&mut self, today: Date) -> io::Result<()> {
-        let mut rolled = self.path.clone().into_os_string();
-        rolled.push(format!(".{}", self.day));
-        fs::rename(&self.path, rolled)?;
-        self.file = OpenOptions::new()
-            .create(true)
-            .append(true)
-            .open(&self.path)?;
-        self.day = today;
-        Ok(())
-    }
-}
-
-impl Output for DailyFile {
-    fn line(&mut self, today: Date, line: &str) -> io::Result<()> {
-        if today != self.day {
-            self.roll(today)?;
-        }
-        self.file.write_all(line.as_bytes())
     }
 }
 
@@ -196,11 +163,16 @@ impl Recent {
 }
 
 impl Log {
-    fn open(options: LogOptions) -> io::Result<Self> {
+    fn open(options: LogOptions, at_startup: bool) -> io::Result<Self> {
         let mut outputs: Vec<Box<dyn Output>> = Vec::new();
-        for appender in &options.appenders {
+        for (place, appender) in options.appenders.iter().enumerate() {
             outputs.push(match &appender.file {
-                Some(file) => Box::new(DailyFile::open(file)?),
+                Some(file) => {
+                    let rollover = options.rollovers.get(&place).cloned();
+                    let rollover =
+                        rollover.unwrap_or_else(|| Rollover::daily(&file.to_string_lossy()));
+                    Box::new(RollingFile::open(file, rollover, at_startup)?)
+                }
                 None => Box::new(io::stdout()),
             });
         }
@@ -225,6 +197,15 @@ impl Log {
         let levels = &self.options.levels;
         let matching = levels.iter().find(|(name, _)| continues(logger, name));
         matching.map_or(self.options.root, |(_, level)| *level)
+    }
+
+    fn write(&self, outputs: &mut [Box<dyn Output>], place: usize, said: &Said<'_>) {
+        let line = match self.options.json {
+            true => json_line(said),
+            false => self.patterns[place].write(said),
+        };
+        // A log that cannot be written must not stop the broker, and there is nowhere to say so.
+        let _ = outputs[place].line(said.now, &line);
     }
 
     /// Where a logger's lines go, each place once.
@@ -275,12 +256,19 @@ impl<S: Subscriber> Layer<S> for Log {
         };
         let mut outputs = self.outputs.lock();
         for place in self.appenders_of(meta.target()) {
-            let line = match self.options.json {
-                true => json_line(&said),
-                false => self.patterns[place].write(&said),
-            };
-            // A log that cannot be written must not stop the broker, and there is nowhere to say so.
-            let _ = outputs[place].line(now.date(), &line);
+            self.write(&mut outputs, place, &said);
+            // Not through `tracing`, which drops an event that is raised inside another.
+            if let Some(problem) = outputs[place].take_problem() {
+                let warning = Said {
+                    level: Level::WARN,
+                    logger: SERVER,
+                    message: &problem,
+                    ..said
+                };
+                for place in self.appenders_of(SERVER) {
+                    self.write(&mut outputs, place, &warning);
+                }
+            }
         }
     }
 }
@@ -336,13 +324,11 @@ mod tests {
     use super::*;
     use std::sync::Arc;
 
-    use tracing::Level;
-
     #[derive(Clone, Default)]
     struct Kept(Arc<Mutex<Vec<String>>>);
 
     impl Output for Kept {
-        fn line(&mut self, _: Date, line: &str) -> io::Result<()> {
+        fn line(&mut self, _: &Zoned, line: &str) -> io::Result<()> {
             self.0.lock().push(line.to_owned());
             Ok(())
         }
@@ -435,21 +421,5 @@ mod tests {
         assert!(said(0, "no host") && said(1, "no route"));
         assert!(!said(2, "no host") && !said(59, "no host"));
         assert!(said(60, "no host") && !said(60, "no route"));
-    }
-
-    #[test]
-    fn a_file_is_rolled_when_the_day_changes() {
-        let directory = std::env::temp_dir().join(format!("hind-log-{}", std::process::id()));
-        let path = directory.join("artemis.log");
-        let _ = fs::remove_dir_all(&directory);
-        let mut file = DailyFile::open(&path).expect("opens");
-        let today = file.day;
-        let tomorrow = today.tomorrow().expect("there is one");
-        file.line(today, "old\n").expect("writes");
-        file.line(tomorrow, "new\n").expect("writes");
-        let rolled = directory.join(format!("artemis.log.{today}"));
-        assert_eq!(fs::read_to_string(rolled).expect("rolled"), "old\n");
-        assert_eq!(fs::read_to_string(&path).expect("fresh"), "new\n");
-        fs::remove_dir_all(&directory).expect("cleans up");
     }
 }

@@ -4,7 +4,7 @@
 use crate::failure::{Failure, Outcome};
 use crate::instance::Instance;
 use hind_acceptors::host::log::{self, LevelFilter, LogOptions, Route};
-use hind_config::log4j2::{Appender, Level, LogSettings, Logger, Target};
+use hind_config::log4j2::{Appender, Level, LogSettings, Logger, Part, Rollover, Target};
 use std::io;
 
 /// Installs the log.
@@ -38,13 +38,26 @@ fn options(instance: &Instance, settings: &LogSettings, json: bool) -> LogOption
         additive: logger.additive,
     };
     let loggers = settings.loggers.iter().chain([&settings.root]);
+    let rollovers = used.iter().enumerate();
+    let rollovers =
+        rollovers.filter_map(|(place, it)| Some((place, resolved(instance, it.rollover.clone()?))));
     LogOptions {
+        rollovers: rollovers.collect(),
         json,
         root: settings.root.level.map_or(LevelFilter::ERROR, filter),
         levels: levels(settings),
         routes: loggers.map(route).collect(),
         appenders: used.iter().map(|it| appender(it)).collect(),
     }
+}
+
+/// Makes a relative `filePattern` relative to the instance, as `fileName` is.
+fn resolved(instance: &Instance, mut rollover: Rollover) -> Rollover {
+    let parts = &mut rollover.pattern.parts;
+    if !matches!(parts.first(), Some(Part::Text(text)) if text.starts_with('/')) {
+        parts.insert(0, Part::Text(format!("{}/", instance.directory.display())));
+    }
+    rollover
 }
 
 /// Whether a logger that is not off writes to it: the file of any other is not made.
