@@ -239,7 +239,7 @@ pub fn log_settings(instance: &Instance, files: &mut Files) -> Result<LogSetting
 }
 
 impl Remark {
-    fn of_file(path: &Path, error: &FileError) -> Self {
+    pub fn of_file(path: &Path, error: &FileError) -> Self {
         Self {
             file: path.display().to_string(),
             line: error.line,

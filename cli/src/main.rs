@@ -16,6 +16,7 @@ mod consumer;
 mod create;
 mod data;
 mod default_instance;
+mod directory_tls;
 mod failure;
 mod instance;
 mod json;

@@ -2,6 +2,7 @@
 //! Who judges logins: the security domains that bootstrap.xml and the acceptors name, with their users' files.
 
 use crate::configuration::Remark;
+use crate::directory_tls;
 use crate::instance::Instance;
 use crate::variables;
 use hind_config::BrokerProperties;
@@ -25,6 +26,8 @@ pub struct Realms {
     pub certificates: Option<Realm>,
     /// For those who come through acceptors with a `securityDomain` or a `saslLoginConfigScope`.
     pub doors: Vec<Realm>,
+    /// The stores for `ldaps://` connections; `None`: the system's trust store.
+    pub directory_tls: Option<hind_tls::Client>,
 }
 
 /// The realms that `security` and the acceptors (`doors`) name, and what is odd about their users.
@@ -44,6 +47,7 @@ pub fn load<'a>(
             first: basic(),
             certificates: None,
             doors: Vec::new(),
+            directory_tls: None,
         };
         return Ok((realms, Vec::new()));
     };
@@ -71,7 +75,17 @@ pub fn load<'a>(
         let found = realm.and_then(|realm| Ok((odd_users(instance, &realm)?, realm)));
         match found {
             Ok((odd, realm)) => {
-                remarks.extend(odd);
+                let notes = config.notes(domain).into_iter();
+                let notes = notes.map(|(level, note)| Remark {
+                    level,
+                    ..Remark::of_file(path, &note)
+                });
+                for remark in odd.into_iter().chain(notes) {
+                    // Acceptors may name the domain of bootstrap.xml again.
+                    if !remarks.contains(&remark) {
+                        remarks.push(remark);
+                    }
+                }
                 Some(realm)
             }
             Err(found) => {
@@ -82,13 +96,26 @@ pub fn load<'a>(
     };
     let first = realm(domain);
     let certificates = certificate_domain.as_deref().and_then(&mut realm);
-    let doors = doors.filter_map(&mut realm).collect();
+    let doors: Vec<Realm> = doors.filter_map(&mut realm).collect();
+    let mut directory_tls = None;
+    if first
+        .iter()
+        .chain(&certificates)
+        .chain(&doors)
+        .any(Realm::uses_ldaps)
+    {
+        match directory_tls::open(instance, &mut remarks) {
+            Ok(tls) => directory_tls = tls,
+            Err(problem) => problems.push(problem),
+        }
+    }
     match first {
         Some(first) if problems.is_empty() => {
             let realms = Realms {
                 first,
                 certificates,
                 doors,
+                directory_tls,
             };
             Ok((realms, remarks))
         }

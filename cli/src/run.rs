@@ -150,7 +150,7 @@ fn broker_options(
             Failure::new(lines.join("\n"))
         })?;
     for realm in configuration.realms.iter().flat_map(|realms| &realms.doors) {
-        let modules = modules(instance, realm)?;
+        let modules = modules(instance, configuration, realm)?;
         assembly::judge(&mut options, settings, &realm.name, modules);
     }
     assembly::warn_of_scram(&mut options, settings);
@@ -232,16 +232,24 @@ fn authenticator(
     if let Some(users) = &configuration.bootstrap_users {
         user::know(instance, users)?;
     }
-    let others = modules(instance, &realms.first)?;
+    let others = modules(instance, configuration, &realms.first)?;
     Ok(match &realms.certificates {
-        Some(certificates) => login_modules::dual(modules(instance, certificates)?, others),
+        Some(certificates) => {
+            login_modules::dual(modules(instance, configuration, certificates)?, others)
+        }
         None => others,
     })
 }
 
 /// The login modules of a realm, with their files.
-fn modules(instance: &Instance, realm: &Realm) -> Result<Arc<dyn Authenticator>, Failure> {
+fn modules(
+    instance: &Instance,
+    configuration: &Configuration,
+    realm: &Realm,
+) -> Result<Arc<dyn Authenticator>, Failure> {
     let modules = RealmAuthenticator::open(realm.clone(), &instance.etc);
     let modules = modules.map_err(|error| Failure::new(error.to_string()))?;
-    Ok(Arc::new(modules))
+    let realms = configuration.realms.as_ref();
+    let tls = realms.and_then(|realms| realms.directory_tls.clone());
+    Ok(Arc::new(modules.with_directory_tls(tls)))
 }

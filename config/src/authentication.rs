@@ -131,12 +131,16 @@ pub enum Answer {
 pub enum Asked<'a> {
     /// Who it is.
     Who,
-    /// Which further roles this user has, whom the others have let in. Asked of those that did not take part.
+    /// Which further roles it gives this user, whom another module has authenticated.
     Roles(&'a str),
 }
 
 /// Asks the realm's modules in their order (JAAS `LoginContext.login`). The identity is the first successful module's user with
 /// the roles of all that succeeded. `named`: the client gave a name.
+///
+/// Each module that was reached then adds its roles for the users of the modules before it, whatever its own answer was, as
+/// Artemis's modules do in `commit`. It adds none for later ones: a wrong password that falls through to the guest module must
+/// not gain the roles of a user who has the guest's name.
 pub fn authenticate(
     realm: &Realm,
     named: bool,
@@ -144,10 +148,18 @@ pub fn authenticate(
 ) -> Outcome {
     let mut accepted: Option<Identity> = None;
     let (mut required_failure, mut other_failure) = (None, None);
-    let mut ignored = Vec::new();
+    let mut users: Vec<String> = Vec::new();
+    // A module, and the index in `users` of a user whose roles it is asked for.
+    let mut role_requests: Vec<(&LoginModule, usize)> = Vec::new();
     for entry in &realm.entries {
-        match ask(&entry.module, Asked::Who) {
+        let answer = ask(&entry.module, Asked::Who);
+        let earlier = users_to_add_roles_for(&entry.module, &answer, &users);
+        role_requests.extend(earlier.into_iter().map(|user| (&entry.module, user)));
+        match answer {
             Answer::Yes { user, roles, guest } => {
+                if !users.contains(&user) {
+                    users.push(user.clone());
+                }
                 let identity = accepted.get_or_insert_with(|| Identity {
                     user,
                     roles: BTreeSet::new(),
@@ -167,14 +179,14 @@ pub fn authenticate(
                     other_failure = other_failure.or(Some(reason));
                 }
             },
-            Answer::Ignored => ignored.push(&entry.module),
+            Answer::Ignored => {}
         }
     }
     match (required_failure, accepted) {
         (Some(reason), _) => Outcome::Refused(reason),
         (None, Some(mut identity)) => {
-            for module in ignored {
-                if let Answer::Yes { roles, .. } = ask(module, Asked::Roles(&identity.user)) {
+            for (module, user) in role_requests {
+                if let Answer::Yes { roles, .. } = ask(module, Asked::Roles(&users[user])) {
                     identity.roles.extend(roles);
                 }
             }
@@ -182,6 +194,32 @@ pub fn authenticate(
         }
         (None, None) => Outcome::Refused(other_failure.unwrap_or(Reason::NoModule)),
     }
+}
+
+/// Indexes into the authenticated users, of which `earlier` are known when the module has answered.
+fn users_to_add_roles_for(module: &LoginModule, answer: &Answer, earlier: &[String]) -> Vec<usize> {
+    let all = 0..earlier.len();
+    match (module, answer) {
+        // A directory that only supplies roles may stand before the module that authenticates.
+        (LoginModule::Ldap(ldap), _) if !ldap.authenticates && earlier.is_empty() => vec![0],
+        (_, Answer::No(Reason::NoDirectory)) => Vec::new(),
+        (_, Answer::Yes { user, .. }) => all.filter(|index| earlier[*index] != *user).collect(),
+        _ => all.collect(),
+    }
+}
+
+/// The answer to [`Asked::Roles`] of a module that needs nothing but its files.
+pub fn roles(module: &LoginModule, tables: &Tables, user: &str) -> Answer {
+    let LoginModule::Properties(module) = module else {
+        return Answer::Ignored;
+    };
+    tables
+        .get(module)
+        .map_or(Answer::Ignored, |table| Answer::Yes {
+            user: user.to_owned(),
+            roles: table.roles_of(user).to_vec(),
+            guest: false,
+        })
 }
 
 /// What a module says that needs nothing but its files. One without a table in `tables` (they could not be read) knows no user.
@@ -279,7 +317,7 @@ mod tests {
 
     fn login(modules: &[&str], user: Option<&str>, password: Option<&str>) -> Outcome {
         let realm = realm(modules);
-        let files = UserFiles::parse("ann = x\n", "amq = ann\n").expect("readable");
+        let files = UserFiles::parse("ann = x\n", "amq = ann\nview = bob\n").expect("readable");
         let mut tables = Tables::default();
         for module in realm.properties_logins() {
             tables.put(module, UserTable::new(&files));
@@ -289,8 +327,9 @@ mod tests {
             password,
             certificate: None,
         };
-        authenticate(&realm, user.is_some(), |module, _| {
-            ask(module, &tables, &credentials)
+        authenticate(&realm, user.is_some(), |module, asked| match asked {
+            Asked::Who => ask(module, &tables, &credentials),
+            Asked::Roles(user) => roles(module, &tables, user),
         })
     }
 
@@ -415,6 +454,24 @@ mod tests {
                 expected,
                 "{modules:?} {user:?} {password:?}"
             );
+        }
+    }
+
+    #[test]
+    fn a_properties_module_adds_its_roles_for_the_users_of_earlier_modules_only() {
+        // The roles file has bob; the users file does not.
+        let bob = "guest optional org.apache.activemq.jaas.guest.user=bob";
+        let enough = "guest sufficient org.apache.activemq.jaas.guest.user=bob";
+        let rows = [
+            ([bob, "properties optional"], "y", "ok bob[guests,view]"),
+            ([bob, "properties optional"], "x", "ok bob[amq,guests,view]"),
+            ([bob, "properties required"], "y", "no WrongPassword"),
+            (["properties sufficient", bob], "y", "ok bob[guests]!"),
+            ([enough, "properties optional"], "y", "ok bob[guests]"),
+        ];
+        for (modules, password, expected) in rows {
+            let outcome = login(&modules, Some("ann"), Some(password));
+            assert_eq!(short(&outcome), expected, "{modules:?} {password}");
         }
     }
 

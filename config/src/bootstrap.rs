@@ -314,7 +314,7 @@ impl Reader<'_> {
     }
 }
 
-fn decode_percent(path: &str) -> Option<String> {
+pub(crate) fn decode_percent(path: &str) -> Option<String> {
     let mut bytes = Vec::with_capacity(path.len());
     let mut rest = path.bytes();
     while let Some(byte) = rest.next() {

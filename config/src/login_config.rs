@@ -6,13 +6,15 @@
 use std::sync::Arc;
 
 use crate::broker_properties::{self, BrokerProperties};
-use crate::error::ConfigError;
+use crate::error::{ConfigError, Level};
 use crate::file_error::FileError;
+pub use crate::ldap_servers::LdapServer;
 use crate::login_grammar::{self, WrittenRealm};
 use crate::login_modules::understand;
 pub use crate::login_modules::{
     ExternalCertificateLogin, GuestLogin, LdapLogin, LoginModule, PropertiesLogin,
 };
+use crate::login_notes;
 
 /// A whole `login.config`, read but not yet understood: a domain nobody names may use modules this broker lacks.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -78,6 +80,14 @@ impl LoginConfig {
         self.written.iter().map(|realm| realm.name.as_str())
     }
 
+    /// The options of a domain that are accepted but have no effect.
+    pub fn notes(&self, name: &str) -> Vec<(Level, FileError)> {
+        let domains = self.written.iter().filter(|realm| realm.name == name);
+        let modules = domains.flat_map(|realm| &realm.modules);
+        let notes = |written| Some(login_notes::notes(written, &understand(written).ok()?));
+        modules.filter_map(notes).flatten().collect()
+    }
+
     /// The domain that `bootstrap.xml` names, every module understood, or everything in it that could not be.
     pub fn realm(&self, name: &str) -> Result<Realm, Vec<FileError>> {
         let Some(written) = self.written.iter().find(|realm| realm.name == name) else {
@@ -138,6 +148,14 @@ impl Realm {
         self.entries.iter().filter_map(|entry| match &entry.module {
             LoginModule::Scram(files) => Some(files),
             _ => None,
+        })
+    }
+
+    /// Whether one of its modules connects to an LDAP directory over TLS.
+    pub fn uses_ldaps(&self) -> bool {
+        self.entries.iter().any(|entry| match &entry.module {
+            LoginModule::Ldap(ldap) => ldap.servers.iter().any(LdapServer::uses_tls),
+            _ => false,
         })
     }
 

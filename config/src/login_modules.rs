@@ -4,6 +4,7 @@
 use std::time::Duration;
 
 use crate::file_error::FileError;
+use crate::ldap_servers::LdapServer;
 use crate::login_grammar::{WrittenModule, hint};
 use crate::masked;
 use crate::nearest::nearest;
@@ -93,10 +94,8 @@ pub struct ExternalCertificateLogin {
 /// How a directory is asked. Filters are as written: `{0}` stands for a name.
 #[derive(Clone, PartialEq, Eq)]
 pub struct LdapLogin {
-    /// `ldap://HOST:PORT` or `ldaps://…`, without a path.
-    pub url: String,
-    /// The path of the URL: what follows every base below. May be empty.
-    pub root: String,
+    /// Tried in this order; at least one.
+    pub servers: Vec<LdapServer>,
     /// Who asks; `None`: nobody in particular (`authentication` is `none`).
     pub user: Option<String>,
     /// In the clear.
@@ -119,13 +118,15 @@ pub struct LdapLogin {
     pub expand_filter: Option<String>,
     /// Whether passwords are checked here; else it only adds roles to whom others let in.
     pub authenticates: bool,
+    /// Whether a search that ends in a referral counts as complete (`ignorePartialResultException`).
+    pub ignores_referral_result: bool,
 }
 
 /// The password never reaches a log.
 impl std::fmt::Debug for LdapLogin {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("LdapLogin")
-            .field("url", &self.url)
+            .field("servers", &self.servers)
             .finish_non_exhaustive()
     }
 }
@@ -382,15 +383,8 @@ impl Options<'_> {
         let anonymous = self
             .text("authentication")
             .is_some_and(|it| it.eq_ignore_ascii_case("none"));
-        let url = self.needed("connectionURL")?;
-        let (scheme, place) = url.split_once("://").unwrap_or(("ldap", &url));
-        // JNDI speaks TLS for `ssl`, whatever the URL's scheme says, and ignores every other value.
+        let urls = self.needed("connectionURL")?;
         let protocol = self.text("connectionProtocol").unwrap_or_default();
-        let scheme = match protocol.eq_ignore_ascii_case("ssl") {
-            true => "ldaps",
-            false => scheme,
-        };
-        let (host, root) = place.split_once('/').unwrap_or((place, ""));
         let user = match anonymous {
             true => None,
             false => Some(self.needed("connectionUsername")?),
@@ -415,8 +409,7 @@ impl Options<'_> {
         let expand = self.flag("expandRoles");
         let text = |name| self.text(name).filter(|text| !text.is_empty());
         Some(LdapLogin {
-            url: format!("{scheme}://{host}"),
-            root: root.to_owned(),
+            servers: LdapServer::list(&urls, &protocol),
             user,
             password,
             user_base: text("userBase").unwrap_or_default(),
@@ -430,6 +423,7 @@ impl Options<'_> {
             expand_filter: text("expandRolesMatching").filter(|_| expand),
             authenticates: text("authenticateUser")
                 .is_none_or(|it| it.eq_ignore_ascii_case("true")),
+            ignores_referral_result: self.flag("ignorePartialResultException"),
             connection_timeout: self.millis("connectionTimeout"),
             read_timeout: self.millis("readTimeout"),
         })

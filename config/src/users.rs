@@ -173,12 +173,13 @@ impl UserFiles {
 #[derive(Clone, Default, PartialEq, Eq)]
 pub struct UserTable {
     users: BTreeMap<String, Stored>,
+    /// By user. The roles file may name users that the users file does not have.
+    roles: BTreeMap<String, Vec<String>>,
 }
 
 #[derive(Clone, PartialEq, Eq)]
 struct Stored {
     password: String,
-    roles: Vec<String>,
 }
 
 /// What a users file says about a name and a password.
@@ -193,12 +194,27 @@ impl UserTable {
     pub fn new(files: &UserFiles) -> Self {
         let users = files.list().into_iter().map(|user| {
             let password = files.users.get(&user.name).unwrap_or_default().to_owned();
-            let roles = user.roles;
-            (user.name, Stored { password, roles })
+            (user.name, Stored { password })
         });
+        let mut roles: BTreeMap<String, Vec<String>> = BTreeMap::new();
+        for entry in files.roles.entries() {
+            // Where a role is written twice only its last line counts.
+            for user in members(files.roles.get(entry.key).unwrap_or_default()) {
+                let of_user = roles.entry(user.to_owned()).or_default();
+                if !of_user.iter().any(|role| role == entry.key) {
+                    of_user.push(entry.key.to_owned());
+                }
+            }
+        }
         Self {
             users: users.collect(),
+            roles,
         }
+    }
+
+    /// The roles that the roles file gives a user, whether or not the users file has that user.
+    pub fn roles_of(&self, name: &str) -> &[String] {
+        self.roles.get(name).map_or(&[], Vec::as_slice)
     }
 
     /// Checks a password against a clear or a hashed one. A hashed one costs about a millisecond, by intent.
@@ -206,7 +222,7 @@ impl UserTable {
         match self.users.get(name) {
             None => Verdict::UnknownUser,
             Some(stored) if stored.accepts(password) => Verdict::Right {
-                roles: &stored.roles,
+                roles: self.roles_of(name),
             },
             Some(_) => Verdict::WrongPassword,
         }
@@ -217,7 +233,7 @@ impl UserTable {
         let mut users = self.users.iter();
         let found =
             users.find(|(_, stored)| distinguished_name::matches(subject, &stored.password));
-        found.map(|(name, stored)| (name.as_str(), &stored.roles[..]))
+        found.map(|(name, _)| (name.as_str(), self.roles_of(name)))
     }
 
     /// Users whose password is `ENC(…)` but not a hash: nobody can log in as them, which is worth a warning.

@@ -191,7 +191,7 @@ def down(broker):
     try:
         assert not is_let_in(broker, "ann", "of-ann")
         said = broker.log_text()
-        assert "cannot be asked as cn=broker,dc=example,dc=org" in said and "secret" not in said
+        assert "Cannot query the LDAP server" in said and "as cn=broker,dc=example,dc=org" in said and "secret" not in said
     finally:
         broker.directory.start()
     assert is_let_in(broker, "ann", "of-ann")

@@ -5,13 +5,15 @@
 //! brokers that ask nothing.
 
 use std::collections::{BTreeSet, VecDeque};
+use std::io;
 use std::time::Duration;
 
 use hind_config::authentication::{Answer, Asked, Reason};
-use hind_config::login_config::LdapLogin;
+use hind_config::login_config::{LdapLogin, LdapServer};
 use hind_engine::security::user::Credentials;
+use hind_tls::Client;
 use ldap3::result::{LdapError, Result};
-use ldap3::{LdapConn, LdapConnSettings, Scope, SearchEntry, ldap_escape};
+use ldap3::{LdapConn, LdapConnSettings, Scope, SearchEntry, SearchResult, ldap_escape};
 use ldapdn::escape::unescape_ldap_value_string_cow;
 use ldapdn::parse::dn_from_str;
 
@@ -21,52 +23,89 @@ const PATIENCE: Duration = Duration::from_secs(10);
 const ROLES_MAX: usize = 1_000;
 /// What a directory answers to a wrong password (RFC 4511, `invalidCredentials`).
 const INVALID_CREDENTIALS: u32 = 49;
+/// Result codes of a search that continues on another server: `partialResults` of LDAPv2, and `referral`.
+const REFERRALS: [u32; 2] = [9, 10];
 
-/// What the directory says of a login. Takes its time.
-///
-/// # Errors
-/// It could not be asked.
-pub(super) fn ask(ldap: &LdapLogin, asked: Asked<'_>, credentials: &Credentials) -> Result<Answer> {
+/// What the directory says of a login; blocks until then. Without `tls`, `ldaps://` servers are verified against the system's
+/// trust store. Appends a log text to `failures` for each server that failed.
+pub(super) fn ask(
+    ldap: &LdapLogin,
+    tls: Option<&Client>,
+    asked: Asked<'_>,
+    credentials: &Credentials,
+    failures: &mut Vec<String>,
+) -> Answer {
     let password = credentials.password.as_deref().unwrap_or_default();
-    let user = match asked {
-        Asked::Who if !ldap.authenticates => return Ok(Answer::Ignored),
-        Asked::Who => match &credentials.user {
-            None => return Ok(Answer::Ignored),
-            // A bind without a password succeeds as nobody (RFC 4513 §6.3.1).
-            Some(_) if password.is_empty() => return Ok(Answer::No(Reason::WrongPassword)),
-            Some(user) => user,
-        },
-        Asked::Roles(_) if ldap.authenticates => return Ok(Answer::Ignored),
-        Asked::Roles(user) => user,
+    let (user, password) = match (asked, &credentials.user) {
+        (Asked::Roles(user), _) => (user, None),
+        (Asked::Who, _) if !ldap.authenticates => return Answer::Ignored,
+        (Asked::Who, None) => return Answer::Ignored,
+        // A bind without a password succeeds as nobody (RFC 4513 §6.3.1).
+        (Asked::Who, Some(_)) if password.is_empty() => return Answer::No(Reason::WrongPassword),
+        (Asked::Who, Some(user)) => (user.as_str(), Some(password)),
     };
-    let mut directory = Directory::open(ldap)?;
-    let Some((name, mut roles)) = directory.find(user)? else {
-        return Ok(Answer::No(Reason::UnknownUser));
-    };
-    if asked == Asked::Who && !directory.accepts(&name, password)? {
-        return Ok(Answer::No(Reason::WrongPassword));
+    for server in &ldap.servers {
+        let answer = Directory::open(ldap, server, tls).and_then(|it| it.look_up(user, password));
+        let error = match answer {
+            Ok(answer) => return answer,
+            Err(error) => error,
+        };
+        let name = ldap.user.as_deref().unwrap_or("an anonymous user");
+        failures.push(format!(
+            "Cannot query the LDAP server {} as {name}: {error}.",
+            server.url
+        ));
+        // As in JNDI. Repeating a wrong password on each replica would only get the account locked.
+        if matches!(error, LdapError::LdapResult { result } if result.rc == INVALID_CREDENTIALS) {
+            break;
+        }
     }
-    directory.add_roles(&name, user, &mut roles)?;
-    Ok(Answer::Yes {
-        user: user.to_owned(),
-        roles,
-        guest: false,
-    })
+    Answer::No(Reason::NoDirectory)
 }
 
 struct Directory<'a> {
     ldap: &'a LdapLogin,
+    server: &'a LdapServer,
     connection: LdapConn,
 }
 
 impl<'a> Directory<'a> {
-    fn open(ldap: &'a LdapLogin) -> Result<Self> {
+    fn open(ldap: &'a LdapLogin, server: &'a LdapServer, tls: Option<&Client>) -> Result<Self> {
+        // The library panics on such a URL. JNDI would look the host up in DNS SRV records.
+        if server.url.ends_with("://") {
+            return Err(io::Error::other("connectionURL names no host").into());
+        }
         let patience = ldap.connection_timeout.unwrap_or(PATIENCE);
-        let settings = LdapConnSettings::new().set_conn_timeout(patience);
-        let connection = LdapConn::with_settings(settings, &ldap.url)?;
-        let mut directory = Self { ldap, connection };
+        let mut settings = LdapConnSettings::new().set_conn_timeout(patience);
+        if let Some(tls) = tls {
+            settings = settings.set_config(tls.config());
+        }
+        let connection = LdapConn::with_settings(settings, &server.url)?;
+        let mut directory = Self {
+            ldap,
+            server,
+            connection,
+        };
         directory.identify()?;
         Ok(directory)
+    }
+
+    /// Finds a user and the user's roles, and checks the password if there is one.
+    fn look_up(mut self, user: &str, password: Option<&str>) -> Result<Answer> {
+        let Some((name, mut roles)) = self.find(user)? else {
+            return Ok(Answer::No(Reason::UnknownUser));
+        };
+        if let Some(password) = password
+            && !self.accepts(&name, password)?
+        {
+            return Ok(Answer::No(Reason::WrongPassword));
+        }
+        self.add_roles(&name, user, &mut roles)?;
+        Ok(Answer::Yes {
+            user: user.to_owned(),
+            roles,
+            guest: false,
+        })
     }
 
     fn connection(&mut self) -> &mut LdapConn {
@@ -91,7 +130,7 @@ impl<'a> Directory<'a> {
         filter: &str,
         attributes: Vec<&str>,
     ) -> Result<Vec<SearchEntry>> {
-        let parts = [base, self.ldap.root.as_str()];
+        let parts = [base, self.server.root.as_str()];
         let parts: Vec<&str> = parts.into_iter().filter(|part| !part.is_empty()).collect();
         let scope = if subtree {
             Scope::Subtree
@@ -101,7 +140,10 @@ impl<'a> Directory<'a> {
         let found = self
             .connection()
             .search(&parts.join(","), scope, filter, attributes)?;
-        let (entries, _) = found.success()?;
+        let SearchResult(entries, result) = found;
+        if !(self.ldap.ignores_referral_result && REFERRALS.contains(&result.rc)) {
+            result.success()?;
+        }
         let entries = entries.into_iter().filter(|entry| !entry.is_ref());
         Ok(entries.map(SearchEntry::construct).collect())
     }
@@ -198,15 +240,6 @@ fn role_filter(template: &str, name: &str, user: &str) -> String {
         .split("{0}")
         .map(|piece| piece.replace("{1}", &user));
     pieces.collect::<Vec<_>>().join(&ldap_escape(name))
-}
-
-/// Why it could not be asked, without what it was told.
-pub(super) fn problem(ldap: &LdapLogin, error: &LdapError) -> String {
-    let user = ldap.user.as_deref().unwrap_or("nobody");
-    format!(
-        "the directory {} cannot be asked as {user}: {error}",
-        ldap.url
-    )
 }
 
 #[cfg(test)]

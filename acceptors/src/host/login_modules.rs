@@ -14,7 +14,7 @@ use hind_config::users::{UserFiles, UserTable};
 use hind_engine::security::exchange::Method;
 use hind_engine::security::user::{Credentials, Identity};
 use hind_ha::cluster::ClusterUser;
-use hind_tls::FileStamp;
+use hind_tls::{Client, FileStamp};
 use parking_lot::Mutex;
 
 use super::directory;
@@ -140,6 +140,7 @@ pub struct RealmAuthenticator {
     guest_warned: AtomicBool,
     quota: Quota,
     methods: Vec<Arc<dyn Method>>,
+    directory_tls: Option<Client>,
 }
 
 #[derive(Debug, Default)]
@@ -176,7 +177,15 @@ impl RealmAuthenticator {
             generation: AtomicU64::new(0),
             guest_warned: AtomicBool::new(false),
             quota: Quota::default(),
+            directory_tls: None,
         })
+    }
+
+    /// Sets the stores for `ldaps://` connections. With `None`, the default, the system's trust store is used.
+    #[must_use]
+    pub fn with_directory_tls(mut self, tls: Option<Client>) -> Self {
+        self.directory_tls = tls;
+        self
     }
 
     /// Reads again what has changed. A file that has become unreadable leaves what was known in force, with a warning.
@@ -209,15 +218,24 @@ impl RealmAuthenticator {
 
     /// A directory that is out of reach lets nobody in; the log says so, now and then.
     fn ask_directory(&self, ldap: &LdapLogin, what: Asked<'_>, of: &Credentials) -> Answer {
-        match directory::ask(ldap, what, of) {
-            Ok(answer) => answer,
-            Err(error) => {
-                if self.quota.admits("", "directory", 1).is_some() {
-                    Line::server_warn(directory::problem(ldap, &error)).say();
-                }
-                Answer::No(Reason::NoDirectory)
-            }
+        let mut failures = Vec::new();
+        let answer = directory::ask(ldap, self.directory_tls.as_ref(), what, of, &mut failures);
+        let (kind, consequence) = match answer {
+            Answer::No(Reason::NoDirectory) => (
+                "directory",
+                "The directory authenticates no user and grants no role until a server answers",
+            ),
+            _ => (
+                "directory failover",
+                "A later server of connectionURL answered",
+            ),
+        };
+        if !failures.is_empty() && self.quota.admits("", kind, 1).is_some() {
+            let failures = failures.join(" ");
+            let text = format!("{failures} {consequence}; check the server and login.config.");
+            Line::server_warn(text).say();
         }
+        answer
     }
 
     /// Says once that a wrong password makes a guest: Artemis does so silently.
@@ -246,10 +264,10 @@ impl Authenticator for RealmAuthenticator {
                 uris: it.uris(),
             }),
         };
-        let ask = |module: &LoginModule, what: Asked<'_>| match module {
-            LoginModule::Ldap(ldap) => self.ask_directory(ldap, what, credentials),
-            _ if what != Asked::Who => Answer::Ignored,
-            _ => authentication::ask(module, &tables, &asked),
+        let ask = |module: &LoginModule, what: Asked<'_>| match (module, what) {
+            (LoginModule::Ldap(ldap), _) => self.ask_directory(ldap, what, credentials),
+            (_, Asked::Roles(user)) => authentication::roles(module, &tables, user),
+            (_, Asked::Who) => authentication::ask(module, &tables, &asked),
         };
         match authentication::authenticate(&self.realm, asked.user.is_some(), ask) {
             Outcome::Accepted(identity) => {
