@@ -11,7 +11,6 @@ const REPLICATION: &str =
     "a pair hands over in order when the active broker is stopped, or by forceFailover";
 const WEB: &str = "there is no embedded web server";
 const RETENTION: &str = "nothing is retained that could be replayed";
-const CONFIGURATION: &str = "broker.xml is read when the broker starts";
 
 const ABSENT: &[(&str, &str)] = &[
     ("addUser", USERS),
@@ -42,9 +41,18 @@ const ABSENT: &[(&str, &str)] = &[
     ("stopEmbeddedWebServer", WEB),
     ("restartEmbeddedWebServer", WEB),
     ("replay", RETENTION),
-    ("reloadConfigurationFile", CONFIGURATION),
-    ("exportConfigAsProperties", CONFIGURATION),
-    ("setFailoverOnServerShutdown", CONFIGURATION),
+    (
+        "reloadConfigurationFile",
+        "the broker reloads broker.xml by itself when the file changes, checking every configuration-file-refresh-period",
+    ),
+    (
+        "exportConfigAsProperties",
+        "`artemis check config --print-effective` prints the configured values",
+    ),
+    (
+        "setFailoverOnServerShutdown",
+        "change the ha-policy in broker.xml and restart the broker",
+    ),
     (
         "createConnectorService",
         "connector services are Java classes",
@@ -65,7 +73,7 @@ const ABSENT: &[(&str, &str)] = &[
     // Of an acceptor.
     (
         "reload",
-        "there are no certificates that could be read again",
+        "the broker reloads key stores and trust stores when broker.xml changes, or when they change if sslAutoReload is true",
     ),
 ];
 
