@@ -302,12 +302,17 @@ pub(crate) fn of_servers_among(
     let pinned = trusted.iter().map(|it| it.to_vec()).collect();
     let mut roots = RootCertStore::empty();
     roots.add_parsable_certificates(trusted);
-    let chains = WebPkiServerVerifier::builder_with_provider(roots.into(), Arc::clone(provider))
+    let trusted = Trusted {
+        pinned,
+        roots: Arc::new(roots),
+        revoked: Vec::new(),
+    };
+    let exceptions = Exceptions::new(&trusted, &Options::connector(), provider)?;
+    let chains = WebPkiServerVerifier::builder_with_provider(trusted.roots, Arc::clone(provider))
         .build()
         .map_err(|error| Error::new(format!("trustStorePath: {error}")))?;
     Ok(Arc::new(Servers {
-        pinned,
-        chains: Some(chains),
+        chains: Some((chains, exceptions)),
         provider: Arc::clone(provider),
         names: true,
     }))
