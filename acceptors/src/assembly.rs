@@ -14,7 +14,7 @@ use hind_ha::{Node, Seed};
 use crate::arbiter::ArbiterOptions;
 use crate::global_max_size::GlobalMaxSize;
 use crate::host::allocator::LITTLE;
-use crate::host::disk_fill::Fullest;
+use crate::host::disk_fill::{FreeSpaceLimit, Fullest};
 use crate::host::entropy;
 use crate::host::lines::Line;
 use crate::host::login::{Authenticator, LoginDesk};
@@ -98,7 +98,9 @@ pub fn options(
     }
     options.refresh_period = settings.periods.configuration_file_refresh;
     options.disk_scan_period = settings.limits.disk_scan_period;
-    if settings.limits.min_disk_free.is_some() {
+    options.free_space_limit = settings.limits.max_disk_usage.map(FreeSpaceLimit::MaxUsage);
+    if let Some(bytes) = settings.limits.min_disk_free {
+        options.free_space_limit = Some(FreeSpaceLimit::MinFree(bytes));
         options.fullest_disk = Fullest::LeastFree;
     }
     let graceful = &settings.graceful_shutdown;
@@ -435,6 +437,7 @@ fn stomp(settings: &Settings, acceptor: &Acceptor) -> Result<Machine, BadParamet
     {
         options.connection_ttl = Some(ttl);
     }
+    options.management_address = settings.management.requests.as_str().into();
     options.server = format!(
         "Hind/{} (ActiveMQ-Artemis/{COMPATIBLE_WITH} compatible)",
         env!("CARGO_PKG_VERSION")

@@ -9,6 +9,7 @@ use hind_engine::management::facts::LockState;
 use hind_engine::notice::Notice;
 use hind_ha::effect::Door;
 use hind_ha::input::{Input, Operation};
+use hind_ha::pair::Turning;
 use hind_ha::shared_store::{StoreEvent, StoreRequest};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::MissedTickBehavior;
@@ -48,6 +49,10 @@ pub struct Caretaker {
     addresses: watch::Sender<Vec<(String, SocketAddr)>>,
     began: Instant,
     failed: bool,
+    /// A backup has taken over, and says so when its acceptors are open.
+    takes_over: bool,
+    /// Producers are blocked by the disk, so it is measured more often than `disk-scan-period`.
+    is_disk_full: bool,
     /// It stops because it is cut off from the network, and nobody else has asked for that.
     is_cut_off: bool,
     /// The clients that it has waited for are gone, or have had their time.
@@ -92,6 +97,8 @@ impl Caretaker {
             addresses,
             began,
             failed: false,
+            takes_over: false,
+            is_disk_full: false,
             is_cut_off: false,
             abandoned: Arc::default(),
         }
@@ -118,6 +125,7 @@ impl Caretaker {
         let check = self.options.network_check.clone();
         let mut cut_off = std::pin::pin!(network_check::until_cut_off(check));
         let abandoned = Arc::clone(&self.abandoned);
+        let disks = Arc::clone(&self.disks);
         let ending = loop {
             tokio::select! {
                 chore = chores.next() => {
@@ -127,6 +135,7 @@ impl Caretaker {
                 }
                 _ = tick(&mut watch) => self.watch(),
                 _ = tick(&mut scan) => self.scan(),
+                () = disks.space.changed() => self.scan(),
                 _ = tick(&mut markers) => match self.look_for_markers() {
                     Some(Marker::Kill) => return Ending::Killed,
                     Some(Marker::Stop) => self.ask_to_stop(&mut last_moment).await,
@@ -161,27 +170,16 @@ impl Caretaker {
     /// One chore. `Some` when it is the last one.
     async fn carry_out(&mut self, chore: Chore) -> Option<Ending> {
         match chore {
-            Chore::Notice(notice) => {
-                if let Notice::Identified { node_id } = &notice {
-                    // Said once in the life of a broker.
-                    let _ = self.house.node_id.set(node_id.as_str().into());
-                }
-                let active = matches!(notice, Notice::Active);
-                self.announcer.lines(notice).iter().for_each(Line::say);
-                if active {
-                    allocator::give_back();
-                }
-            }
+            Chore::Notice(Notice::Active) => self.announce_active(),
+            Chore::Notice(notice) => self.notice(notice),
             Chore::Lost(lines) => {
                 Line::server_warn(format!("{lines} lines came too fast to be logged")).say();
             }
-            Chore::Turning(turning) => {
-                let Announcer {
-                    version, node_id, ..
-                } = &self.announcer;
-                let lines = pair_lines::lines(&turning, version, node_id);
-                lines.iter().for_each(Line::say);
-            }
+            Chore::Turning(Turning::BackupServes) => self.takes_over = true,
+            // Scripts wait for these lines, and this broker is about to exit.
+            Chore::Turning(Turning::StandsBy | Turning::InSync | Turning::AwaitsLock { .. })
+                if self.failed => {}
+            Chore::Turning(turning) => self.log_turning(&turning),
             Chore::Arbiter(asked) => {
                 if let Some(arbiter) = &self.arbiter {
                     arbiter.ask(asked);
@@ -231,8 +229,44 @@ impl Caretaker {
         None
     }
 
+    fn notice(&mut self, notice: Notice) {
+        match &notice {
+            Notice::Identified { node_id } => {
+                // Said once in the life of a broker.
+                let _ = self.house.node_id.set(node_id.as_str().into());
+            }
+            Notice::DiskFull(_) => self.is_disk_full = true,
+            Notice::DiskFree(_) => self.is_disk_full = false,
+            _ => {}
+        }
+        self.announcer.lines(notice).iter().for_each(Line::say);
+    }
+
+    /// Logs the lines that scripts wait for before they connect, unless the acceptors could not be opened.
+    fn announce_active(&mut self) {
+        let takes_over = std::mem::take(&mut self.takes_over);
+        if self.failed || !self.acceptors.is_open() {
+            return;
+        }
+        if takes_over {
+            self.log_turning(&Turning::BackupServes);
+        }
+        self.notice(Notice::Active);
+        allocator::give_back();
+    }
+
+    fn log_turning(&self, turning: &Turning) {
+        let Announcer {
+            version, node_id, ..
+        } = &self.announcer;
+        let lines = pair_lines::lines(turning, version, node_id);
+        lines.iter().for_each(Line::say);
+    }
+
     /// Opens them, to peers only or to clients as well.
     fn open_doors(&mut self, to_clients: bool) {
+        // The node ignores measurements until it serves, and needs one before the first producer.
+        self.scan();
         self.house.serves.send_replace(to_clients);
         if to_clients {
             self.coordinators.begin();
@@ -250,8 +284,6 @@ impl Caretaker {
                 }
             }
         }
-        // The node has not listened to what was measured before it served.
-        self.scan();
         self.disks.fill_pool();
     }
 
@@ -378,24 +410,34 @@ impl Caretaker {
         if let Some(line) = self.watchdog.look(&self.house.turn) {
             line.say();
         }
+        if self.is_disk_full {
+            self.scan();
+        }
     }
 
     fn scan(&mut self) {
-        if self.options.disk_scan_period.is_none() {
-            return;
+        if let Err(error) = self.report_disk()
+            && self.house.quota.admits("", "disk-scan", 1).is_some()
+        {
+            Line::server_warn(format!("the disk cannot be measured: {error}")).say();
         }
+    }
+
+    /// Tells the node how full the disk is. `disk-scan-period` -1 turns the configured limits off, but not the reserve.
+    fn report_disk(&mut self) -> std::io::Result<()> {
+        let Some(space) = self.disks.space.measure()? else {
+            return Ok(());
+        };
         let fullest = self.options.fullest_disk;
-        match fullest.measure(&self.options.directories) {
-            Ok(usage) => {
-                self.announcer.disk = Some(usage);
-                self.house.turn.submit(Input::DiskUsage(usage));
-            }
-            Err(error) => {
-                if self.house.quota.admits("", "disk-scan", 1).is_some() {
-                    Line::server_warn(format!("the disk cannot be measured: {error}")).say();
-                }
-            }
-        }
+        let usage = fullest.measure(&self.options.directories)?;
+        self.announcer.disk = Some(usage);
+        let usage = self
+            .options
+            .disk_scan_period
+            .map(|_| Input::DiskUsage(usage));
+        let inputs = usage.into_iter().chain([Input::DiskSpace(space)]);
+        self.house.turn.submit_all(inputs);
+        Ok(())
     }
 
     /// Closes the doors, lets connections say their last words, and says the last line.

@@ -20,6 +20,7 @@ use crate::host::disk::bulk::{self, Bulk, BulkQueue};
 use crate::host::disk::file_pool::FilePool;
 use crate::host::disk::group_commit::{self, DiskQueue, Executor};
 use crate::host::disk::pace::Pace;
+use crate::host::disk::space::Space;
 use crate::host::disk::volatile::VolatileDisk;
 use crate::host::fence::Fence;
 use crate::host::lines::Line;
@@ -58,6 +59,8 @@ pub struct Disks {
     bulk: Arc<BulkQueue>,
     reserve: Arc<Reserve>,
     opened: Mutex<Opened>,
+    /// The free space and the reserves of their file systems.
+    pub(crate) space: Space,
 }
 
 /// What there is once they are open.
@@ -96,6 +99,7 @@ impl Disks {
             bulk,
             reserve,
             opened: Mutex::default(),
+            space: Space::default(),
         }
     }
 
@@ -150,7 +154,10 @@ impl Disks {
         prepare(&directories.paging, true)?;
         prepare(&directories.large_messages, directories.create_journal)?;
         sync_at_first_start(directories).map_err(failing("a data directory cannot be synced"))?;
-        let fence = store.map(|store| Fence::raise(Arc::clone(store), directories).map(Arc::new));
+        let fence = store.map(|store| {
+            let raise = || Fence::raise(Arc::clone(store), directories);
+            Space::retry_at_start(directories, raise).map(Arc::new)
+        });
         let fence = fence.transpose();
         let fence = fence.map_err(failing("the shared store cannot be fenced"))?;
         let disk = match &fence {
@@ -162,7 +169,10 @@ impl Disks {
             Some(fence) => Bulk::open_shared(fence.directories()),
             None => Bulk::open(directories),
         };
-        let bulk = bulk.map_err(unusable)?;
+        let mut bulk = bulk.map_err(unusable)?;
+        self.space
+            .open(options, turn, disk.pool(), (&mut bulk, &self.bulk))
+            .map_err(failing("the free disk space cannot be measured"))?;
         opened.pool = Some(Arc::clone(disk.pool()));
         let thread = start_disk(disk, fence.clone(), &self.queue, &self.reserve, turn)?;
         opened.threads.push(thread);

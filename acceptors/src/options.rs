@@ -22,7 +22,7 @@ use hind_ha::shared_store::StoreSettings;
 use crate::arbiter::{ArbiterOptions, CoordinatorOptions};
 use crate::cluster::ClusterOptions;
 use crate::dialer::Dialer;
-use crate::host::disk_fill::Fullest;
+use crate::host::disk_fill::{FreeSpaceLimit, Fullest};
 use crate::host::lines::Line;
 use crate::host::login::{Authenticator, LoginDesk};
 use crate::host::seats::Seats;
@@ -80,6 +80,8 @@ pub struct BrokerOptions {
     pub disk_scan_period: Option<Duration>,
     /// Which of the file systems under its folders counts then.
     pub fullest_disk: Fullest,
+    /// The node's limit on disk usage. Near it, the host deletes idle files instead of keeping them for reuse.
+    pub free_space_limit: Option<FreeSpaceLimit>,
     /// Whether the process is the broker's own: SIGTERM, SIGINT and SIGHUP stop it, SIGQUIT logs its state, and it takes
     /// all the file descriptors it may have.
     pub signals: bool,
@@ -127,6 +129,7 @@ impl BrokerOptions {
             watches: Vec::new(),
             disk_scan_period: None,
             fullest_disk: Fullest::MostUsed,
+            free_space_limit: None,
             signals: false,
             login: LoginOptions::new(authenticator),
             workers: thread::available_parallelism().map_or(2, |it| it.get().clamp(2, 16)),

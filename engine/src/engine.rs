@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use smallvec::SmallVec;
 
+use crate::address::disk_budget::DiskBudget;
 use crate::address::disk_full::FullDisk;
 use crate::address::divert::Diverts;
 use crate::address::paging::PageWork;
@@ -86,6 +87,8 @@ pub struct Engine {
     pub(crate) expiry_scan: Option<Instant>,
     pub(crate) address_scan: Option<Instant>,
     pub(crate) disk_full: Option<FullDisk>,
+    /// The disk space that producers may still use.
+    pub(crate) disk_budget: DiskBudget,
     pub(crate) blocks: Blocks,
     /// Full addresses for which somebody waits.
     pub(crate) blocking: BTreeMap<AddressId, Arc<str>>,
@@ -133,6 +136,7 @@ impl Engine {
             expiry_scan: None,
             address_scan: None,
             disk_full: None,
+            disk_budget: DiskBudget::default(),
             blocks: Blocks::default(),
             blocking: BTreeMap::new(),
             rooms: Rooms::default(),
@@ -356,6 +360,7 @@ impl Engine {
         }
         self.note_global_limit(turn);
         self.let_large_go(turn);
+        self.check_disk_budget(turn);
         self.clean(turn);
     }
 

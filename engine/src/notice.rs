@@ -298,6 +298,8 @@ pub enum DiskLimit {
     MaxDiskUsage,
     /// `min-disk-free`.
     MinDiskFree,
+    /// The space that the broker keeps for acknowledgements, compaction and restarts.
+    Reserve,
 }
 
 /// Which limit of an address's pages is reached.

@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+pub use hind_engine::address::disk_budget::DiskSpace;
 use hind_engine::command::Command;
 use hind_engine::id::ConnectionId;
 use hind_engine::management::facts::{ConnectionFacts, LockState};
@@ -49,6 +50,8 @@ pub enum Input {
     Lock(Arc<str>, LockState),
     /// How full the disk is.
     DiskUsage(DiskUsage),
+    /// How much disk space producers may still use.
+    DiskSpace(DiskSpace),
     /// The configuration says something else now.
     Configuration(Box<Reloadable>),
     /// An operator wants something.

@@ -179,6 +179,7 @@ impl Node {
             | Input::Client(..)
             | Input::Disconnected(_)
             | Input::DiskUsage(_)
+            | Input::DiskSpace(_)
             | Input::Configuration(_)
             | Input::Time => {
                 if matches!(input, Input::Time) {
@@ -309,6 +310,7 @@ impl Node {
             }
             Input::Disconnected(client) => engine.disconnected(client, turn),
             Input::DiskUsage(usage) => engine.disk_usage(usage.total, usage.free, turn),
+            Input::DiskSpace(space) => engine.disk_space(space, turn),
             Input::Configuration(anew) => engine.reconfigure(*anew, turn),
             Input::Time => engine.expire(turn),
             Input::Start

@@ -2,6 +2,7 @@
 //! An acceptor: accepts clients, recognises what they speak, and starts their connections.
 
 mod deflate;
+mod descriptors;
 pub mod detect;
 pub mod doors;
 mod proxy;
@@ -36,6 +37,7 @@ use crate::host::login::LoginDesk;
 use crate::host::{House, entropy};
 use crate::options::{AcceptorOptions, Opening, Protocol};
 use crate::socket::Socket;
+use descriptors::ClientPermit;
 use detect::Detected;
 use doors::Closing;
 use proxy::Origin;
@@ -46,6 +48,14 @@ type Speaker = Box<dyn protocol::Connection>;
 
 /// Lines a minute about what clients of one acceptor do wrong, per kind.
 const LINES_PER_MINUTE: u32 = 10;
+
+/// Which connections are served.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Admission {
+    All,
+    /// The other broker of the pair and voters: no file descriptor is left for a client.
+    PeersOnly,
+}
 
 /// One acceptor of the configuration.
 #[derive(Debug)]
@@ -79,7 +89,10 @@ impl Acceptor {
                 () = closing.cancelled() => break,
             };
             match accepted {
-                Ok((socket, peer)) => self.admit(socket, peer),
+                Ok((socket, peer)) => match ClientPermit::take() {
+                    Some(permit) => self.admit(socket, peer, permit),
+                    None => self.screen(socket, peer).await,
+                },
                 Err(error) if is_clients_fault(&error) => {}
                 Err(error) => {
                     self.say("accept", 1, || {
@@ -102,14 +115,17 @@ impl Acceptor {
         let listener = listener.into_std()?;
         // No more than can have waited, however fast others come.
         for _ in 0..self.options.backlog {
+            let Some(permit) = ClientPermit::take() else {
+                break;
+            };
             let (socket, peer) = listener.accept()?;
             socket.set_nonblocking(true)?;
-            self.admit(TcpStream::from_std(socket)?, peer);
+            self.admit(TcpStream::from_std(socket)?, peer, permit);
         }
         Ok(())
     }
 
-    fn admit(self: &Arc<Self>, socket: TcpStream, peer: SocketAddr) {
+    fn admit(self: &Arc<Self>, socket: TcpStream, peer: SocketAddr, permit: ClientPermit) {
         let place = Place::take(self);
         if let Some(limit) = self.options.connections_allowed
             && self.connected.load(Ordering::Relaxed) > limit
@@ -127,7 +143,7 @@ impl Acceptor {
         self.connections.spawn(async move {
             let serving = acceptor.serve(socket, peer, closing.silent);
             closing.hurry.run_until_cancelled(serving).await;
-            drop(place);
+            drop((place, permit));
         });
     }
 
@@ -135,7 +151,8 @@ impl Acceptor {
     async fn serve(&self, socket: TcpStream, peer: SocketAddr, silent: CancellationToken) {
         let account = self.house.login_budget.open();
         let socket = Metered::new(socket, Arc::clone(&account));
-        if let Some((connection, peer)) = Box::pin(self.enter(socket, peer, silent)).await {
+        let entering = Box::pin(self.enter(socket, peer, silent, Admission::All));
+        if let Some((connection, peer)) = entering.await {
             let end = connection.serve().await;
             self.ended(peer, &end);
         }
@@ -163,6 +180,7 @@ impl Acceptor {
         mut socket: Metered,
         peer: SocketAddr,
         silent: CancellationToken,
+        admission: Admission,
     ) -> Option<(Box<Connection>, SocketAddr)> {
         let mut origin = Origin { peer, proxy: None };
         if self.options.proxy_protocol {
@@ -172,7 +190,10 @@ impl Acceptor {
                 .await?
                 .ok()?;
         }
-        Some((self.begin(socket, origin, silent).await?, origin.peer))
+        Some((
+            self.begin(socket, origin, silent, admission).await?,
+            origin.peer,
+        ))
     }
 
     /// The time for a handshake that begins now.
@@ -211,6 +232,7 @@ impl Acceptor {
         socket: Metered,
         origin: Origin,
         silent: CancellationToken,
+        admission: Admission,
     ) -> Option<Box<Connection>> {
         let peer = origin.peer;
         let socket = match &self.options.tls {
@@ -226,7 +248,7 @@ impl Acceptor {
             let first_bytes = pin!(self.recognise(socket, peer));
             self.timely(first_bytes, handshake, peer, &silent).await??
         };
-        if self.stopped.load(Ordering::Relaxed) {
+        if admission == Admission::PeersOnly || self.stopped.load(Ordering::Relaxed) {
             return None;
         }
         let Some((id, machine)) = self.machine(protocol, peer) else {

@@ -60,6 +60,10 @@ impl Chores {
     pub fn add(&self, effects: &mut Effects) {
         let (doors, notices) = (&mut effects.doors, &mut effects.notices);
         let mut list = self.list.lock();
+        // A backup, too, is announced only after its acceptors have opened.
+        if matches!(doors.first(), Some(Door::Ajar)) {
+            list.chores.push_back(Chore::Door(doors.remove(0)));
+        }
         list.chores
             .extend(effects.turnings.drain(..).map(Chore::Turning));
         list.chores

@@ -17,6 +17,25 @@ pub enum Fullest {
     LeastFree,
 }
 
+/// The free space below which the configuration blocks producers.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum FreeSpaceLimit {
+    /// `max-disk-usage`, in percent.
+    MaxUsage(u8),
+    /// `min-disk-free`, in bytes.
+    MinFree(u64),
+}
+
+impl FreeSpaceLimit {
+    /// The bytes that must stay free on a file system of `total` bytes.
+    pub fn bytes(self, total: u64) -> u64 {
+        match self {
+            Self::MaxUsage(percent) => total / 100 * u64::from(100u8.saturating_sub(percent)),
+            Self::MinFree(bytes) => bytes,
+        }
+    }
+}
+
 impl Fullest {
     /// The fullest of the file systems under these folders; folders that do not exist do not count.
     ///
@@ -51,7 +70,7 @@ fn used_parts(one: DiskUsage, other: DiskUsage) -> u128 {
     u128::from(one.total.saturating_sub(one.free)) * u128::from(other.total)
 }
 
-fn usage(folder: &Path) -> io::Result<DiskUsage> {
+pub(crate) fn usage(folder: &Path) -> io::Result<DiskUsage> {
     let stat = rustix::fs::statvfs(folder)?;
     Ok(DiskUsage {
         total: stat.f_blocks.saturating_mul(stat.f_frsize),

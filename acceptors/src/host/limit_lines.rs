@@ -132,6 +132,11 @@ fn disk_full(limit: DiskLimit, disk: Option<DiskUsage>) -> Line {
             "AMQ224128: {} which is below the configured <min-disk-free>. {consequence}",
             free(disk)
         ),
+        DiskLimit::Reserve => format!(
+            "AMQ222210: {} which leaves only the broker's reserve for acknowledgements and restarts. {consequence} \
+             Consume messages or free disk space.",
+            usage(disk)
+        ),
     })
 }
 
@@ -145,6 +150,10 @@ fn disk_free(limit: DiskLimit, disk: Option<DiskUsage>) -> Line {
         DiskLimit::MinDiskFree => Line::server_warn(format!(
             "AMQ224129: {} which is above the configured <min-disk-free>. {consequence}",
             free(disk)
+        )),
+        DiskLimit::Reserve => Line::server_info(format!(
+            "AMQ222211: {} which leaves more than the broker's reserve. {consequence}",
+            usage(disk)
         )),
     }
 }

@@ -1,16 +1,95 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Without free file descriptors clients wait; they are neither refused nor does the broker burn the processor.
+//! Clients cannot take the file descriptors that the disk needs, and a shortage with another cause only delays the broker.
 
 use std::fs::File;
-use std::io::{BufRead, BufReader, Write};
+use std::io::{BufRead, BufReader, Read, Write};
 use std::net::TcpStream;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use crate::toy::{Seen, address, options, start};
+use crate::toy::{Client, Seen, address, durable_options, options, start};
+use bytes::Bytes;
+use hind_acceptors::host::disk::bulk::Bulk;
+use hind_acceptors::options::Directories;
+use hind_engine::id::LargeId;
+use hind_engine::storage::request::{Completion, LargeCompletion, LargeRequest, Request};
 use rustix::process::{Resource, Rlimit, getrlimit, setrlimit};
 use socket2::{Domain, Socket, Type};
+use tempfile::TempDir;
+
+fn limit_descriptors(limit: u64) {
+    let few = Rlimit {
+        current: Some(limit),
+        maximum: getrlimit(Resource::Nofile).maximum,
+    };
+    setrlimit(Resource::Nofile, few).expect("is allowed");
+}
+
+fn take_all_descriptors() -> Vec<File> {
+    std::iter::from_fn(|| File::open("/dev/null").ok()).collect()
+}
+
+/// Whether a new client gets an answer to its login.
+fn is_served(address: std::net::SocketAddr) -> bool {
+    let mut client = Client::connect(address);
+    let answered = client.socket.write_all(b"login ann\n");
+    answered.is_ok() && client.socket.read(&mut [0]).is_ok_and(|read| read == 1)
+}
+
+#[test]
+fn clients_beyond_the_limit_are_refused_until_one_leaves() {
+    crate::isolated(|| {
+        limit_descriptors(256);
+        let (seen, directory) = (Arc::default(), TempDir::new().expect("a directory"));
+        let broker = start(&seen, durable_options(&seen, directory.path()));
+        let address = address(&broker);
+        let login = |_| Client::login(address).socket;
+        let mut crowd: Vec<TcpStream> = (1..64).map(login).collect();
+        let mut producer = Client::login(address);
+        assert!(!is_served(address));
+        let mut silent = Client::connect(address);
+        assert!(silent.is_closed());
+        producer.send("put stored\n");
+        assert!(producer.line().starts_with("ok "));
+        crowd.pop();
+        while !is_served(address) {
+            std::thread::yield_now();
+        }
+    });
+}
+
+#[test]
+fn a_body_is_not_given_up_as_unreadable_for_lack_of_a_descriptor() {
+    crate::isolated(|| {
+        let directory = TempDir::new().expect("a directory");
+        let directories = Directories {
+            large_messages: directory.path().to_owned(),
+            ..Directories::default()
+        };
+        std::fs::write(directory.path().join("hind-large-1.hlm"), "body").expect("writes");
+        let mut bulk = Bulk::open(&directories).expect("opens");
+        let (body, offset, length) = (LargeId(1), 0, 4);
+        limit_descriptors(100);
+        let fillers = take_all_descriptors();
+        let reader = std::thread::spawn(move || {
+            bulk.execute(Request::Large(LargeRequest::Read {
+                body,
+                offset,
+                length,
+            }))
+        });
+        // Longer than a read that fails for another reason is repeated.
+        std::thread::sleep(Duration::from_millis(400));
+        drop(fillers);
+        let read = LargeCompletion::Read {
+            body,
+            offset,
+            bytes: Bytes::from("body"),
+        };
+        assert_eq!(reader.join().expect("ends"), Some(Completion::Large(read)));
+    });
+}
 
 #[test]
 fn clients_wait_until_there_are_file_descriptors_again() {
@@ -20,14 +99,8 @@ fn clients_wait_until_there_are_file_descriptors_again() {
         let address = address(&broker);
         let socket = |_| Socket::new(Domain::IPV4, Type::STREAM, None).expect("a socket");
         let sockets: Vec<_> = (0..5).map(socket).collect();
-        let allowed = getrlimit(Resource::Nofile);
-        let few = Rlimit {
-            current: Some(100),
-            maximum: allowed.maximum,
-        };
-        setrlimit(Resource::Nofile, few).expect("is allowed");
-        // Takes every descriptor that is left.
-        let fillers: Vec<_> = std::iter::from_fn(|| File::open("/dev/null").ok()).collect();
+        limit_descriptors(100);
+        let fillers = take_all_descriptors();
         let clients: Vec<TcpStream> = sockets
             .into_iter()
             .map(|socket| {

@@ -93,3 +93,22 @@ fn a_run_leaves_the_lines_that_scripts_wait_for() {
         assert!(text.trim_end().ends_with(" seconds"));
     });
 }
+
+#[test]
+fn a_broker_whose_port_is_taken_does_not_log_that_it_is_active() {
+    crate::isolated(|| {
+        let directory = TempDir::new().expect("a directory");
+        let file = directory.path().join("artemis.log");
+        let mut log_options = LogOptions::default();
+        log_options.appenders[0].file = Some(file.clone());
+        log::install(log_options).expect("installs");
+        let taken = std::net::TcpListener::bind("127.0.0.1:0").expect("binds");
+        let seen = Arc::new(Seen::default());
+        let mut options = toy::options(&seen);
+        options.acceptors[0].port = taken.local_addr().expect("an address").port();
+        assert_eq!(start(&seen, options).wait(), Ending::Failed);
+        let log = fs::read_to_string(file).expect("reads");
+        assert!(log.contains("Address already in use"), "{log}");
+        assert!(!log.contains("AMQ221007"), "{log}");
+    });
+}

@@ -195,6 +195,7 @@ impl ToyNode {
             | Input::Lock(..)
             | Input::Reached(..)
             | Input::Store(_)
+            | Input::DiskSpace(_)
             | Input::Configuration(_)
             | Input::Operator(Operation::Force) => {}
             Input::Introduced(id, facts) => {

@@ -3,6 +3,7 @@
 
 use std::collections::VecDeque;
 
+use super::disk::exhaustion::{self, RequestKind};
 use super::disk::fault::Fault;
 use super::random::Random;
 
@@ -86,10 +87,30 @@ impl Plan {
     /// The network of a pair fails, too.
     pub fn add_cuts(&mut self, random: &mut Random) {
         for _ in 0..random.between(1, 3) {
-            let at = random.between(50, self.operations - 50);
-            let place = self.mishaps.partition_point(|(before, _)| *before <= at);
-            self.mishaps.insert(place, (at, Mishap::Cut));
+            self.insert(Mishap::Cut, random);
         }
+    }
+
+    /// Disk space or file descriptors run out at about half the kinds of request, if the seed is one for that.
+    pub fn add_exhaustion(&mut self, seed: u64, random: &mut Random) {
+        if !exhaustion::applies_to(seed) {
+            return;
+        }
+        for (kind, _) in RequestKind::ALL {
+            if random.chance(50) {
+                let fault = Fault::Exhausted(kind.resource(random), kind);
+                match kind.is_rare() {
+                    true => self.mishaps.push_front((50, Mishap::Disk(fault))),
+                    false => self.insert(Mishap::Disk(fault), random),
+                }
+            }
+        }
+    }
+
+    fn insert(&mut self, mishap: Mishap, random: &mut Random) {
+        let at = random.between(50, self.operations - 50);
+        let place = self.mishaps.partition_point(|(before, _)| *before <= at);
+        self.mishaps.insert(place, (at, mishap));
     }
 
     /// The next mishap if it is due after `operations`.

@@ -7,6 +7,7 @@ use std::time::Instant;
 use hind_conformance::simulator::amqp;
 use hind_conformance::simulator::core;
 use hind_conformance::simulator::counters::Counters;
+use hind_conformance::simulator::disk::exhaustion::RequestKind;
 use hind_conformance::simulator::disk::fault::Fault;
 use hind_conformance::simulator::disk::journal;
 use hind_conformance::simulator::limits::Limits;
@@ -312,6 +313,20 @@ fn assert_all_met(counters: &Counters) {
         .chain(records)
         .chain(faults)
         .filter(|name| counters.get(name) == 0)
+        .collect();
+    assert!(never.is_empty(), "never happened: {never:?}");
+}
+
+#[test]
+fn nothing_acknowledged_is_lost_when_space_or_descriptors_run_out_at_any_request() {
+    let firsts = [1_900_000, 6_900_000, 11_900_000, 20_900_000];
+    let outcomes = firsts.map(|first| pass(first, 8));
+    let never: Vec<&str> = RequestKind::ALL
+        .into_iter()
+        .filter(|(kind, _)| !kind.is_rare() && *kind != RequestKind::SetFileAside)
+        .map(|(_, counter)| counter)
+        .chain(["fault.no_space", "fault.no_descriptor"])
+        .filter(|name| outcomes.iter().all(|it| it.counters.get(name) == 0))
         .collect();
     assert!(never.is_empty(), "never happened: {never:?}");
 }

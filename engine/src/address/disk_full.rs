@@ -11,6 +11,7 @@ use crate::event::{Block, Refusal};
 use crate::id::{AddressId, ConnectionId, SessionId};
 use crate::notice::{DiskLimit, Fill, Notice};
 use crate::settings::Settings;
+use crate::storage::Scarcity;
 
 /// A disk that has reached a limit.
 #[derive(Debug)]
@@ -40,7 +41,18 @@ impl Engine {
     /// `disk-full-policy`.
     pub fn disk_usage(&mut self, total: u64, free: u64, turn: &mut Turn<'_>) {
         self.management.disk = (total, free);
-        let reached = self.settings.reached(total, free);
+        self.disk_budget.configured = self.settings.reached(total, free);
+        self.apply_disk_limits(turn);
+    }
+
+    /// Blocks or unblocks producers, by the configured limit and the reserve.
+    pub(super) fn apply_disk_limits(&mut self, turn: &mut Turn<'_>) {
+        let is_scarce = self.disk_budget.scarcity > Scarcity::Ample;
+        let reserve = is_scarce.then_some(DiskLimit::Reserve);
+        let reached = self.disk_budget.configured.or(reserve);
+        let blocked = reached.map_or(Scarcity::Ample, |_| Scarcity::Short);
+        turn.storage
+            .set_scarcity(self.disk_budget.scarcity.max(blocked));
         match (self.disk_full.take(), reached) {
             (None, Some(limit)) => {
                 let held = BTreeSet::new();
@@ -125,7 +137,7 @@ impl Engine {
             // Refused for another reason, which has its own answer.
             return self.send_to_address(from, session, send, turn);
         };
-        match self.policy_on_full_disk(target.address) {
+        match self.policy_for_send_in_flight(target.address) {
             DiskFullPolicy::Block => {
                 let end = self.send_to_address(from, session, send, turn);
                 turn.events.extend(self.blocks.begin(from, Block::DiskFull));
@@ -153,6 +165,15 @@ impl Engine {
         address
             .and_then(|address| address.settings.disk_full_policy)
             .unwrap_or(DiskFullPolicy::Block)
+    }
+
+    /// [`Self::policy_on_full_disk`] for a message that is already on its way. `BLOCK` stores it, unless that would take
+    /// the reserve.
+    pub(crate) fn policy_for_send_in_flight(&self, address: AddressId) -> DiskFullPolicy {
+        match (self.policy_on_full_disk(address), self.disk_budget.scarcity) {
+            (DiskFullPolicy::Block, Scarcity::Exhausted) => DiskFullPolicy::Fail,
+            (policy, _) => policy,
+        }
     }
 
     /// Whether the transaction of the send, if it has one, exists.

@@ -164,7 +164,7 @@ impl Engine {
             AddressFullPolicy::Block | AddressFullPolicy::Drop => false,
         };
         let disk_fails =
-            self.disk_full.is_some() && self.policy_on_full_disk(id) == DiskFullPolicy::Fail;
+            self.disk_full.is_some() && self.policy_for_send_in_flight(id) == DiskFullPolicy::Fail;
         (fails || disk_fails).then(|| full(address))
     }
 

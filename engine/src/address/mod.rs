@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! An address: routing types, queues bound to it, and the settings that rule it.
 
+pub mod disk_budget;
 pub(crate) mod disk_full;
 pub mod divert;
 pub mod full_policy;

@@ -67,6 +67,7 @@ impl Engine {
                 }
             }
             UploadCommand::Append(bytes) => {
+                self.check_disk_budget(turn);
                 if self.disk_full.is_some() {
                     self.append_on_full_disk(from, id, turn);
                 }
@@ -151,7 +152,7 @@ impl Engine {
             return;
         };
         let (address, body) = (upload.address, upload.writer.body().id);
-        match self.policy_on_full_disk(address) {
+        match self.policy_for_send_in_flight(address) {
             DiskFullPolicy::Block => {}
             DiskFullPolicy::Fail => {
                 self.abort_upload(from, id, turn);

@@ -62,6 +62,7 @@ impl Engine {
         send: Send,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
+        self.check_disk_budget(turn);
         if self.is_request(&send) {
             self.manage(from, session, &send, turn)
         } else if self.disk_full.is_some() {

@@ -131,7 +131,8 @@ impl Engine {
     fn what_fills(&self, asked: &Asked) -> Result<Option<Block>, Refusal> {
         let (name, _) = split_fqqn(&asked.address);
         let settings = self.settings_for(name);
-        if self.disk_full.is_some() {
+        // An operator must be able to inspect and purge the queues that fill the disk.
+        if self.disk_full.is_some() && name != &*self.settings.management.address {
             match settings.disk_full_policy {
                 None | Some(DiskFullPolicy::Block) => return Ok(Some(Block::DiskFull)),
                 Some(DiskFullPolicy::Fail) => return Err(Refusal::AddressFull(name.into())),

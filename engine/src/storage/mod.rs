@@ -14,8 +14,8 @@ pub mod request;
 mod settings;
 
 pub use journal::{
-    Content, Damage, Footprint, Foreign, LateTail, Liveness, Recovered, Replay, Storage, Stretch,
-    Visitor,
+    Content, Damage, Footprint, Foreign, LateTail, Liveness, Recovered, Replay, Scarcity, Storage,
+    Stretch, Visitor,
 };
 pub use level::Level;
 pub use settings::JournalSettings;

@@ -165,7 +165,7 @@ impl Engine {
             return;
         };
         // The addresses were there when it sent; those deleted since are made again, or nothing of the transaction happens.
-        let targets = match self.refuses(&transaction) {
+        let targets = match self.refuses(&transaction, super::COPIES_AT_COMMIT, turn) {
             Some(refusal) => Err(refusal),
             None => self.targets(from, transaction.session, &transaction.operations, turn),
         };

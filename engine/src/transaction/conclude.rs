@@ -69,7 +69,8 @@ impl Engine {
         }
         let transaction = self.take_branch(xid, XaError::Protocol);
         let transaction = transaction.ok_or(XaError::Unknown)?;
-        let refused = self.refuses(&transaction).is_some();
+        let refusal = self.refuses(&transaction, super::COPIES_AT_COMMIT, turn);
+        let refused = refusal.is_some();
         let operations = transaction.operations;
         let targets = match refused {
             true => None,

@@ -13,10 +13,18 @@ use crate::routing::{self, Routed, Target};
 
 impl Engine {
     /// Why a transaction cannot be committed, if so: it has failed already, or carries a duplicate id the address (or
-    /// itself) has seen.
-    pub(super) fn refuses(&self, transaction: &Transaction) -> Option<Refusal> {
+    /// itself) has seen, or the disk has no space for so many `copies` of its messages.
+    pub(super) fn refuses(
+        &self,
+        transaction: &Transaction,
+        copies: u64,
+        turn: &Turn<'_>,
+    ) -> Option<Refusal> {
         if transaction.failed.is_some() {
             return transaction.failed.clone();
+        }
+        if let Some(refusal) = self.lacks_disk_space(transaction, copies, turn.storage) {
+            return Some(refusal);
         }
         let mut own = BTreeSet::new();
         for operation in &transaction.operations {

@@ -17,6 +17,9 @@ use crate::time::Instant;
 
 pub(crate) use branches::{AtWork, Branches};
 
+/// How often a commit may write a message: to the journal, and to a page.
+const COPIES_AT_COMMIT: u64 = 2;
+
 /// An open transaction. Nothing of it is durable or visible before its commit.
 #[derive(Debug)]
 pub struct Transaction {

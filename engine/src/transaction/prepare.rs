@@ -57,7 +57,9 @@ impl Engine {
 
     /// Whether everything of the branch can be done now.
     fn can_commit(&mut self, transaction: &Transaction, turn: &mut Turn<'_>) -> bool {
-        self.refuses(transaction).is_none()
+        // The prepare itself writes the messages once.
+        let copies = 1 + super::COPIES_AT_COMMIT;
+        self.refuses(transaction, copies, turn).is_none()
             && self
                 .targets_of_branch(&transaction.operations, turn)
                 .is_some()

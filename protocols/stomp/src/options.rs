@@ -39,6 +39,8 @@ pub struct Options {
     pub body_bytes_max: u64,
     /// The largest body of a SEND in bytes that is no large message; the host's to set. It is held in memory.
     pub small_body_bytes_max: u64,
+    /// `management-address`; the host's to set. Requests to it do not wait while producers are blocked.
+    pub management_address: Arc<str>,
 }
 
 impl Default for Options {
@@ -58,6 +60,7 @@ impl Default for Options {
             server: concat!("Hind/", env!("CARGO_PKG_VERSION")).to_owned(),
             body_bytes_max: i64::MAX as u64,
             small_body_bytes_max: 100 * 1024 * 1024,
+            management_address: "activemq.management".into(),
         }
     }
 }

@@ -142,6 +142,10 @@ impl Session {
             let (upload, begin) = Upload::begin(id, SESSION, send, sized);
             self.upload = Some(upload);
             out.commands.push(begin);
+        } else if send.message.address == self.options.management_address {
+            // An operator must be able to inspect and purge the queues that block producers.
+            let request = Command::Send(SESSION, send);
+            self.held.behind_sends(request, size, &mut out.commands);
         } else {
             let send = Command::Send(SESSION, send);
             self.held.send(send, size, &mut out.commands);

@@ -18,17 +18,20 @@ use hind_engine::storage::request::{
 use parking_lot::{Condvar, Mutex};
 
 use super::folder::Folder;
+use super::space::{Account, Claim};
 use super::{Fault, foreign};
 use crate::options::Directories;
 
 /// The paging directory and the one of large messages, and whoever carries out requests on them.
 ///
-/// *Invariants*: requests are carried out in order; after the first failure of anything but a read, nothing is carried
+/// *Invariants*: requests are carried out in order; after the first failure of anything but a read of a damaged or missing file, nothing is carried
 /// out any more.
 #[derive(Debug)]
 pub struct Bulk {
     pages: Folder,
     bodies: Folder,
+    page_account: Account,
+    body_account: Account,
     failed: bool,
 }
 
@@ -73,8 +76,15 @@ impl Bulk {
         Self {
             pages: Folder::new(pages, ("hind-page-", ".hpg"), temporary, idle_max),
             bodies: Folder::new(bodies, ("hind-large-", ".hlm"), temporary, 0),
+            page_account: Account::default(),
+            body_account: Account::default(),
             failed: false,
         }
+    }
+
+    /// Names the volumes that the directories are on. Without them, space is never tight.
+    pub(super) fn charge_to(&mut self, pages: Account, bodies: Account) {
+        (self.page_account, self.body_account) = (pages, bodies);
     }
 
     /// Carries out one request: about pages or large messages, nothing else is ever asked here.
@@ -83,18 +93,85 @@ impl Bulk {
             return None;
         }
         let answer = match request {
-            Request::Page(request) => self
-                .page(request)
-                .map(|answer| answer.map(Completion::Page)),
-            Request::Large(request) => self
-                .large(request)
-                .map(|answer| answer.map(Completion::Large)),
+            Request::Page(request) => self.retry(&self.page_account.clone(), |bulk| {
+                Ok(bulk.page(request.clone())?.map(Completion::Page))
+            }),
+            Request::Large(request) => self.retry(&self.body_account.clone(), |bulk| {
+                Ok(bulk.large(request.clone())?.map(Completion::Large))
+            }),
             other => unreachable!("the journal's disk was to be asked: {other:?}"),
         };
-        answer.unwrap_or_else(|fault| {
-            self.failed = true;
-            Some(Completion::Failed(fault.to_string()))
-        })
+        answer.unwrap_or_else(|fault| Some(self.fail(&fault)))
+    }
+
+    /// Runs an operation and charges it to `account`. If it lacks space, idle and deleted files go before the reserve does.
+    fn retry(
+        &mut self,
+        account: &Account,
+        operation: impl Fn(&mut Self) -> Result<Option<Completion>, Fault>,
+    ) -> Result<Option<Completion>, Fault> {
+        let answer = account.retry(Claim::Data, || {
+            loop {
+                let answer = operation(self);
+                if !(answer.as_ref().is_err_and(Fault::lacks_space) && self.reclaim()?) {
+                    return answer;
+                }
+            }
+        })?;
+        match &answer {
+            Some(
+                Completion::Page(PageCompletion::Appended(_, bytes))
+                | Completion::Large(LargeCompletion::Appended(_, bytes)),
+            ) => account.wrote(*bytes),
+            // A deletion has no answer.
+            None => account.freed(),
+            Some(_) => {}
+        }
+        Ok(answer)
+    }
+
+    /// Frees the idle pages, or else a portion of the deleted files; whether there was anything to free.
+    fn reclaim(&mut self) -> Result<bool, Fault> {
+        let freed = self.pages.drop_idle()? || self.free_doomed()?;
+        if freed {
+            self.page_account.freed();
+            self.body_account.freed();
+        }
+        Ok(freed)
+    }
+
+    fn free_doomed(&mut self) -> Result<bool, Fault> {
+        let mut folders = [&mut self.pages, &mut self.bodies].into_iter();
+        match folders.find(|folder| folder.doomed().is_some()) {
+            Some(folder) => folder.free_some().map(|()| true),
+            None => Ok(false),
+        }
+    }
+
+    fn is_tight(&self) -> bool {
+        self.page_account.is_tight() || self.body_account.is_tight()
+    }
+
+    /// [`Bulk::reclaim`] between requests, which is answered only if it fails.
+    fn shed(&mut self) -> Option<Completion> {
+        if self.failed {
+            return None;
+        }
+        self.reclaim().err().map(|fault| self.fail(&fault))
+    }
+
+    /// How long the thread may sleep before it frees the next portion of deleted files; `None` if there are none.
+    fn pause(&self) -> Option<Duration> {
+        let pause = match self.is_tight() && !self.failed {
+            true => Duration::ZERO,
+            false => PAUSE,
+        };
+        self.doomed().map(|_| pause)
+    }
+
+    fn fail(&mut self, fault: &Fault) -> Completion {
+        self.failed = true;
+        Completion::Failed(fault.to_string())
     }
 
     /// Bytes of deleted files that are still to be given back to the file system; `None` if there are no such files.
@@ -110,15 +187,7 @@ impl Bulk {
         if self.failed {
             return None;
         }
-        let pages = self.pages.doomed().is_some();
-        let folder = if pages {
-            &mut self.pages
-        } else {
-            &mut self.bodies
-        };
-        let fault = folder.free_some().err()?;
-        self.failed = true;
-        Some(Completion::Failed(fault.to_string()))
+        self.free_doomed().err().map(|fault| self.fail(&fault))
     }
 
     fn page(&mut self, request: PageRequest) -> Result<Option<PageCompletion>, Fault> {
@@ -146,6 +215,8 @@ impl Bulk {
                     offset,
                     bytes,
                 },
+                // The file is intact, and must not be given up as unreadable.
+                Err(fault) if fault.lacks_descriptors() => return Err(fault),
                 Err(fault) => PageCompletion::Unreadable {
                     page,
                     offset,
@@ -185,6 +256,7 @@ impl Bulk {
                     offset,
                     bytes,
                 },
+                Err(fault) if fault.lacks_descriptors() => return Err(fault),
                 Err(fault) => LargeCompletion::Unreadable {
                     body,
                     offset,
@@ -206,13 +278,14 @@ impl Bulk {
 /// message that has it; reads of pages are tried again by the engine, which need not wait meanwhile.
 const PATIENCE: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(200)];
 
-/// Tries again what fails, unless there is no such file.
+/// Tries again what fails, unless there is no such file, or no descriptor: [`Account::retry`] waits for that.
 fn patiently<T>(
     pauses: &[Duration],
     mut act: impl FnMut() -> Result<T, Fault>,
 ) -> Result<T, Fault> {
     for pause in pauses {
         match act() {
+            Err(fault) if fault.lacks_descriptors() => return Err(fault),
             Err(fault) if fault.error.kind() != io::ErrorKind::NotFound => thread::sleep(*pause),
             result => return result,
         }
@@ -230,6 +303,8 @@ pub struct BulkQueue {
 #[derive(Debug, Default)]
 struct Waiting {
     requests: Vec<Request>,
+    /// The thread is to look for idle files, even without a request.
+    woken: bool,
     closed: bool,
 }
 
@@ -257,6 +332,12 @@ impl BulkQueue {
         self.arrived.notify_one();
     }
 
+    /// Has the bulk thread delete its idle files if space is tight.
+    pub(super) fn wake(&self) {
+        self.waiting.lock().woken = true;
+        self.arrived.notify_one();
+    }
+
     /// Ends the bulk thread once everything queued is done.
     pub fn close(&self) {
         self.waiting.lock().closed = true;
@@ -266,7 +347,7 @@ impl BulkQueue {
     /// Waits until something is queued, as long as `patience` allows, and takes everything there is. `false` when closed.
     fn take(&self, taken: &mut Vec<Request>, patience: Option<Duration>) -> bool {
         let mut waiting = self.waiting.lock();
-        while waiting.requests.is_empty() {
+        while waiting.requests.is_empty() && !std::mem::take(&mut waiting.woken) {
             if waiting.closed {
                 return false;
             }
@@ -305,7 +386,7 @@ pub fn start(
         .stack_size(512 * 1024)
         .spawn(move || {
             let mut taken = Vec::new();
-            while queue.take(&mut taken, bulk.doomed().map(|_| PAUSE)) {
+            while queue.take(&mut taken, bulk.pause()) {
                 let idle = taken.is_empty();
                 let mut done = Vec::new();
                 for request in taken.drain(..) {
@@ -315,7 +396,9 @@ pub fn start(
                         answer(std::mem::take(&mut done));
                     }
                 }
-                if idle || bulk.doomed() > Some(DOOMED_MAX) {
+                if bulk.is_tight() {
+                    done.extend(bulk.shed());
+                } else if idle || bulk.doomed() > Some(DOOMED_MAX) {
                     done.extend(bulk.free_some());
                 }
                 if !done.is_empty() {

@@ -3,16 +3,23 @@
 //!
 //! Overwriting blocks that exist makes a sync two to seven times cheaper than growing a file, because the file system
 //! has nothing of its own to commit. Files are filled by a thread of their own, started after the doors are open.
+//!
+//! Where space is tight no file is kept or prepared, and a new segment is sparse. It then costs only what is written to it,
+//! so a broker on a full disk can restart any number of times.
 
 use std::collections::VecDeque;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write};
 use std::path::{Path, PathBuf};
-use std::sync::Arc;
+use std::sync::atomic::{AtomicUsize, Ordering};
+use std::sync::{Arc, OnceLock};
 use std::thread::{self, JoinHandle};
 
 use parking_lot::{Condvar, Mutex};
 use rustix::fs::FallocateFlags;
+use rustix::io::Errno;
+
+use super::space::Account;
 
 /// Idle journal files of one directory, all of the same size.
 ///
@@ -28,6 +35,9 @@ pub struct FilePool {
     ahead: usize,
     shelf: Mutex<Shelf>,
     taken: Condvar,
+    account: OnceLock<Account>,
+    /// Segments of the log.
+    in_use: AtomicUsize,
 }
 
 #[derive(Debug, Default)]
@@ -72,7 +82,32 @@ impl FilePool {
             ahead: limit.map_or(ahead, |limit| ahead.min(limit)),
             shelf: Mutex::new(shelf),
             taken: Condvar::new(),
+            account: OnceLock::new(),
+            in_use: AtomicUsize::new(0),
         })
+    }
+
+    /// Names the volume that the directory is on. Without one, space is never tight.
+    pub(super) fn charge_to(&self, account: Account) {
+        self.account.get_or_init(|| account);
+    }
+
+    pub(super) fn account(&self) -> Account {
+        self.account.get().cloned().unwrap_or_default()
+    }
+
+    pub(super) fn file_size(&self) -> u64 {
+        self.file_size
+    }
+
+    /// Sets how many segments the log has. [`FilePool::take`] and [`FilePool::give`] keep the count.
+    pub(super) fn set_in_use(&self, segments: usize) {
+        self.in_use.store(segments, Ordering::Relaxed);
+    }
+
+    /// The size of the log.
+    pub(super) fn bytes_in_use(&self) -> u64 {
+        self.in_use.load(Ordering::Relaxed) as u64 * self.file_size
     }
 
     /// How many files are ready.
@@ -86,15 +121,41 @@ impl FilePool {
     /// # Errors
     /// The file cannot be renamed, created or opened.
     pub fn take(&self, target: &Path) -> io::Result<File> {
-        let idle = self.shelf.lock().files.pop_front();
+        let file = match self.reuse(target)? {
+            Some(file) => file,
+            None => self.create(target)?,
+        };
+        self.in_use.fetch_add(1, Ordering::Relaxed);
         self.taken.notify_one();
-        match idle {
-            Some(idle) => {
-                fs::rename(&idle, target)?;
-                OpenOptions::new().read(true).write(true).open(target)
+        Ok(file)
+    }
+
+    /// Renames an idle file to `target`. It is opened first: after a failure `target` does not exist, so that the next
+    /// attempt syncs the directory too.
+    fn reuse(&self, target: &Path) -> io::Result<Option<File>> {
+        let mut shelf = self.shelf.lock();
+        while let Some(idle) = shelf.files.front() {
+            match OpenOptions::new().read(true).write(true).open(idle) {
+                // An operator may delete idle files to free space.
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                    shelf.files.pop_front();
+                }
+                opened => {
+                    let file = opened?;
+                    fs::rename(idle, target)?;
+                    shelf.files.pop_front();
+                    return Ok(Some(file));
+                }
             }
-            None => self.create(target),
         }
+        Ok(None)
+    }
+
+    /// Deletes one idle file to free its space; whether there was one.
+    pub(super) fn discard_one(&self) -> bool {
+        let idle = self.shelf.lock().files.pop_back();
+        // One that cannot be deleted is found again at the next start.
+        idle.map(fs::remove_file).is_some()
     }
 
     /// Takes back a file whose content nobody needs any more: onto the shelf if there is room, else deletes it.
@@ -102,8 +163,25 @@ impl FilePool {
     /// # Errors
     /// The file cannot be renamed or deleted.
     pub fn give(&self, file: &Path) -> io::Result<()> {
+        self.shelve_or_delete(file).map(|()| self.released())
+    }
+
+    /// Deletes a released segment that must not be used again.
+    pub(super) fn delete(&self, file: &Path) -> io::Result<()> {
+        fs::remove_file(file).map(|()| self.released())
+    }
+
+    fn released(&self) {
+        // Requests are carried out one at a time, so nothing else changes the count meanwhile.
+        let in_use = self.in_use.load(Ordering::Relaxed);
+        self.set_in_use(in_use.saturating_sub(1));
+        self.account().freed();
+    }
+
+    fn shelve_or_delete(&self, file: &Path) -> io::Result<()> {
         let mut shelf = self.shelf.lock();
         let room = self.limit.is_none_or(|limit| shelf.files.len() < limit)
+            && !self.account().is_tight()
             && fs::metadata(file)?.len() == self.file_size;
         if !room {
             return fs::remove_file(file);
@@ -125,8 +203,8 @@ impl FilePool {
         idle.iter().try_for_each(fs::remove_file)
     }
 
-    /// Starts the thread that keeps files ready. It ends with [`FilePool::close`], or at the first error: a file that
-    /// cannot be prepared is then made on demand, which reports what is wrong to whoever needs it.
+    /// Starts the thread that keeps files ready. It ends with [`FilePool::close`]. A file that cannot be prepared is made on
+    /// demand, which reports the error if it persists.
     ///
     /// # Errors
     /// The thread cannot be started.
@@ -135,7 +213,7 @@ impl FilePool {
         thread::Builder::new()
             .name("hind-pool".to_owned())
             .stack_size(64 * 1024)
-            .spawn(move || while pool.fill_one().unwrap_or(false) {})
+            .spawn(move || while pool.fill_one() {})
     }
 
     /// Ends the filler.
@@ -145,26 +223,34 @@ impl FilePool {
     }
 
     /// Waits until a file is missing and prepares it. `false` when the pool is closed.
-    fn fill_one(&self) -> io::Result<bool> {
+    fn fill_one(&self) -> bool {
         let number = {
             let mut shelf = self.shelf.lock();
             while !shelf.closed && shelf.files.len() >= self.ahead {
                 self.taken.wait(&mut shelf);
             }
             if shelf.closed {
-                return Ok(false);
+                return false;
             }
             shelf.next += 1;
             shelf.next - 1
         };
         let filling = self.directory.join(format!("hind-pool-{number}.new"));
         let full = filling.with_extension("tmp");
-        if !self.zero_fill(&filling)? {
-            return Ok(false);
+        // Twice the size, so that the file is not deleted again as soon as it is ready.
+        let is_ready = self.account().can_spare(2 * self.file_size)
+            && self.zero_fill(&filling).unwrap_or(false)
+            && fs::rename(&filling, &full).is_ok();
+        let mut shelf = self.shelf.lock();
+        if is_ready {
+            shelf.files.push_back(full);
+            self.account().wrote(self.file_size);
+        } else if !shelf.closed {
+            // It may not exist; one that stays is deleted at the next start.
+            let _ = fs::remove_file(&filling);
+            self.taken.wait(&mut shelf);
         }
-        fs::rename(&filling, &full)?;
-        self.shelf.lock().files.push_back(full);
-        Ok(true)
+        !shelf.closed
     }
 
     /// Writes zeros in small steps, so that a sync of the journal is never behind a long write. `false` when the pool
@@ -193,26 +279,29 @@ impl FilePool {
     }
 
     /// A new file of the full size whose blocks are reserved but not yet written: slower to sync than a recycled one,
-    /// but ready at once.
+    /// but ready at once. Without space for all its blocks it is sparse.
     fn create(&self, target: &Path) -> io::Result<File> {
         let file = OpenOptions::new()
             .read(true)
             .write(true)
             .create_new(true)
             .open(target)?;
-        match rustix::fs::fallocate(&file, FallocateFlags::empty(), 0, self.file_size) {
-            Ok(()) => {}
-            // The file system cannot reserve: writes will then say when the disk is full.
-            Err(rustix::io::Errno::OPNOTSUPP | rustix::io::Errno::NOSYS) => {
-                file.set_len(self.file_size)?;
-            }
-            Err(error) => {
-                drop(file);
-                fs::remove_file(target)?;
-                return Err(error.into());
-            }
+        if let Err(error) = self.allocate(&file) {
+            drop(file);
+            fs::remove_file(target)?;
+            return Err(error);
         }
         Ok(file)
+    }
+
+    fn allocate(&self, file: &File) -> io::Result<()> {
+        if self.account().can_spare(self.file_size) {
+            match rustix::fs::fallocate(file, FallocateFlags::empty(), 0, self.file_size) {
+                Err(Errno::OPNOTSUPP | Errno::NOSYS | Errno::NOSPC | Errno::DQUOT) => {}
+                allocated => return Ok(allocated?),
+            }
+        }
+        file.set_len(self.file_size)
     }
 }
 

@@ -178,7 +178,12 @@ impl Folder {
         (!self.doomed.is_empty()).then(|| self.doomed.bytes())
     }
 
-    /// Gives a portion of them back.
+    /// Deletes the files that were kept for reuse; whether there were any.
+    pub(super) fn drop_idle(&mut self) -> Result<bool, Fault> {
+        self.idle.clear().during("delete idle files in", &self.path)
+    }
+
+    /// Gives a portion of the deleted files back.
     pub(super) fn free_some(&mut self) -> Result<(), Fault> {
         let freed = self.doomed.free_some();
         freed.during("free deleted files in", &self.path)

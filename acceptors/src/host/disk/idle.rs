@@ -85,6 +85,22 @@ impl Idle {
         Ok(None)
     }
 
+    /// Deletes every idle file; whether there was one.
+    ///
+    /// # Errors
+    /// One cannot be deleted.
+    pub fn clear(&mut self) -> io::Result<bool> {
+        let any = !self.files.is_empty();
+        while let Some((path, length)) = self.files.pop_front() {
+            self.bytes -= length;
+            match fs::remove_file(path) {
+                Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                removed => removed?,
+            }
+        }
+        Ok(any)
+    }
+
     /// The number in the name of an idle file.
     pub fn number(name: &str) -> Option<u64> {
         let number = name.strip_prefix("hind-idle-")?.strip_suffix(".tmp")?;

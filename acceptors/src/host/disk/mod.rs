@@ -5,7 +5,7 @@
 //! when. Pages and large messages go to [`bulk`], beside it. The same table of expectations ([`contract`]) is run against
 //! this disk and the simulated one.
 //!
-//! Names in the journal directory: `hind-data-<segment>.hjn`, `hind-pool-<n>.tmp`, `node.state`; beside it, tails that were
+//! Names in the journal directory: `hind-data-<segment>.hjn`, `hind-pool-<n>.tmp`, `node.state`, `space.reserve`; beside it, tails that were
 //! set aside: `oldreplica.<n>`.
 
 pub mod bulk;
@@ -19,6 +19,7 @@ mod idle;
 pub mod pace;
 pub mod read_ahead;
 mod shared;
+pub(crate) mod space;
 mod tail;
 pub mod volatile;
 
@@ -36,6 +37,7 @@ use hind_engine::storage::request::{Batch, Completion, Request, Segment, Write};
 use crate::options::{Directories, JournalOptions};
 use file_pool::FilePool;
 use read_ahead::ReadAhead;
+use space::Claim;
 
 /// The journal directory, and whoever carries out requests on it.
 ///
@@ -159,26 +161,34 @@ impl Disk {
                 continue;
             }
             self.store(gathered.take(), done)?;
-            match request {
-                Request::Batch(_) => {}
-                Request::Release(segment) => self.release(segment)?,
-                Request::WriteState(state) => done.push(self.write_state(&state)?),
-                Request::ReadState => done.push(self.read_state()?),
-                Request::ListSegments => done.push(self.list()?),
-                Request::ReadSegment(segment) => done.push(self.read_segment(segment)?),
-                Request::SyncAll => done.push(self.sync_all()?),
-                Request::SetAside { from, directory } => {
-                    done.push(self.set_aside(from, &directory)?);
-                }
-                Request::CopyAside(segments) => done.push(self.copy_aside(&segments)),
-                Request::DropAside(name) => done.push(self.drop_aside(&name)?),
-                Request::Cut { segment, offset } => done.push(self.cut(segment, offset)?),
-                Request::Page(_) | Request::Large(_) => {
-                    unreachable!("the queue hands these to the bulk thread")
-                }
-            }
+            self.retry(Claim::of(&request), |disk| {
+                disk.try_one(request.clone(), done)
+            })?;
         }
         self.store(gathered, done)
+    }
+
+    /// Carries out a request other than a batch. It is called again if it fails for lack of space or file descriptors.
+    fn try_one(&mut self, request: Request, done: &mut Vec<Completion>) -> Result<(), Fault> {
+        match request {
+            Request::Batch(_) => {}
+            Request::Release(segment) => self.release(segment)?,
+            Request::WriteState(state) => done.push(self.write_state(&state)?),
+            Request::ReadState => done.push(self.read_state()?),
+            Request::ListSegments => done.push(self.list()?),
+            Request::ReadSegment(segment) => done.push(self.read_segment(segment)?),
+            Request::SyncAll => done.push(self.sync_all()?),
+            Request::SetAside { from, directory } => {
+                done.push(self.set_aside(from, &directory)?);
+            }
+            Request::CopyAside(segments) => done.push(self.copy_aside(&segments)),
+            Request::DropAside(name) => done.push(self.drop_aside(&name)?),
+            Request::Cut { segment, offset } => done.push(self.cut(segment, offset)?),
+            Request::Page(_) | Request::Large(_) => {
+                unreachable!("the queue hands these to the bulk thread")
+            }
+        }
+        Ok(())
     }
 
     fn store(&mut self, gathered: Option<Batch>, done: &mut Vec<Completion>) -> Result<(), Fault> {
@@ -196,7 +206,9 @@ impl Disk {
                     follows
                 })
                 .count();
-            self.write(&writes[..contiguous])?;
+            self.retry(Claim::Data, |disk| disk.write(&writes[..contiguous]))?;
+            let bytes = writes[..contiguous].iter().map(Write::len).sum();
+            self.pool.account().wrote(bytes);
             writes = &writes[contiguous..];
         }
         if batch.sync {
@@ -224,7 +236,12 @@ impl Disk {
 
     /// The file of a segment, created if this is its first write.
     fn opened(&mut self, segment: Segment, first_write: bool) -> Result<&mut Open, Fault> {
+        /// A transaction may span any number of segments, and file descriptors are reserved for only so many.
+        const OPEN_MAX: usize = 16;
         if !self.open.contains_key(&segment) {
+            if self.open.len() >= OPEN_MAX {
+                self.sync()?;
+            }
             let path = self.segment_path(segment);
             let existing = match self.inherited {
                 // In a shared store, a file of that name can only be another broker's.
@@ -278,7 +295,7 @@ impl Disk {
         self.open.remove(&segment);
         let path = self.segment_path(segment);
         if path.exists() && self.is_inherited(segment) {
-            fs::remove_file(&path).during("delete", &path)?;
+            self.pool.delete(&path).during("delete", &path)?;
         } else if path.exists() {
             self.pool.give(&path).during("recycle", &path)?;
         }
@@ -306,7 +323,9 @@ impl Disk {
     }
 
     fn list(&self) -> Result<Completion, Fault> {
-        Ok(Completion::Segments(self.segments()?))
+        let segments = self.segments()?;
+        self.pool.set_in_use(segments.len());
+        Ok(Completion::Segments(segments))
     }
 
     fn segments(&self) -> Result<Vec<Segment>, Fault> {

@@ -64,7 +64,10 @@ impl Disk {
         fs::create_dir(&unfinished).during("create", &unfinished)?;
         for &segment in segments {
             let copy = unfinished.join(segment_name(segment));
-            fs::copy(self.segment_path(segment), &copy).during("copy to", &copy)?;
+            fs::copy(self.segment_path(segment), &copy)
+                // An incomplete copy must not keep the volume full. If it cannot be deleted, the next attempt does that.
+                .inspect_err(|_| drop(fs::remove_dir_all(&unfinished)))
+                .during("copy to", &copy)?;
             sync(&copy)?;
         }
         sync(&unfinished)?;

@@ -114,7 +114,7 @@ impl Bulk {
         }
         let request = self.queue.pop_front()?;
         let deed = Deed::from(&request);
-        let fails = match &deed {
+        let fails = armed.exhaustion(&request).or_else(|| match &deed {
             Deed::List => armed.first(&[Fault::FailedRead]),
             Deed::Append(_, 0, _) => armed.first(&[Fault::Full, Fault::FailedWrite]),
             Deed::Append(..) => armed.first(&[Fault::FailedWrite]),
@@ -123,7 +123,7 @@ impl Bulk {
                 armed.first(damage::faults_of(*name))
             }
             Deed::Read(..) | Deed::Delete(_) | Deed::SetAside(_) => None,
-        };
+        });
         let slow = match armed.slow() {
             true => self.random.between(5_000_000, 300_000_000),
             false => 0,
@@ -146,6 +146,8 @@ impl Bulk {
         };
         armed.hit(fault);
         match Deed::from(&operation.request) {
+            // Also a read: its file is intact, and must not be given up as unreadable.
+            _ if matches!(fault, Fault::Exhausted(..)) => self.leave_half_done(&operation.request),
             Deed::Read(name, offset, length) => {
                 if self.damage_file(name, offset, length, fault) {
                     let why = format!("simulated: {fault}");

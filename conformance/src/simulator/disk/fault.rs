@@ -6,6 +6,7 @@ use std::fmt;
 use hind_engine::storage::request::Request;
 
 use super::What;
+use super::exhaustion::{RequestKind, Resource};
 use super::file::Losses;
 use crate::simulator::counters::Counters;
 
@@ -22,6 +23,8 @@ pub enum Fault {
     FailedRead,
     /// There is no room for another segment.
     Full,
+    /// ENOSPC or EMFILE at the next request of this kind.
+    Exhausted(Resource, RequestKind),
     /// The disk is fuller than the broker's settings allow, and says so before anything fails.
     NearlyFull,
     /// One bit of what was synced long ago turns while the broker is down.
@@ -69,6 +72,8 @@ impl Fault {
             Self::FailedSync => "fault.failed_sync",
             Self::FailedRead => "fault.failed_read",
             Self::Full => "fault.full",
+            Self::Exhausted(Resource::Space, _) => "fault.no_space",
+            Self::Exhausted(Resource::Descriptors, _) => "fault.no_descriptor",
             Self::NearlyFull => "fault.nearly_full",
             Self::BitFlip => "fault.bit_flip",
             Self::Torn => "fault.torn",
@@ -89,7 +94,8 @@ impl fmt::Display for Fault {
             Self::FailedWrite => "write failed",
             Self::FailedSync => "fdatasync failed",
             Self::FailedRead => "read failed",
-            Self::Full => "no space left on device",
+            Self::Full | Self::Exhausted(Resource::Space, _) => "no space left on device",
+            Self::Exhausted(Resource::Descriptors, _) => "too many open files",
             Self::NearlyFull => "nearly full",
             Self::BitFlip => "bit flip",
             Self::Torn => "power lost while writing",
@@ -130,6 +136,16 @@ impl Armed {
     /// Counts a fault that was met.
     pub fn hit(&mut self, fault: Fault) {
         self.hits.hit(fault.counter());
+        if let Fault::Exhausted(_, kind) = fault {
+            self.hits.hit(kind.counter());
+        }
+    }
+
+    /// The [`Fault::Exhausted`] that waits for this kind of request, if there is one.
+    pub(super) fn exhaustion(&mut self, request: &Request) -> Option<Fault> {
+        let kind = RequestKind::of(request);
+        let resources = [Resource::Space, Resource::Descriptors];
+        self.first(&resources.map(|resource| Fault::Exhausted(resource, kind)))
     }
 
     pub(super) fn slow(&mut self) -> bool {
@@ -142,6 +158,13 @@ impl Armed {
 
     /// The fault that spoils this operation, if one waits for its kind.
     pub(super) fn failure(&mut self, creates: bool, what: &What) -> Option<Fault> {
+        let requests = match what {
+            What::Group(group) => group.as_slice(),
+            What::Other(request) => std::slice::from_ref(request),
+        };
+        if let Some(fault) = requests.iter().find_map(|it| self.exhaustion(it)) {
+            return Some(fault);
+        }
         let writes = matches!(what, What::Group(group)
             if group.iter().any(|request| matches!(request, Request::Batch(_))))
             || matches!(

@@ -12,6 +12,7 @@
 //! (one table of expectations is run against both), and remembered as a [breach](Disk::breach).
 
 pub mod bulk;
+pub mod exhaustion;
 pub mod fault;
 pub mod file;
 pub mod journal;
@@ -152,8 +153,12 @@ impl Disk {
         if let Some(fault) = operation.fails {
             self.failed = true;
             self.armed.hit(fault);
-            if let What::Group(group) = operation.what {
-                self.write_prefix(group, fault == Fault::FailedSync);
+            match operation.what {
+                What::Group(group) => self.write_prefix(group, fault == Fault::FailedSync),
+                What::Other(request) if matches!(fault, Fault::Exhausted(..)) => {
+                    self.die_over(request);
+                }
+                What::Other(_) => {}
             }
             return vec![Completion::Failed(format!("simulated: {fault}"))];
         }

@@ -48,6 +48,7 @@ impl World {
             | Fault::FailedWrite
             | Fault::FailedSync
             | Fault::Full
+            | Fault::Exhausted(..)
             | Fault::PageFlipped
             | Fault::PageCut
             | Fault::PageUnreadable

@@ -154,6 +154,7 @@ impl World {
         let isolation = pair_of(options.seed);
         let damage = limits.is_some() && !has_mqtt && isolation.is_none();
         let mut plan = Plan::new(&mut random, damage);
+        plan.add_exhaustion(options.seed, &mut random);
         let (mut pace, mut wire) = (1, Wire::default());
         let other = isolation.map(|isolation| {
             wire.isolation = isolation;

@@ -21,4 +21,4 @@ pub(super) use header::HEADER;
 pub use held::LateTail;
 pub use liveness::{Footprint, Liveness};
 pub use replay::{Recovered, Replay, Visitor};
-pub use storage::{Foreign, Storage, Stretch};
+pub use storage::{Foreign, Scarcity, Storage, Stretch};

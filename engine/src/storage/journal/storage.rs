@@ -3,6 +3,7 @@
 
 mod catch_up;
 mod follow;
+mod scarcity;
 
 use std::collections::VecDeque;
 use std::mem;
@@ -18,6 +19,8 @@ use super::liveness::{Footprint, Liveness};
 use super::replay;
 use follow::Follower;
 pub use follow::{Foreign, Stretch};
+use scarcity::Reclaim;
+pub use scarcity::Scarcity;
 
 /// Sizes of files that are made larger for one record are multiples of this.
 const LARGE_FILE_STEP: u64 = 4096;
@@ -64,6 +67,9 @@ pub struct Storage {
     asked: Vec<Request>,
     /// To be asked for when everything up to the position is synced.
     asked_when_synced: VecDeque<(Position, Request)>,
+    /// Bytes of all batches, pages and large bodies handed out.
+    issued: u64,
+    reclaim: Reclaim,
 }
 
 /// The segment that is written to.
@@ -113,17 +119,20 @@ impl Storage {
             keep: None,
             asked: Vec::new(),
             asked_when_synced: VecDeque::new(),
+            issued: 0,
+            reclaim: Reclaim::default(),
         }
     }
 
     /// Asks the disk for something beside the journal: pages, large messages.
     pub fn ask(&mut self, request: Request) {
+        self.issued += scarcity::appended_by(&request);
         self.asked.push(request);
     }
 
     /// Asks the disk for several things.
     pub fn ask_all(&mut self, requests: impl IntoIterator<Item = Request>) {
-        self.asked.extend(requests);
+        requests.into_iter().for_each(|request| self.ask(request));
     }
 
     /// Asks the disk for something as soon as everything appended so far is synced: what gives up a file whose content
@@ -256,6 +265,7 @@ impl Storage {
             sync: mem::take(&mut self.sync) || release_waits,
         };
         self.under_way.push_back(under_way);
+        self.issued += under_way.bytes;
         Some(Batch {
             writes: self.collector.take(),
             sync: under_way.sync,
@@ -317,9 +327,11 @@ impl Storage {
         let allowed = self.settings.compact_min_files > 0
             && self.current.is_some()
             && self.follower.is_none();
-        if !allowed || !self.live.is_oversized(self.settings.file_size) {
-            return Vec::new();
-        }
+        let budget = match allowed {
+            true if self.is_reclaiming() => budget.max(Reclaim::BYTES_PER_TURN),
+            true if self.live.is_oversized(self.settings.file_size) => budget,
+            _ => return Vec::new(),
+        };
         let mut portion = self.live.portion(budget);
         portion.retain(|key| *key != Key::Branch || !self.log_branch_again());
         portion

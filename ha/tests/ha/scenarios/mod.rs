@@ -12,6 +12,7 @@ mod browsing;
 mod client;
 mod client_sessions;
 mod disk_full;
+mod disk_reserve;
 mod diverts;
 mod exclusive;
 mod expiry;

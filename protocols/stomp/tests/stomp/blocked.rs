@@ -65,6 +65,17 @@ fn acknowledgements_behind_sends_that_wait_are_carried_out_and_the_sends_keep_th
 }
 
 #[test]
+fn a_management_request_waits_only_behind_earlier_sends() {
+    let (mut talk, _) = blocked();
+    talk.types("SEND\ndestination:activemq.management\n\nfirst^@");
+    talk.types(&send("a"));
+    talk.types("SEND\ndestination:activemq.management\n\nsecond^@");
+    assert_eq!(asked(&mut talk), ["send first"]);
+    talk.tell(Event::Unblocked);
+    assert_eq!(asked(&mut talk), ["send a", "send second"]);
+}
+
+#[test]
 fn so_much_is_held_and_then_the_client_is_read_no_further() {
     let (mut talk, _) = blocked();
     let body = "x".repeat(1_000);
