@@ -78,6 +78,18 @@ pub enum Mutant {
     StandbyRestartCounts,
     /// §6, `safe-standby`: `CountedIn` does not start the replica's grant.
     CountInNoGrace,
+    /// N1, N3: the active broker continues alone without a check, as under `safe`, while its replica relies on one.
+    ShrinkUnchecked,
+    /// N3: the replica takes over without a check.
+    TakeOverUnchecked,
+    /// N2: a check that passed before the peer was lost counts.
+    CheckBeforeLoss,
+    /// N2: a passed check remains valid after the replica has joined again.
+    CheckOutlivesJoin,
+    /// N2: a restarted broker with the mark `IN` activates when its check passes.
+    RestartChecks,
+    /// N4: a broker repeats a failed check and acts when it passes.
+    FailedCheckRetried,
     /// §7: a voter accepts a value below its promise.
     AcceptIgnoresPromise,
     /// §7: one vote is a majority.

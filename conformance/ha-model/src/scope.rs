@@ -58,6 +58,9 @@ pub fn search_scopes() -> Vec<(String, Scope)> {
             add("peerlease", peer_lease(kind));
             add("forced", forced(kind));
         }
+        if kind == Kind::NetworkCheck {
+            add("isolated", isolated());
+        }
     }
     scopes.push(("Voters".to_owned(), Scope::Voters(voters())));
     scopes
@@ -72,6 +75,9 @@ pub fn walk_scopes() -> Vec<(String, Scope)> {
         if kind.has_arbiter() {
             add("/forced", forced_walk(kind));
             add("/peerlease", peer_lease_walk(kind));
+        }
+        if kind == Kind::NetworkCheck {
+            add("/isolated", isolated_walk());
         }
     }
     scopes.push(("Voters".to_owned(), Scope::Voters(voters_walk())));
@@ -93,6 +99,7 @@ pub fn wide(kind: Kind) -> Pair {
             hand_overs: 1,
             forces: 0,
             leaves: u8::from(kind.uses_marks()),
+            isolations: u8::from(kind == Kind::NetworkCheck),
         },
         epoch_max: 8,
         loss_only: false,
@@ -169,6 +176,14 @@ fn forced(kind: Kind) -> Pair {
     pair
 }
 
+/// Isolations and a crash, but no link failure: a pair with a network check must not split.
+pub fn isolated() -> Pair {
+    let mut pair = deep(Kind::NetworkCheck);
+    pair.faults.link_failures = 0;
+    pair.faults.isolations = 2;
+    pair
+}
+
 pub fn voters() -> Voters {
     Voters {
         mutants: MutantSet::default(),
@@ -202,6 +217,13 @@ fn long_walk(kind: Kind) -> Pair {
     pair.faults.hand_overs = 2;
     pair.faults.witness_restarts *= 2;
     pair.faults.leaves *= 2;
+    pair.faults.isolations *= 4;
+    pair
+}
+
+fn isolated_walk() -> Pair {
+    let mut pair = long_walk(Kind::NetworkCheck);
+    pair.faults.link_failures = 0;
     pair
 }
 

@@ -154,6 +154,22 @@ fn mutants_of_the_merge_lose_or_duplicate_records() {
 }
 
 #[test]
+fn mutants_of_the_network_check_split_a_pair_without_a_link_failure() {
+    assert_killed(
+        50_000,
+        &[
+            ("ShrinkUnchecked NetworkCheck", 6, TwoHolders),
+            ("TakeOverUnchecked NetworkCheck", 6, TwoHolders),
+            ("CheckBeforeLoss NetworkCheck", 7, TwoHolders),
+            ("CheckOutlivesJoin NetworkCheck", 13, TwoHolders),
+            ("RestartChecks NetworkCheck", 7, TwoHolders),
+            ("FailedCheckRetried NetworkCheck", 9, TwoHolders),
+            ("TailDiscarded NetworkCheck", 9, MessageNotDurable),
+        ],
+    );
+}
+
+#[test]
 fn two_voters_without_a_majority_lose_an_acknowledged_message() {
     assert_killed(
         150_000,

@@ -67,6 +67,7 @@ pub fn trials() -> Vec<Trial> {
         restart_trials(),
         safe_standby_trials(),
         available_trials(),
+        network_check_trials(),
         voters_trials(),
     ];
     groups.into_iter().flatten().collect()
@@ -230,6 +231,22 @@ fn available_trials() -> Vec<Trial> {
             MergeNoDedup,
         ],
     )
+}
+
+fn network_check_trials() -> Vec<Trial> {
+    let mut trials = in_scope(
+        Scope::Pair(scope::isolated()),
+        &[
+            ShrinkUnchecked,
+            TakeOverUnchecked,
+            CheckBeforeLoss,
+            CheckOutlivesJoin,
+            RestartChecks,
+            FailedCheckRetried,
+        ],
+    );
+    trials.push(Trial::pair(TailDiscarded, narrow(Kind::NetworkCheck)));
+    trials
 }
 
 fn voters_trials() -> Vec<Trial> {

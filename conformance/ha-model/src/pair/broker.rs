@@ -33,6 +33,16 @@ pub enum Mark {
     Sole,
 }
 
+/// The result of the network check that follows the loss of the peer (N2).
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub enum Check {
+    #[default]
+    None,
+    Passed,
+    /// Only a mutant keeps this result: the protocol steps down (N4).
+    Failed,
+}
+
 /// A control message between the brokers of a lone pair (§3). The numbers are those of the encoding.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Message {
@@ -70,6 +80,9 @@ pub struct Broker {
     pub counted: bool,
     /// This broker has sent `CountedIn` in the present session.
     pub sent_counted_in: bool,
+    pub check: Check,
+    /// The host reaches neither the peer nor the addresses of the network check.
+    pub isolated: bool,
 
     /// In flight to the arbiter.
     pub request: Option<Request>,
@@ -123,11 +136,13 @@ impl Broker {
         self.has_proof = false;
         self.counted = false;
         self.sent_counted_in = false;
+        self.check = Check::None;
     }
 
     /// Enters a new epoch without the peer in the in-sync set.
     pub fn continue_alone(&mut self) {
         self.epoch += 1;
+        self.check = Check::None;
         self.peer_may_be_in = false;
         self.gated = false;
     }
@@ -158,6 +173,9 @@ impl Broker {
             (self.in_session, " session"),
             (self.peer_may_be_in, " may-be-in"),
             (self.has_proof, " proof"),
+            (self.check == Check::Passed, " check-passed"),
+            (self.check == Check::Failed, " check-failed"),
+            (self.isolated, " isolated"),
         ];
         text.extend(flags.iter().filter(|(set, _)| *set).map(|(_, name)| *name));
         text += &format!(" log {} synced {}", self.log, self.synced);

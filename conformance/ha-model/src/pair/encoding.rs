@@ -55,6 +55,8 @@ fn put_broker(out: &mut Encoding, broker: &Broker) {
         has_proof,
         counted,
         sent_counted_in,
+        check,
+        isolated,
         request,
         reply,
         late_request,
@@ -76,7 +78,8 @@ fn put_broker(out: &mut Encoding, broker: &Broker) {
     let drifted = u8::from(held.drifted) | u8::from(requested.drifted) << 1;
     out.put([replica_durable, held.ticks, requested.ticks]);
     out.put([drifted, granted_ticks]);
-    out.put([has_proof, counted, sent_counted_in].map(u8::from));
+    out.put([u8::from(has_proof) | u8::from(isolated) << 1 | (check as u8) << 2]);
+    out.put([counted, sent_counted_in].map(u8::from));
     out.put(request.map_or([0; 2], request_bytes));
     out.put(reply.map_or([0; 4], reply_bytes));
     out.put(late_request.map_or([0; 2], request_bytes));
@@ -121,6 +124,7 @@ fn fault_bytes(faults: Faults) -> [u8; 7] {
         hand_overs,
         forces,
         leaves,
+        isolations,
     } = faults;
     [
         crashes,
@@ -129,6 +133,6 @@ fn fault_bytes(faults: Faults) -> [u8; 7] {
         witness_restarts,
         hand_overs,
         forces,
-        leaves,
+        leaves | isolations << 4,
     ]
 }

@@ -69,7 +69,7 @@ fn priority(step: Step) -> u8 {
         Rule::Deliver => 4,
         Rule::NoticeClose => 5,
         Rule::Fsync => 6,
-        Rule::Start => 7,
+        Rule::Start | Rule::Reconnect => 7,
         Rule::Fence | Rule::ResolveSplit => 8,
         Rule::Unfreeze => 9,
         Rule::Join => 10,

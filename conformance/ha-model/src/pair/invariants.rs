@@ -10,14 +10,21 @@ use crate::violation::Violation;
 
 pub fn check(model: &Pair, state: &State) -> Result<(), Violation> {
     acked_durable(state)?;
-    if model.kind != Kind::Available && !model.loss_only {
+    let checks_network = model.kind == Kind::NetworkCheck;
+    let link_has_failed = state.faults.link_failures < model.faults.link_failures;
+    let may_split = model.kind == Kind::Available || (checks_network && link_has_failed);
+    // An isolated broker is active until its check fails, but must acknowledge nothing that its successor lacks.
+    let loss_only = model.loss_only || checks_network;
+    if !may_split && !loss_only {
         one_serving(model, state)?;
+    }
+    if !may_split && !model.loss_only {
         one_holder(state)?;
     }
-    let may_fork = model.kind == Kind::Available || model.faults.forces > 0;
+    let may_fork = may_split || model.faults.forces > 0;
     for side in Side::BOTH {
         let broker = &state[side];
-        let is_superseded = model.loss_only && broker.epoch < state[side.peer()].epoch;
+        let is_superseded = loss_only && broker.epoch < state[side.peer()].epoch;
         if model.serves(broker) && !may_fork && !is_superseded {
             acked_at_server(state, broker)?;
         }

@@ -5,7 +5,7 @@
 //! Under `safe-standby` the active broker holds one, granted by the replica: the right to serve.
 
 use super::Kind;
-use super::broker::{Broker, Mark, Message, Role};
+use super::broker::{Broker, Check, Mark, Message, Role};
 use super::lease::{Exchange, GRANTOR_TICKS};
 use super::step::{Detail, Rule};
 use super::successors::Successors;
@@ -20,6 +20,16 @@ impl Successors<'_> {
         self.shrink();
         self.prove_death();
         self.take_over();
+        self.start_and_stop_rules();
+    }
+
+    /// The rules that need no lease.
+    pub(super) fn mark_rules(&mut self) {
+        self.send_counted_in();
+        self.start_and_stop_rules();
+    }
+
+    fn start_and_stop_rules(&mut self) {
         self.activate_or_ask();
         self.hand_over();
         self.leave();
@@ -248,6 +258,7 @@ impl Successors<'_> {
         }
         broker.has_proof = false;
         broker.counted = false;
+        broker.check = Check::None;
         broker.lease.granted_ticks = 0;
         broker.consent = Some(epoch);
     }

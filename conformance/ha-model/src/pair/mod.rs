@@ -14,6 +14,7 @@ mod lease;
 mod log;
 mod lone;
 mod merge;
+mod network_check;
 mod process;
 mod register;
 mod session;
@@ -43,15 +44,18 @@ pub enum Kind {
     SafeStandby,
     /// No arbiter, policy `available`: both may serve, and their logs are merged (§6, §8).
     Available,
+    /// No arbiter, no policy, a network check on both brokers (§6, N1 to N4).
+    NetworkCheck,
 }
 
 impl Kind {
-    pub const ALL: [Self; 5] = [
+    pub const ALL: [Self; 6] = [
         Self::Lock,
         Self::Witness,
         Self::SafeActive,
         Self::SafeStandby,
         Self::Available,
+        Self::NetworkCheck,
     ];
 
     pub fn has_arbiter(self) -> bool {
@@ -60,7 +64,15 @@ impl Kind {
 
     /// Whether the marks of §6 decide which broker may activate.
     pub fn uses_marks(self) -> bool {
-        matches!(self, Self::SafeActive | Self::SafeStandby)
+        matches!(
+            self,
+            Self::SafeActive | Self::SafeStandby | Self::NetworkCheck
+        )
+    }
+
+    /// Whether both brokers may serve without an operator's force, so that their logs have to be merged.
+    pub fn may_split(self) -> bool {
+        matches!(self, Self::Available | Self::NetworkCheck)
     }
 }
 
@@ -98,7 +110,7 @@ impl Pair {
                     leased || (self.has(Mutant::SoleNoLease) && !broker.peer_may_be_in)
                 }
                 Kind::SafeStandby => leased || broker.mark == Mark::Sole,
-                Kind::SafeActive | Kind::Available => true,
+                Kind::SafeActive | Kind::Available | Kind::NetworkCheck => true,
             }
     }
 

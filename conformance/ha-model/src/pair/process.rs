@@ -70,9 +70,9 @@ impl Successors<'_> {
         }
     }
 
-    /// L4: a restarted broker assumes that it has just granted a lease.
+    /// L4: a restarted broker assumes that it has just granted a lease. P1: an isolated broker does not start.
     pub(super) fn start(&mut self) {
-        if self.own.role != Role::Down {
+        if self.own.role != Role::Down || self.own.isolated {
             return;
         }
         let assumes_grant = self.model.peer_lease && !self.has(Mutant::RestartForgetsGrant);

@@ -2,7 +2,7 @@
 //! Rules of the replication session that hold for every kind (§4).
 
 use super::Kind;
-use super::broker::{Broker, Mark, Role};
+use super::broker::{Broker, Check, Mark, Role};
 use super::lease::Exchange;
 use super::register::Operation;
 use super::step::{Detail, Rule};
@@ -10,9 +10,10 @@ use super::successors::Successors;
 use crate::mutant::Mutant;
 
 impl Successors<'_> {
-    /// Each broker closes its own end: the first after a timeout, which is a fault, the second when it notices.
+    /// Each broker closes its own end: the first after a timeout, which is a fault unless a broker is isolated,
+    /// the second when it notices.
     pub(super) fn close_session(&mut self) {
-        let is_fault = self.peer.in_session;
+        let is_fault = self.peer.in_session && self.state.is_connected();
         let may_fail = self.is_searching() && self.state.faults.link_failures > 0;
         if !self.own.in_session || (is_fault && !may_fail) {
             return;
@@ -67,7 +68,7 @@ impl Successors<'_> {
         if !own.set_aside.has_capacity_for(own.log.len() - fork) {
             return;
         }
-        // Only `available` lets a broker with a higher epoch join; the winner takes one above it (§6).
+        // Only after a split brain may a broker with a higher epoch join; the winner takes one above it (§6).
         let epoch = if own.epoch > peer.epoch {
             own.epoch + 1
         } else {
@@ -85,6 +86,11 @@ impl Successors<'_> {
         active.replica_durable = fork;
         active.sent_counted_in = false;
         active.has_proof &= self.has(Mutant::ProofOutlivesJoin);
+        if !self.has(Mutant::CheckOutlivesJoin) {
+            next.brokers
+                .iter_mut()
+                .for_each(|broker| broker.check = Check::None);
+        }
         self.push(Rule::Join, next);
     }
 
@@ -97,7 +103,7 @@ impl Successors<'_> {
         own.is_unattached()
             && peer.role == Role::Active
             && !peer.in_session
-            && (peer.epoch >= own.epoch || self.model.kind == Kind::Available)
+            && (peer.epoch >= own.epoch || self.model.kind.may_split())
             && (!is_claiming || self.has(Mutant::JoinWhileClaiming))
     }
 
@@ -127,7 +133,7 @@ impl Successors<'_> {
         let peer_fences = match self.model.kind {
             Kind::Lock | Kind::Witness => peer.is_active() || peer.role == Role::Idle,
             Kind::SafeActive | Kind::SafeStandby => peer.is_active(),
-            Kind::Available => false,
+            Kind::Available | Kind::NetworkCheck => false,
         };
         if self.own.is_active() && peer_fences && peer.epoch > self.own.epoch {
             self.change(Rule::Fence, Broker::step_down);

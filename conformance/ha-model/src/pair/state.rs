@@ -24,6 +24,8 @@ pub struct Faults {
     pub forces: u8,
     /// Orderly stops of a replica (S5).
     pub leaves: u8,
+    /// Hosts that lose the whole network (N2).
+    pub isolations: u8,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -71,7 +73,7 @@ impl State {
                 backup.lease.granted_ticks = GRANTOR_TICKS;
                 primary.lease.held = Timer::new(HOLDER_TICKS);
             }
-            Kind::Available => {}
+            Kind::Available | Kind::NetworkCheck => {}
         }
         Self {
             brokers: [primary, backup],
@@ -80,6 +82,11 @@ impl State {
             acknowledged: ContentSet::default(),
             faults: model.faults,
         }
+    }
+
+    /// Whether packets pass between the brokers.
+    pub fn is_connected(&self) -> bool {
+        self.brokers.iter().all(|broker| !broker.isolated)
     }
 
     pub fn describe(&self, kind: Kind) -> String {

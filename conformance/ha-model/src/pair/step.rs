@@ -50,6 +50,10 @@ pub enum Rule {
     CountIn,
     ContinueAlone,
     ResolveSplit,
+    Isolate,
+    Reconnect,
+    PassCheck,
+    FailCheck,
     ActivateOnPing,
     StepClockBack,
     Tick,
@@ -64,30 +68,41 @@ impl Rule {
         use Rule::*;
         let (kind, faults) = (model.kind, model.faults);
         let (available, marks) = (kind == Kind::Available, kind.uses_marks());
+        let checks = kind == Kind::NetworkCheck;
+        let splits = available || (checks && faults.link_failures > 0);
         let groups: [(bool, &[Self]); _] = [
             (true, &[Send, Fsync, Crash, Start]),
-            (true, &[LosePeer, NoticeClose, Replicate, Join, SwitchGate]),
+            (faults.link_failures > 0, &[LosePeer]),
+            (true, &[NoticeClose, Replicate, Join, SwitchGate]),
             (model.consumer_acks > 0, &[Consume]),
-            (!available, &[Fence, Tick]),
+            (!kind.may_split(), &[Fence, Tick]),
             (!available && faults.hand_overs > 0, &[Freeze, Unfreeze]),
-            (
-                available || faults.forces > 0,
-                &[Merge, MergeOwn, DeleteTail],
-            ),
+            (splits || faults.forces > 0, &[Merge, MergeOwn, DeleteTail]),
             (kind.has_arbiter(), &[Request, HandleRequest, ReceiveReply]),
             (kind.has_arbiter(), &[HandleLateRequest, AbandonRequest]),
             (kind == Kind::Witness, &[RestartWitness]),
-            (marks, &[AskLease, GrantLease, ReceiveLease, SendCountedIn]),
+            (
+                marks && !checks,
+                &[AskLease, GrantLease, ReceiveLease, ProveDeath],
+            ),
             (
                 marks,
-                &[Shrink, ProveDeath, TakeOver, Activate, Ask, Deliver],
+                &[SendCountedIn, Shrink, TakeOver, Activate, Ask, Deliver],
             ),
             (marks && faults.hand_overs > 0, &[HandOver]),
             (marks && faults.leaves > 0, &[Leave]),
-            (available, &[CountIn, ContinueAlone, ResolveSplit]),
+            (available, &[CountIn, ContinueAlone]),
+            (splits, &[ResolveSplit]),
+            (checks, &[Isolate, Reconnect, PassCheck, FailCheck]),
         ];
         let enabled = groups.into_iter().filter(|(enabled, _)| *enabled);
         enabled.flat_map(|(_, rules)| rules).copied().collect()
+    }
+
+    /// Whether the step takes a message between the brokers.
+    pub fn needs_peer(self) -> bool {
+        use Rule::*;
+        matches!(self, Replicate | Join | Merge | Deliver | ResolveSplit)
     }
 
     fn text(self) -> &'static str {
@@ -130,6 +145,10 @@ impl Rule {
             Self::CountIn => "counts the replica in",
             Self::ContinueAlone => "continues alone in a new epoch",
             Self::ResolveSplit => "loses the split brain and steps down",
+            Self::Isolate => "is cut off from the network",
+            Self::Reconnect => "is back on the network",
+            Self::PassCheck => "its network check passes",
+            Self::FailCheck => "its network check fails",
             Self::ActivateOnPing => "activates after a successful network check",
             Self::StepClockBack => "its wall clock steps back",
             Self::Tick => "one tick passes",
@@ -163,7 +182,7 @@ impl Step {
     pub fn is_fault(self, kind: Kind) -> bool {
         match self.rule {
             Rule::Crash | Rule::LosePeer | Rule::AbandonRequest | Rule::RestartWitness => true,
-            Rule::Freeze | Rule::Leave => true,
+            Rule::Freeze | Rule::Leave | Rule::Isolate => true,
             Rule::TakeOver => kind == Kind::Available,
             Rule::Tick => self.detail != Detail::SlowClocks(SideSet::EMPTY),
             Rule::Request => self.detail == Detail::Operation(Operation::Force),

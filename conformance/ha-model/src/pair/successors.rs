@@ -69,6 +69,7 @@ impl<'a> Successors<'a> {
             Kind::Lock | Kind::Witness => self.arbiter_rules(),
             Kind::SafeActive | Kind::SafeStandby => self.lone_rules(),
             Kind::Available => self.available_rules(),
+            Kind::NetworkCheck => self.network_check_rules(),
         }
         self.activate_on_ping();
         self.step_clock_back();
@@ -100,11 +101,14 @@ impl<'a> Successors<'a> {
         self.push_with(rule, Detail::None, next);
     }
 
-    /// Pushes a step unless it exceeds the highest epoch.
+    /// Pushes a step unless it exceeds the highest epoch or needs a network that is down.
     ///
     /// `Durable` answers and acknowledgements are not steps of their own: they happen as early as the rules allow.
     /// That creates the most obligations and keeps the state space small.
     pub fn push_with(&mut self, rule: Rule, detail: Detail, mut next: State) {
+        if rule.needs_peer() && !next.is_connected() {
+            return;
+        }
         let epoch_max = match self.phase {
             Phase::Searching => self.model.epoch_max,
             Phase::Healing => Record::EPOCH_MAX,
@@ -132,7 +136,7 @@ impl<'a> Successors<'a> {
 /// The active broker at `side` receives its replica's `Durable` answer (§3, A5, A6).
 fn report_durable(model: &Pair, state: &mut State, side: Side) {
     let (own, peer) = (&state[side], &state[side.peer()]);
-    if !own.in_session {
+    if !own.in_session || !state.is_connected() {
         return;
     }
     let reported = own.log.len().min(if model.has(Mutant::AckOnReceipt) {
