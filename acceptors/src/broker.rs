@@ -190,7 +190,8 @@ fn house(
 ) -> House {
     let clock = Clock::start();
     let backlog = Arc::new(Backlog::new(options.backlog_limit));
-    let peers = Arc::new(Peers::new(options.peers.clone(), options.dialer.clone()));
+    let peers = Peers::new(options.peers.clone(), options.dialer.clone());
+    let peers = Arc::new(peers.with_network_check(options.network_check.clone()));
     let turn = Turn::new(
         node,
         clock,

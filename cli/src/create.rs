@@ -11,10 +11,13 @@ mod plan;
 mod recorded;
 mod write;
 
+use crate::configuration;
 use crate::failure::{Failure, Outcome};
 use crate::perf_journal::{self, Measurement};
 use crate::say;
 pub use arguments::{Arguments, LoginCheck};
+use hind_config::policy::HaPolicy;
+use hind_config::{Level, lone_pair};
 use plan::{JournalTuning, Plan};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
@@ -34,6 +37,7 @@ pub fn create(arguments: &Arguments) -> Outcome {
     );
     let plan = write_instance(arguments, directory)?;
     notes(&plan);
+    warn_of_lone_pair(&plan);
     let bin = plan.directory.join("bin");
     say!(
         "\nYou can now start the broker by executing:  \n\n   \"{}\" run\n",
@@ -135,6 +139,22 @@ fn notes(plan: &Plan<'_>) {
             "Note: the user {} has the default password; change it by `user reset`.",
             plan.user
         );
+    }
+}
+
+/// Prints the warning that `check config` and `run` give for a replicated pair without an arbiter.
+fn warn_of_lone_pair(plan: &Plan<'_>) {
+    if !matches!(plan.ha_policy(), HaPolicy::Replication(_)) {
+        return;
+    }
+    // A file that cannot start has no notes; `run` reports its errors.
+    let Ok(loaded) = configuration::broker(None, &plan.etc.join("broker.xml")) else {
+        return;
+    };
+    for note in &loaded.notes {
+        if note.element == lone_pair::ELEMENT && note.level == Level::Warn {
+            eprintln!("WARN: {note}");
+        }
     }
 }
 

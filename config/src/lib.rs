@@ -32,6 +32,7 @@ mod login_grammar;
 mod login_modules;
 mod login_notes;
 mod login_tokens;
+pub mod lone_pair;
 mod management;
 pub mod masked;
 mod nearest;

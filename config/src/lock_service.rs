@@ -6,7 +6,7 @@ use std::time::Duration;
 use hind_ha::policy::{Etcd, LockService, TlsParameters, ZooKeeper};
 
 use crate::check::shown;
-use crate::error::{ConfigError, Effective, Findings, Origin};
+use crate::error::{ConfigError, Effective, Findings, Level, Origin};
 use crate::nearest::nearest;
 use crate::secrets::Codec;
 use crate::value;
@@ -103,6 +103,16 @@ fn zookeeper(properties: &mut Properties<'_>) -> Option<ZooKeeper> {
     let tls = properties.tls(properties.around.variables);
     let is_secure = tls.0.first().filter(|(name, _)| name == "sslEnabled");
     let is_secure = is_secure.is_some_and(|(_, value)| value.eq_ignore_ascii_case("true"));
+    for key in ["retries", "retries-ms"] {
+        if let Some(written) = properties.written(key) {
+            let text = format!(
+                "the property {key} has no effect: a failed request is repeated until ZooKeeper answers"
+            );
+            properties
+                .findings
+                .note(Level::Info, &written.position, "property", text);
+        }
+    }
     let retries = default.retries.map_or(-1, i64::from);
     Some(ZooKeeper {
         namespace: properties.text("namespace").map(str::to_owned),

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! How a broker finds out that it is cut off from the network (`network-check-*`).
 
+use std::net::IpAddr;
 use std::time::Duration;
 
 use hind_ha::policy::{Arbiter, HaPolicy, IsolationPolicy};
@@ -26,6 +27,18 @@ pub struct NetworkCheck {
     pub ping: Option<PingCommand>,
     /// The same for an IPv6 address.
     pub ping6: Option<PingCommand>,
+}
+
+impl NetworkCheck {
+    /// Whether the check can fail. Loopback addresses are ignored, so a check of nothing else always passes.
+    #[must_use]
+    pub fn can_fail(&self) -> bool {
+        let is_loopback = |name: &String| {
+            name.eq_ignore_ascii_case("localhost")
+                || name.parse().is_ok_and(|ip: IpAddr| ip.is_loopback())
+        };
+        !self.urls.is_empty() || !self.addresses.iter().all(is_loopback)
+    }
 }
 
 /// A command that succeeds if an address answers, with the places of the time-out and of the address in its words.
@@ -89,8 +102,9 @@ pub(crate) fn read(
     let ping6 = command(&mut reader, "network-check-ping6-command");
     let asks = !(addresses.is_empty() && urls.is_empty());
     if asks && waits_for_network(policy) {
-        let text = "a server that is cut off from these and from the other one of its pair stops, and with the \
-                    isolation-policy safe nobody serves until the network is back: safe-standby lets the backup serve";
+        let text = "with <isolation-policy>safe</isolation-policy>, an active broker that loses these addresses and its \
+                    peer stops, and neither broker serves until the network is back. To let the backup take over, \
+                    remove <isolation-policy> from both brokers or choose safe-standby";
         let lists = ["network-check-list", "network-check-URL-list"];
         note(&mut reader, Level::Warn, &lists, text);
     }
@@ -105,7 +119,7 @@ pub(crate) fn read(
     })
 }
 
-/// Whether nobody serves when the active one of a pair is cut off.
+/// Whether an explicit policy keeps the backup from taking over when the active broker is cut off.
 fn waits_for_network(policy: &HaPolicy) -> bool {
     let HaPolicy::Replication(replication) = policy else {
         return false;
@@ -113,7 +127,7 @@ fn waits_for_network(policy: &HaPolicy) -> bool {
     let Arbiter::Members(vote) = &replication.arbiter else {
         return false;
     };
-    matches!(vote.isolation_policy, None | Some(IsolationPolicy::Safe))
+    vote.isolation_policy == Some(IsolationPolicy::Safe)
 }
 
 fn list(reader: &mut Reader<'_>, name: &str) -> Vec<String> {

@@ -24,6 +24,10 @@ impl Settings {
             engine: self.engine(),
             journal: self.storage(),
             pair: None,
+            fails_over_by_network_check: crate::lone_pair::uses_network_check(
+                &self.ha_policy,
+                self.network_check.as_ref(),
+            ),
             store: None,
             address: None,
             policy: self.ha_policy.clone(),

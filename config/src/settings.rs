@@ -26,7 +26,9 @@ use crate::secrets::Codec;
 use crate::security_settings::{self, SecuritySettings};
 use crate::vocabulary::Vocabulary;
 use crate::xml::Element;
-use crate::{address_settings, cluster_connections, diverts, ha_policy, network_check, plugins};
+use crate::{
+    address_settings, cluster_connections, diverts, ha_policy, lone_pair, network_check, plugins,
+};
 
 /// What a broker is to be.
 ///
@@ -138,6 +140,7 @@ pub(crate) fn read(
         cluster_connections::without_balancing(core, &cluster, findings);
     }
     let network_check = network_check::read(core, &ha_policy, findings);
+    lone_pair::note(core, &ha_policy, &cluster, network_check.as_ref(), findings);
     let acceptors = acceptors::read(core, vocabulary, &codec, findings);
     Settings {
         position: core.position.clone(),

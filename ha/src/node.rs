@@ -35,6 +35,8 @@ pub struct Settings {
     pub policy: HaPolicy,
     /// Which half of a replicated pair it is, if it is one.
     pub pair: Option<PairSettings>,
+    /// Whether it offers the other broker of that pair failover by network check.
+    pub fails_over_by_network_check: bool,
     /// Which half of a pair over one disk it is, if it is one.
     pub store: Option<StoreSettings>,
     /// Where the other nodes of its cluster reach it (`host:port`), if it is in one and no half of a pair.
@@ -95,7 +97,9 @@ impl Node {
             identity: None,
             activation: Stage::Idle,
             writers: VecDeque::new(),
-            half: settings.pair.clone().map(|pair| Half::new(Pair::new(pair))),
+            half: settings.pair.clone().map(|pair| {
+                Half::new(Pair::new(pair).with_network_check(settings.fails_over_by_network_check))
+            }),
             store: settings.store.clone().map(Store::new),
             members: Members::default(),
             late_tails: VecDeque::new(),

@@ -60,8 +60,7 @@ pub struct Replication {
     pub arbiter: Arbiter,
     /// What an active node does when its arbiter is gone and nobody else holds a copy. Hind's own; default `stop`.
     pub arbiter_loss: ArbiterLoss,
-    /// How many copies must be on disk before anything is acknowledged, 1 or 2: with 2 nothing is ever acknowledged
-    /// alone. Hind's own; default 1.
+    /// `min-in-sync`, 1 (default) or 2. Hind's own; it has no effect, and the value 2 gives a warning.
     pub min_in_sync: u32,
     /// What becomes of messages that only one side accepted during a split. Hind's own; default `auto`.
     pub merge_policy: MergePolicy,
@@ -144,8 +143,8 @@ pub enum Arbiter {
 /// How the members of a cluster decide.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Vote {
-    /// What the pair does when its two sides cannot see each other. Hind's own. `None` (default): `safe`, until there are
-    /// enough brokers in the cluster to vote.
+    /// What the pair does when its two sides cannot see each other. Hind's own. `None` (default): `safe`, or the network
+    /// check if both brokers have one, until there are enough brokers in the cluster to vote.
     pub isolation_policy: Option<IsolationPolicy>,
     /// So many brokers have to be there before they vote; `None` (default): three.
     pub quorum_size: Option<u32>,

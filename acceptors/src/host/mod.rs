@@ -22,6 +22,7 @@ pub mod login_modules;
 pub mod mailbox;
 pub mod markers;
 pub mod memory;
+mod network_check_lines;
 pub mod pair_lines;
 pub mod quota;
 pub mod reserve;

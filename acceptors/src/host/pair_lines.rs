@@ -53,6 +53,7 @@ pub fn lines(turning: &Turning, version: &str, node_id: &str) -> Vec<Line> {
         | Turning::LeaseOver
         | Turning::Votes { .. }
         | Turning::AnswersAgain => vec![with_arbiter(turning)],
+        Turning::NetworkCheck(event) => vec![super::network_check_lines::line(*event)],
         Turning::HandsOver => info("handing over to the other broker of this pair"),
         Turning::GivesWay { epoch } => warn(&format!(
             "AMQ222294: There is a possible split brain on nodeID {node_id}: another server serves in epoch {epoch}. This \
@@ -69,17 +70,7 @@ pub fn lines(turning: &Turning, version: &str, node_id: &str) -> Vec<Line> {
         Turning::AwaitsLock { primary: true, .. } => {
             info("AMQ221034: Waiting indefinitely to obtain primary lock")
         }
-        Turning::AwaitsLock {
-            primary: false,
-            node_id,
-        } => [
-            "AMQ221032: Waiting to become backup node".to_owned(),
-            "AMQ221033: ** got backup lock".to_owned(),
-            stands_by(version, node_id),
-            "AMQ221031: backup announced".to_owned(),
-        ]
-        .map(Line::server_info)
-        .into(),
+        Turning::AwaitsLock { node_id, .. } => backup_awaits_lock(version, node_id),
         Turning::HasLock { primary: true } => {
             info("AMQ221035: Primary Server Obtained primary lock")
         }
@@ -146,6 +137,16 @@ fn pair_level(level: Level) -> String {
          what that level adds.",
         Level::HIGHEST
     )
+}
+
+fn backup_awaits_lock(version: &str, node_id: &str) -> Vec<Line> {
+    let texts = [
+        "AMQ221032: Waiting to become backup node".to_owned(),
+        "AMQ221033: ** got backup lock".to_owned(),
+        stands_by(version, node_id),
+        "AMQ221031: backup announced".to_owned(),
+    ];
+    texts.map(Line::server_info).into()
 }
 
 fn dropped(directory: &str) -> String {

@@ -3,6 +3,7 @@
 
 mod dial;
 mod link;
+mod network_check;
 mod probe;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -12,6 +13,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use bytes::BytesMut;
+use hind_config::network_check::NetworkCheck;
 use hind_ha::input::Input;
 use hind_ha::peer::codec::{Greeting, VERSION, answer, other_version};
 use hind_ha::peer::{Hello, LinkId, Loss, PeerEvent, PeerRequest};
@@ -39,6 +41,7 @@ pub struct Peers {
     options: Option<PeerOptions>,
     dialer: Dialer,
     prober: Arc<Prober>,
+    network_check: Option<NetworkCheck>,
     links: Mutex<BTreeMap<LinkId, Arc<Outlet>>>,
     next: AtomicU64,
     /// Where somebody has announced himself.
@@ -134,6 +137,7 @@ impl Peers {
                         outlet.hang_up();
                     }
                 }
+                PeerRequest::CheckNetwork(link) => self.check_network(link),
                 PeerRequest::Probe(link, address) => {
                     if let Some(workers) = self.workers.get() {
                         workers.spawn(Arc::clone(self).probe(link, address));

@@ -295,3 +295,35 @@ fn the_launcher_is_found_through_links_and_speaks_for_its_instance() {
     let done = crate::program::run(place.command(&place.path("i/bin/artemis-service"), &["dance"]));
     assert_eq!(done.status, 2);
 }
+
+#[test]
+fn create_and_check_config_each_warn_once_of_a_pair_without_an_arbiter() {
+    let pair = "create i --silent --no-autotune --replicated --host 127.0.0.1 --cluster-user u --cluster-password p \
+                --static-cluster tcp://127.0.0.2:61616";
+    for (more, expected) in [
+        ("", Some("not when its host dies")),
+        (" --backup", Some("not when its host dies")),
+        (" --ping 127.0.0.1", Some("not when its host dies")),
+        (" --ping 192.0.2.1", Some("both serve (split brain)")),
+        (",tcp://127.0.0.3:61616", None),
+    ] {
+        let place = Place::new();
+        let line = format!("{pair}{more}");
+        let created = place.hind(&line.split(' ').collect::<Vec<_>>());
+        let checked = place.hind(&["check", "config", "i"]);
+        assert_eq!(
+            (created.status, checked.status),
+            (0, 0),
+            "{created:?} {checked:?}"
+        );
+        for (output, prefix) in [(created.err, "WARN: "), (checked.out, "warn: ")] {
+            let warnings: Vec<_> = output.lines().filter(|it| it.starts_with(prefix)).collect();
+            assert_eq!(warnings.len(), usize::from(expected.is_some()), "{output}");
+            for (warning, expected) in warnings.iter().zip(expected) {
+                for text in [expected, "hind witness", "<manager>", "<isolation-policy>"] {
+                    assert!(warning.contains(text), "{warning}");
+                }
+            }
+        }
+    }
+}

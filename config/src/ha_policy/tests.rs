@@ -11,7 +11,7 @@ use hind_ha::policy::{
     ReplicationRole, SharedStore, SharedStoreRole, Standby, TlsParameters, Vote, ZooKeeper,
 };
 
-use crate::error::Findings;
+use crate::error::{Findings, Level, Note};
 use crate::settings::Settings;
 
 const CONNECTORS: &str = r#"<connectors>
@@ -515,4 +515,81 @@ fn what_cannot_be_is_said_with_a_way_out() {
     for (inside, expected) in rows {
         assert_eq!(problems(&inside), [expected], "{inside}");
     }
+}
+
+/// The elements and levels of the notes on a replicated broker.
+fn notes(role: &str, beside: &str) -> Vec<(String, Level)> {
+    let pair = format!("<ha-policy><replication>{role}</replication></ha-policy>");
+    let (_, findings) = core(&format!("{CONNECTORS}{CLUSTER}{pair}{beside}"));
+    assert!(findings.errors.is_empty(), "{:?}", findings.errors);
+    let (_, base) = core(&format!("{CONNECTORS}{CLUSTER}"));
+    let is_new = |note: &Note| base.notes.iter().all(|it| it.text != note.text);
+    let new = findings.notes.into_iter().filter(is_new);
+    new.map(|note| (note.element, note.level)).collect()
+}
+
+#[test]
+fn only_a_pair_without_an_arbiter_or_a_policy_is_warned_of() {
+    let check = "<network-check-list>192.0.2.1</network-check-list>";
+    let safe = "<isolation-policy>safe</isolation-policy>";
+    for (inside, beside, warned) in [
+        ("", "", Some("replication")),
+        ("", check, Some("replication")),
+        (safe, "", None),
+        (safe, check, Some("network-check-list")),
+        (
+            "<isolation-policy>available</isolation-policy>",
+            check,
+            None,
+        ),
+        ("<witness>other</witness>", check, None),
+    ] {
+        let expected = Vec::from_iter(warned.map(|element| (element.to_owned(), Level::Warn)));
+        assert_eq!(
+            notes(&format!("<primary>{inside}</primary>"), beside),
+            expected,
+            "{inside}{beside}"
+        );
+    }
+}
+
+#[test]
+fn a_setting_without_effect_is_noted_unless_it_asks_for_what_happens_anyway() {
+    for (role, name, value, level) in [
+        ("primary", "min-in-sync", "2", Some(Level::Warn)),
+        ("backup", "min-in-sync", "2", Some(Level::Warn)),
+        ("primary", "min-in-sync", "1", None),
+        (
+            "primary",
+            "check-for-active-server",
+            "false",
+            Some(Level::Info),
+        ),
+        ("primary", "check-for-active-server", "true", None),
+        (
+            "primary",
+            "vote-on-replication-failure",
+            "false",
+            Some(Level::Info),
+        ),
+        ("primary", "vote-on-replication-failure", "true", None),
+        (
+            "primary",
+            "initial-replication-sync-timeout",
+            "5",
+            Some(Level::Info),
+        ),
+        ("backup", "retry-replication-wait", "5", Some(Level::Info)),
+        ("backup", "restart-backup", "false", Some(Level::Info)),
+        ("backup", "vote-retries", "5", Some(Level::Info)),
+        ("backup", "vote-retry-wait", "5", Some(Level::Info)),
+        ("backup", "quorum-vote-wait", "5", Some(Level::Info)),
+    ] {
+        let written = format!("<{role}><witness>other</witness><{name}>{value}</{name}></{role}>");
+        let expected = Vec::from_iter(level.map(|level| (name.to_owned(), level)));
+        assert_eq!(notes(&written, ""), expected, "{written}");
+    }
+    let manager = r#"<primary><manager><properties><property key="connect-string" value="h:2181"/>
+        <property key="retries" value="3"/></properties></manager></primary>"#;
+    assert_eq!(notes(manager, ""), [("property".to_owned(), Level::Info)]);
 }

@@ -162,6 +162,7 @@ impl Pair {
         active.progress = Progress::In;
         view.orders.push(Order::Tell(Turning::InSync));
         self.report_level(view);
+        self.report_check(view);
         self.fail_back_if_due(view);
     }
 
@@ -214,7 +215,7 @@ impl Pair {
             return;
         };
         let due = active.may_be_in && active.progress == Progress::None;
-        if due && active.alone_at.is_some_and(|at| at <= now) {
+        if due && active.alone_at.is_some_and(|at| self.is_due(at, now)) {
             let seen = view.state.epoch;
             let branch = view
                 .state
@@ -290,6 +291,9 @@ impl Pair {
 
     /// A5: of two active ones the lower gives way. It takes a force or a false proof of death to get here.
     pub(super) fn met_active(&mut self, view: &mut View<'_>) {
+        if self.resolve_by_voter_set(view) {
+            return;
+        }
         if self.is_arbitrated() {
             return self.doubt();
         }

@@ -46,16 +46,18 @@ impl Beats {
 
     /// The next beat, if it is time for one; with a question for a lease if `lease`.
     pub fn due(&mut self, now: Instant, lease: bool) -> Option<Message> {
-        if now < self.next {
-            return None;
-        }
+        (self.next <= now).then(|| self.send(now, lease))
+    }
+
+    /// A beat to send at once; the period starts again.
+    pub fn send(&mut self, now: Instant, lease: bool) -> Message {
         self.next = now.after(PERIOD);
         self.nonce += 1;
         self.asked.push_back((self.nonce, now));
-        Some(Message::Beat {
+        Message::Beat {
             nonce: self.nonce,
             lease,
-        })
+        }
     }
 
     /// The other side has answered.

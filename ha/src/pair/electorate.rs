@@ -7,6 +7,8 @@
 
 use std::time::Duration;
 
+use hind_engine::storage::Level;
+
 use super::order::{Order, Turning, View};
 use super::{Arbitration, HELD, Pair, Progress, Role, Then, say};
 use crate::identity::Electorate;
@@ -138,6 +140,29 @@ impl Pair {
     pub(super) fn overruled(&mut self, view: &mut View<'_>) {
         self.obey(view);
         self.arbitration.force(view.now);
+    }
+
+    /// Two active brokers have met. If one changed its voter set during the split brain, no arbiter decides for both, so
+    /// the older set gives way. Returns whether this rule applies: a peer of the first level does not know it.
+    pub(super) fn resolve_by_voter_set(&mut self, view: &mut View<'_>) -> bool {
+        let peer = self.partner.and_then(|link| self.links.get(&link));
+        let peer = peer.filter(|peer| peer.level > Level::FIRST);
+        let hello = peer.and_then(|peer| peer.hello.as_ref());
+        let Some(hello) = hello.filter(|hello| hello.electorate != self.electorate) else {
+            return false;
+        };
+        let epoch = hello.epoch;
+        let own = (
+            self.electorate.version,
+            view.state.epoch,
+            self.settings.primary,
+        );
+        if own < (hello.electorate.version, epoch, hello.primary) {
+            view.orders.push(Order::Tell(Turning::GivesWay { epoch }));
+            view.orders.push(Order::Cease);
+            self.give_way(view);
+        }
+        true
     }
 
     /// Others are going to vote: gives up its right, and follows again when the active one has said who that is.

@@ -8,7 +8,8 @@
 //! | `available` | both | nobody | |
 //!
 //! With the first two nobody ever serves beside another; something waits instead. With the last one nothing waits, and what
-//! both have accepted apart is put together when they meet.
+//! both have accepted apart is put together when they meet. [`network_check`](super::network_check) changes `safe`
+//! where both brokers have a network check and name no policy.
 
 use std::time::Duration;
 
@@ -68,10 +69,40 @@ impl Pair {
         }
     }
 
-    /// This replica counts: what it was told with that is the first lease of the active one.
-    pub(super) fn grant_first(&mut self, now: Instant) {
-        if self.isolation == Some(SafeStandby) {
-            self.granted_until = now.after(GRANTED);
+    /// S4: the replica's mark `IN` is durable, so the first lease is due.
+    pub(super) fn marked_in(&mut self, view: &mut View<'_>) {
+        self.obey(view);
+        let (Role::Replica { counted }, Some(link)) = (&mut self.role, self.partner) else {
+            return;
+        };
+        *counted = true;
+        self.owes_counted = true;
+        match (self.isolation, self.links.get_mut(&link)) {
+            // `CountedIn` was the active broker's request.
+            (Some(SafeStandby), _) => self.granted_until = view.now.after(GRANTED),
+            (Some(Safe), Some(peer)) => say(link, peer.beats.send(view.now, true), view),
+            _ => {}
+        }
+        self.confirm_counted(view);
+    }
+
+    /// S4: sends `Counted`, on which both brokers log that the pair is in sync. Under `safe` that waits for the
+    /// replica's first lease, without which it would not take over.
+    pub(super) fn confirm_counted(&mut self, view: &mut View<'_>) {
+        let is_counted = matches!(self.role, Role::Replica { counted: true });
+        let Some(link) = self.partner.filter(|_| self.owes_counted && is_counted) else {
+            return;
+        };
+        let lease = self
+            .links
+            .get(&link)
+            .and_then(|peer| peer.beats.holds_until(view.now));
+        if lease.is_some() || self.isolation != Some(Safe) {
+            self.owes_counted = false;
+            view.orders.push(Order::Tell(Turning::InSync));
+            self.report_level(view);
+            self.report_check(view);
+            say(link, Message::Counted, view);
         }
     }
 
@@ -105,8 +136,13 @@ impl Pair {
 
     /// The replica may serve by now: clients are sent away, and this one begins anew.
     pub(super) fn stop_serving(&mut self, view: &mut View<'_>) {
+        self.stop_serving_for(Turning::MayNotServe, view);
+    }
+
+    /// As [`Pair::stop_serving`], with this reason for the log.
+    pub(super) fn stop_serving_for(&mut self, reason: Turning, view: &mut View<'_>) {
         self.role = Role::Starting;
-        view.orders.push(Order::Tell(Turning::MayNotServe));
+        view.orders.push(Order::Tell(reason));
         view.orders.push(Order::Cease);
         match &mut self.writing {
             Some(then) => *then = Then::GiveWay,
@@ -135,7 +171,7 @@ impl Pair {
             return false;
         };
         let is_lost = active.may_be_in && active.progress == Progress::None;
-        !self.is_arbitrated() && is_lost && active.alone_at.is_none_or(|at| at > now)
+        !self.is_arbitrated() && is_lost && active.alone_at.is_none_or(|at| !self.is_due(at, now))
     }
 
     /// The process of the replica is dead, and its right to take over with it.
@@ -158,6 +194,7 @@ impl Pair {
         now: Instant,
     ) -> Option<Instant> {
         match (self.isolation?, loss) {
+            (Safe, _) if self.check.is_some() => Some(now),
             (Safe, Loss::Closed) => peer.beats.holds_until(now),
             (Safe, Loss::Broken) => None,
             (SafeStandby, _) => Some(self.granted_until.max(now)),
@@ -171,11 +208,11 @@ impl Pair {
         let Role::Probing { until } = self.role else {
             return;
         };
-        if until > view.now {
+        if !self.is_due(until, view.now) {
             return;
         }
         self.probe = None;
-        if self.isolation == Some(Safe) {
+        if self.isolation == Some(Safe) && self.check.is_none() {
             self.role = Role::Idle;
             view.orders.push(Order::Tell(Turning::MayNotTakeOver));
             self.introduce(view);

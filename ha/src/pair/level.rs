@@ -16,10 +16,11 @@ impl Pair {
             .map_or(Level::FIRST, |peer| peer.level)
     }
 
-    pub(super) fn agree_on_level(&mut self, link: LinkId, theirs: Level) {
+    pub(super) fn agree_on_level(&mut self, link: LinkId, theirs: Level, view: &mut View<'_>) {
         if let Some(peer) = self.links.get_mut(&link) {
             peer.level = theirs.clamp(Level::FIRST, Level::HIGHEST);
         }
+        self.offer_check(link, view);
     }
 
     /// Logs the pair's level if it is below this build's, or has risen.

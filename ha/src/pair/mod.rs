@@ -25,55 +25,34 @@ mod isolation;
 mod lease;
 mod level;
 mod meeting;
+mod network_check;
 mod order;
 mod passive;
 mod probe;
 mod role;
+mod settings;
 mod topology;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
-use std::sync::Arc;
 
 use hind_engine::storage::{Branch, Level, Position};
 use hind_engine::time::Instant;
 
-use crate::identity::{Electorate, Mark, NodeId};
+use crate::identity::{Electorate, Mark};
 use crate::peer::{Hello, LinkId, Loss, Message, PeerEvent, PeerRequest};
-use crate::policy::{ArbiterLoss, IsolationPolicy, MergePolicy};
+use crate::policy::IsolationPolicy;
 pub use active::{Active, Progress};
 use arbitration::Arbitration;
 use beats::Beats;
 pub use beats::{GRANTED, HELD};
 use electorate::Proposal;
+use network_check::Check;
+pub use network_check::CheckEvent;
 pub use order::{Order, Turning, View};
 use probe::Probe;
 pub use role::{Farewell, Role};
+pub use settings::PairSettings;
 use topology::Announced;
-
-/// What the configuration says of this half of the pair.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct PairSettings {
-    /// It is the primary.
-    pub primary: bool,
-    /// The node id that both have from the start, if both are primaries: whoever claims first serves. It takes an arbiter.
-    pub coordination: Option<NodeId>,
-    /// Brokers pair only within their group.
-    pub group: Arc<str>,
-    /// Where its clients and its peer reach it (`host:port`).
-    pub address: Arc<str>,
-    /// Where the other half is, until it has said so itself.
-    pub peer_address: Option<Arc<str>>,
-    /// Hands back to the primary as soon as that has everything.
-    pub allow_failback: bool,
-    /// How many ends of its log stay that were set aside and are of no use any more; `None`: all.
-    pub saved_max: Option<u32>,
-    /// Who goes on when the two cannot see each other; `None`: an arbiter decides. The same on both sides.
-    pub isolation: Option<IsolationPolicy>,
-    /// What this one does when it serves alone and the arbiter is silent.
-    pub arbiter_loss: ArbiterLoss,
-    /// What becomes of what only one of them has acknowledged.
-    pub merge: MergePolicy,
-}
 
 /// What is done when `node.state` is durable.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -97,6 +76,8 @@ struct Peer {
     hello: Option<Hello>,
     /// The highest format level that both ends support.
     level: Level,
+    /// It has sent [`Message::ChecksNetwork`].
+    offers_check: bool,
 }
 
 /// One half of a pair.
@@ -139,6 +120,11 @@ pub struct Pair {
     announced: Announced,
     /// The level of the pair as the log last stated it.
     reported_level: Level,
+    /// This broker offers failover by network check.
+    offers_check: bool,
+    check: Option<Check>,
+    /// This replica is counted in, and has yet to send [`Message::Counted`].
+    owes_counted: bool,
 }
 
 impl Pair {
@@ -164,6 +150,9 @@ impl Pair {
             refused: BTreeSet::new(),
             stopping: false,
             reported_level: Level::HIGHEST,
+            offers_check: false,
+            check: None,
+            owes_counted: false,
         }
     }
 
@@ -211,7 +200,7 @@ impl Pair {
         };
         beats
             .chain(probe)
-            .chain(own)
+            .chain(own.and_then(|at| self.after_check(at)))
             .chain(self.serves_until())
             .chain(self.consult_at())
             .chain(self.leaves_at())
@@ -228,9 +217,11 @@ impl Pair {
             PeerEvent::Opened => self.opened(link, view),
             PeerEvent::Lost(loss) => self.lost(link, loss, view),
             PeerEvent::Probed { refused } => self.probed(link, refused, view),
+            PeerEvent::NetworkChecked { passed } => self.checked(link, passed, view),
+            PeerEvent::Said(Message::ChecksNetwork) => self.check_offered(link),
             PeerEvent::Said(Message::Beat { nonce, lease }) => self.beat(link, nonce, lease, view),
             PeerEvent::Said(Message::Echo { nonce, lease }) => self.echoed(link, nonce, lease),
-            PeerEvent::Said(Message::Level(level)) => self.agree_on_level(link, level),
+            PeerEvent::Said(Message::Level(level)) => self.agree_on_level(link, level, view),
             PeerEvent::Said(message) if self.writing.is_some() => {
                 self.held.push_back((link, message));
             }
@@ -261,6 +252,8 @@ impl Pair {
 
     /// What time alone brings about, or what had to wait for a write.
     fn go_on(&mut self, view: &mut View<'_>) {
+        self.settle_check(view);
+        self.confirm_counted(view);
         self.reform_if_due(view);
         if self.is_arbitrated() {
             self.mute_if_over(view);
@@ -289,18 +282,7 @@ impl Pair {
             Then::Serve(branch) => self.serve(branch, view),
             Then::Count if self.is_arbitrated() => {}
             Then::Count => self.count_in(view),
-            Then::Counted => {
-                self.obey(view);
-                if let Role::Replica { counted } = &mut self.role {
-                    *counted = true;
-                    self.grant_first(view.now);
-                    view.orders.push(Order::Tell(Turning::InSync));
-                    self.report_level(view);
-                    if let Some(link) = self.partner {
-                        say(link, Message::Counted, view);
-                    }
-                }
-            }
+            Then::Counted => self.marked_in(view),
             Then::GoAlone { branch } => self.alone(branch, view),
             Then::HandOver { epoch } => self.hand_over(epoch, view),
             Then::GiveWay => self.begin_anew(view),
@@ -416,6 +398,7 @@ impl Pair {
                 beats: Beats::new(view.now),
                 hello: None,
                 level: Level::FIRST,
+                offers_check: false,
             },
         );
         say(link, Message::Level(Level::HIGHEST), view);
@@ -432,6 +415,7 @@ impl Pair {
             return;
         }
         self.partner = None;
+        self.start_check(link, &peer, view);
         match &self.role {
             Role::Joining { .. } | Role::Replica { .. } => {
                 self.lost_active(link, &peer, loss, view);
@@ -467,6 +451,7 @@ impl Pair {
             Message::Ask(rank) => self.asked(link, rank, view),
             Message::Consent { epoch } => self.consented(epoch, view),
             Message::Level(_)
+            | Message::ChecksNetwork
             | Message::Hello(_)
             | Message::Records(_)
             | Message::Durable(_)

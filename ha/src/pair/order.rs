@@ -98,6 +98,8 @@ pub enum Turning {
     InSync,
     /// The pair works at this format level, the highest that both brokers support.
     Level(Level),
+    /// An event of failover by network check.
+    NetworkCheck(super::CheckEvent),
     /// The replica is gone (AMQ222092, or AMQ222091 if it left in order): acknowledgements wait.
     ReplicaLost {
         /// It has said that it leaves.

@@ -63,8 +63,9 @@ impl Pair {
             return;
         }
         self.probe = None;
+        let needs_check = self.stop_awaiting_reconnect(view.now);
         match &self.role {
-            Role::Probing { until } if view.now < *until => {
+            Role::Probing { until } if view.now < *until && !needs_check => {
                 view.orders.push(Order::Tell(Turning::TakesOver));
                 let seen = view.state.epoch;
                 self.claim(seen, view);

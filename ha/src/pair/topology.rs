@@ -60,10 +60,11 @@ impl Pair {
         match &self.role {
             Role::Active(active) | Role::Frozen { active, .. } => match active.progress {
                 Progress::None => Backup::Absent,
-                Progress::Following | Progress::Gated { .. } | Progress::Counting => {
-                    Backup::Copying
-                }
-                Progress::Told | Progress::In => Backup::InSync,
+                Progress::Following
+                | Progress::Gated { .. }
+                | Progress::Counting
+                | Progress::Told => Backup::Copying,
+                Progress::In => Backup::InSync,
             },
             _ => Backup::Absent,
         }

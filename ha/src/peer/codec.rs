@@ -165,6 +165,7 @@ mod kind {
     pub const MERGED: u8 = 18;
     pub const KNOWN: u8 = 19;
     pub const STEP_OUT: u8 = 20;
+    pub const CHECKS_NETWORK: u8 = 30;
 }
 
 /// Appends a message to what is to be sent: records and parts of files are shared, not copied.
@@ -201,6 +202,7 @@ pub fn encode(message: &Message, out: &mut Vec<Bytes>) {
             number(kind::ECHO, *nonce, &mut frame);
             frame.u8(u8::from(*lease));
         }
+        Message::ChecksNetwork => frame.u8(kind::CHECKS_NETWORK),
         Message::Leave => frame.u8(kind::LEAVE),
         Message::HandOver { epoch } => number(kind::HAND_OVER, *epoch, &mut frame),
         Message::Ask(rank) => {
@@ -300,6 +302,7 @@ fn message(mut from: Reader<'_>) -> Option<Message> {
             nonce: from.u64()?,
             lease: from.bits(1)? == 1,
         },
+        kind::CHECKS_NETWORK => Message::ChecksNetwork,
         kind::LEAVE => Message::Leave,
         kind::HAND_OVER => Message::HandOver { epoch: from.u64()? },
         kind::ASK => Message::Ask(Rank {
@@ -432,6 +435,7 @@ mod tests {
         };
         vec![
             Message::Level(Level::HIGHEST),
+            Message::ChecksNetwork,
             Message::Hello(hello),
             Message::Join { from: Position(1) },
             Message::JoinAt { first: Position(2) },

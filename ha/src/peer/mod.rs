@@ -36,6 +36,11 @@ pub enum PeerEvent {
         /// The address has refused a connection: no process listens there.
         refused: bool,
     },
+    /// The result of a [`PeerRequest::CheckNetwork`].
+    NetworkChecked {
+        /// A checked address has answered.
+        passed: bool,
+    },
 }
 
 /// How a link ended.
@@ -56,6 +61,8 @@ pub enum PeerRequest {
     HangUp(LinkId),
     /// Try to connect to this address (`host:port`), as a new client would, and say whether it was refused.
     Probe(LinkId, Arc<str>),
+    /// Start a new network check, because this link was lost, and report its result.
+    CheckNetwork(LinkId),
 }
 
 /// What a broker says of itself when a link opens, and again when it changes its role.
@@ -122,6 +129,8 @@ pub enum Message {
     /// The highest format level that the sender supports. It precedes the first [`Hello`] of a link; a broker of
     /// [`Level::FIRST`] neither sends nor notices it.
     Level(Level),
+    /// The sender offers failover by network check. Sent in reply to a [`Message::Level`] above the first.
+    ChecksNetwork,
     /// Who I am.
     Hello(Hello),
     /// I have this log up to here and follow from there on.

@@ -131,6 +131,7 @@ impl World {
             }
             PeerRequest::Say(..) | PeerRequest::HangUp(_) => {}
             PeerRequest::Probe(link, _) => self.probe(link),
+            PeerRequest::CheckNetwork(_) => unreachable!("no simulated broker has a network check"),
         }
     }
 

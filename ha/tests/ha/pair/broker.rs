@@ -26,6 +26,7 @@ pub struct Broker {
     pub up: bool,
     pub pair: Pair,
     settings: PairSettings,
+    pub checks_network: bool,
     /// As the machine sees it, and as the disk has it.
     pub state: NodeState,
     pub disk: NodeState,
@@ -111,6 +112,7 @@ impl Broker {
             up: false,
             pair: Pair::new(settings.clone()),
             settings,
+            checks_network: false,
             disk: state.clone(),
             state,
             writing: None,
@@ -174,7 +176,7 @@ impl Broker {
     /// The process comes up: whatever is read back is synced first.
     pub fn start(&mut self) {
         self.up = true;
-        self.pair = Pair::new(self.settings.clone());
+        self.pair = Pair::new(self.settings.clone()).with_network_check(self.checks_network);
         self.state = self.disk.clone();
         self.writing = None;
         self.synced = self.log.len();

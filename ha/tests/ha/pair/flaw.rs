@@ -10,6 +10,8 @@
 use hind_ha::peer::{Message, Rank};
 use hind_ha::policy::IsolationPolicy::{self, Available, Safe, SafeStandby};
 
+use super::network_check::Checks;
+
 /// A broken rule or assumption; names of `docs/ha-protocol.md`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Flaw {
@@ -85,6 +87,10 @@ pub enum Flaw {
     OldListsCount,
     /// A new list of those who vote is not on the disk.
     ListNotDurable,
+    /// The network check of an isolated broker passes, as if the check did not decide.
+    CheckAlwaysPasses,
+    /// The backup relies on its network check although the primary follows `safe`.
+    CheckOneSided,
 }
 
 impl Flaw {
@@ -129,6 +135,8 @@ impl Flaw {
         (Self::OneVoteEnough, &[None]),
         (Self::OldListsCount, &[Some(Safe)]),
         (Self::ListNotDurable, &[Some(Safe)]),
+        (Self::CheckAlwaysPasses, &[Some(Safe)]),
+        (Self::CheckOneSided, &[Some(Safe)]),
     ];
 
     /// What a message says to a broker without the rule. `asked` is the number of its latest beat.
@@ -145,6 +153,8 @@ impl Flaw {
                 nonce: asked,
                 lease,
             },
+            // The walks send nothing else that depends on the level.
+            (Self::CheckOneSided, Message::Level(_)) => Message::ChecksNetwork,
             (_, message) => message,
         }
     }
@@ -152,6 +162,15 @@ impl Flaw {
     /// Whether it does harm where the brokers of a cluster vote, which come and go.
     pub fn learns(self) -> bool {
         matches!(self, Self::OldListsCount | Self::ListNotDurable)
+    }
+
+    /// The network checks with which it does harm.
+    pub fn checks(self) -> Checks {
+        match self {
+            Self::CheckAlwaysPasses => Checks::BothWithoutLinkFaults,
+            Self::CheckOneSided => Checks::Only(1),
+            _ => Checks::Neither,
+        }
     }
 
     /// How far the rate of a clock may be off, in parts of a thousand.

@@ -4,7 +4,8 @@
 //! two brokers never serve at once, and when the faults end the pair is in sync again without an operator.
 //!
 //! The isolation policies `safe`, `safe-standby` and `available`, an arbiter, and other brokers that vote, each with seeds of its own.
-//! With `available` both may serve for a while; then nothing acknowledged by either is missing in the end.
+//! With `available` both may serve for a while; then nothing acknowledged by either is missing in the end. So it is
+//! after a link fault in a pair with a network check.
 //!
 //! `PAIR_SEEDS=20000 cargo test -p hind-ha --test ha pair::` walks further; a failure names its seed, and
 //! `PAIR_SEED=n` walks that one with its story.
@@ -15,6 +16,7 @@ mod electorate;
 mod flaw;
 mod merge;
 mod network;
+mod network_check;
 mod strangers;
 mod walk;
 
@@ -23,19 +25,29 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use flaw::Flaw;
 use hind_ha::policy::IsolationPolicy::{self, Available, Safe, SafeStandby};
+use network_check::Checks;
 use walk::Walk;
 
 /// Seeds that have failed once.
 const FAILED: &[u64] = &[808, 2855, 2_000_042, 2_000_365];
 
-/// `None`: an arbiter decides. The last one learns of brokers that vote.
-const POLICIES: [Option<IsolationPolicy>; 5] = [
-    Some(Safe),
-    Some(SafeStandby),
-    Some(Available),
-    None,
-    Some(Safe),
-];
+/// `None`: an arbiter decides. Then come the pairs that learn of voters or check the network.
+const POLICIES: [Option<IsolationPolicy>; 4] =
+    [Some(Safe), Some(SafeStandby), Some(Available), None];
+
+/// Whether brokers that would vote come and go in the walk of this seed.
+fn learns(seed: u64) -> bool {
+    matches!(seed / EACH, 4 | 8)
+}
+
+fn checks(seed: u64) -> Checks {
+    match seed / EACH {
+        5 | 8 => Checks::Both,
+        6 => Checks::BothWithoutLinkFaults,
+        7 => Checks::Only(seed as usize % 2),
+        _ => Checks::Neither,
+    }
+}
 
 fn number(name: &str) -> Option<u64> {
     std::env::var(name).ok()?.parse().ok()
@@ -48,7 +60,7 @@ const EACH: u64 = 1_000_000;
 type Graph = BTreeMap<(&'static str, &'static str), BTreeSet<&'static str>>;
 
 fn walk(seed: u64, story: bool, graph: &mut Graph) {
-    let policy = POLICIES[(seed / EACH) as usize % 5];
+    let policy = *POLICIES.get((seed / EACH) as usize).unwrap_or(&Some(Safe));
     let outcome = std::panic::catch_unwind(|| Walk::new(seed, policy, story, None).run());
     let Ok(changes) = outcome else {
         panic!(
@@ -87,6 +99,16 @@ fn nothing_acknowledged_is_lost_and_one_serves_and_the_pair_heals() {
         found == known || seeds != 400,
         "the states of a pair lead elsewhere than graph.txt says:\n{found}"
     );
+}
+
+#[test]
+fn a_pair_with_a_network_check_loses_nothing_and_splits_only_after_a_link_fault() {
+    // The brokers meet with different voter sets of the same version.
+    walk(8_000_379, false, &mut Graph::new());
+    let seeds = number("PAIR_SEEDS").unwrap_or(200);
+    for first in [5 * EACH, 6 * EACH, 7 * EACH, 8 * EACH] {
+        (first..first + seeds).for_each(|seed| walk(seed, false, &mut Graph::new()));
+    }
 }
 
 #[test]

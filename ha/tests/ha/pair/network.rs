@@ -3,7 +3,10 @@
 
 use std::collections::VecDeque;
 
-use hind_ha::peer::{LinkId, Message};
+use hind_ha::peer::{LinkId, Message, PeerEvent};
+
+use super::flaw::Flaw;
+use super::walk::Walk;
 
 /// One link. Side 0 is the primary's, side 1 the standby's.
 #[derive(Debug)]
@@ -60,6 +63,73 @@ impl Network {
             let queue = &mut link.to[1 - from];
             let at = queue.back().map_or(at, |(last, _)| at.max(*last));
             queue.push_back((at, message));
+        }
+    }
+}
+
+impl Walk {
+    /// Faults after which both brokers run, but cannot reach each other.
+    pub(super) fn trouble_link(&mut self, side: usize) {
+        let cuts = match self.flaw {
+            Some(Flaw::LeaseFromReply) => 800,
+            _ => 4_000,
+        };
+        if self.one_in(cuts) {
+            self.network.cut[side] = true;
+            self.tell(&format!("nothing reaches {side}"));
+        }
+        if self.one_in(1_500) && self.network.cut != [false; 2] {
+            self.network.cut = [false; 2];
+            self.tell("the network is whole");
+        }
+        if self.one_in(5_000) && self.brokers[side].up {
+            self.asleep[side] = self.now + self.below(8_000);
+            self.tell(&format!("{side} hangs until {}", self.asleep[side]));
+        }
+        if self.one_in(6_000)
+            && let Some(link) = self.network.links.last_mut()
+        {
+            link.dead = true;
+            self.tell("the link falls silent for ever");
+        }
+        if self.one_in(4_000)
+            && let Some(link) = self.network.links.last_mut()
+        {
+            link.reset = true;
+            self.tell("something between the two ends the link");
+        }
+    }
+
+    /// The standby's host keeps a link to the primary.
+    pub(super) fn connect(&mut self) {
+        let both = self.brokers.iter().all(|it| it.up) && self.asleep == [0; 2];
+        let linked = self.network.links.iter().any(|link| !link.over[1]);
+        if both && !linked && self.network.is_open() && self.one_in(50) {
+            let link = self.network.open();
+            for side in 0..2 {
+                self.order(side, |pair, view| pair.peer(link, PeerEvent::Opened, view));
+            }
+        }
+    }
+
+    pub(super) fn send(&mut self, side: usize, link: LinkId, message: Message) {
+        // The announcements draw no random number, so that a new one does not change the course of recorded seeds.
+        let jitter = match message {
+            Message::Level(_) | Message::ChecksNetwork => 0,
+            _ => self.below(3),
+        };
+        let at = self.now + 1 + jitter;
+        self.network.send(side, link, message, at);
+    }
+
+    pub(super) fn probe(&mut self, side: usize, link: LinkId) {
+        let hasty = self.flaw == Some(Flaw::TimeoutIsDeath);
+        if self.network.is_open() || hasty {
+            let refused =
+                !self.brokers[1 - side].up || hasty || self.flaw == Some(Flaw::FalseReset);
+            let at = self.now + 1 + self.below(3);
+            let event = PeerEvent::Probed { refused };
+            self.probes.push((at, side, event, link));
         }
     }
 }

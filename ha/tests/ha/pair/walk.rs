@@ -12,11 +12,11 @@ use hind_ha::pair::{Order, Pair, Progress as Followed, Role};
 use hind_ha::peer::{LinkId, Loss, Message, PeerEvent, PeerRequest};
 use hind_ha::policy::{IsolationPolicy, MergePolicy};
 
-use super::EACH;
 use super::arbiter::Arbiter;
 use super::broker::{Broker, Entry, decode, encode};
 use super::flaw::Flaw;
 use super::network::Network;
+use super::network_check::Checks;
 
 /// How long faults go on, and how long healing may take, in milliseconds.
 const TROUBLE: u64 = 30_000;
@@ -25,9 +25,9 @@ const HEALING: u64 = 20_000;
 const VOTERS: usize = 5;
 
 pub struct Walk {
-    now: u64,
+    pub(super) now: u64,
     pub(super) brokers: [Broker; 2],
-    network: Network,
+    pub(super) network: Network,
     random: Random,
     story: bool,
     /// `None`: an arbiter decides.
@@ -40,9 +40,12 @@ pub struct Walk {
     acknowledged: BTreeSet<u64>,
     next_value: u64,
     /// Answers to probes on their way: when, to whom, what.
-    probes: Vec<(u64, usize, PeerEvent, LinkId)>,
+    pub(super) probes: Vec<(u64, usize, PeerEvent, LinkId)>,
     /// When each suspended process goes on.
-    asleep: [u64; 2],
+    pub(super) asleep: [u64; 2],
+    pub(super) checks: Checks,
+    /// Until when each host is cut off from the whole network.
+    pub(super) isolated_until: [u64; 2],
     /// A broker that dies at a delicate moment, and when.
     doomed: Option<(usize, u64)>,
     /// A broker that was stopped or killed comes up again at this time.
@@ -72,7 +75,11 @@ impl Walk {
         if isolation.is_none() && seed % 4 < 2 {
             brokers = brokers.map(Broker::compete);
         }
-        let learns = seed / EACH == 4 || flaw.is_some_and(Flaw::learns);
+        let checks = flaw.map_or(super::checks(seed), Flaw::checks);
+        for broker in &mut brokers {
+            broker.checks_network = checks.include(broker.side);
+        }
+        let learns = super::learns(seed) || flaw.is_some_and(Flaw::learns);
         let seats = if learns {
             VOTERS
         } else {
@@ -92,21 +99,23 @@ impl Walk {
             next_value: 1,
             probes: Vec::new(),
             asleep: [0; 2],
+            checks,
+            isolated_until: [0; 2],
             doomed: None,
             up_at: [Some(0), Some(0)],
             recovered_at: [None; 2],
         }
     }
 
-    fn one_in(&mut self, n: u64) -> bool {
+    pub(super) fn one_in(&mut self, n: u64) -> bool {
         self.random.number().is_multiple_of(n)
     }
 
-    fn below(&mut self, n: u64) -> u64 {
+    pub(super) fn below(&mut self, n: u64) -> u64 {
         self.random.number() % n
     }
 
-    fn tell(&self, what: &str) {
+    pub(super) fn tell(&self, what: &str) {
         if self.story {
             writeln!(io::stdout(), "{:>7} ms  {what}", self.now).expect("the story can be told");
         }
@@ -122,6 +131,7 @@ impl Walk {
         self.network.cut = [false; 2];
         self.arbiter.heal();
         self.asleep = [0; 2];
+        self.isolated_until = [0; 2];
         for side in 0..2 {
             if !self.brokers[side].up {
                 self.up_at[side] = Some(self.now);
@@ -170,34 +180,10 @@ impl Walk {
         if self.flaw == Some(Flaw::WallClock) && self.one_in(4_000) {
             self.brokers[side].set_back += self.below(3_000);
         }
-        let cuts = match self.flaw {
-            Some(Flaw::LeaseFromReply) => 800,
-            _ => 4_000,
-        };
-        if self.one_in(cuts) {
-            self.network.cut[side] = true;
-            self.tell(&format!("nothing reaches {side}"));
+        if self.checks != Checks::BothWithoutLinkFaults {
+            self.trouble_link(side);
         }
-        if self.one_in(1_500) && self.network.cut != [false; 2] {
-            self.network.cut = [false; 2];
-            self.tell("the network is whole");
-        }
-        if self.one_in(5_000) && self.brokers[side].up {
-            self.asleep[side] = self.now + self.below(8_000);
-            self.tell(&format!("{side} hangs until {}", self.asleep[side]));
-        }
-        if self.one_in(6_000)
-            && let Some(link) = self.network.links.last_mut()
-        {
-            link.dead = true;
-            self.tell("the link falls silent for ever");
-        }
-        if self.one_in(4_000)
-            && let Some(link) = self.network.links.last_mut()
-        {
-            link.reset = true;
-            self.tell("something between the two ends the link");
-        }
+        self.isolate(side);
         if self.isolation.is_none() || self.learns {
             self.trouble_arbiter(side);
         }
@@ -321,18 +307,6 @@ impl Walk {
         if self.recovered_at[side].is_some_and(|at| at <= self.now) {
             self.recovered_at[side] = None;
             self.order(side, Pair::recovered);
-        }
-    }
-
-    /// The standby's host keeps a link to the primary.
-    fn connect(&mut self) {
-        let both = self.brokers.iter().all(|it| it.up) && self.asleep == [0; 2];
-        let linked = self.network.links.iter().any(|link| !link.over[1]);
-        if both && !linked && self.network.is_open() && self.one_in(50) {
-            let link = self.network.open();
-            for side in 0..2 {
-                self.order(side, |pair, view| pair.peer(link, PeerEvent::Opened, view));
-            }
         }
     }
 
@@ -462,11 +436,6 @@ impl Walk {
         }
     }
 
-    pub(super) fn send(&mut self, side: usize, link: LinkId, message: Message) {
-        let at = self.now + 1 + self.below(3);
-        self.network.send(side, link, message, at);
-    }
-
     /// What the active one does for its replica.
     fn feed(&mut self, side: usize) {
         let broker = &mut self.brokers[side];
@@ -536,7 +505,7 @@ impl Walk {
 
     /// Both may serve at a time, and what they accept apart is put together later.
     fn forks(&self) -> bool {
-        self.isolation == Some(IsolationPolicy::Available)
+        self.isolation == Some(IsolationPolicy::Available) || self.checks == Checks::Both
     }
 
     fn has_all(&self, broker: &Broker) {
@@ -602,6 +571,7 @@ impl Walk {
                 }
             }
             Order::Peer(PeerRequest::Probe(link, _)) => self.probe(side, link),
+            Order::Peer(PeerRequest::CheckNetwork(link)) => self.check_network(side, link),
             Order::Write => {
                 self.say_early(side);
                 let done = self.now + 1 + self.below(4);
@@ -684,16 +654,5 @@ impl Walk {
             link.over[side] = true;
         }
         self.start(side);
-    }
-
-    fn probe(&mut self, side: usize, link: LinkId) {
-        let hasty = self.flaw == Some(Flaw::TimeoutIsDeath);
-        if self.network.is_open() || hasty {
-            let refused =
-                !self.brokers[1 - side].up || hasty || self.flaw == Some(Flaw::FalseReset);
-            let at = self.now + 1 + self.below(3);
-            let event = PeerEvent::Probed { refused };
-            self.probes.push((at, side, event, link));
-        }
     }
 }

@@ -100,6 +100,7 @@ impl Pair {
                 self.brokers[1 - from].input(Input::Peer(link, event));
             }
             PeerRequest::Say(..) => {}
+            PeerRequest::CheckNetwork(_) => unreachable!("these brokers have no network check"),
             PeerRequest::HangUp(_) => self.end_link(from),
             PeerRequest::Probe(link, _) => {
                 let refused = !self.up[1 - from];

@@ -1,0 +1,32 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The network check that a broker of a pair asks for after it has lost its link.
+
+use std::sync::Arc;
+
+use hind_config::network_check::NetworkCheck;
+use hind_ha::peer::{LinkId, PeerEvent};
+
+use super::Peers;
+use crate::network_check::is_healthy;
+
+impl Peers {
+    pub(crate) fn with_network_check(mut self, check: Option<NetworkCheck>) -> Self {
+        self.network_check = check;
+        self
+    }
+
+    /// Starts a check and reports its result to the node. With nothing to check, the network counts as healthy.
+    pub(super) fn check_network(self: &Arc<Self>, link: LinkId) {
+        let Some(workers) = self.workers.get() else {
+            return;
+        };
+        let peers = Arc::clone(self);
+        workers.spawn(async move {
+            let passed = match &peers.network_check {
+                Some(check) => is_healthy(check).await,
+                None => true,
+            };
+            peers.tell(link, PeerEvent::NetworkChecked { passed });
+        });
+    }
+}
