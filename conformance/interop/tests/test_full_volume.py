@@ -44,7 +44,7 @@ class Volumes:
         mounted = subprocess.run(["mount", "-t", "tmpfs", "-o", f"size={mib}m", "none", folder], capture_output=True, check=False)
         if mounted.returncode != 0:
             pytest.skip(f"cannot mount a file system: {mounted.stderr!r}")
-        self.stack.callback(subprocess.run, ["umount", folder], check=True)
+        self.stack.callback(lambda: subprocess.run(["umount", folder], check=True))
 
 
 @pytest.fixture
@@ -136,10 +136,13 @@ def test_a_full_volume_blocks_producers_through_restarts_until_it_is_drained(
         volumes: Volumes, edits: list[Callable[[str], str]], folders: tuple[str, ...], size: int) -> None:
     broker = volumes.broker(*edits, folders=folders)
     confirmed = fill(broker, size)
-    for end in [broker.kill9, broker.stop]:
+    for is_killed in [True, False]:
         broker.start()
         take_all_space(broker.instance / folders[0])
-        end()
+        if is_killed:
+            broker.kill9()
+        else:
+            assert broker.stop() == 0
     restarted = len(broker.log_text())
     broker.start()
     wait_until(lambda: BLOCKED in broker.log_text(restarted), SECONDS, "blocked producers after the restart")
