@@ -123,10 +123,14 @@ def test_a_late_tail_is_set_aside_once_and_does_not_stop_the_start(hind: Path, c
     shutil.copy(earlier, journal / "hind-data-1.hjn")
     for _ in range(3):
         broker.start()
+        # The receipt shows that this run's segment is on disk; the log line alone does not.
+        with RawStomp(broker.port("stomp"), PATIENCE) as client:
+            client.connect()
+            assert send(client, "next")
         broker.kill9()
         (journal / "hind-data-1.hjn").write_bytes(late)
     broker.start()
-    assert drain(broker) == ["early"]
+    assert drain(broker) == ["early", "next", "next", "next"]
     warnings = [line for line in broker.log_text().splitlines() if "Late tail in hind-data-1.hjn" in line]
     assert len(warnings) == 1 and " WARN " in warnings[0] and "oldreplica.1" in warnings[0]
     assert (tmp_path / "data" / "oldreplica.1" / "hind-data-1.hjn").read_bytes() == late
