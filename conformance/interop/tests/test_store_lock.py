@@ -109,7 +109,8 @@ def test_a_primary_that_loses_the_lock_loses_no_receipted_message(hind: Path, cr
 
 
 def test_a_late_tail_is_set_aside_once_and_does_not_stop_the_start(hind: Path, create: Create, tmp_path: Path) -> None:
-    broker = create(hind, *SHARED)
+    # Compaction would release the segment that the test writes to.
+    broker = create(hind, *SHARED, configure=core_settings(journal_compact_min_files=0))
     journal, earlier = tmp_path / "data" / "journal", tmp_path / "earlier"
     broker.start()
     with RawStomp(broker.port("stomp"), PATIENCE) as client:

@@ -33,6 +33,8 @@ pub struct Replay {
     unit: Vec<Held>,
     held: HeldUnits,
     late: Vec<LateTail>,
+    /// A segment number after the last segment that belongs to the log has no file.
+    number_skipped: bool,
     gap: Option<Gap>,
     /// Segments that no record was read from.
     stale: Vec<(Segment, u64)>,
@@ -96,6 +98,7 @@ impl Replay {
             unit: Vec::new(),
             held: HeldUnits::default(),
             late: Vec::new(),
+            number_skipped: false,
             gap: None,
             stale: Vec::new(),
             whole_from: Position(0),
@@ -120,6 +123,8 @@ impl Replay {
     ) -> Result<(), Damage> {
         assert_eq!(self.to_read.pop_front(), Some(segment), "segments in order");
         let read = self.read_segment(segment, content, out);
+        let following = self.to_read.front();
+        self.number_skipped |= following.is_some_and(|next| next.0 - segment.0 > 1);
         if read.is_err() || self.to_read.is_empty() {
             self.hand_out_all(out);
         }
@@ -140,7 +145,7 @@ impl Replay {
                 self.add_late_segment(segment, &records);
                 false
             }
-            Found::Header(header) => self.enter(&header, out)?,
+            Found::Header(header) => self.enter(&header, &records, out)?,
             Found::Nothing => self.without_header(segment, bytes)?,
             Found::Foreign => return Err(self.damaged(segment, 0, "not written by Hind")),
             Found::Newer => return Err(self.newer(segment, 0)),
@@ -150,6 +155,7 @@ impl Replay {
             self.stale.push((segment, file_size));
             return Ok(());
         }
+        self.number_skipped = false;
         self.live.open(segment, self.next, file_size);
         let end = self.read_records(segment, records, out)?;
         self.gap = Some(Gap {
@@ -170,7 +176,12 @@ impl Replay {
     }
 
     /// Whether the log goes on in the segment of this header.
-    fn enter(&mut self, header: &Header, out: &mut Visitor<'_>) -> Result<bool, Damage> {
+    fn enter(
+        &mut self,
+        header: &Header,
+        records: &[Verified],
+        out: &mut Visitor<'_>,
+    ) -> Result<bool, Damage> {
         self.highest_epoch = self.highest_epoch.max(header.branch.epoch);
         if self.next.0 == 0 {
             self.next = header.first;
@@ -179,7 +190,10 @@ impl Replay {
         }
         let last_read = Position(self.next.0 - 1);
         self.cut_unit(header);
-        if header.first < self.next {
+        let begins_epoch = records
+            .first()
+            .is_none_or(|it| it.head.kind == kind::BRANCH);
+        if header.first < self.next && begins_epoch {
             self.cut_late_tail(header, last_read);
         }
         if header.first == self.next {
@@ -206,7 +220,10 @@ impl Replay {
     fn cut_late_tail(&mut self, header: &Header, last: Position) {
         let Some(branch) = self.branch else { return };
         let begins_run = header.synced.0 == header.first.0 - 1;
-        if !begins_run || header.branch.epoch <= branch.epoch {
+        // The run that ended the old epoch may be missing. Late records would then take the place of its records.
+        let run_missing =
+            self.number_skipped && header.branch.epoch > branch.epoch.saturating_add(1);
+        if !begins_run || run_missing || header.branch.epoch <= branch.epoch {
             return;
         }
         let Some(first) = self.held.cut(header.first) else {

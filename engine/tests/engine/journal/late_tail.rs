@@ -128,6 +128,18 @@ fn an_overlap_within_one_epoch_or_into_a_unit_is_still_damage() {
     }
 }
 
+#[test]
+fn a_late_tail_does_not_hide_that_the_segment_of_the_next_epoch_is_missing() {
+    let (mut disk, mut old) = taken_over();
+    for _ in 0..5 {
+        disk.write(&batch(&mut old, &[10]));
+    }
+    take_over(&mut disk, 3);
+    disk.files.remove(&2).expect("holds a message");
+    let damage = disk.recover(settings(FILE as u64), &mut |_, _, _| ());
+    assert_eq!(damage.expect_err("is damage").segment, Segment(3));
+}
+
 /// The old broker's write is interrupted at any byte by the new broker's recovery. The rest of it, and further batches,
 /// arrive afterwards in the files that existed by then.
 #[test]
