@@ -12,6 +12,18 @@ pub struct LdapServer {
     pub root: String,
 }
 
+impl crate::login_modules::LdapLogin {
+    /// All servers, in the order in which they are tried.
+    pub fn servers(&self) -> Vec<LdapServer> {
+        let (url, root) = (self.url.clone(), self.root.clone());
+        let fallbacks = self.fallbacks.iter().cloned();
+        [LdapServer { url, root }]
+            .into_iter()
+            .chain(fallbacks)
+            .collect()
+    }
+}
+
 impl LdapServer {
     /// The servers in their order; at least one. `protocol` is the option `connectionProtocol`.
     pub(crate) fn list(urls: &str, protocol: &str) -> Vec<Self> {

@@ -154,7 +154,7 @@ impl Realm {
     /// Whether one of its modules connects to an LDAP directory over TLS.
     pub fn uses_ldaps(&self) -> bool {
         self.entries.iter().any(|entry| match &entry.module {
-            LoginModule::Ldap(ldap) => ldap.servers.iter().any(LdapServer::uses_tls),
+            LoginModule::Ldap(ldap) => ldap.servers().iter().any(LdapServer::uses_tls),
             _ => false,
         })
     }

@@ -94,8 +94,12 @@ pub struct ExternalCertificateLogin {
 /// How a directory is asked. Filters are as written: `{0}` stands for a name.
 #[derive(Clone, PartialEq, Eq)]
 pub struct LdapLogin {
-    /// Tried in this order; at least one.
-    pub servers: Vec<LdapServer>,
+    /// The first URL of `connectionURL`: see [`LdapServer::url`].
+    pub url: String,
+    /// Its path: see [`LdapServer::root`].
+    pub root: String,
+    /// The other URLs, which are tried in this order when the first does not answer.
+    pub fallbacks: Vec<LdapServer>,
     /// Who asks; `None`: nobody in particular (`authentication` is `none`).
     pub user: Option<String>,
     /// In the clear.
@@ -126,7 +130,7 @@ pub struct LdapLogin {
 impl std::fmt::Debug for LdapLogin {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         f.debug_struct("LdapLogin")
-            .field("servers", &self.servers)
+            .field("servers", &self.servers())
             .finish_non_exhaustive()
     }
 }
@@ -408,8 +412,12 @@ impl Options<'_> {
         };
         let expand = self.flag("expandRoles");
         let text = |name| self.text(name).filter(|text| !text.is_empty());
+        let mut servers = LdapServer::list(&urls, &protocol).into_iter();
+        let LdapServer { url, root } = servers.next()?;
         Some(LdapLogin {
-            servers: LdapServer::list(&urls, &protocol),
+            url,
+            root,
+            fallbacks: servers.collect(),
             user,
             password,
             user_base: text("userBase").unwrap_or_default(),

@@ -44,7 +44,7 @@ fn ldap_reason(name: &str, value: &str, ldap: &LdapLogin) -> Option<(Level, &'st
             "Hind loads no Java classes. If this one sets up TLS or credentials, use an ldaps:// URL and \
              connectionUsername instead",
         ),
-        "connectionProtocol" if !ldap.servers.iter().all(LdapServer::uses_tls) => (
+        "connectionProtocol" if !ldap.servers().iter().all(LdapServer::uses_tls) => (
             Level::Warn,
             "only the value ssl selects TLS, so passwords go to ldap:// servers unencrypted. Use ssl or an ldaps:// URL",
         ),

@@ -44,7 +44,7 @@ pub(super) fn ask(
         (Asked::Who, Some(_)) if password.is_empty() => return Answer::No(Reason::WrongPassword),
         (Asked::Who, Some(user)) => (user.as_str(), Some(password)),
     };
-    for server in &ldap.servers {
+    for server in &ldap.servers() {
         let answer = Directory::open(ldap, server, tls).and_then(|it| it.look_up(user, password));
         let error = match answer {
             Ok(answer) => return answer,
