@@ -248,7 +248,7 @@ fn secure(
     }
 }
 
-fn directories(settings: &Settings, instance: &Path) -> Directories {
+pub(crate) fn directories(settings: &Settings, instance: &Path) -> Directories {
     let folder = |path: &str| -> PathBuf { instance.join(path) };
     Directories {
         journal: folder(&settings.paths.journal),
@@ -261,7 +261,7 @@ fn directories(settings: &Settings, instance: &Path) -> Directories {
     }
 }
 
-fn journal(settings: &Settings) -> JournalOptions {
+pub(crate) fn journal(settings: &Settings) -> JournalOptions {
     JournalOptions {
         segment_size: settings.journal.file_size,
         pool_files: settings.journal.pool_files.map(|files| files as usize),

@@ -26,6 +26,7 @@ pub mod network_check;
 pub mod options;
 pub mod pairing;
 pub mod peer;
+pub mod recovery;
 mod resolver;
 pub mod socket;
 pub mod witness;

@@ -70,7 +70,7 @@ pub enum Command {
     Connect(Box<shell::ConnectArguments>),
     /// Mask a password and print it out.
     Mask(mask::Arguments),
-    /// Data of a broker: import.
+    /// Data of a broker: import and recovery.
     #[command(subcommand)]
     Data(data::Command),
     /// Put a load on a broker and measure it.

@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `data imp`: sends an export of a broker's messages to a running broker, addresses and queues included.
 
+mod recover;
+
 use crate::client::{Destination, Ids, Mode, OutgoingMessage, Producer, Session, create_address};
 use crate::failure::{Failure, Outcome};
 use crate::message_file::{Import, Item, StoredMessage};
@@ -18,6 +20,8 @@ const PREFIXES: [&str; 2] = ["jms.queue.", "jms.topic."];
 pub enum Command {
     /// Import all messages from an XML file into a running broker.
     Imp(Box<ImportArguments>),
+    /// Rebuild the damaged journal of a stopped broker from its intact records, and list what is lost.
+    Recover(Box<recover::RecoverArguments>),
 }
 
 #[derive(Debug, Clone, clap::Args)]
@@ -50,7 +54,13 @@ struct Importer {
 }
 
 pub fn data(command: &Command) -> Outcome {
-    let Command::Imp(arguments) = command;
+    match command {
+        Command::Imp(arguments) => import(arguments),
+        Command::Recover(arguments) => recover::recover(arguments),
+    }
+}
+
+fn import(arguments: &ImportArguments) -> Outcome {
     let mut file = Import::open(&arguments.input)?;
     let session = arguments
         .connect

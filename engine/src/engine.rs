@@ -15,9 +15,7 @@ use crate::client_session::Claims;
 use crate::command::{Command, ConsumerCommand, SessionCommand, TransactionCommand};
 use crate::event::{Event, Refusal};
 use crate::gate::{Gate, Held};
-use crate::id::{
-    AddressId, ConnectionId, ConsumerId, LargeId, MessageId, QueueId, Ticket, TransactionId,
-};
+use crate::id::{AddressId, ConnectionId, ConsumerId, MessageId, QueueId, Ticket, TransactionId};
 use crate::large_message::LargeMessages;
 use crate::management::Management;
 use crate::management::facts::Errand;
@@ -163,6 +161,11 @@ impl Engine {
         self.state.apply(record, live);
     }
 
+    /// The last intact record of a damaged log has been read back: see [`State::restore_bindings`].
+    pub fn salvaged(&mut self, removed: &std::collections::BTreeSet<QueueId>) {
+        self.state.restore_bindings(removed, |_| None);
+    }
+
     /// The last record has been read back: what the log still says of things that are gone is forgotten.
     pub fn replayed(&mut self, live: &mut Liveness) {
         self.state.forget_strays(live);
@@ -175,7 +178,7 @@ impl Engine {
         self.management.started = turn.now.wall;
         self.replayed(turn.storage.live());
         self.next_id = self.state.next_free_id();
-        self.find_large_files(LargeId(self.next_id), turn);
+        self.find_large_files(turn);
         self.state.recount();
         self.state.reserve_acknowledged();
         self.state.release_all(turn.now.wall);

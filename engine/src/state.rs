@@ -4,6 +4,7 @@
 
 mod digest;
 mod files;
+mod lost_bindings;
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};

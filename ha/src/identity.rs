@@ -31,6 +31,11 @@ impl BrokerId {
     pub fn holder(self) -> u64 {
         u64::from_be_bytes(*self.0.first_chunk().expect("sixteen bytes"))
     }
+
+    /// Whether this broker entered the epoch, in whichever [run](NodeState::run).
+    pub fn has_entered(self, branch: Branch) -> bool {
+        branch.holder >> 32 == self.holder() >> 32
+    }
 }
 
 impl fmt::Display for BrokerId {
@@ -46,6 +51,9 @@ impl fmt::Display for NodeId {
 }
 
 impl NodeId {
+    /// That of a broker that is not part of a node yet.
+    pub const NONE: Self = Self([0; 16]);
+
     /// The one that a `coordination-id` stands for: a UUID, or up to 16 bytes of text; `None`: it is longer.
     pub fn named(text: &str) -> Option<Self> {
         let mut id = [0; 16];
@@ -186,6 +194,9 @@ pub struct NodeState {
     pub peer: Option<Arc<str>>,
     /// How its last run ended.
     pub stop: StopMark,
+    /// A random number of the current run; not stored. It is part of the holder of every epoch that the run enters, so
+    /// that a broker restored from a backup does not write other records under an epoch and holder that it has used before.
+    pub run: u32,
 }
 
 /// Why a `node.state` is refused.
@@ -230,6 +241,7 @@ impl NodeState {
             set_aside: Vec::new(),
             peer: None,
             stop: StopMark::Running,
+            run: 0,
         }
     }
 
@@ -237,13 +249,13 @@ impl NodeState {
     pub fn first_standby(broker_id: BrokerId) -> Self {
         Self {
             mark: Mark::Out,
-            ..Self::first(broker_id, NodeId([0; 16]))
+            ..Self::first(broker_id, NodeId::NONE)
         }
     }
 
     /// Whether it has never been part of a node id.
     pub fn is_new(&self) -> bool {
-        self.node_id == NodeId([0; 16])
+        self.node_id == NodeId::NONE
     }
 
     /// The epoch to claim next: above every one entered, promised or `seen` (in the journal, or with a peer).
@@ -257,7 +269,7 @@ impl NodeState {
     pub fn enter_alone(&mut self, first: Position, highest_id: u64, seen: u64) -> Branch {
         let branch = Branch {
             epoch: self.next_epoch(seen),
-            holder: self.broker_id.holder(),
+            holder: self.broker_id.holder() ^ u64::from(self.run),
         };
         self.epoch = branch.epoch;
         self.mark = Mark::Sole;
@@ -355,6 +367,7 @@ impl NodeState {
                 true => Some(from.shared_text()?).filter(|peer| !peer.is_empty()),
                 false => None,
             },
+            run: 0,
         };
         from.end()?;
         Some(state)

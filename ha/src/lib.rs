@@ -11,6 +11,7 @@ pub mod connector;
 pub mod effect;
 pub mod identity;
 pub mod input;
+pub mod integrity;
 mod late_tail;
 pub mod members;
 pub mod node;

@@ -11,15 +11,16 @@ use hind_engine::notice::Notice;
 use hind_engine::settings::Settings as EngineSettings;
 use hind_engine::storage::record::BranchStart;
 use hind_engine::storage::request::{Completion, Request};
-use hind_engine::storage::{Branch, JournalSettings, LateTail, Position, Storage};
+use hind_engine::storage::{Branch, JournalSettings, LateTail, Manifest, Position, Storage};
 use hind_engine::time::{Instant, Now};
 
 use crate::activation::stage::Stage;
 use crate::effect::{Door, Effects};
 use crate::identity::NodeState;
 use crate::input::{Input, Operation};
+use crate::integrity::{Checkpoint, Integrity, Scrub, Startup};
 use crate::members::Members;
-use crate::pair::{Pair, PairSettings};
+use crate::pair::{Pair, PairSettings, Role};
 use crate::policy::HaPolicy;
 use crate::replication::Half;
 use crate::shared_store::{Store, StoreSettings};
@@ -72,6 +73,9 @@ pub struct Node {
     pub(crate) members: Members,
     /// Late tails that the disk is copying, in order.
     pub(crate) late_tails: VecDeque<LateTail>,
+    pub(crate) startup: Startup,
+    pub(crate) checkpoint: Checkpoint,
+    pub(crate) scrub: Scrub,
 }
 
 /// Who has `node.state` written.
@@ -90,10 +94,9 @@ pub(crate) enum Writer {
 impl Node {
     /// A node that has not started.
     pub fn new(settings: Settings, seed: Seed) -> Self {
-        let low = u64::try_from(seed.0 & u128::from(u64::MAX)).expect("masked to 64 bits");
         Self {
             storage: Storage::new(settings.journal.clone()),
-            engine: Engine::new(settings.engine.clone(), low),
+            engine: Self::new_engine(&settings, seed),
             identity: None,
             activation: Stage::Idle,
             writers: VecDeque::new(),
@@ -103,9 +106,17 @@ impl Node {
             store: settings.store.clone().map(Store::new),
             members: Members::default(),
             late_tails: VecDeque::new(),
+            startup: Startup::default(),
+            checkpoint: Checkpoint::default(),
+            scrub: Scrub::default(),
             settings,
             seed,
         }
+    }
+
+    pub(crate) fn new_engine(settings: &Settings, seed: Seed) -> Engine {
+        let low = u64::try_from(seed.0 & u128::from(u64::MAX)).expect("masked to 64 bits");
+        Engine::new(settings.engine.clone(), low)
     }
 
     /// Something has happened: a turn of one input.
@@ -128,12 +139,15 @@ impl Node {
         for input in inputs {
             self.step(now, input, effects);
         }
+        self.repair_on(now, effects);
         self.finish(now, effects);
         let errands = self.engine.errands();
         if !errands.is_empty() {
             self.run(errands, now, effects);
             self.finish(now, effects);
         }
+        self.checkpoint_if_due(now.monotonic, effects);
+        self.scrub_if_due(now.monotonic, effects);
     }
 
     /// Does what operators have asked of the engine, and is not the engine's to do.
@@ -162,6 +176,13 @@ impl Node {
             Input::Operator(Operation::Stop) => self.stop(now, effects),
             Input::Operator(Operation::Force) => match &mut self.store {
                 Some(store) => store.force(),
+                None if self
+                    .half
+                    .as_mut()
+                    .is_some_and(|half| half.repairs.abandon()) =>
+                {
+                    Integrity::RepairsAbandoned.log(effects);
+                }
                 None => self.decide(now, effects, Pair::force),
             },
             Input::Store(event) => self.at_store(now, event, effects),
@@ -235,7 +256,9 @@ impl Node {
         let serves = self.activation.serves() && !frozen;
         let engine = serves.then(|| self.engine.deadline(now)).flatten();
         let pair = self.half.as_ref().and_then(|half| half.machine.deadline());
-        engine.into_iter().chain(pair).min()
+        let repair = self.half.as_ref().and_then(|half| half.repairs.retry_at);
+        let all = [engine, pair, repair, self.checkpoint.due, self.scrub.due];
+        all.into_iter().flatten().min()
     }
 
     /// Another broker serves the same node id, as sure as its answer to what it was asked at this moment.
@@ -278,6 +301,11 @@ impl Node {
         self.identity.as_ref()
     }
 
+    /// Its part in its replicated pair, if it is in one.
+    pub fn role(&self) -> Option<&Role> {
+        self.half.as_ref().map(|half| half.machine.role())
+    }
+
     /// What it waits for.
     pub fn activation(&self) -> &Stage {
         &self.activation
@@ -290,7 +318,7 @@ impl Node {
             self.activation = Stage::ReadingState;
             effects.disk.push(Request::ReadState);
         } else {
-            self.identity = Some(self.first_identity(effects));
+            self.assume(self.first_identity(), effects);
             self.claim(now, effects);
         }
     }
@@ -396,12 +424,15 @@ impl Node {
         match completion {
             Completion::Stored(position) => {
                 let asked = self.storage.on_stored(position);
+                self.note_files(effects);
                 self.ask_disk(asked, effects);
             }
             Completion::State(state) => self.state_read(state, effects),
+            Completion::Manifest(manifest) => self.startup.manifest = manifest,
+            Completion::Part(_, part) => self.segment_scrubbed(now, &part, effects),
             Completion::Segments(segments) => self.listed(segments, effects),
             Completion::Segment(segment, content) if self.activation.serves() => {
-                self.feed_segment(segment, &content, effects);
+                self.feed_segment(now, segment, &content, effects);
             }
             Completion::Segment(_, content) if matches!(self.activation, Stage::Rejoining(_)) => {
                 self.tail_read(&content, effects);
@@ -414,25 +445,40 @@ impl Node {
             Completion::Synced => self.recovered_is_synced(now, effects),
             Completion::StateWritten => match self.writers.pop_front() {
                 Some(Writer::Claim) => self.claimed(now, effects),
-                Some(Writer::Pair) => self.decide(now, effects, Pair::written),
+                Some(Writer::Pair) => self.pair_written(now, effects),
                 Some(Writer::Tail) => self.tail_noted(effects),
                 Some(Writer::Mark) => self.end(true, effects),
                 None => {}
             },
-            // Another one serves by now, or nobody waits any more. Not even the last answers are for the engine: it has missed some.
-            Completion::Page(_) | Completion::Large(_) if !self.activation.serves() => {}
-            Completion::Page(completion) => {
-                let turn = &mut turn(now, &mut self.storage, effects);
-                self.engine.page_answered(completion, turn);
-            }
-            Completion::Large(completion) => {
-                let turn = &mut turn(now, &mut self.storage, effects);
-                self.engine.large_answered(completion, turn);
+            Completion::Page(_) | Completion::Large(_) => {
+                self.file_answered(now, completion, effects)
             }
             Completion::Failed(why) => {
                 effects.notices.push(Notice::StorageFailed(why));
                 self.fail_storage(now, effects);
             }
+        }
+    }
+
+    /// The disk has answered about a page or a large body.
+    pub(crate) fn file_answered(
+        &mut self,
+        now: Now,
+        completion: Completion,
+        effects: &mut Effects,
+    ) {
+        if !self.activation.serves() {
+            // Once another broker serves, not even the last answers are for the engine: it has missed some.
+            return self.files_listed(completion, effects);
+        }
+        let turn = &mut turn(now, &mut self.storage, effects);
+        match completion {
+            Completion::Page(completion) => self.engine.page_answered(completion, turn),
+            Completion::Large(completion) => self.engine.large_answered(completion, turn),
+            _ => {}
+        }
+        if let Some(page) = self.engine.unknown_format() {
+            self.refuse_page(now, page, effects);
         }
     }
 
@@ -466,9 +512,25 @@ impl Node {
 
     /// Makes what is known of this broker durable.
     pub(crate) fn write_state(&mut self, writer: Writer, effects: &mut Effects) {
-        if let Some(identity) = &self.identity {
+        let manifest = match (&self.startup.salvaged, &self.activation) {
+            // A damaged journal must still be found damaged at the next start.
+            (Some(_), _) | (None, Stage::Rejoining(_)) => self.checkpoint.written,
+            (None, _) => self.storage.manifest(),
+        };
+        self.write_state_with(manifest, writer, effects);
+    }
+
+    /// The same with this manifest, which holds a copy of the state and is written first.
+    pub(crate) fn write_state_with(
+        &mut self,
+        manifest: Manifest,
+        writer: Writer,
+        effects: &mut Effects,
+    ) {
+        if let Some(state) = self.identity.as_ref().map(NodeState::encode) {
+            self.write_manifest(manifest, Some(&state), effects);
             self.writers.push_back(writer);
-            effects.disk.push(Request::WriteState(identity.encode()));
+            effects.disk.push(Request::WriteState(state));
         }
     }
 

@@ -371,14 +371,17 @@ impl Announcer {
             Notice::Recovered {
                 messages,
                 records,
-                torn,
+                torn: 0,
             } => Line::server_info(format!(
-                "journal loaded: {messages} messages, {records} records{}",
-                if torn == 0 {
-                    String::new()
-                } else {
-                    format!("; {torn} bytes of an unfinished write at its end were cut")
-                }
+                "journal loaded: {messages} messages, {records} records"
+            )),
+            Notice::Recovered {
+                messages,
+                records,
+                torn,
+            } => Line::server_warn(format!(
+                "journal loaded: {messages} messages, {records} records; {torn} bytes of an unfinished write at its end \
+                 were cut. That is expected after a crash; if there was none, check the disk."
             )),
             Notice::LateTail { tail, copy } => late_tail(&tail, copy),
             Notice::Damaged(why) => Line::server_error(format!(

@@ -13,6 +13,7 @@ pub mod disk;
 pub mod disk_fill;
 pub mod entropy;
 pub mod fence;
+mod integrity_lines;
 pub mod limit_lines;
 pub mod lines;
 pub mod lock_file;

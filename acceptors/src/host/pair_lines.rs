@@ -26,6 +26,7 @@ pub fn lines(turning: &Turning, version: &str, node_id: &str) -> Vec<Line> {
         ]
         .map(Line::server_info)
         .into(),
+        Turning::Integrity(event) => vec![super::integrity_lines::line(event)],
         Turning::Level(level) => info(&pair_level(*level)),
         Turning::ReplicaLost { orderly: true } => {
             warn("AMQ222091: The backup node has been shut-down, replication will now stop")
@@ -67,6 +68,32 @@ pub fn lines(turning: &Turning, version: &str, node_id: &str) -> Vec<Line> {
             "AMQ222162: Moving {records} records of epoch {} that the active server does not have to {directory}",
             branch.epoch
         )),
+        Turning::AwaitsLock { .. }
+        | Turning::HasLock { .. }
+        | Turning::LeftToPrimary
+        | Turning::BackupServes
+        | Turning::PrimaryReturns => of_shared_store(turning, version),
+        Turning::Dropped { directory } => info(&dropped(directory)),
+        Turning::Refused(why) => warn(&format!(
+            "a broker was turned away as the other half of this pair: {why}"
+        )),
+        Turning::MayNotServe => {
+            warn("the backup is out of reach and may serve by now: this server stops serving")
+        }
+        Turning::MeetsNobody => warn(
+            "the other broker of this pair does not answer: this one serves (isolation-policy available)",
+        ),
+        Turning::Merges { after } => info(&merges(after.0)),
+        Turning::Merged { left_out } => vec![merged(*left_out)],
+        Turning::TookOver(taken) => info(&took_over(taken)),
+    }
+}
+
+/// The lines of a pair that shares a store.
+fn of_shared_store(turning: &Turning, version: &str) -> Vec<Line> {
+    let info = |text: &str| vec![Line::server_info(text.to_owned())];
+    let warn = |text: &str| vec![Line::server_warn(text.to_owned())];
+    match turning {
         Turning::AwaitsLock { primary: true, .. } => {
             info("AMQ221034: Waiting indefinitely to obtain primary lock")
         }
@@ -85,19 +112,7 @@ pub fn lines(turning: &Turning, version: &str, node_id: &str) -> Vec<Line> {
         Turning::PrimaryReturns => {
             info("AMQ221008: primary server wants to restart, restarting server in backup")
         }
-        Turning::Dropped { directory } => info(&dropped(directory)),
-        Turning::Refused(why) => warn(&format!(
-            "a broker was turned away as the other half of this pair: {why}"
-        )),
-        Turning::MayNotServe => {
-            warn("the backup is out of reach and may serve by now: this server stops serving")
-        }
-        Turning::MeetsNobody => warn(
-            "the other broker of this pair does not answer: this one serves (isolation-policy available)",
-        ),
-        Turning::Merges { after } => info(&merges(after.0)),
-        Turning::Merged { left_out } => vec![merged(*left_out)],
-        Turning::TookOver(taken) => info(&took_over(taken)),
+        _ => Vec::new(),
     }
 }
 

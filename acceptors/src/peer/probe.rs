@@ -84,6 +84,9 @@ impl Prober {
 
     /// Whether the peer of this link is proven dead. Any failure but a refusal may be the network's.
     pub async fn is_refused(&self, id: LinkId, address: &str) -> bool {
+        if id == LinkId::NONE {
+            return self.refuses_everywhere(address).await;
+        }
         let Some(link) = self.links.lock().get(&id).cloned() else {
             return false;
         };
@@ -97,6 +100,16 @@ impl Prober {
             is_proven = is_proven && refuses(candidate).await;
         }
         is_proven
+    }
+
+    /// Whether no broker runs at a configured address.
+    async fn refuses_everywhere(&self, address: &str) -> bool {
+        let candidates = self.resolver.resolve(address).await.unwrap_or_default();
+        let mut is_refused = !candidates.is_empty();
+        for candidate in candidates {
+            is_refused = is_refused && refuses(candidate).await;
+        }
+        is_refused
     }
 
     async fn locate(&self, id: LinkId, address: &str) {

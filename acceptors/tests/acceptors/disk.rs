@@ -12,7 +12,9 @@ use hind_acceptors::host::disk::bulk::{Bulk, is_bulk};
 use hind_acceptors::host::disk::contract::{self, Subject};
 use hind_acceptors::host::disk::file_pool::FilePool;
 use hind_acceptors::options::{Directories, JournalOptions};
+use hind_engine::id::PageId;
 use hind_engine::storage::Position;
+use hind_engine::storage::file::File;
 use hind_engine::storage::request::{Batch, Completion, Request, Segment, Write};
 use tempfile::TempDir;
 
@@ -349,4 +351,50 @@ fn a_tail_is_set_aside_whole_beside_the_journal_and_a_copy_that_was_not_finished
     let copy = fs::read(aside.join("hind-data-2.hjn")).expect("reads");
     let original = fs::read(real.path.join("hind-data-2.hjn")).expect("reads");
     assert!(copy == original && copy.starts_with(b"tail"));
+}
+
+#[test]
+fn files_that_are_set_aside_survive_the_reuse_of_their_originals() {
+    let root = TempDir::new().expect("a directory");
+    let path = root.path().join("journal");
+    fs::create_dir(&path).expect("creates");
+    let (mut disk, mut bulk) = (
+        open(&path, options()),
+        Bulk::open(&directories(&path)).expect("opens"),
+    );
+    let (old, new) = (File::Page(PageId(1)), File::Page(PageId(2)));
+    disk.execute(batch(1, 0, b"old", 1));
+    bulk.execute(old.append(0, Bytes::from("old")));
+    let directory = "oldreplica".to_owned();
+    let done = disk.execute(Request::SetAsideAll { directory });
+    assert_eq!(done, [Completion::SetAside("oldreplica.1".to_owned())]);
+    disk.execute_all([Request::Release(Segment(1)), batch(2, 0, b"new", 2)]);
+    bulk.execute(old.delete());
+    bulk.execute(new.append(0, Bytes::from("new")));
+    for name in ["hind-data-1.hjn", "paging/hind-page-1.hpg"] {
+        let kept = fs::read(root.path().join("oldreplica.1").join(name)).expect("reads");
+        assert!(kept.starts_with(b"old"), "{name}");
+    }
+}
+
+#[test]
+fn a_patch_repairs_a_file_that_was_truncated_or_deleted_while_it_was_open() {
+    let root = TempDir::new().expect("a directory");
+    let mut bulk = Bulk::open(&directories(root.path())).expect("opens");
+    let page = File::Page(PageId(1));
+    let path = root.path().join("paging").join(page.name());
+    bulk.execute(page.append(0, Bytes::from("abcdef")));
+    bulk.execute(page.seal());
+    fs::write(&path, "abc").expect("truncates");
+    assert_eq!(bulk.execute(page.patch(3, Bytes::from("def"))), None);
+    assert_eq!(
+        bulk.execute(page.read(0, 9)),
+        Some(page.was_read(0, Bytes::from("abcdef")))
+    );
+    fs::remove_file(&path).expect("deletes");
+    assert_eq!(bulk.execute(page.patch(0, Bytes::from("ABCDEF"))), None);
+    assert_eq!(
+        bulk.execute(page.read(0, 9)),
+        Some(page.was_read(0, Bytes::from("ABCDEF")))
+    );
 }

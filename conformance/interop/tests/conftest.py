@@ -12,6 +12,8 @@ from broker import Broker
 def pytest_addoption(parser):
     parser.addoption("--hind", default="target/release/hind", help="the program under test (default: %(default)s)")
     parser.addoption("--artemis", help="bin/artemis of an Artemis distribution; without it, tests that need one are skipped")
+    parser.addoption("--faults", type=int, default=15, help="random faults in each test of test_damage.py (default: %(default)s)")
+    parser.addoption("--fault-seed", type=int, default=1, help="the seed of those faults (default: %(default)s)")
     parser.addoption("--previous-hind", help="an earlier release of the program; without it, test_upgrade.py is not collected")
 
 

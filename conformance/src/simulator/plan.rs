@@ -28,6 +28,8 @@ pub enum Mishap {
     Fold,
     /// Nothing gets through between the machines of a pair, for a while.
     Cut,
+    /// The process is killed, and files of its data directory are damaged or lost.
+    Loss,
 }
 
 /// How many client operations a run has at least.
@@ -41,6 +43,7 @@ pub struct Plan {
     mishaps: VecDeque<(u64, Mishap)>,
     /// How many operations clients carry out.
     pub operations: u64,
+    loses_files: bool,
 }
 
 impl Plan {
@@ -81,6 +84,7 @@ impl Plan {
         Self {
             mishaps: mishaps.into(),
             operations,
+            loses_files: false,
         }
     }
 
@@ -107,8 +111,34 @@ impl Plan {
         }
     }
 
+    /// Files are lost, too. They take the place of damage to pages and bodies, which could hit the peer's copy.
+    pub fn add_losses(&mut self, random: &mut Random) {
+        let of_files = [Fault::OF_PAGES, Fault::OF_BODIES].concat();
+        self.mishaps
+            .retain(|(_, it)| !matches!(it, Mishap::Disk(fault) if of_files.contains(fault)));
+        self.loses_files = true;
+        for _ in 0..random.between(2, 4) {
+            self.insert(Mishap::Loss, random);
+        }
+    }
+
+    /// Whether [`add_losses`](Self::add_losses) was called.
+    pub fn loses_files(&self) -> bool {
+        self.loses_files
+    }
+
+    /// A loss that was due after so many `operations` comes a little later, if the run lasts that long.
+    pub fn postpone_loss(&mut self, operations: u64) {
+        if operations + 50 < self.operations {
+            self.insert_at(operations + 20, Mishap::Loss);
+        }
+    }
+
     fn insert(&mut self, mishap: Mishap, random: &mut Random) {
-        let at = random.between(50, self.operations - 50);
+        self.insert_at(random.between(50, self.operations - 50), mishap);
+    }
+
+    fn insert_at(&mut self, at: u64, mishap: Mishap) {
         let place = self.mishaps.partition_point(|(before, _)| *before <= at);
         self.mishaps.insert(place, (at, mishap));
     }

@@ -10,6 +10,7 @@ use hind_conformance::simulator::counters::Counters;
 use hind_conformance::simulator::disk::exhaustion::RequestKind;
 use hind_conformance::simulator::disk::fault::Fault;
 use hind_conformance::simulator::disk::journal;
+use hind_conformance::simulator::disk::loss::Loss;
 use hind_conformance::simulator::limits::Limits;
 use hind_conformance::simulator::mqtt;
 use hind_conformance::simulator::planted::Planted;
@@ -294,6 +295,28 @@ fn pairs_under_faults_break_no_promise_and_grow_alike() {
     }
     let never: Vec<&str> = OF_PAIRS
         .into_iter()
+        .filter(|name| counters.get(name) == 0)
+        .collect();
+    assert!(never.is_empty(), "never happened: {never:?}");
+}
+
+#[test]
+fn lost_files_cost_no_acknowledged_message_and_pairs_repair_themselves() {
+    const LOSSES: u64 = 500_000;
+    let mut counters = pass(LOSSES, 10).counters;
+    counters.merge(&pass(world::PAIRS + LOSSES, 30).counters);
+    let expected = Loss::OF_FILES
+        .into_iter()
+        .chain([Loss::Wiped, Loss::Restored]);
+    let repairs = [
+        "repair.awaited",
+        "repair.store_set_aside",
+        "repair.state_restored",
+        "repair.joins_existing_node",
+    ];
+    let never: Vec<&str> = expected
+        .map(Loss::counter)
+        .chain(repairs)
         .filter(|name| counters.get(name) == 0)
         .collect();
     assert!(never.is_empty(), "never happened: {never:?}");

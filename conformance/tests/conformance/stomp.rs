@@ -74,6 +74,10 @@ impl Broker {
                 Request::SyncAll => self.tell(Input::Disk(Completion::Synced)),
                 Request::ReadSegment(_)
                 | Request::Release(_)
+                | Request::WriteManifest(_)
+                | Request::ReadManifest
+                | Request::ReadPart { .. }
+                | Request::SetAsideAll { .. }
                 | Request::SetAside { .. }
                 | Request::CopyAside(_)
                 | Request::DropAside(_)

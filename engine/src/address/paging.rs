@@ -56,6 +56,8 @@ pub(crate) struct Read {
 /// What has to be done about pages, and what the disk is doing.
 #[derive(Debug, Default)]
 pub(crate) struct PageWork {
+    /// A page with an intact entry that this build cannot decode.
+    pub unknown_format: Option<PageId>,
     /// Pages with something in memory that is not in their file.
     unwritten: BTreeSet<PageId>,
     /// Pages that take no more and are not on the disk.

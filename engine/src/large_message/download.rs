@@ -131,7 +131,7 @@ impl Engine {
         }));
     }
 
-    /// The disk has answered the oldest read.
+    /// The disk has answered the oldest read of this body. Answers for other bodies overtake one that waits for a repair.
     pub(super) fn read_back(
         &mut self,
         body: LargeId,
@@ -139,7 +139,8 @@ impl Engine {
         read: Result<Bytes, String>,
         turn: &mut Turn<'_>,
     ) {
-        let Some(of) = self.large.reads.pop_front() else {
+        let oldest = self.large.reads.iter().position(|it| it.body.id == body);
+        let Some(of) = oldest.and_then(|at| self.large.reads.remove(at)) else {
             return;
         };
         let span = Chunks(of.body).span(of.chunk);

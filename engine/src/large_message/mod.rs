@@ -13,7 +13,7 @@ mod loss;
 mod references;
 mod upload;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeMap, VecDeque};
 
 pub use download::Download;
 pub use references::References;
@@ -37,8 +37,6 @@ pub(crate) struct LargeMessages {
     unwritten: u64,
     /// Bytes of memory in which uploads collect what is not enough for the disk yet.
     collecting: u64,
-    /// Bodies from this one on are of this run.
-    first: LargeId,
 }
 
 impl Engine {
@@ -53,10 +51,9 @@ impl Engine {
         self.large.collecting
     }
 
-    /// The log has been read back: what files there are, and whether one is missing, is looked up.
-    pub(crate) fn find_large_files(&mut self, first: LargeId, turn: &mut Turn<'_>) {
+    /// The log has been read back: looks for files that nothing needs.
+    pub(crate) fn find_large_files(&mut self, turn: &mut Turn<'_>) {
         self.state.take_unneeded_bodies();
-        self.large.first = first;
         turn.storage.ask(Request::Large(LargeRequest::List));
     }
 
@@ -82,8 +79,8 @@ impl Engine {
         }
     }
 
-    /// Files that nobody needs were left by a process that died, or stayed when their last message had gone; a message
-    /// whose file is not there has lost its body.
+    /// Files that nobody needs were left by a process that died, or stayed when their last message had gone. A missing
+    /// file is noticed when it is read, where a pair can still repair it.
     fn large_files_found(&mut self, files: &[LargeId], turn: &mut Turn<'_>) {
         let (state, large) = (&self.state, &self.large);
         // The disk looked before this run had a file; a number may be used again if the log lost it in a crash.
@@ -93,14 +90,6 @@ impl Engine {
         for file in unneeded {
             turn.storage
                 .ask(Request::Large(LargeRequest::Delete(*file)));
-        }
-        let files: BTreeSet<LargeId> = files.iter().copied().collect();
-        let missing = state.large_bodies().into_iter();
-        let missing: Vec<LargeId> = missing
-            .filter(|body| *body < large.first && !files.contains(body))
-            .collect();
-        for body in missing {
-            self.lose_body(body, "the file is not there", turn);
         }
     }
 

@@ -42,6 +42,53 @@ pub struct Giving {
     reading: Option<(PageId, u64, u32)>,
     rest: bool,
     left_out: u64,
+    /// For a salvaged state: the acknowledgements that have yet to be given.
+    salvaged: Option<VecDeque<Consumed>>,
+}
+
+/// An acknowledgement that was read from a damaged journal.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Consumed {
+    queue: QueueId,
+    message: MessageId,
+    place: Option<PagePlace>,
+}
+
+impl Consumed {
+    /// The acknowledgement that this record is, if it is one and names its message.
+    pub fn of(record: &Record) -> Option<Self> {
+        let (queue, message, place) = match record {
+            Record::Acknowledge { queue, message } => (*queue, *message, None),
+            Record::PacketAcknowledged { flight, .. } => (flight.queue, flight.message, None),
+            Record::PageAcknowledge {
+                queue,
+                place,
+                message,
+            } => (*queue, *message, Some(*place)),
+            _ => return None,
+        };
+        (message.0 > 0).then_some(Self {
+            queue,
+            message,
+            place,
+        })
+    }
+
+    fn record(self) -> Record {
+        let Self {
+            queue,
+            message,
+            place,
+        } = self;
+        match place {
+            Some(place) => Record::PageAcknowledge {
+                queue,
+                place,
+                message,
+            },
+            None => Record::Acknowledge { queue, message },
+        }
+    }
 }
 
 /// What comes next.
@@ -85,6 +132,19 @@ impl Giving {
             reading: None,
             rest: true,
             left_out: 0,
+            salvaged: None,
+        }
+    }
+
+    /// The same for a state salvaged from a damaged journal. A message that such a state lacks may be lost rather than
+    /// consumed, so the other broker is told only of these acknowledgements.
+    #[must_use]
+    pub fn salvaged(self, consumed: impl Iterator<Item = Consumed>) -> Self {
+        let common = consumed.filter(|it| it.message.0 <= self.highest_id);
+        Self {
+            salvaged: Some(common.collect()),
+            branches: false,
+            ..self
         }
     }
 
@@ -108,6 +168,8 @@ impl Giving {
             }
             if let Some(queue) = self.queues.pop_front() {
                 self.speak_of(queue, state);
+            } else if let Some(consumed) = self.salvaged.as_mut().and_then(VecDeque::pop_front) {
+                return Step::Give(Item::Record(consumed.record()));
             } else if std::mem::take(&mut self.branches) {
                 return Step::Give(branches::still_waiting(state, self.highest_id));
             } else if let Some(id) = self.messages.pop_front() {
@@ -132,7 +194,7 @@ impl Giving {
         self.ready.extend(address.map(Item::Record));
         let record = Record::Queue(queue.record.clone());
         self.ready.push_back(Item::Record(record));
-        if id.0 > self.highest_id {
+        if id.0 > self.highest_id || self.salvaged.is_some() {
             return;
         }
         let common = |id: &MessageId| id.0 <= self.highest_id;

@@ -13,7 +13,7 @@ mod taking;
 
 use bytes::{Bytes, BytesMut};
 
-pub use giving::{Giving, Step};
+pub use giving::{Consumed, Giving, Step};
 pub use taking::{PARKED, Taken, Taking};
 
 use crate::id::{MessageId, PageId, PreparedId, QueueId};

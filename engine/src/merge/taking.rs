@@ -162,8 +162,54 @@ impl Engine {
             Item::Record(Record::Subscription(record)) => {
                 self.take_subscription(taking, record, turn);
             }
+            Item::Record(Record::Acknowledge { queue, message }) => {
+                taking.taken.consumed += self.take_off_one(queue, message, None, turn);
+            }
+            Item::Record(Record::PageAcknowledge {
+                queue,
+                place,
+                message,
+            }) => {
+                taking.taken.consumed += self.take_off_one(queue, message, Some(place), turn);
+            }
             Item::Record(_) => {}
         }
+    }
+
+    /// A message that both had was consumed there. Returns 1 if it was still waiting here.
+    fn take_off_one(
+        &mut self,
+        queue: QueueId,
+        message: MessageId,
+        place: Option<PagePlace>,
+        turn: &mut Turn<'_>,
+    ) -> u64 {
+        let entry = self
+            .state
+            .queues
+            .get(queue)
+            .and_then(|on| on.entry(message));
+        let in_memory = entry.map(|entry| entry.place);
+        let Some(place) = place.filter(|_| in_memory.is_none()) else {
+            if in_memory.is_none_or(|place| place == Place::Delivering) {
+                return 0;
+            }
+            self.remove(None, queue, &[message], Departure::Acknowledged, true, turn);
+            return 1;
+        };
+        let share = self
+            .state
+            .pages
+            .get(place.page)
+            .and_then(|page| page.share(queue));
+        if !share.is_some_and(|share| share.pending.contains(place.index)) {
+            return 0;
+        }
+        let mut unit = Unit::new();
+        self.acknowledge_in_page(queue, place, message, &mut unit, turn);
+        self.page_work.wanting.insert(queue);
+        self.commit(None, &unit, true, turn);
+        1
     }
 
     /// A message that only the other one has, for the queues it was still on there.
@@ -229,10 +275,12 @@ impl Engine {
         if taking.parks {
             return Some(self.parked(&record.name, turn));
         }
-        if let Some(queue) = self.state.queues.named(&record.name) {
+        let is_new = taking.is_new(id.0);
+        // By id first: a salvaged state may only have a stand-in for the queue's record.
+        let common = self.state.queues.get(id).filter(|_| !is_new);
+        if let Some(queue) = common.or_else(|| self.state.queues.named(&record.name)) {
             return Some(queue.id());
         }
-        let is_new = taking.is_new(id.0);
         if !is_new && record.routing == RoutingType::Multicast {
             return None;
         }

@@ -10,6 +10,11 @@ use crate::storage::record::PagePlace;
 use crate::storage::request::{PageRequest, Request};
 
 impl Engine {
+    /// A page in which an intact entry of an unknown form was read. The broker has to stop, or it would lose that message.
+    pub fn unknown_format(&mut self) -> Option<PageId> {
+        self.page_work.unknown_format.take()
+    }
+
     /// Messages of a page that cannot be read are given up: said once for each page, and the file is kept.
     pub(super) fn lose(
         &mut self,

@@ -50,6 +50,9 @@ pub(super) struct Look {
     pub wall: u64,
 }
 
+/// What [`Engine::look_through`] finds.
+type Looked = (Vec<Found>, Vec<u32>, u32, Option<u64>);
+
 impl Engine {
     /// Queues that may want something of their pages read it, as far as it is in memory, or ask the disk for it.
     /// Whether any of them has been given something.
@@ -327,7 +330,11 @@ impl Engine {
             wall: turn.now.wall,
         };
         let mut entries = Entries::new(page_id, offset, bytes, last);
-        let (found, mut missing, mut index, unseen) = self.look_through(look, &mut entries);
+        let Some((found, mut missing, mut index, unseen)) = self.look_through(look, &mut entries)
+        else {
+            self.page_work.unknown_format = Some(page_id);
+            return;
+        };
         if last {
             missing.extend(index..end);
             index = index.max(end);
@@ -351,12 +358,8 @@ impl Engine {
     }
 
     /// Decodes what a chunk has for a queue; which messages are missing in it, which one comes next, and where the first
-    /// one is that may not be seen yet.
-    fn look_through(
-        &self,
-        look: Look,
-        entries: &mut Entries<'_>,
-    ) -> (Vec<Found>, Vec<u32>, u32, Option<u64>) {
+    /// one is that may not be seen yet. `None`: an entry is intact but of an unknown form, and must not be given up.
+    fn look_through(&self, look: Look, entries: &mut Entries<'_>) -> Option<Looked> {
         let (mut found, mut missing, mut next) = (Vec::new(), Vec::new(), look.from.index);
         let mut unseen = None;
         let page = self.state.pages.get(look.from.page);
@@ -377,16 +380,13 @@ impl Engine {
             if !pending || !self.is_worth_a_copy(look, &entry, &mut addresses) {
                 continue;
             }
-            match entry.decode(&mut addresses) {
-                Some(record) => found.push(Found {
-                    index: entry.index,
-                    offset: Some(entry.offset),
-                    record,
-                }),
-                None => missing.push(entry.index),
-            }
+            found.push(Found {
+                index: entry.index,
+                offset: Some(entry.offset),
+                record: entry.decode(&mut addresses)?,
+            });
         }
-        (found, missing, next, unseen)
+        Some((found, missing, next, unseen))
     }
 
     /// The read under way for the queue has ended; where it was meant to begin.

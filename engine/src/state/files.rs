@@ -20,6 +20,16 @@ impl State {
         }
     }
 
+    /// The size of a page's file, once that is final.
+    pub fn file_size(&self, file: File) -> Option<u64> {
+        let File::Page(id) = file else { return None };
+        let page = self
+            .pages
+            .get(id)
+            .filter(|page| page.stage == Stage::Sealed);
+        page.map(|page| page.written)
+    }
+
     /// All files that it needs.
     pub fn files(&self) -> BTreeSet<File> {
         let pages = self.pages.iter().map(|(id, _)| File::Page(id));

@@ -4,7 +4,9 @@
 use bytes::Bytes;
 
 use super::record::Record;
-use super::request::{LargeRequest, PageRequest, Request};
+use super::request::{
+    Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
+};
 use crate::id::{LargeId, PageId};
 use crate::message::Message;
 
@@ -18,6 +20,46 @@ pub enum File {
 }
 
 impl File {
+    /// Its name in the paging or large-messages directory.
+    pub fn name(self) -> String {
+        match self {
+            Self::Page(page) => format!("hind-page-{}.hpg", page.0),
+            Self::Body(body) => format!("hind-large-{}.hlm", body.0),
+        }
+    }
+
+    /// Overwrite a damaged part with these bytes.
+    pub fn patch(self, offset: u64, bytes: Bytes) -> Request {
+        match self {
+            Self::Page(page) => Request::Page(PageRequest::Patch {
+                page,
+                offset,
+                bytes,
+            }),
+            Self::Body(body) => Request::Large(LargeRequest::Patch {
+                body,
+                offset,
+                bytes,
+            }),
+        }
+    }
+
+    /// The disk's answer to a [`read`](Self::read) that found these bytes.
+    pub fn was_read(self, offset: u64, bytes: Bytes) -> Completion {
+        match self {
+            Self::Page(page) => Completion::Page(PageCompletion::Read {
+                page,
+                offset,
+                bytes,
+            }),
+            Self::Body(body) => Completion::Large(LargeCompletion::Read {
+                body,
+                offset,
+                bytes,
+            }),
+        }
+    }
+
     /// Write this to its end, which is at `offset`; at 0 the file is created.
     pub fn append(self, offset: u64, bytes: Bytes) -> Request {
         match self {

@@ -58,6 +58,12 @@ impl Chunks {
     }
 }
 
+/// Whether these bytes of a file are the chunk of that number, for a reader that does not know the body's size.
+pub(super) fn chunk_is_intact(body: LargeId, number: u64, chunk: &[u8]) -> bool {
+    let parts = chunk.split_last_chunk::<CHECKSUM>();
+    parts.is_some_and(|(held, written)| checksum(body, number, held).to_le_bytes() == *written)
+}
+
 /// CRC-32C over the number of the body, the number of the chunk and what it holds, so that a chunk in the wrong place is
 /// as bad as a changed one.
 fn checksum(body: LargeId, number: u64, held: &[u8]) -> u32 {

@@ -8,14 +8,15 @@ pub mod large_message;
 pub mod layout;
 mod level;
 pub mod page;
+pub mod part;
 mod pieces;
 pub mod record;
 pub mod request;
 mod settings;
 
 pub use journal::{
-    Content, Damage, Footprint, Foreign, LateTail, Liveness, Recovered, Replay, Scarcity, Storage,
-    Stretch, Visitor,
+    Content, Damage, Footprint, Foreign, LateTail, Liveness, Manifest, ManifestError, PeerSynced,
+    Recovered, Replay, Salvage, Salvaged, Scarcity, SegmentCheck, Storage, Stretch, Visitor,
 };
 pub use level::Level;
 pub use settings::JournalSettings;

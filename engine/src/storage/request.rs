@@ -31,10 +31,25 @@ pub enum Request {
     WriteState(Bytes),
     /// Read `node.state`. Answered by [`Completion::State`].
     ReadState,
+    /// Write these bytes at the start of `journal.manifest`, in place, and sync them. The file is created if need be, and
+    /// never shortened. No answer.
+    WriteManifest(Bytes),
+    /// Read `journal.manifest`. Answered by [`Completion::Manifest`].
+    ReadManifest,
     /// Which segments exist? Answered by [`Completion::Segments`], ascending.
     ListSegments,
-    /// Read a whole segment. Answered by [`Completion::Segment`].
+    /// Read a whole segment; a missing file reads as an empty one. Answered by [`Completion::Segment`].
     ReadSegment(Segment),
+    /// Read a part of a segment for the scrub, from the device if possible. Answered by [`Completion::Part`]; a failure
+    /// stops nothing.
+    ReadPart {
+        /// Which segment.
+        segment: Segment,
+        /// From which byte on.
+        offset: u64,
+        /// How many bytes; fewer come at the end of the file.
+        length: u32,
+    },
     /// Sync every segment that exists, and the directory (after a crash, what was read may not be on disk yet).
     /// Answered by [`Completion::Synced`].
     SyncAll,
@@ -50,6 +65,12 @@ pub enum Request {
     /// Copy exactly these segments into a new `oldreplica.N`, as [`Request::SetAside`] does. A failure stops nothing.
     /// Answered by [`Completion::CopiedAside`].
     CopyAside(Vec<Segment>),
+    /// As [`Request::SetAside`], for all segments, `node.state`, the pages and the large bodies. The copies may be hard
+    /// links, so the next request that changes a segment must be a [`Request::Cut`] of the whole journal.
+    SetAsideAll {
+        /// The directory's name without its number.
+        directory: String,
+    },
     /// Delete a directory that was set aside. Answered by [`Completion::Dropped`], also if it was not there.
     DropAside(String),
     /// The log ends here, for good: the segment's file is cut off at this byte, or deleted if that is its first, and all
@@ -95,6 +116,15 @@ pub enum PageRequest {
         /// How many bytes; fewer come at the end of the file.
         length: u32,
     },
+    /// Overwrite a damaged part with the peer's copy of it, and sync. A missing file is created. No answer.
+    Patch {
+        /// Which page.
+        page: PageId,
+        /// From which byte on.
+        offset: u64,
+        /// The intact bytes.
+        bytes: Bytes,
+    },
     /// Nothing of the page is needed any more: delete the file, unless it was set aside. No answer.
     Delete(PageId),
     /// The file is damaged: keep it for the operator under another name; reads still find it. Answered by
@@ -127,6 +157,15 @@ pub enum LargeRequest {
         offset: u64,
         /// How many bytes; fewer come at the end of the file.
         length: u32,
+    },
+    /// As [`PageRequest::Patch`].
+    Patch {
+        /// Which body.
+        body: LargeId,
+        /// From which byte on.
+        offset: u64,
+        /// The intact bytes.
+        bytes: Bytes,
     },
     /// Nobody needs the body any more (or its upload was abandoned): delete the file, if there is one that was not set
     /// aside. No answer.
@@ -198,6 +237,10 @@ pub enum Completion {
     StateWritten,
     /// The content of `node.state`; `None` if there is none.
     State(Option<Bytes>),
+    /// The content of `journal.manifest`; `None` if there is none.
+    Manifest(Option<Bytes>),
+    /// A part of a segment's file, or why it cannot be read.
+    Part(Segment, Result<Bytes, String>),
     /// The segments that exist, ascending.
     Segments(Vec<Segment>),
     /// The whole content of a segment's file.

@@ -9,7 +9,8 @@ use hind_engine::storage::request::{Completion, PageCompletion, PageRequest, Req
 pub fn answer(request: Request) -> Option<Completion> {
     Some(match request {
         Request::Batch(batch) => Completion::Stored(batch.end),
-        Request::Release(_) => return None,
+        Request::Release(_) | Request::WriteManifest(_) | Request::ReadPart { .. } => return None,
+        Request::ReadManifest => Completion::Manifest(None),
         Request::WriteState(_) => Completion::StateWritten,
         Request::ReadState => Completion::State(None),
         Request::ListSegments => Completion::Segments(Vec::new()),
@@ -22,6 +23,7 @@ pub fn answer(request: Request) -> Option<Completion> {
         Request::Page(_)
         | Request::SetAside { .. }
         | Request::CopyAside(_)
+        | Request::SetAsideAll { .. }
         | Request::DropAside(_)
         | Request::Cut { .. } => {
             unreachable!("nothing pages, and nobody follows: {request:?}")

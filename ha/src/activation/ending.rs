@@ -42,7 +42,8 @@ impl Node {
                     self.farewell(now, effects);
                 }
             }
-            Stage::Standing => self.mark_clean(effects),
+            // The data of a damaged broker stays as it is.
+            Stage::Standing if self.startup.salvaged.is_none() => self.mark_clean(effects),
             _ => self.end(true, effects),
         }
     }

@@ -10,6 +10,7 @@ use hind_engine::storage::{Content, Replay};
 use super::stage::Stage;
 use crate::effect::Effects;
 use crate::identity::{BrokerId, NodeId, NodeState};
+use crate::integrity::Startup;
 use crate::node::Node;
 
 impl Node {
@@ -17,42 +18,49 @@ impl Node {
         if !matches!(self.activation, Stage::ReadingState) {
             return;
         }
-        match state.map(|bytes| NodeState::decode(&bytes)) {
-            None => self.identity = Some(self.first_identity(effects)),
-            Some(Ok(state)) => {
-                self.identity = Some(state);
-                self.identified(effects);
-            }
-            Some(Err(error)) => {
-                effects.notices.push(Notice::Damaged(error.to_string()));
-                self.end(false, effects);
-                return;
-            }
-        }
+        self.startup.state = state;
         self.activation = Stage::Listing;
-        effects.disk.push(Request::ListSegments);
+        effects
+            .disk
+            .extend([Request::ReadManifest, Request::ListSegments]);
     }
 
-    pub(crate) fn first_identity(&self, effects: &mut Effects) -> NodeState {
+    /// Sixteen random bytes for each of a broker id and a node id. `salt` tells apart the ids of one run.
+    pub(crate) fn random_ids(&self, salt: u64) -> (BrokerId, NodeId) {
         let high = u64::try_from(self.seed.0 >> 64).expect("shifted to 64 bits");
-        let mut random = Random::new(high);
+        let mut random = Random::new(high ^ salt);
         let mut id =
             || (u128::from(random.number()) << 64 | u128::from(random.number())).to_be_bytes();
-        let (broker, node) = (BrokerId(id()), NodeId(id()));
-        let pair = self.settings.pair.as_ref();
-        if pair.is_some_and(|pair| !pair.primary) {
-            return NodeState::first_standby(broker);
+        (BrokerId(id()), NodeId(id()))
+    }
+
+    /// The identity of a broker without `node.state`. In a pair it has no node id until it has asked its peer.
+    pub(crate) fn first_identity(&self) -> NodeState {
+        let (broker, node) = self.random_ids(0);
+        match &self.settings.pair {
+            Some(pair) => match pair.coordination {
+                Some(shared) => NodeState::first(broker, shared),
+                None if pair.primary && !self.settings.journal.persistence => {
+                    NodeState::first(broker, node)
+                }
+                None => NodeState::first_standby(broker),
+            },
+            None => NodeState::first(broker, node),
         }
-        let shared = pair.and_then(|pair| pair.coordination);
-        let state = NodeState::first(broker, shared.unwrap_or(node));
-        effects.notices.push(Notice::Identified {
-            node_id: state.node_id.to_string(),
+    }
+
+    /// Takes this identity for the run.
+    pub(crate) fn assume(&mut self, state: NodeState, effects: &mut Effects) {
+        let bytes = self.seed.0.to_le_bytes();
+        self.identity = Some(NodeState {
+            run: crc32c::crc32c(&bytes),
+            ..state
         });
-        state
+        self.identified(effects);
     }
 
     pub(crate) fn identified(&self, effects: &mut Effects) {
-        if let Some(identity) = &self.identity {
+        if let Some(identity) = self.identity.as_ref().filter(|it| !it.is_new()) {
             effects.notices.push(Notice::Identified {
                 node_id: identity.node_id.to_string(),
             });
@@ -62,6 +70,16 @@ impl Node {
     pub(crate) fn listed(&mut self, segments: Vec<Segment>, effects: &mut Effects) {
         if !matches!(self.activation, Stage::Listing) {
             return;
+        }
+        self.startup.segments.clone_from(&segments);
+        let state = match self.choose_state(effects) {
+            Ok(state) => state,
+            Err(why) => return self.refuse(why, effects),
+        };
+        self.startup.lacks_state = state.is_none();
+        self.assume(state.unwrap_or_else(|| self.first_identity()), effects);
+        if let Err(damage) = self.checkpoint.written.check_files(&segments) {
+            return self.found_damage(&damage, effects);
         }
         let total = segments.len() as u64;
         let replay = Box::new(Replay::new(segments));
@@ -78,6 +96,11 @@ impl Node {
     }
 
     pub(crate) fn replay(&mut self, segment: Segment, content: Content, effects: &mut Effects) {
+        if matches!(self.activation, Stage::Salvaging(_))
+            && let Stage::Salvaging(salvage) = std::mem::take(&mut self.activation)
+        {
+            return self.salvage_on(salvage, Some((segment, &content)), effects);
+        }
         let Stage::Replaying {
             replay,
             total,
@@ -87,13 +110,22 @@ impl Node {
             return;
         };
         let engine = &mut self.engine;
-        let outcome = replay.segment(segment, content, &mut |live, _, record| {
+        let mut rebuilt = self.identity.as_mut().filter(|_| self.startup.lacks_state);
+        let length = self.checkpoint.written.check_length(segment, content.len());
+        let outcome = replay.segment(segment, content, &mut |live, position, record| {
+            if let Some(state) = &mut rebuilt {
+                Startup::note_epoch(
+                    &mut state.history,
+                    position,
+                    &record,
+                    engine.state().highest_id(),
+                );
+                state.epoch = state.history.last().map_or(0, |entry| entry.branch.epoch);
+            }
             engine.replay(&record, live)
         });
-        if let Err(damage) = outcome {
-            effects.notices.push(Notice::Damaged(damage.to_string()));
-            self.end(false, effects);
-            return;
+        if let Err(damage) = outcome.and(length) {
+            return self.found_damage(&damage, effects);
         }
         *read += 1;
         effects.notices.push(Notice::Recovering {
@@ -110,7 +142,9 @@ impl Node {
         let Stage::Replaying { replay, .. } = std::mem::take(&mut self.activation) else {
             return;
         };
-        match replay.finish(&mut self.storage) {
+        let manifest = self.checkpoint.written;
+        let recovered = replay.finish(&mut self.storage);
+        match recovered.and_then(|it| manifest.check_end(it.last).map(|()| it)) {
             Ok(recovered) => {
                 effects.notices.push(Notice::Recovered {
                     messages: self.engine.state().logged_messages() as u64,
@@ -118,13 +152,10 @@ impl Node {
                     torn: recovered.torn_bytes,
                 });
                 self.copy_late_tails(recovered.late, effects);
-                self.activation = Stage::Syncing;
-                effects.disk.push(Request::SyncAll);
+                self.storage.hear_peer_synced(manifest.peer_synced);
+                self.check_files(effects);
             }
-            Err(damage) => {
-                effects.notices.push(Notice::Damaged(damage.to_string()));
-                self.end(false, effects);
-            }
+            Err(damage) => self.found_damage(&damage, effects),
         }
     }
 }

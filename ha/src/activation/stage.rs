@@ -9,7 +9,10 @@
 //!                                                                   Serving ─ the other one serves ─▶ Parting ┘
 //! ```
 
-use hind_engine::storage::{Branch, Replay};
+use std::collections::BTreeSet;
+
+use hind_engine::storage::file::File;
+use hind_engine::storage::{Branch, Replay, Salvage};
 
 use crate::replication::Tail;
 
@@ -23,7 +26,7 @@ pub enum Stage {
     AwaitingLock,
     /// The content of `node.state`.
     ReadingState,
-    /// The list of segments.
+    /// The manifest, and then the list of segments.
     Listing,
     /// The next segment's content, until all are read.
     Replaying {
@@ -33,6 +36,15 @@ pub enum Stage {
         total: u64,
         /// How many were read.
         read: u64,
+    },
+    /// The next segment of a damaged journal, until all are read.
+    Salvaging(Box<Salvage>),
+    /// The lists of pages and of large bodies.
+    CheckingFiles {
+        /// The files that the journal refers to and that no list has named yet.
+        missing: BTreeSet<File>,
+        /// How many lists have come.
+        lists: u8,
     },
     /// Everything recovered to be on the disk for certain.
     Syncing,

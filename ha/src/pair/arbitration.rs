@@ -14,6 +14,7 @@ use super::order::{Order, Turning, View};
 use super::{Active, Pair, Progress, Role, Then, say};
 use crate::arbiter::{Answer, Question, Register};
 use crate::identity::{BrokerId, Mark};
+use crate::integrity::Integrity;
 use crate::peer::{Message, Rank, Said};
 
 /// The pause after a question that was not answered.
@@ -67,6 +68,8 @@ pub(super) struct Arbitration {
     resigned: Option<u64>,
     /// That this one has to wait has been said.
     told: bool,
+    /// That this one claims in place of a peer that has lost its data has been said.
+    stands_in: bool,
 }
 
 impl Arbitration {
@@ -389,7 +392,13 @@ impl Pair {
                 (is_sole || self.outranks_other(view), is_sole)
             }
         };
-        if !may && !self.arbitration.forced {
+        let known = self.arbitration.known.as_ref();
+        let stands_in = !may && self.stands_in(known.map_or(&[], |it| &it.in_sync), view);
+        if stands_in && !std::mem::replace(&mut self.arbitration.stands_in, true) {
+            view.orders
+                .push(Order::Tell(Turning::Integrity(Integrity::PeerLostData)));
+        }
+        if !may && !stands_in && !self.arbitration.forced {
             self.role = Role::Idle;
             self.arbitration.again_at = now.after(LOOK);
             self.waits(view);
@@ -414,7 +423,7 @@ impl Pair {
     /// make it the last one.
     fn served_last(&self, view: &View<'_>) -> bool {
         let last = view.state.history.last();
-        last.is_some_and(|entry| entry.branch.holder == view.state.broker_id.holder())
+        last.is_some_and(|entry| view.state.broker_id.has_entered(entry.branch))
     }
 
     /// Both look for the active one, and the other one holds no more than this one.

@@ -11,14 +11,26 @@ use crate::peer::{Hello, LinkId, Loss, Message, PeerRequest, Said};
 impl Pair {
     /// The other side has said who it is, or that it does something else now.
     pub(super) fn introduced(&mut self, link: LinkId, hello: Hello, view: &mut View<'_>) {
+        if self.yield_to_replacement(link, &hello, view) {
+            return;
+        }
         if let Err(why) = self.is_other_half(&hello, view) {
             self.turn_away(link, why, view);
+            return;
+        }
+        if self.awaits_recognition(link, &hello, view) {
+            if let Some(peer) = self.links.get_mut(&link) {
+                peer.unrecognized = Some(hello);
+            }
             return;
         }
         let broker = hello.broker;
         self.announced.met(&hello.address);
         // Written with the next change: a broker that comes up cut off can tell its clients where else to go.
-        view.state.peer = Some(Arc::clone(&hello.address));
+        // Between two idle brokers it stays what it was: it shows who the former peer is.
+        if view.state.peer.is_none() || self.serves() || hello.role == Said::Active {
+            view.state.peer = Some(Arc::clone(&hello.address));
+        }
         let before = self.partner.filter(|before| *before != link);
         if let Some(peer) = self.links.get_mut(&link) {
             peer.hello = Some(hello);
@@ -32,7 +44,11 @@ impl Pair {
             view.orders.push(Order::Peer(PeerRequest::HangUp(before)));
             self.lost(before, Loss::Broken, view);
         }
-        self.partner = Some(link);
+        if self.partner.replace(link).is_none()
+            && let Some(hello) = self.partner_hello()
+        {
+            self.recognize(link, hello, view);
+        }
         self.meet(view);
     }
 
@@ -44,6 +60,10 @@ impl Pair {
         }
         view.orders.push(Order::Peer(PeerRequest::HangUp(link)));
         self.lost(link, Loss::Closed, view);
+    }
+
+    pub(super) fn partner_hello(&self) -> Option<&Hello> {
+        self.links.get(&self.partner?)?.hello.as_ref()
     }
 
     pub(super) fn broker_at(&self, link: LinkId) -> Option<BrokerId> {
@@ -69,7 +89,7 @@ impl Pair {
             Some(node) if node != view.state.node_id && !view.is_blank() => {
                 Err("it speaks for another node id")
             }
-            _ => Ok(()),
+            _ => self.check_without_node_id(hello, view),
         }
     }
 
@@ -99,6 +119,8 @@ impl Pair {
                 if view.state.mark == Mark::In && !self.is_arbitrated() {
                     let rank = self.rank(view);
                     say(link, Message::Ask(rank), view);
+                } else if !self.is_arbitrated() {
+                    self.claim_if_both_out(view);
                 }
             }
             (Role::Active(_) | Role::Frozen { .. }, Said::Active) => self.met_active(view),

@@ -20,10 +20,13 @@
 mod active;
 mod arbitration;
 mod beats;
+mod data_loss;
 mod electorate;
+mod inquiry;
 mod isolation;
 mod lease;
 mod level;
+mod lifecycle;
 mod meeting;
 mod network_check;
 mod order;
@@ -35,16 +38,17 @@ mod topology;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use hind_engine::storage::{Branch, Level, Position};
+use hind_engine::storage::{Branch, Level, PeerSynced, Position};
 use hind_engine::time::Instant;
 
-use crate::identity::{Electorate, Mark};
+use crate::identity::Electorate;
 use crate::peer::{Hello, LinkId, Loss, Message, PeerEvent, PeerRequest};
 use crate::policy::IsolationPolicy;
 pub use active::{Active, Progress};
 use arbitration::Arbitration;
 use beats::Beats;
 pub use beats::{GRANTED, HELD};
+use data_loss::Damage;
 use electorate::Proposal;
 use network_check::Check;
 pub use network_check::CheckEvent;
@@ -78,6 +82,9 @@ struct Peer {
     level: Level,
     /// It has sent [`Message::ChecksNetwork`].
     offers_check: bool,
+    /// A `Hello` that waits for [`Message::Recognized`], and whether that has come.
+    unrecognized: Option<Hello>,
+    has_recognized: bool,
 }
 
 /// One half of a pair.
@@ -125,6 +132,10 @@ pub struct Pair {
     check: Option<Check>,
     /// This replica is counted in, and has yet to send [`Message::Counted`].
     owes_counted: bool,
+    /// Until when a starting broker waits for its peer before it decides alone.
+    inquires_until: Option<Instant>,
+    damage: Option<Damage>,
+    peer_synced: PeerSynced,
 }
 
 impl Pair {
@@ -153,6 +164,9 @@ impl Pair {
             offers_check: false,
             check: None,
             owes_counted: false,
+            inquires_until: None,
+            damage: None,
+            peer_synced: PeerSynced::default(),
         }
     }
 
@@ -179,6 +193,11 @@ impl Pair {
         self.partner
     }
 
+    /// Whether messages of this link wait for a write of `node.state`; its `Hello` may be among them.
+    pub fn holds_back(&self, link: LinkId) -> bool {
+        self.held.iter().any(|(from, _)| *from == link)
+    }
+
     /// Another broker serves, as sure as an answer to what was asked at this moment.
     pub fn served_elsewhere(&self) -> Option<Instant> {
         let follows = matches!(self.role, Role::Replica { .. } | Role::Merging { .. });
@@ -201,6 +220,7 @@ impl Pair {
         beats
             .chain(probe)
             .chain(own.and_then(|at| self.after_check(at)))
+            .chain(self.inquires_until.filter(|_| self.writing.is_none()))
             .chain(self.serves_until())
             .chain(self.consult_at())
             .chain(self.leaves_at())
@@ -216,6 +236,7 @@ impl Pair {
         match event {
             PeerEvent::Opened => self.opened(link, view),
             PeerEvent::Lost(loss) => self.lost(link, loss, view),
+            PeerEvent::Probed { refused } if self.inquiry_probed(link, refused, view.now) => {}
             PeerEvent::Probed { refused } => self.probed(link, refused, view),
             PeerEvent::NetworkChecked { passed } => self.checked(link, passed, view),
             PeerEvent::Said(Message::ChecksNetwork) => self.check_offered(link),
@@ -254,6 +275,7 @@ impl Pair {
     fn go_on(&mut self, view: &mut View<'_>) {
         self.settle_check(view);
         self.confirm_counted(view);
+        self.end_inquiry_if_due(view);
         self.reform_if_due(view);
         if self.is_arbitrated() {
             self.mute_if_over(view);
@@ -297,84 +319,6 @@ impl Pair {
         self.go_on(view);
     }
 
-    /// The log has been recovered and everything in it is synced.
-    pub fn recovered(&mut self, view: &mut View<'_>) {
-        if !matches!(self.role, Role::Starting) {
-            return;
-        }
-        self.role = Role::Idle;
-        self.announced.remember(view.state.peer.as_ref());
-        self.obey(view);
-        if self.is_arbitrated() {
-            return self.appeal(view);
-        }
-        if view.state.mark == Mark::Sole {
-            if self.surpassed_by(view).is_some() {
-                return self.give_way(view);
-            }
-            let seen = view.state.epoch;
-            self.claim(seen, view);
-            return;
-        }
-        view.orders.push(Order::Tell(Turning::StandsBy));
-        if view.state.mark == Mark::In || self.settings.primary {
-            let epoch = view.state.epoch;
-            view.orders
-                .push(Order::Tell(Turning::WaitsForPeer { epoch }));
-        }
-        self.introduce(view);
-        self.meet(view);
-    }
-
-    /// An operator wants this broker to stop in order.
-    pub fn stop(&mut self, view: &mut View<'_>) {
-        self.stopping = true;
-        if self.is_mute() {
-            // Whatever waits for a lease is not answered any more.
-            view.orders.push(Order::Cease);
-            return self.end(view);
-        }
-        match &self.role {
-            Role::Active(active) if active.progress == Progress::In => {
-                self.freeze(Farewell::Stop, view);
-            }
-            // It would have to ask its peer when it comes up again: it goes on alone first, which takes no long time.
-            Role::Active(active) if active.may_be_in => {}
-            Role::HandedOver(_) => self.role = Role::HandedOver(Farewell::Stop),
-            Role::Frozen { active, .. } => {
-                self.role = Role::Frozen {
-                    active: *active,
-                    then: Farewell::Stop,
-                }
-            }
-            Role::Replica { .. } | Role::Joining { .. } => {
-                if let Some(link) = self.partner {
-                    say(link, Message::Leave, view);
-                }
-                self.end(view);
-            }
-            _ => self.end(view),
-        }
-    }
-
-    /// S8: an operator says that the other one is dead, or that what it holds may wait.
-    pub fn force(&mut self, view: &mut View<'_>) {
-        let alone = matches!(self.role, Role::Idle | Role::Probing { .. });
-        if !alone || self.writing.is_some() {
-            view.orders.push(Order::Tell(Turning::NotForced));
-            return;
-        }
-        if self.is_arbitrated() {
-            return self.force_claim(view);
-        }
-        let epoch = view.state.epoch;
-        self.claim(epoch, view);
-        if let Some(entry) = view.state.history.last_mut() {
-            entry.forced = true;
-        }
-        view.orders.push(Order::Tell(Turning::Forced { epoch }));
-    }
-
     /// Another one serves, or may.
     fn begin_anew(&mut self, view: &mut View<'_>) {
         if self.stopping {
@@ -399,6 +343,8 @@ impl Pair {
                 hello: None,
                 level: Level::FIRST,
                 offers_check: false,
+                unrecognized: None,
+                has_recognized: false,
             },
         );
         say(link, Message::Level(Level::HIGHEST), view);
@@ -433,14 +379,10 @@ impl Pair {
     }
 
     fn said(&mut self, link: LinkId, message: Message, view: &mut View<'_>) {
-        if let Message::Hello(hello) = message {
-            self.introduced(link, hello, view);
-            return;
-        }
-        if self.partner != Some(link) {
-            return;
-        }
         match message {
+            Message::Hello(hello) => self.introduced(link, hello, view),
+            Message::Recognized => self.recognized(link, view),
+            _ if self.partner != Some(link) => {}
             Message::Join { from } => self.joined(from, view),
             Message::JoinAt { first } => self.join_at(first, view),
             Message::CountedIn { epoch } => self.counted_in(epoch, view),
@@ -452,7 +394,6 @@ impl Pair {
             Message::Consent { epoch } => self.consented(epoch, view),
             Message::Level(_)
             | Message::ChecksNetwork
-            | Message::Hello(_)
             | Message::Records(_)
             | Message::Durable(_)
             | Message::File(..)

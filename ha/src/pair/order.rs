@@ -9,6 +9,7 @@ use hind_engine::time::Instant;
 
 use crate::arbiter::Question;
 use crate::identity::{Mark, NodeState, TailState};
+use crate::integrity::Integrity;
 use crate::peer::PeerRequest;
 
 /// What a turn of the machine sees and may change.
@@ -58,7 +59,7 @@ pub enum Order {
         /// What becomes of the rest.
         tail: TailState,
     },
-    /// Forget the whole log: the other one has all of it and more. Start again.
+    /// Set the whole log aside, because the other one has all of it and more. Start again.
     Clear,
     /// Send the log from behind this position, and then everything that comes.
     Feed(Position),
@@ -96,6 +97,8 @@ pub enum Turning {
     Follows,
     /// The replica holds everything (AMQ221024), and may take over.
     InSync,
+    /// Data is damaged, lost or repaired.
+    Integrity(Integrity),
     /// The pair works at this format level, the highest that both brokers support.
     Level(Level),
     /// An event of failover by network check.

@@ -7,6 +7,7 @@ use hind_engine::storage::{Branch, Position};
 use super::order::{Order, Turning, View};
 use super::{Active, Pair, Peer, Role, Then, say};
 use crate::identity::{HistoryEntry, Mark, Promise, TailState, common_end};
+use crate::integrity::Integrity;
 use crate::peer::{Hello, LinkId, Loss, Message, Rank};
 use crate::policy::MergePolicy;
 
@@ -29,7 +30,7 @@ impl Pair {
                 | Role::Probing { .. }
                 | Role::Petitioning
                 | Role::Claiming
-        )
+        ) || self.inquires_until.is_some()
     }
 
     /// Takes a new epoch above `seen` for this broker alone; it serves when that is durable.
@@ -60,10 +61,10 @@ impl Pair {
         let Some(node) = active.node.filter(|_| may) else {
             return;
         };
-        let mine = (&view.state.history[..], view.end);
-        let common = common_end(mine, (&active.history, active.end));
-        if common < view.end {
-            self.give_up_behind(common, active, view);
+        let end = self.damage.map_or(view.end, |damage| damage.end);
+        let common = common_end((&view.state.history, end), (&active.history, active.end));
+        if common < end || self.damage.is_some() {
+            self.give_up_behind((common, end), active, view);
             return;
         }
         view.state.node_id = node;
@@ -74,40 +75,72 @@ impl Pair {
         self.write(Then::Join { from }, view);
     }
 
-    /// M1, M2: what this log has behind the common part is no part of the pair's any more. Where the active one was needed
-    /// for every acknowledgement nobody was told that it was accepted.
-    fn give_up_behind(&mut self, common: Position, active: &Hello, view: &mut View<'_>) {
-        let branch = view.state.history.last();
-        let was_needed = branch.is_none_or(|entry| entry.in_sync.contains(&active.broker));
-        if self.settings.merge != MergePolicy::Discard && !was_needed {
-            self.role = Role::Merging { after: common };
-            let after = common;
-            view.orders.push(Order::Tell(Turning::Merges { after }));
-            let tail = tail_behind(common, &view.state.history, &active.history);
-            view.orders.push(Order::Merge(tail));
-            return;
+    /// M1, M2: the records after `common` are not in the active broker's log. They are merged, unless they were never
+    /// acknowledged: every acknowledgement needed the active broker's disk, and that has lost nothing.
+    fn give_up_behind(
+        &mut self,
+        (common, end): (Position, Position),
+        active: &Hello,
+        view: &mut View<'_>,
+    ) {
+        let last = view.state.history.last();
+        let has_lost = common < end && self.has_lost_records(active, common, view);
+        if has_lost {
+            view.orders
+                .push(Order::Tell(Turning::Integrity(Integrity::PeerLostRecords)));
         }
-        let tail = match was_needed {
-            true => TailState::Parked,
-            false => TailState::Cut,
-        };
-        self.cut(common, tail, view);
+        if !has_lost && last.is_some_and(|entry| entry.in_sync.contains(&active.broker)) {
+            let tail = self.damage.map_or(TailState::Parked, |_| TailState::Merged);
+            return self.cut(common, tail, view);
+        }
+        // Without a history or a former peer, nothing shows that this data belongs to the active broker's node.
+        let is_unrelated = last.is_none() || common == Position(0) && self.lacks_origin(view);
+        if common < end && (is_unrelated || self.settings.merge == MergePolicy::Discard) {
+            return self.cut(common, TailState::Cut, view);
+        }
+        self.role = Role::Merging { after: common };
+        if common >= end {
+            return self.end_merge(0, view);
+        }
+        view.orders
+            .push(Order::Tell(Turning::Merges { after: common }));
+        let tail = tail_behind(common, &view.state.history, &active.history);
+        view.orders.push(Order::Merge(tail));
+    }
+
+    /// Whether the history was rebuilt from the journal, because `node.state` was lost.
+    fn lacks_origin(&self, view: &View<'_>) -> bool {
+        let me = view.state.broker_id;
+        view.state.is_new()
+            && !view
+                .state
+                .history
+                .iter()
+                .any(|entry| entry.in_sync.contains(&me))
     }
 
     fn cut(&mut self, after: Position, tail: TailState, view: &mut View<'_>) {
         self.role = Role::Starting;
+        let after = self.damage.map_or(after, |_| Position(0));
         view.orders.push(Order::Cut { after, tail });
+    }
+
+    fn end_merge(&mut self, left_out: u64, view: &mut View<'_>) {
+        if let Role::Merging { after } = self.role {
+            let is_incomplete = self.damage.is_some_and(|damage| damage.lost_up_to > after);
+            let tail = match left_out > 0 || is_incomplete {
+                true => TailState::Cut,
+                false => TailState::Merged,
+            };
+            self.cut(after, tail, view);
+        }
     }
 
     /// The active one has everything for good that only this one had, but for so many things.
     pub fn merged(&mut self, left_out: u64, view: &mut View<'_>) {
-        if let Role::Merging { after } = self.role {
+        if matches!(self.role, Role::Merging { .. }) {
             view.orders.push(Order::Tell(Turning::Merged { left_out }));
-            let tail = match left_out {
-                0 => TailState::Merged,
-                _ => TailState::Cut,
-            };
-            self.cut(after, tail, view);
+            self.end_merge(left_out, view);
         }
     }
 
@@ -142,6 +175,15 @@ impl Pair {
                 // It may have gone on alone after this one had begun to follow it, and others may vote by now.
                 view.state.history.clone_from(&active.history);
                 view.state.electorate.clone_from(&active.electorate);
+            }
+            let me = view.state.broker_id;
+            if let Some(entry) = view
+                .state
+                .history
+                .last_mut()
+                .filter(|it| !it.in_sync.contains(&me))
+            {
+                entry.in_sync.push(me);
             }
             self.write(Then::Counted, view);
         }
@@ -184,7 +226,9 @@ impl Pair {
             return;
         }
         let epoch = view.state.epoch.max(theirs.epoch) + 1;
-        view.state.mark = self.mark_after_serving();
+        if view.state.mark != Mark::Out {
+            view.state.mark = self.mark_after_serving();
+        }
         view.state.epoch = epoch;
         view.state.promise = Some(Promise {
             epoch,

@@ -166,6 +166,7 @@ mod kind {
     pub const KNOWN: u8 = 19;
     pub const STEP_OUT: u8 = 20;
     pub const CHECKS_NETWORK: u8 = 30;
+    pub const RECOGNIZED: u8 = 21;
 }
 
 /// Appends a message to what is to be sent: records and parts of files are shared, not copied.
@@ -203,6 +204,7 @@ pub fn encode(message: &Message, out: &mut Vec<Bytes>) {
             frame.u8(u8::from(*lease));
         }
         Message::ChecksNetwork => frame.u8(kind::CHECKS_NETWORK),
+        Message::Recognized => frame.u8(kind::RECOGNIZED),
         Message::Leave => frame.u8(kind::LEAVE),
         Message::HandOver { epoch } => number(kind::HAND_OVER, *epoch, &mut frame),
         Message::Ask(rank) => {
@@ -303,6 +305,7 @@ fn message(mut from: Reader<'_>) -> Option<Message> {
             lease: from.bits(1)? == 1,
         },
         kind::CHECKS_NETWORK => Message::ChecksNetwork,
+        kind::RECOGNIZED => Message::Recognized,
         kind::LEAVE => Message::Leave,
         kind::HAND_OVER => Message::HandOver { epoch: from.u64()? },
         kind::ASK => Message::Ask(Rank {
@@ -454,6 +457,7 @@ mod tests {
                 lease: false,
             },
             Message::Leave,
+            Message::Recognized,
             Message::HandOver { epoch: 6 },
             Message::Ask(rank),
             Message::Consent { epoch: 8 },

@@ -38,6 +38,20 @@ pub enum FileMessage {
     },
     /// There is none, or it cannot be read.
     Gone,
+    /// A request for the receiver's copy of a part that is damaged at the sender. From level 2 on.
+    Fetch {
+        /// In bytes from the start of the file.
+        offset: u64,
+        /// How many bytes.
+        length: u32,
+    },
+    /// Reply to [`Fetch`](Self::Fetch). From level 2 on.
+    Copy {
+        /// That of the request.
+        offset: u64,
+        /// Fewer than requested at the end of the file; none if it cannot be read.
+        bytes: Bytes,
+    },
 }
 
 /// How many bytes of a file are given at once.
@@ -60,12 +74,20 @@ impl FileMessage {
             Self::Want { offset } => (3, *offset, &[]),
             Self::Piece { offset, bytes } => (4, *offset, std::slice::from_ref(bytes)),
             Self::Gone => (5, 0, &[]),
+            Self::Fetch { offset, .. } => (6, *offset, &[]),
+            Self::Copy { offset, bytes } => (7, *offset, std::slice::from_ref(bytes)),
         };
         out.u8(which);
         out.u64(number);
         out.u8(what);
         out.u64(offset);
-        out.u32(checksum(bytes));
+        match self {
+            Self::Fetch { length, .. } => {
+                out.u32(crc32c::crc32c(&length.to_le_bytes()));
+                out.u32(*length);
+            }
+            _ => out.u32(checksum(bytes)),
+        }
         bytes
     }
 
@@ -91,6 +113,11 @@ impl FileMessage {
                 pieces: vec![bytes],
             },
             4 => Self::Piece { offset, bytes },
+            6 => Self::Fetch {
+                offset,
+                length: u32::from_le_bytes(bytes[..].try_into().ok()?),
+            },
+            7 => Self::Copy { offset, bytes },
             _ if !bytes.is_empty() => return None,
             1 => Self::Seal,
             2 => Self::Delete,

@@ -22,6 +22,11 @@ pub use file::{FileMessage, PIECE};
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct LinkId(pub u64);
 
+impl LinkId {
+    /// Stands for the link in a [probe](PeerRequest::Probe) of a configured address. Hosts number their links from 1.
+    pub const NONE: Self = Self(0);
+}
+
 /// What a host tells of links.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum PeerEvent {
@@ -133,6 +138,8 @@ pub enum Message {
     ChecksNetwork,
     /// Who I am.
     Hello(Hello),
+    /// To a primary without a node id: the sender is the other broker of its pair. From [`Level::REPAIR`] on.
+    Recognized,
     /// I have this log up to here and follow from there on.
     Join {
         /// The last position that both logs have in common; everything behind it is cut here.

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use hind_engine::storage::request::{Batch, Request, Segment};
-use hind_engine::storage::{Content, Position};
+use hind_engine::storage::{Content, Damage, Position};
 use hind_engine::time::Now;
 
 use crate::effect::Effects;
@@ -90,6 +90,13 @@ impl Feed {
 impl Node {
     /// A replica has everything up to `from`.
     pub(super) fn feed_from(&mut self, from: Position, effects: &mut Effects) {
+        if self.storage.is_rewriting() {
+            self.end_feed();
+            if let Some(half) = &mut self.half {
+                half.feed_waits = Some(from);
+            }
+            return;
+        }
         let next = match self.storage.segments_from(from.next()) {
             Some(_) => from.next(),
             // The log begins later, which is a complete state.
@@ -117,6 +124,7 @@ impl Node {
         self.storage.keep_from(None);
         if let Some(half) = &mut self.half {
             half.feed = None;
+            half.feed_waits = None;
         }
     }
 
@@ -146,6 +154,11 @@ impl Node {
 
     /// The end of a turn: reads on, if the replica has stored enough, or begins to send what comes.
     pub(crate) fn feed_on(&mut self, now: Now, effects: &mut Effects) {
+        if !self.storage.is_rewriting()
+            && let Some(from) = self.half.as_mut().and_then(|half| half.feed_waits.take())
+        {
+            self.feed_from(from, effects);
+        }
         let (stored, appended) = (self.storage.stored(), self.storage.appended());
         let Some(half) = &mut self.half else { return };
         let replicated = half.replicated();
@@ -192,6 +205,7 @@ impl Node {
     /// A segment has been read for the replica.
     pub(crate) fn feed_segment(
         &mut self,
+        now: Now,
         segment: Segment,
         content: &Content,
         effects: &mut Effects,
@@ -214,6 +228,9 @@ impl Node {
             feed.next = last.next();
         }
         let next = feed.next;
+        if next <= until {
+            return self.feed_found_damage(now, &content.damage(segment, next), effects);
+        }
         // A crash may have left a segment without any record of the log. It is not kept for who reads from here on.
         while feed
             .segments
@@ -224,6 +241,14 @@ impl Node {
         for piece in pieces {
             self.say(Message::Records(vec![piece]), effects);
         }
+    }
+
+    /// A segment lacks records that it must have. The replica joins again when the journal has been rewritten.
+    fn feed_found_damage(&mut self, now: Now, damage: &Damage, effects: &mut Effects) {
+        if let Some(link) = self.half.as_ref().and_then(|half| half.machine.partner()) {
+            self.hang_up(now, link, effects);
+        }
+        self.journal_rotted(now, damage, effects);
     }
 
     /// Everything has been sent up to where `behind` begins. The replica holds up nobody while it fetches files.

@@ -4,9 +4,11 @@
 use std::collections::VecDeque;
 
 use hind_engine::storage::file::File;
+use hind_engine::storage::part::Part;
 use hind_engine::storage::request::{
     Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
 };
+use hind_engine::time::Now;
 
 use super::Half;
 use crate::effect::Effects;
@@ -19,8 +21,16 @@ pub(crate) struct Reads(VecDeque<(File, Reader)>);
 
 /// Who reads a file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Reader {
-    Engine,
+pub(crate) enum Reader {
+    /// The engine, which is given the part only if it is intact or beyond repair.
+    Engine(Part),
+    /// The merge of this broker's tail into the active broker.
+    Merge,
+    Scrub(Part),
+    /// Another attempt at a part that was damaged.
+    Retry(Part),
+    /// The other half, whose copy is damaged.
+    Repair(LinkId),
     /// The other half.
     Peer(LinkId),
     /// It has begun anew meanwhile, and would take an answer from before for one to what it asks now.
@@ -28,11 +38,16 @@ enum Reader {
 }
 
 impl Reads {
+    /// The disk is asked to read the file.
+    pub fn push(&mut self, file: File, reader: Reader) {
+        self.0.push_back((file, reader));
+    }
+
     /// Whose read of the file has been answered.
     fn answered(&mut self, file: File) -> Reader {
         let at = self.0.iter().position(|(of, _)| *of == file);
         let read = at.and_then(|at| self.0.remove(at));
-        read.map_or(Reader::Engine, |(_, reader)| reader)
+        read.map_or(Reader::Nobody, |(_, reader)| reader)
     }
 
     /// The other half asks anew from now on.
@@ -47,7 +62,7 @@ impl Reads {
 
 /// What a request does to a file.
 enum Deed {
-    Read,
+    Read(u64, u32),
     Change(FileMessage),
 }
 
@@ -65,8 +80,14 @@ fn deed(request: &Request) -> Option<(File, Deed)> {
             } => (File::Page(*page), append(offset, pieces.clone())),
             PageRequest::Seal(page) => (File::Page(*page), Deed::Change(FileMessage::Seal)),
             PageRequest::Delete(page) => (File::Page(*page), Deed::Change(FileMessage::Delete)),
-            PageRequest::Read { page, .. } => (File::Page(*page), Deed::Read),
-            PageRequest::List | PageRequest::SetAside(_) => return None,
+            PageRequest::Read {
+                page,
+                offset,
+                length,
+            } => (File::Page(*page), Deed::Read(*offset, *length)),
+            PageRequest::List | PageRequest::SetAside(_) | PageRequest::Patch { .. } => {
+                return None;
+            }
         },
         Request::Large(request) => match request {
             LargeRequest::Append {
@@ -76,22 +97,30 @@ fn deed(request: &Request) -> Option<(File, Deed)> {
             } => (File::Body(*body), append(offset, vec![bytes.clone()])),
             LargeRequest::Seal(body) => (File::Body(*body), Deed::Change(FileMessage::Seal)),
             LargeRequest::Delete(body) => (File::Body(*body), Deed::Change(FileMessage::Delete)),
-            LargeRequest::Read { body, .. } => (File::Body(*body), Deed::Read),
-            LargeRequest::List | LargeRequest::SetAside(_) => return None,
+            LargeRequest::Read {
+                body,
+                offset,
+                length,
+            } => (File::Body(*body), Deed::Read(*offset, *length)),
+            LargeRequest::List | LargeRequest::SetAside(_) | LargeRequest::Patch { .. } => {
+                return None;
+            }
         },
         _ => return None,
     })
 }
 
-/// The file of which a read has been answered.
-fn read(completion: &Completion) -> Option<File> {
+/// The file of which a read has been answered, and the offset.
+fn read(completion: &Completion) -> Option<(File, u64)> {
     match completion {
         Completion::Page(
-            PageCompletion::Read { page, .. } | PageCompletion::Unreadable { page, .. },
-        ) => Some(File::Page(*page)),
+            PageCompletion::Read { page, offset, .. }
+            | PageCompletion::Unreadable { page, offset, .. },
+        ) => Some((File::Page(*page), *offset)),
         Completion::Large(
-            LargeCompletion::Read { body, .. } | LargeCompletion::Unreadable { body, .. },
-        ) => Some(File::Body(*body)),
+            LargeCompletion::Read { body, offset, .. }
+            | LargeCompletion::Unreadable { body, offset, .. },
+        ) => Some((File::Body(*body), *offset)),
         _ => None,
     }
 }
@@ -133,8 +162,19 @@ impl Node {
             let partner = half.machine.partner();
             for (file, deed) in requests.iter().filter_map(deed) {
                 let change = match deed {
-                    Deed::Read => {
-                        half.reads.0.push_back((file, Reader::Engine));
+                    Deed::Read(offset, length) => {
+                        let file_size = match file {
+                            File::Page(_) => self.engine.state().file_size(file),
+                            // The engine reads whole chunks, and none beyond the end.
+                            File::Body(_) => Some(offset + u64::from(length)),
+                        };
+                        let part = Part {
+                            file,
+                            offset,
+                            length,
+                            file_size,
+                        };
+                        half.reads.push(file, Reader::Engine(part));
                         continue;
                     }
                     Deed::Change(change) => change,
@@ -162,6 +202,19 @@ impl Node {
         }
     }
 
+    /// Reads a part of a file for the scrub or a repair.
+    pub(crate) fn read_part(
+        &mut self,
+        part: Part,
+        reader: fn(Part) -> Reader,
+        effects: &mut Effects,
+    ) {
+        if let Some(half) = &mut self.half {
+            half.reads.push(part.file, reader(part));
+            effects.disk.push(part.request());
+        }
+    }
+
     /// The replica lacks a file from this byte on.
     pub(super) fn lend(&mut self, link: LinkId, file: File, offset: u64, effects: &mut Effects) {
         let lends = |half: &&mut Half| half.feed.is_some() || half.gift.is_some();
@@ -174,15 +227,27 @@ impl Node {
     /// The disk has answered; comes back if that is for the engine and not for the other half.
     pub(super) fn lent(
         &mut self,
+        now: Now,
         completion: Completion,
         effects: &mut Effects,
     ) -> Option<Completion> {
-        let Some(file) = read(&completion) else {
+        let Some((file, offset)) = read(&completion) else {
             return Some(completion);
         };
         let half = self.half.as_mut()?;
         match half.reads.answered(file) {
-            Reader::Engine => return Some(completion),
+            Reader::Engine(part) => return self.hold_if_damaged(part, completion),
+            Reader::Merge => return Some(completion),
+            Reader::Scrub(part) => self.part_scrubbed(now, part, &completion),
+            Reader::Retry(part) => self.part_read_again(part, completion),
+            Reader::Repair(link) => {
+                let bytes = match answer(completion) {
+                    FileMessage::Piece { bytes, .. } => bytes,
+                    _ => bytes::Bytes::new(),
+                };
+                let message = Message::File(file, FileMessage::Copy { offset, bytes });
+                effects.peers.push(PeerRequest::Say(link, message));
+            }
             Reader::Peer(link) => {
                 let message = Message::File(file, answer(completion));
                 effects.peers.push(PeerRequest::Say(link, message));

@@ -15,17 +15,20 @@ use std::collections::VecDeque;
 
 use hind_engine::storage::record::BranchStart;
 use hind_engine::storage::request::{Completion, Request};
-use hind_engine::storage::{Branch, Position};
+use hind_engine::storage::{Branch, PeerSynced, Position};
 use hind_engine::time::Now;
 
 use crate::activation::stage::Stage;
 use crate::arbiter::Asked;
 use crate::effect::{Door, Effects};
+use crate::identity::TailState;
 use crate::input::Input;
+use crate::integrity::Repairs;
 use crate::node::Node;
 use crate::pair::{Order, Pair, Role, Turning, View};
 use crate::peer::{FileMessage, LinkId, Message, PeerEvent};
 pub(crate) use feed::Feed;
+pub(crate) use lending::Reader;
 use lending::Reads;
 use merging::{Gift, Merge};
 pub use rejoin::Tail;
@@ -37,6 +40,9 @@ pub(crate) struct Half {
     pub machine: Pair,
     /// Its log, on the way to the other half.
     pub feed: Option<Feed>,
+    /// Where a replica has joined while this broker's damaged journal is being rewritten.
+    feed_waits: Option<Position>,
+    pub repairs: Repairs,
     /// What clients have asked for since it was frozen.
     frozen: Option<VecDeque<Input>>,
     /// It is being handed over.
@@ -45,6 +51,8 @@ pub(crate) struct Half {
     muted: Option<Position>,
     /// What has happened on links, until the log is recovered.
     early: Option<Vec<(LinkId, PeerEvent)>>,
+    /// Requests that came behind a `Hello` that the machine has not handled yet.
+    behind_hello: Vec<(LinkId, PeerEvent)>,
     /// The log of the other half, on the way here.
     stream: Stream,
     /// What the disk reads of files, and for whom.
@@ -62,10 +70,13 @@ impl Half {
         Self {
             machine,
             feed: None,
+            feed_waits: None,
+            repairs: Repairs::default(),
             frozen: None,
             halted: false,
             muted: None,
             early: Some(Vec::new()),
+            behind_hello: Vec::new(),
             stream: Stream::default(),
             reads: Reads::default(),
             doomed: VecDeque::new(),
@@ -126,6 +137,8 @@ impl Node {
         let (Some(half), Some(state)) = (&mut self.half, &mut self.identity) else {
             return;
         };
+        let was_new = state.is_new();
+        half.machine.know_peer_synced(self.storage.peer_synced());
         let mut orders = Vec::new();
         let mut view = View {
             now: now.monotonic,
@@ -139,6 +152,9 @@ impl Node {
         self.engine.see(half.machine.backup());
         if let Some(topology) = half.machine.news(state) {
             effects.topology = Some(topology);
+        }
+        if was_new {
+            self.identified(effects);
         }
         for order in orders {
             self.carry_out(now, order, effects);
@@ -163,7 +179,11 @@ impl Node {
                 | Message::Known(_)
                 | Message::Rescue(_)
                 | Message::Merged(_),
-            ) if partner != Some(link) => {}
+            ) if partner != Some(link) => {
+                if half.machine.holds_back(link) {
+                    half.behind_hello.push((link, event));
+                }
+            }
             PeerEvent::Said(Message::Tail(tail)) => self.begin_merge(now, link, tail, effects),
             PeerEvent::Said(Message::Known(known)) => self.give_from(link, known, effects),
             PeerEvent::Said(Message::Rescue(item)) => self.rescue(now, link, &item, effects),
@@ -171,6 +191,9 @@ impl Node {
             PeerEvent::Said(Message::Durable(position)) => {
                 if let Some(feed) = &mut half.feed {
                     feed.arrived(position);
+                    let epoch = self.identity.as_ref().map_or(0, |state| state.epoch);
+                    self.storage
+                        .hear_peer_synced(PeerSynced { epoch, position });
                 }
                 self.decide(now, effects, |pair, view| pair.replicated(position, view));
             }
@@ -182,12 +205,31 @@ impl Node {
             PeerEvent::Said(Message::File(file, FileMessage::Want { offset })) => {
                 self.lend(link, file, offset, effects);
             }
+            PeerEvent::Said(Message::File(file, FileMessage::Fetch { offset, length })) => {
+                half.reads.push(file, Reader::Repair(link));
+                effects.disk.push(file.read(offset, length));
+            }
+            PeerEvent::Said(Message::File(file, FileMessage::Copy { offset, bytes })) => {
+                self.copy_came(now, (file, offset), bytes, effects);
+            }
             PeerEvent::Said(message @ (Message::Records(_) | Message::File(..))) => {
                 if let Some(message) = self.body_came(now, link, message, effects) {
                     self.receive(link, message, effects);
                 }
             }
             event => self.decide(now, effects, |pair, view| pair.peer(link, event, view)),
+        }
+    }
+
+    /// `node.state` is durable as the machine of the pair wanted it.
+    pub(crate) fn pair_written(&mut self, now: Now, effects: &mut Effects) {
+        self.decide(now, effects, Pair::written);
+        let waiting = self
+            .half
+            .as_mut()
+            .map(|half| std::mem::take(&mut half.behind_hello));
+        for (link, event) in waiting.into_iter().flatten() {
+            self.peer(now, link, event, effects);
         }
     }
 
@@ -201,7 +243,7 @@ impl Node {
         if self.half.is_none() {
             return Some(completion);
         }
-        let completion = self.lent(completion, effects)?;
+        let completion = self.lent(now, completion, effects)?;
         let completion = self.read_for_gift(completion, effects)?;
         let completion = self.body_written(now, completion, effects)?;
         self.copied(completion)
@@ -227,9 +269,9 @@ impl Node {
                 self.serve_if_arrived(now, effects);
             }
             Order::GoOn(branch) => self.go_on(branch),
-            Order::Merge(tail) => self.begin_giving(tail, effects),
+            Order::Merge(tail) => self.begin_giving(now, tail, effects),
             Order::Cut { after, tail } => self.give_up_behind(after, tail, effects),
-            Order::Clear => self.clear_log(effects),
+            Order::Clear => self.give_up_all(TailState::Merged, effects),
             Order::Feed(from) => self.feed_from(from, effects),
             Order::EndFeed => self.end_feed(),
             Order::Arbiter(at, question) => {
@@ -321,7 +363,7 @@ impl Node {
         }
     }
 
-    /// Gives up the whole log, for good: its numbers are used again. Then begins anew.
+    /// Deletes segments that hold no record, so that their numbers can be used again. Then begins anew.
     fn clear_log(&mut self, effects: &mut Effects) {
         effects.disk.extend(self.storage.clearing());
         self.activation = Stage::Ended;

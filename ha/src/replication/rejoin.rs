@@ -1,31 +1,53 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A log that has what the active one has not: that part goes to a folder of its own, is noted, and is then cut off. M1.
+//! Gives up the tail of the journal, or all of it: it is set aside in a directory of its own, listed in `node.state`, and
+//! only then cut off. M1.
 //!
 //! ```text
 //! Reading ─▶ Copying ─▶ Noting ─▶ Cutting ─▶ the node begins anew
 //! ```
 
 use hind_engine::storage::request::{Request, Segment};
-use hind_engine::storage::{Content, Position};
+use hind_engine::storage::{Content, Manifest, Position};
 
 use crate::activation::stage::Stage;
 use crate::effect::{Door, Effects};
-use crate::identity::{SetAside, TailState};
+use crate::identity::{Mark, SetAside, TailState};
+use crate::integrity::Integrity;
 use crate::node::{Node, Writer};
+use crate::pair::Turning;
+
+/// The name of the directories, as in Artemis.
+const DIRECTORY: &str = "oldreplica";
 
 /// What a node waits for that gives up the end of its log.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Tail {
-    /// The last record that stays.
+    /// The last record that stays; 0 if everything goes.
     after: Position,
     /// What becomes of the rest.
     state: TailState,
     /// Where the next one stands.
     segment: Segment,
-    /// How far into the segment, once that has been read and has it.
-    offset: Option<u64>,
+    /// How far into the segment, once that has been read.
+    offset: u64,
     /// Older ones that go, once `node.state` does not name them any more.
     dropped: Vec<String>,
+}
+
+impl Tail {
+    fn new(after: Position, state: TailState, segment: Segment) -> Self {
+        Self {
+            after,
+            state,
+            segment,
+            offset: 0,
+            dropped: Vec::new(),
+        }
+    }
+
+    fn is_everything(&self) -> bool {
+        self.after == Position(0)
+    }
 }
 
 impl Node {
@@ -36,20 +58,24 @@ impl Node {
         state: TailState,
         effects: &mut Effects,
     ) {
-        match self.storage.segment_of(after.next()) {
+        // Compaction may have released what the tail wrote again; and an unmerged tail is useless without its files.
+        let may_cut = after > Position(0)
+            && self.storage.is_whole_at(after)
+            && (state != TailState::Cut || self.engine.state().files().is_empty());
+        match self.storage.segment_of(after.next()).filter(|_| may_cut) {
             Some(segment) => {
-                self.activation = Stage::Rejoining(Tail {
-                    after,
-                    state,
-                    segment,
-                    offset: None,
-                    dropped: Vec::new(),
-                });
+                self.activation = Stage::Rejoining(Tail::new(after, state, segment));
                 effects.disk.push(Request::ReadSegment(segment));
             }
-            // The common part is so long ago that this log no longer has it.
-            None => self.clear_log(effects),
+            None => self.give_up_all(state, effects),
         }
+    }
+
+    /// Sets the journal, the pages and the large bodies aside, to copy the active broker's.
+    pub(super) fn give_up_all(&mut self, state: TailState, effects: &mut Effects) {
+        self.activation = Stage::Rejoining(Tail::new(Position(0), state, Segment(0)));
+        let directory = DIRECTORY.to_owned();
+        effects.disk.push(Request::SetAsideAll { directory });
     }
 
     /// The segment has been read in which the tail begins.
@@ -57,49 +83,68 @@ impl Node {
         let Stage::Rejoining(tail) = &mut self.activation else {
             return;
         };
-        tail.offset = content.offset_of(tail.after.next());
+        let Some(offset) = content.offset_of(tail.after.next()) else {
+            let state = tail.state;
+            return self.give_up_all(state, effects);
+        };
+        tail.offset = offset;
         effects.disk.push(Request::SetAside {
             from: tail.segment,
-            directory: "oldreplica".to_owned(),
+            directory: DIRECTORY.to_owned(),
         });
     }
 
     /// The tail has been copied, for good.
     pub(crate) fn tail_copied(&mut self, directory: String, effects: &mut Effects) {
-        let (Stage::Rejoining(tail), Some(branch)) = (&self.activation, self.storage.branch())
+        let salt = self.identity.as_ref().map_or(0, |it| it.broker_id.holder());
+        let (new_id, _) = self.random_ids(salt);
+        let (Stage::Rejoining(tail), Some(state)) = (&mut self.activation, &mut self.identity)
         else {
             return;
         };
-        let (first, last) = (tail.after.next(), self.storage.appended());
-        let what = tail.state;
-        let mut dropped = Vec::new();
-        if let Some(state) = &mut self.identity {
-            let records = last.0 - tail.after.0;
-            effects.turnings.push(crate::pair::Turning::SetAside {
+        let known = state.history.last().map(|entry| entry.branch);
+        let branch = self.storage.branch().or(known).unwrap_or_default();
+        let salvaged = self.startup.salvaged.as_ref();
+        let last = salvaged.map_or(self.storage.appended(), |it| it.last);
+        let first = tail
+            .after
+            .next()
+            .max(self.storage.oldest())
+            .min(last.next());
+        effects.turnings.push(match tail.is_everything() {
+            true => Turning::Integrity(Integrity::StoreSetAside {
                 directory: directory.clone(),
-                records,
+                is_needed: tail.state == TailState::Cut,
+            }),
+            false => Turning::SetAside {
+                directory: directory.clone(),
+                records: last.0 - tail.after.0,
                 branch,
-            });
-            state.set_aside.push(SetAside {
-                branch,
-                first,
-                last,
-                directory,
-                state: what,
-            });
-            let saved_max = self.half.as_ref().and_then(|half| half.machine.saved_max());
-            dropped = drop_oldest(&mut state.set_aside, saved_max);
-        }
-        for directory in &dropped {
-            let directory = directory.clone();
-            effects
-                .turnings
-                .push(crate::pair::Turning::Dropped { directory });
-        }
-        if let Stage::Rejoining(tail) = &mut self.activation {
-            tail.dropped = dropped;
-        }
-        self.write_state(Writer::Tail, effects);
+            },
+        });
+        state.set_aside.push(SetAside {
+            branch,
+            first,
+            last,
+            directory,
+            state: tail.state,
+        });
+        let saved_max = self.half.as_ref().and_then(|half| half.machine.saved_max());
+        tail.dropped = drop_oldest(&mut state.set_aside, saved_max);
+        let dropped = tail.dropped.iter().cloned();
+        effects
+            .turnings
+            .extend(dropped.map(|directory| Turning::Dropped { directory }));
+        let manifest = if tail.is_everything() {
+            // Under its old id, an arbiter or the peer could still take it for a broker that holds everything.
+            state.broker_id = new_id;
+            state.mark = Mark::Out;
+            state.history.clear();
+            Manifest::default()
+        } else {
+            self.storage.manifest_for_cut(tail.after)
+        };
+        self.write_state_with(manifest, Writer::Tail, effects);
     }
 
     /// The copy has been noted.
@@ -109,14 +154,10 @@ impl Node {
         };
         let dropped = std::mem::take(&mut tail.dropped).into_iter();
         effects.disk.extend(dropped.map(Request::DropAside));
-        let cut = Request::Cut {
+        effects.disk.push(Request::Cut {
             segment: tail.segment,
-            offset: tail.offset.unwrap_or(0),
-        };
-        // What the tail has written again may stand nowhere else in this log: then the other one's is taken whole.
-        let all = self.storage.clearing();
-        let whole = tail.offset.is_some() && self.storage.is_whole_at(tail.after);
-        effects.disk.push(all.filter(|_| !whole).unwrap_or(cut));
+            offset: tail.offset,
+        });
     }
 
     /// The log ends where the other one leaves it.

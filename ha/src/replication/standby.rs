@@ -249,6 +249,7 @@ impl Node {
 
     /// The end of a turn of a node that does not serve.
     pub(crate) fn finish_standby(&mut self, now: Now, effects: &mut Effects) {
+        self.restart_unanswered_merge(now, effects);
         self.take_stream(now, effects);
         let batch = self.storage.take_batch();
         effects.disk.extend(batch.map(Request::Batch));

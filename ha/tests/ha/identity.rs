@@ -30,6 +30,7 @@ fn full() -> NodeState {
         state,
     };
     NodeState {
+        run: 0,
         broker_id: ME,
         node_id: NODE,
         epoch: 9,

@@ -223,6 +223,14 @@ impl Bulk {
                     why: fault.to_string(),
                 },
             },
+            PageRequest::Patch {
+                page,
+                offset,
+                bytes,
+            } => {
+                pages.patch(page.0, offset, &bytes)?;
+                return Ok(None);
+            }
             PageRequest::Delete(page) => {
                 pages.delete(page.0)?;
                 return Ok(None);
@@ -263,6 +271,14 @@ impl Bulk {
                     why: fault.to_string(),
                 },
             },
+            LargeRequest::Patch {
+                body,
+                offset,
+                bytes,
+            } => {
+                bodies.patch(body.0, offset, &bytes)?;
+                return Ok(None);
+            }
             LargeRequest::Delete(body) => {
                 bodies.delete(body.0)?;
                 return Ok(None);

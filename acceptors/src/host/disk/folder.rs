@@ -14,7 +14,7 @@ use rustix::fs::Advice;
 
 use super::doomed::Doomed;
 use super::idle::Idle;
-use super::{During, Fault, write_gathered};
+use super::{During, Fault, is_linked, write_gathered};
 use crate::host::data_directory;
 use crate::host::lock_file::LockFile;
 
@@ -155,11 +155,33 @@ impl Folder {
         Ok(bytes.into())
     }
 
+    /// Overwrites a part of the file, under whichever of its names, and syncs it. A missing file is created.
+    pub(super) fn patch(&mut self, number: u64, offset: u64, bytes: &[u8]) -> Result<(), Fault> {
+        self.begin()?;
+        let (mut path, aside) = (self.file_path(number), self.aside_path(number));
+        if !path.exists() && aside.exists() {
+            path = aside;
+        }
+        data_directory::create(&self.path).during("create", &self.path)?;
+        let mut options = OpenOptions::new();
+        let file = options.write(true).create(true).truncate(false).open(&path);
+        let file = file.during("open", &path)?;
+        file.write_all_at(bytes, offset).during("write", &path)?;
+        file.sync_data().during("sync", &path)?;
+        let directory = File::open(&self.path).during("open", &self.path)?;
+        directory.sync_all().during("sync", &self.path)?;
+        // A descriptor that is only read may be of the deleted file, or know the truncated length.
+        self.open
+            .retain(|other, open| *other != number || open.unsynced);
+        Ok(())
+    }
+
     /// Deletes the file if there is one that was not set aside.
     pub(super) fn delete(&mut self, number: u64) -> Result<(), Fault> {
         self.begin()?;
         let path = self.file_path(number);
         let gone = fs::metadata(&path).and_then(|meta| match meta.len() {
+            _ if is_linked(&path) => fs::remove_file(&path),
             length if self.idle.has_room(length) => self.idle.give(&path, length),
             length => self.doomed.give(&path, length),
         });
@@ -269,6 +291,9 @@ impl Folder {
         data_directory::create(&self.path).during("create", &self.path)?;
         self.hold()?;
         let path = self.file_path(number);
+        if is_linked(&path) {
+            fs::remove_file(&path).during("delete", &path)?;
+        }
         let (file, length) = match self.idle.take(&path).during("create", &path)? {
             Some(idle) => idle,
             None => (create(&path).during("create", &path)?, 0),

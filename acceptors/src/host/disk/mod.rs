@@ -5,8 +5,8 @@
 //! when. Pages and large messages go to [`bulk`], beside it. The same table of expectations ([`contract`]) is run against
 //! this disk and the simulated one.
 //!
-//! Names in the journal directory: `hind-data-<segment>.hjn`, `hind-pool-<n>.tmp`, `node.state`, `space.reserve`; beside it, tails that were
-//! set aside: `oldreplica.<n>`.
+//! Names in the journal directory: `hind-data-<segment>.hjn`, `hind-pool-<n>.tmp`, `node.state`, `journal.manifest`,
+//! `space.reserve`; beside it, what was set aside: `oldreplica.<n>`.
 
 pub mod bulk;
 pub mod contract;
@@ -16,6 +16,7 @@ pub mod folder;
 mod foreign;
 pub mod group_commit;
 mod idle;
+mod manifest;
 pub mod pace;
 pub mod read_ahead;
 mod shared;
@@ -27,11 +28,12 @@ use std::collections::BTreeMap;
 use std::fmt;
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, IoSlice, Write as _};
-use std::os::unix::fs::FileExt;
+use std::os::unix::fs::{FileExt, MetadataExt};
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
+use hind_engine::storage::Content;
 use hind_engine::storage::request::{Batch, Completion, Request, Segment, Write};
 
 use crate::options::{Directories, JournalOptions};
@@ -48,6 +50,9 @@ pub struct Disk {
     options: JournalOptions,
     path: PathBuf,
     directory: File,
+    /// Where the pages and large bodies are, which are set aside with the journal.
+    paging: PathBuf,
+    large_messages: PathBuf,
     /// Files that have been written since the last sync, and the newest one.
     open: BTreeMap<Segment, Open>,
     pool: Arc<FilePool>,
@@ -116,6 +121,8 @@ impl Disk {
         Ok(Self {
             directory: File::open(&path)?,
             path,
+            paging: directories.paging.clone(),
+            large_messages: directories.large_messages.clone(),
             options,
             open: BTreeMap::new(),
             pool: Arc::new(pool),
@@ -175,6 +182,14 @@ impl Disk {
             Request::Release(segment) => self.release(segment)?,
             Request::WriteState(state) => done.push(self.write_state(&state)?),
             Request::ReadState => done.push(self.read_state()?),
+            Request::WriteManifest(bytes) => self.write_manifest(&bytes)?,
+            Request::ReadManifest => done.push(self.read_manifest()?),
+            Request::ReadPart {
+                segment,
+                offset,
+                length,
+            } => done.push(self.read_part(segment, offset, length)?),
+            Request::SetAsideAll { directory } => done.push(self.set_aside_all(&directory)?),
             Request::ListSegments => done.push(self.list()?),
             Request::ReadSegment(segment) => done.push(self.read_segment(segment)?),
             Request::SyncAll => done.push(self.sync_all()?),
@@ -276,7 +291,7 @@ impl Disk {
         let datasync = self.options.datasync;
         for (segment, open) in &mut self.open {
             if open.unsynced {
-                let path = self.path.join(segment_name(*segment));
+                let path = self.path.join(segment.file_name());
                 sync_file(&open.file, datasync).during("sync", &path)?;
                 open.unsynced = false;
             }
@@ -294,7 +309,7 @@ impl Disk {
         self.ahead = None;
         self.open.remove(&segment);
         let path = self.segment_path(segment);
-        if path.exists() && self.is_inherited(segment) {
+        if is_linked(&path) || path.exists() && self.is_inherited(segment) {
             self.pool.delete(&path).during("delete", &path)?;
         } else if path.exists() {
             self.pool.give(&path).during("recycle", &path)?;
@@ -357,7 +372,13 @@ impl Disk {
             self.ahead = None;
             read_ahead::read(segment, &path)
         });
-        Ok(Completion::Segment(segment, content.during("read", &path)?))
+        let content = match content {
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                Content::of(segment, Bytes::new())
+            }
+            content => content.during("read", &path)?,
+        };
+        Ok(Completion::Segment(segment, content))
     }
 
     fn sync_all(&mut self) -> Result<Completion, Fault> {
@@ -376,7 +397,7 @@ impl Disk {
     }
 
     fn segment_path(&self, segment: Segment) -> PathBuf {
-        self.path.join(segment_name(segment))
+        self.path.join(segment.file_name())
     }
 }
 
@@ -431,8 +452,9 @@ fn sync_file(file: &File, datasync: bool) -> io::Result<()> {
     }
 }
 
-fn segment_name(segment: Segment) -> String {
-    format!("hind-data-{}.hjn", segment.0)
+/// Whether the file has another name, as after it was set aside: then it must not be reused or truncated.
+fn is_linked(path: &Path) -> bool {
+    fs::metadata(path).is_ok_and(|meta| meta.nlink() > 1)
 }
 
 fn segment_number(name: &str) -> Option<Segment> {

@@ -5,9 +5,10 @@ use std::fs::{self, File, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
 
+use hind_engine::storage::Manifest;
 use hind_engine::storage::request::{Completion, Segment};
 
-use super::{Disk, During, Fault, segment_name};
+use super::{Disk, During, Fault};
 
 /// Behind the name of a directory whose copy is not whole yet.
 const UNFINISHED: &str = ".new";
@@ -37,8 +38,7 @@ impl Disk {
         Ok(Completion::Dropped)
     }
 
-    /// Copies the segments from this one on to `<stem>.<n>` beside the journal's directory. The name is there only with
-    /// everything in it.
+    /// Copies the segments from this one on.
     pub(super) fn set_aside(&mut self, from: Segment, stem: &str) -> Result<Completion, Fault> {
         let mut segments = self.segments()?;
         segments.retain(|segment| *segment >= from);
@@ -55,6 +55,48 @@ impl Disk {
     }
 
     fn copy(&self, segments: &[Segment], stem: &str) -> Result<String, Fault> {
+        self.fill_aside(stem, |aside| {
+            for &segment in segments {
+                copy(
+                    &self.segment_path(segment),
+                    &aside.join(segment.file_name()),
+                )?;
+            }
+            Ok(())
+        })
+    }
+
+    /// Keeps the whole data directory. Hard links take no space, and the originals are deleted next.
+    pub(super) fn set_aside_all(&mut self, stem: &str) -> Result<Completion, Fault> {
+        self.sync()?;
+        let name = self.fill_aside(stem, |aside| {
+            for segment in self.segments()? {
+                link(
+                    &self.segment_path(segment),
+                    &aside.join(segment.file_name()),
+                )?;
+            }
+            for name in ["node.state", Manifest::FILE_NAME] {
+                if self.path.join(name).exists() {
+                    copy(&self.path.join(name), &aside.join(name))?;
+                }
+            }
+            link_all(&self.paging, "hind-page-", &aside.join("paging"))?;
+            link_all(
+                &self.large_messages,
+                "hind-large-",
+                &aside.join("large-messages"),
+            )
+        });
+        name.map(Completion::SetAside)
+    }
+
+    /// Makes `<stem>.<n>` beside the journal's directory. The name is there only with everything in it.
+    fn fill_aside(
+        &self,
+        stem: &str,
+        fill: impl FnOnce(&Path) -> Result<(), Fault>,
+    ) -> Result<String, Fault> {
         let beside = &self.beside();
         let name = format!(
             "{stem}.{}",
@@ -62,14 +104,8 @@ impl Disk {
         );
         let unfinished = beside.join(format!("{name}{UNFINISHED}"));
         fs::create_dir(&unfinished).during("create", &unfinished)?;
-        for &segment in segments {
-            let copy = unfinished.join(segment_name(segment));
-            fs::copy(self.segment_path(segment), &copy)
-                // An incomplete copy must not keep the volume full. If it cannot be deleted, the next attempt does that.
-                .inspect_err(|_| drop(fs::remove_dir_all(&unfinished)))
-                .during("copy to", &copy)?;
-            sync(&copy)?;
-        }
+        // An incomplete copy must not keep the volume full. If it cannot be deleted, the next attempt does that.
+        fill(&unfinished).inspect_err(|_| drop(fs::remove_dir_all(&unfinished)))?;
         sync(&unfinished)?;
         fs::rename(&unfinished, beside.join(&name)).during("rename", &unfinished)?;
         sync(beside)?;
@@ -100,6 +136,38 @@ impl Disk {
         }
         Ok(Completion::Cut)
     }
+}
+
+fn copy(from: &Path, to: &Path) -> Result<(), Fault> {
+    fs::copy(from, to).during("copy to", to)?;
+    sync(to)
+}
+
+/// Links the file, or copies it where that is impossible, as across volumes. One that has just been deleted is skipped.
+fn link(from: &Path, to: &Path) -> Result<(), Fault> {
+    match fs::hard_link(from, to) {
+        Err(error) if error.kind() != io::ErrorKind::NotFound && from.exists() => copy(from, to),
+        _ => Ok(()),
+    }
+}
+
+/// Links the files of a directory whose names begin with `prefix` into a new one, if there are any.
+fn link_all(from: &Path, prefix: &str, to: &Path) -> Result<(), Fault> {
+    let entries = match fs::read_dir(from) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
+        entries => entries.during("list", from)?,
+    };
+    let names: io::Result<Vec<PathBuf>> = entries.map(|it| Ok(it?.file_name().into())).collect();
+    let mut names = names.during("list", from)?;
+    names.retain(|name| name.to_str().is_some_and(|it| it.starts_with(prefix)));
+    if names.is_empty() {
+        return Ok(());
+    }
+    fs::create_dir(to).during("create", to)?;
+    for name in names {
+        link(&from.join(&name), &to.join(&name))?;
+    }
+    sync(to)
 }
 
 fn sync(path: &Path) -> Result<(), Fault> {

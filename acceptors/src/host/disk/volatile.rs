@@ -26,22 +26,27 @@ impl VolatileDisk {
     pub fn execute(&mut self, request: Request) -> Option<Completion> {
         match request {
             Request::Batch(batch) => Some(Completion::Stored(batch.end)),
-            Request::Release(_) => None,
+            Request::Release(_) | Request::WriteManifest(_) => None,
+            Request::ReadManifest => Some(Completion::Manifest(None)),
             Request::WriteState(state) => {
                 self.state = Some(state);
                 Some(Completion::StateWritten)
             }
             Request::ReadState => Some(Completion::State(self.state.clone())),
             Request::ListSegments => Some(Completion::Segments(Vec::new())),
-            Request::ReadSegment(segment) => Some(Completion::Failed(format!(
-                "segment {} was never kept: persistence is off",
-                segment.0
-            ))),
+            Request::ReadSegment(segment) | Request::ReadPart { segment, .. } => {
+                Some(Completion::Failed(format!(
+                    "segment {} was never kept: persistence is off",
+                    segment.0
+                )))
+            }
             Request::SyncAll => Some(Completion::Synced),
-            Request::SetAside { directory, .. } => Some(Completion::SetAside(directory)),
             Request::CopyAside(_) => Some(Completion::CopiedAside(Err(
                 "persistence is off".to_owned()
             ))),
+            Request::SetAside { directory, .. } | Request::SetAsideAll { directory } => {
+                Some(Completion::SetAside(directory))
+            }
             Request::DropAside(_) => Some(Completion::Dropped),
             Request::Cut { .. } => Some(Completion::Cut),
             Request::Page(_) | Request::Large(_) => {

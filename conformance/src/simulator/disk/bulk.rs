@@ -122,7 +122,7 @@ impl Bulk {
             Deed::Read(name, offset, length) if self.can_damage(*name, *offset, *length) => {
                 armed.first(damage::faults_of(*name))
             }
-            Deed::Read(..) | Deed::Delete(_) | Deed::SetAside(_) => None,
+            Deed::Read(..) | Deed::Patch(..) | Deed::Delete(_) | Deed::SetAside(_) => None,
         });
         let slow = match armed.slow() {
             true => self.random.between(5_000_000, 300_000_000),
@@ -132,7 +132,7 @@ impl Bulk {
             Deed::Append(..) => (2_000, 20_000),
             Deed::Seal(_) => (100_000, 2_000_000),
             Deed::Read(..) | Deed::List => (5_000, 60_000),
-            Deed::Delete(_) | Deed::SetAside(_) => (5_000, 500_000),
+            Deed::Patch(..) | Deed::Delete(_) | Deed::SetAside(_) => (5_000, 500_000),
         };
         self.operation = Some(Operation { request, fails });
         Some(slow + self.random.between(low, high))
@@ -174,6 +174,10 @@ impl Bulk {
             Deed::Append(name, offset, pieces) => self.append(name, offset, &pieces).map(Some),
             Deed::Seal(name) => self.seal(name).map(Some),
             Deed::Read(name, offset, length) => Ok(Some(self.read(name, offset, length))),
+            Deed::Patch(name, offset, bytes) => {
+                self.patch(name, offset, bytes);
+                Ok(None)
+            }
             Deed::Delete(name) => {
                 self.delete(name);
                 Ok(None)

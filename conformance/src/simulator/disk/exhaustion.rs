@@ -65,17 +65,20 @@ impl RequestKind {
         match request {
             Request::Batch(_) => Self::Batch,
             Request::Release(_) => Self::Release,
-            Request::WriteState(_) => Self::WriteState,
-            Request::ReadState => Self::ReadState,
+            Request::WriteState(_) | Request::WriteManifest(_) => Self::WriteState,
+            Request::ReadState | Request::ReadManifest => Self::ReadState,
             Request::ListSegments => Self::ListSegments,
-            Request::ReadSegment(_) => Self::ReadSegment,
+            Request::ReadSegment(_) | Request::ReadPart { .. } => Self::ReadSegment,
             Request::SyncAll => Self::SyncAll,
-            Request::SetAside { .. } | Request::CopyAside(_) => Self::SetAside,
+            Request::SetAside { .. } | Request::SetAsideAll { .. } | Request::CopyAside(_) => {
+                Self::SetAside
+            }
             Request::DropAside(_) => Self::DropAside,
             Request::Cut { .. } => Self::Cut,
             Request::Page(Page::List) | Large(Body::List) => Self::ListFiles,
             Request::Page(Page::Append { .. }) | Large(Body::Append { .. }) => Self::AppendFile,
-            Request::Page(Page::Seal(_)) | Large(Body::Seal(_)) => Self::SealFile,
+            Request::Page(Page::Seal(_) | Page::Patch { .. })
+            | Large(Body::Seal(_) | Body::Patch { .. }) => Self::SealFile,
             Request::Page(Page::Read { .. }) | Large(Body::Read { .. }) => Self::ReadFile,
             Request::Page(Page::Delete(_)) | Large(Body::Delete(_)) => Self::DeleteFile,
             Request::Page(Page::SetAside(_)) | Large(Body::SetAside(_)) => Self::SetFileAside,

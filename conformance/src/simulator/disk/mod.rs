@@ -16,6 +16,8 @@ pub mod exhaustion;
 pub mod fault;
 pub mod file;
 pub mod journal;
+pub mod loss;
+mod manifest;
 mod power_loss;
 mod tail;
 
@@ -54,6 +56,8 @@ pub struct Disk {
     aside: BTreeMap<String, BTreeMap<Segment, File>>,
     state: Option<Bytes>,
     state_durable: Option<Bytes>,
+    /// `journal.manifest`. Each write of it is synced.
+    manifest: Option<Vec<u8>>,
     queue: VecDeque<Request>,
     operation: Option<Operation>,
     /// Set by [`Completion::Failed`]: nothing is carried out any more until a restart.
@@ -106,6 +110,7 @@ impl Disk {
             aside: BTreeMap::new(),
             state: None,
             state_durable: None,
+            manifest: None,
             queue: VecDeque::new(),
             operation: None,
             failed: false,
@@ -169,6 +174,10 @@ impl Disk {
     fn execute(&mut self, what: What) -> Vec<Completion> {
         let done = match what {
             What::Group(group) => self.finish_group(group),
+            What::Other(Request::WriteManifest(bytes)) => {
+                self.write_manifest(&bytes);
+                Ok(Vec::new())
+            }
             What::Other(request) => self.answer(request).map(|answer| vec![answer]),
         };
         done.unwrap_or_else(|impossible| {
@@ -325,11 +334,16 @@ impl Disk {
                 Completion::StateWritten
             }
             Request::ReadState => Completion::State(self.state.clone()),
+            Request::ReadManifest => Completion::Manifest(self.manifest.clone().map(Bytes::from)),
+            Request::ReadPart {
+                segment,
+                offset,
+                length,
+            } => self.read_part(segment, offset, length),
+            Request::SetAsideAll { directory } => self.set_aside(Segment(0), &directory),
             Request::ListSegments => Completion::Segments(self.files.keys().copied().collect()),
             Request::ReadSegment(segment) => {
-                let file = self.files.get(&segment);
-                let file = file.ok_or_else(|| format!("{segment:?} is not there to be read"))?;
-                let mut content = file.read();
+                let mut content = self.files.get(&segment).map(File::read).unwrap_or_default();
                 if let Some(planted) = self.planted {
                     planted.spoil(segment, &mut content);
                 }
@@ -348,7 +362,9 @@ impl Disk {
                 Completion::Dropped
             }
             Request::Cut { segment, offset } => self.cut_log(segment, offset)?,
-            Request::Batch(_) | Request::Release(_) => unreachable!("these come as groups"),
+            Request::Batch(_) | Request::Release(_) | Request::WriteManifest(_) => {
+                unreachable!("these have no answer of their own")
+            }
             Request::Page(_) | Request::Large(_) => {
                 unreachable!("these are not the journal's")
             }
@@ -414,6 +430,7 @@ impl Disk {
         for change in self.directory.drain(..) {
             if let Change::Released(_, mut file) = change
                 && self.pool.len() < Self::POOL
+                && file.len() >= self.segment_size as u64
             {
                 file.sync();
                 self.pool.push(file);

@@ -54,6 +54,7 @@ impl Disk {
             Request::SetAside { from, directory } if self.random.chance(50) => {
                 self.set_aside(from, &directory);
             }
+            Request::WriteManifest(bytes) => self.tear_manifest(&bytes),
             Request::Cut { segment, .. } => {
                 self.prepare_cut();
                 let behind = self.files.range(segment..).skip(1).count();

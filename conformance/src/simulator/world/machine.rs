@@ -21,7 +21,7 @@ use crate::simulator::node::Process;
 pub const PAIRS: u64 = 10_000_000;
 
 /// Up to here seeds have clients of STOMP only: what others may count on when two brokers serve is not written down here.
-const ALL_STOMP: u64 = 2_000_000;
+pub(super) const ALL_STOMP: u64 = 2_000_000;
 
 /// Who goes on when the two machines of a seed cannot see each other, `None` for whoever an arbiter names; nothing at all:
 /// there is one machine.
@@ -67,6 +67,10 @@ pub(super) struct Machine {
     pub flip_next: bool,
     /// The bit that is flipped.
     pub flipped: Option<(Segment, usize, u8)>,
+    /// The disk as it was before it lost files, once it has.
+    pub intact: Option<Disk>,
+    /// The disk at the broker's first crash, in a run that loses files.
+    pub old_copy: Option<Disk>,
     /// Compare what is live with the log at the next chance.
     pub fold_due: bool,
     /// Since when its system answers, be there a broker or not.
@@ -90,6 +94,8 @@ impl Machine {
             crash_while_writing: false,
             flip_next: false,
             flipped: None,
+            intact: None,
+            old_copy: None,
             fold_due: false,
             answers_from: 0,
         })

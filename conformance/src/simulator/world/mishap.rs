@@ -37,6 +37,7 @@ impl World {
             Mishap::Reset => self.lose_link(true),
             Mishap::Vanish => self.lose_link(false),
             Mishap::Fold => self.machine.fold_due = true,
+            Mishap::Loss => self.lose_files(),
             Mishap::Cut => self.sever(),
         }
         Ok(())

@@ -8,6 +8,7 @@
 mod amqp;
 mod arbiter;
 mod core;
+mod loss;
 mod machine;
 mod mishap;
 mod mqtt;
@@ -111,6 +112,7 @@ struct World {
     events: BTreeMap<(u64, u64), Happening>,
     random: Random,
     plan: Plan,
+    loses_directories: bool,
     phase: Phase,
     limits: Option<Limits>,
     /// Client operations so far.
@@ -155,6 +157,9 @@ impl World {
         let damage = limits.is_some() && !has_mqtt && isolation.is_none();
         let mut plan = Plan::new(&mut random, damage);
         plan.add_exhaustion(options.seed, &mut random);
+        if loss::loses_files(options.seed) {
+            plan.add_losses(&mut random);
+        }
         let (mut pace, mut wire) = (1, Wire::default());
         let other = isolation.map(|isolation| {
             wire.isolation = isolation;
@@ -171,6 +176,7 @@ impl World {
             sequence: 0,
             events: BTreeMap::new(),
             plan,
+            loses_directories: loss::loses_directories(options.seed),
             phase: Phase::Work,
             limits: limits.clone(),
             operations: 0,

@@ -35,6 +35,11 @@ impl World {
                 offset,
                 length,
             } => ("page.read", *page, (*offset, u64::from(*length))),
+            PageRequest::Patch {
+                page,
+                offset,
+                bytes,
+            } => ("page.patch", *page, (*offset, bytes.len() as u64)),
             PageRequest::Delete(page) => ("page.delete", *page, (0, 0)),
             PageRequest::SetAside(page) => ("page.set_aside", *page, (0, 0)),
             PageRequest::List => ("page.list", PageId(0), (0, 0)),

@@ -25,6 +25,8 @@ pub(super) struct Wire {
     pub failback: bool,
     /// `None`: they ask an arbiter.
     pub isolation: Option<IsolationPolicy>,
+    /// A data directory was wiped or restored: its broker may serve beside the other one until they meet.
+    pub may_fork: bool,
     link: Option<LinkId>,
     links: u64,
     /// Nothing gets away from a machine before then.
@@ -38,6 +40,7 @@ impl Default for Wire {
         Self {
             failback: false,
             isolation: Some(IsolationPolicy::Safe),
+            may_fork: false,
             link: None,
             links: 0,
             held_until: [0; 2],
@@ -198,7 +201,7 @@ impl World {
     }
 
     /// What the process on stage tells its operator.
-    pub(super) fn turning(&mut self, turning: &Turning) {
+    pub(super) fn turning(&mut self, turning: &Turning) -> Result<(), Violation> {
         self.machine.hands_over = match turning {
             Turning::HandsOver => true,
             Turning::ReplicaLost { .. } => false,
@@ -226,6 +229,10 @@ impl World {
             format_args!("node{number}"),
             format_args!("{turning:?}"),
         );
+        match turning {
+            Turning::Integrity(event) => self.integrity(event),
+            _ => Ok(()),
+        }
     }
 }
 

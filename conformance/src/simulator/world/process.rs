@@ -87,6 +87,12 @@ impl World {
         self.machine.deeds_left = None;
         self.machine.crash_while_writing = false;
         self.machine.disk.crash(crash);
+        if self.plan.loses_files()
+            && self.machine.old_copy.is_none()
+            && self.machine.flipped.is_none()
+        {
+            self.machine.old_copy = Some(self.machine.disk.clone());
+        }
         let number = self.machine.number;
         let links = self.links.iter();
         let links = links.filter(|(_, link)| link.machine == number);
@@ -309,7 +315,7 @@ impl World {
             Deed::Notice(notice) => return self.notice(&notice),
             Deed::Peer(request) => self.ask_peer(request),
             Deed::Arbiter(asked) => self.ask_arbiter(asked),
-            Deed::Turning(turning) => self.turning(&turning),
+            Deed::Turning(turning) => return self.turning(&turning),
         }
         Ok(())
     }
@@ -336,6 +342,9 @@ impl World {
             return Err(Violation::new("damage", what));
         }
         self.machine.open = true;
+        if self.other.is_none() {
+            self.machine.intact = None;
+        }
         self.take_over();
         self.mqtt.book.serves(self.now);
         self.counters.hit("event.open");
@@ -351,7 +360,8 @@ impl World {
 
     /// Clients are served here from now on; those of another one, if it is still there, do not know yet.
     fn take_over(&mut self) {
-        let available = self.wire.isolation == Some(IsolationPolicy::Available);
+        let available =
+            self.wire.isolation == Some(IsolationPolicy::Available) || self.wire.may_fork;
         self.machine.ending &= !available;
         // What the other one has accepted may be missing here until they meet.
         self.model.forked |= available && self.counters.get("event.open") > 0;
@@ -391,7 +401,7 @@ impl World {
         }
     }
 
-    fn exited(&mut self, success: bool) {
+    pub(super) fn exited(&mut self, success: bool) {
         let reboot = !success && self.random.chance(50);
         self.crash(if reboot {
             Crash::PowerLoss
@@ -428,7 +438,10 @@ impl World {
             format_args!("node"),
             format_args!("says {notice:?}"),
         );
-        if matches!(notice, Notice::Damaged(_)) && self.machine.flipped.is_none() {
+        if matches!(notice, Notice::Damaged(_))
+            && self.machine.flipped.is_none()
+            && !self.mend_disk()
+        {
             return Err(Violation::new(
                 "damage",
                 format!("it refuses a sound disk: {notice:?}"),

@@ -9,6 +9,7 @@ use bytes::Bytes;
 use super::super::Position;
 use super::super::record::{Neighbours, Record, kind};
 use super::super::request::Segment;
+use super::damage::Damage;
 use super::head::{Head, generation, record_size};
 use super::header::{Found, HEADER, Header};
 
@@ -102,6 +103,22 @@ impl Content {
         let mut records = self.in_order();
         let record = records.find(|record| record.head.position == position)?;
         Some(record.offset as u64)
+    }
+
+    /// The damage, given that the file of `segment` must hold the record at `position` and its records end before that.
+    pub fn damage(&self, segment: Segment, position: Position) -> Damage {
+        let end = self
+            .records
+            .last()
+            .map(|it| it.offset + record_size(it.head.payload));
+        Damage {
+            offset: end.unwrap_or(0) as u64,
+            position,
+            ..Damage::of_file(
+                segment,
+                "bad checksum, or the file is truncated or missing".to_owned(),
+            )
+        }
     }
 
     /// Its records without the notes, as long as they follow one another.

@@ -13,12 +13,25 @@ pub struct Damage {
     pub segment: Segment,
     /// Where in it, in bytes.
     pub offset: u64,
-    /// The position of the record that cannot be read.
+    /// The position of the record that cannot be read; 0 if the damage concerns the file as a whole.
     pub position: Position,
     /// What is wrong, for the operator.
     pub what: String,
     /// The checksum holds but this build does not know the format. Such data is intact: it is never repaired or skipped.
     pub is_newer: bool,
+}
+
+impl Damage {
+    /// Damage that concerns a file as a whole.
+    pub(super) fn of_file(segment: Segment, what: String) -> Self {
+        Self {
+            segment,
+            offset: 0,
+            position: Position(0),
+            what,
+            is_newer: false,
+        }
+    }
 }
 
 impl fmt::Display for Damage {
@@ -27,14 +40,11 @@ impl fmt::Display for Damage {
             true => "has an unknown format",
             false => "is damaged",
         };
-        write!(
-            f,
-            "journal file {} {state} at byte {} (record {}): {}",
-            self.segment.file_name(),
-            self.offset,
-            self.position.0,
-            self.what
-        )
+        write!(f, "journal file {} {state}", self.segment.file_name())?;
+        if self.position > Position(0) {
+            write!(f, " at byte {} (record {})", self.offset, self.position.0)?;
+        }
+        write!(f, ": {}", self.what)
     }
 }
 

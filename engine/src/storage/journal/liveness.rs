@@ -126,6 +126,12 @@ impl Liveness {
         segments.map(|usage| (usage.segment, usage.first))
     }
 
+    /// The newest segment that begins at or before the position, with the size of its file.
+    pub(super) fn newest(&self, position: Position) -> Option<(Segment, u64)> {
+        let usage = self.segments.iter().rfind(|it| it.first <= position)?;
+        Some((usage.segment, usage.file_size))
+    }
+
     /// Takes the segments after this one, in which nothing has settled, off the log; each with its file's size.
     pub(super) fn disown_after(&mut self, segment: Segment) -> Vec<(Segment, u64)> {
         let from = self

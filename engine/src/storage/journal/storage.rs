@@ -4,6 +4,7 @@
 mod catch_up;
 mod follow;
 mod scarcity;
+mod upkeep;
 
 use std::collections::VecDeque;
 use std::mem;
@@ -16,6 +17,7 @@ use super::collector::Collector;
 use super::head::{Head, record_size};
 use super::header::{HEADER, Header};
 use super::liveness::{Footprint, Liveness};
+use super::manifest::PeerSynced;
 use super::replay;
 use follow::Follower;
 pub use follow::{Foreign, Stretch};
@@ -63,6 +65,9 @@ pub struct Storage {
     follower: Option<Follower>,
     /// Segments that hold this position or a later one are read by somebody.
     keep: Option<Position>,
+    /// A damaged segment: compaction runs until it is released.
+    rewrite: Option<Segment>,
+    peer_synced: PeerSynced,
     /// Asked of the disk beside the journal and not yet taken by the host.
     asked: Vec<Request>,
     /// To be asked for when everything up to the position is synced.
@@ -117,6 +122,8 @@ impl Storage {
             stale: Stale::default(),
             follower: None,
             keep: None,
+            rewrite: None,
+            peer_synced: PeerSynced::default(),
             asked: Vec::new(),
             asked_when_synced: VecDeque::new(),
             issued: 0,
@@ -324,12 +331,14 @@ impl Storage {
     /// what is live, and on a replica: the active broker's come with the stream. Never [`Key::Branch`]: that one is written here.
     pub fn cleaning(&mut self, budget: u64) -> Vec<Key> {
         assert!(!self.unit_open, "records are written again between units");
-        let allowed = self.settings.compact_min_files > 0
+        let allowed = (self.settings.compact_min_files > 0 || self.is_rewriting())
             && self.current.is_some()
             && self.follower.is_none();
         let budget = match allowed {
             true if self.is_reclaiming() => budget.max(Reclaim::BYTES_PER_TURN),
-            true if self.live.is_oversized(self.settings.file_size) => budget,
+            true if self.is_rewriting() || self.live.is_oversized(self.settings.file_size) => {
+                budget
+            }
             _ => return Vec::new(),
         };
         let mut portion = self.live.portion(budget);

@@ -141,7 +141,7 @@ fn a_file_that_hind_did_not_write_is_named() {
     );
     let damage = recover(&disk).expect_err("Artemis's");
     assert_eq!(damage.what, "not written by Hind");
-    let text = "journal file hind-data-1.hjn is damaged at byte 0 (record 0): not written by Hind";
+    let text = "journal file hind-data-1.hjn is damaged: not written by Hind";
     assert_eq!(damage.to_string(), text);
 }
 

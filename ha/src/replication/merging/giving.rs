@@ -1,19 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The half that gives way.
 
+use std::time::Duration;
+
 use hind_engine::id::PageId;
 use hind_engine::merge::{Giving, Progress, Step, Tail};
 use hind_engine::storage::file::File;
 use hind_engine::storage::request::{Completion, PageCompletion};
-use hind_engine::time::Now;
+use hind_engine::time::{Instant, Now};
 
 use crate::effect::Effects;
 use crate::node::Node;
 use crate::pair::Role;
 use crate::peer::{LinkId, Message};
+use crate::replication::Reader;
 
 /// So many things are on their way at a time.
 const WINDOW: u64 = 256;
+/// The active broker answers an offer at once. Release 0.1.0 drops one that arrives while it writes `node.state`.
+const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
 /// What this half has alone, on its way to the other one.
 #[derive(Debug)]
@@ -21,6 +26,7 @@ pub(crate) struct Gift {
     /// Over which link.
     link: LinkId,
     tail: Tail,
+    offered_at: Instant,
     /// Begins when the other one has said what it has.
     walk: Option<Giving>,
     sent: u64,
@@ -33,7 +39,12 @@ pub(crate) struct Gift {
 
 impl Node {
     /// The machine of the pair has found the other one serving without something that was acknowledged here.
-    pub(in crate::replication) fn begin_giving(&mut self, tail: Tail, effects: &mut Effects) {
+    pub(in crate::replication) fn begin_giving(
+        &mut self,
+        now: Now,
+        tail: Tail,
+        effects: &mut Effects,
+    ) {
         let Some(half) = &mut self.half else { return };
         let Some(link) = half.machine.partner() else {
             return;
@@ -41,6 +52,7 @@ impl Node {
         half.gift = Some(Gift {
             link,
             tail,
+            offered_at: now.monotonic,
             walk: None,
             sent: 0,
             there: 0,
@@ -48,6 +60,22 @@ impl Node {
             ended: false,
         });
         self.say(Message::Tail(tail), effects);
+    }
+
+    /// Closes the link if the offer is not answered; the merge begins again on the next one. Heartbeats cause the turns.
+    pub(in crate::replication) fn restart_unanswered_merge(
+        &mut self,
+        now: Now,
+        effects: &mut Effects,
+    ) {
+        let link = self.half.as_ref().and_then(|half| half.machine.partner());
+        if let Some(link) = link
+            && let Some(gift) = self.gift(link)
+            && gift.walk.is_none()
+            && now.monotonic.since(gift.offered_at) > ANSWER_TIMEOUT
+        {
+            self.hang_up(now, link, effects);
+        }
     }
 
     fn gift(&mut self, link: LinkId) -> Option<&mut Gift> {
@@ -66,7 +94,15 @@ impl Node {
         let Some(tail) = self.gift(link).map(|gift| gift.tail) else {
             return;
         };
-        let walk = Giving::new(self.engine.state(), tail.highest_id, known);
+        let mut walk = Giving::new(self.engine.state(), tail.highest_id, known);
+        if self.startup.salvaged.is_some() {
+            let of_tail = self
+                .startup
+                .consumed
+                .iter()
+                .filter(|(at, _)| *at > tail.after);
+            walk = walk.salvaged(of_tail.map(|(_, consumed)| *consumed));
+        }
         if let Some(gift) = self.gift(link) {
             gift.walk = Some(walk);
         }
@@ -118,6 +154,7 @@ impl Node {
                     gift.sent -= 1;
                     gift.reads = Some((page, offset));
                     let page = File::Page(page);
+                    half.reads.push(page, Reader::Merge);
                     effects.disk.push(page.read(offset, length));
                 }
             }

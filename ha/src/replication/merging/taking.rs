@@ -92,7 +92,12 @@ impl Node {
         self.hang_up(now, link, effects);
     }
 
-    fn hang_up(&mut self, now: Now, link: LinkId, effects: &mut Effects) {
+    pub(in crate::replication) fn hang_up(
+        &mut self,
+        now: Now,
+        link: LinkId,
+        effects: &mut Effects,
+    ) {
         effects.peers.push(PeerRequest::HangUp(link));
         let lost = PeerEvent::Lost(Loss::Broken);
         self.decide(now, effects, |pair, view| pair.peer(link, lost, view));

@@ -28,7 +28,7 @@ use hind_ha::peer::PeerRequest;
 use hind_ha::shared_store::StoreRequest;
 use hind_ha::{Node, Seed, Settings};
 
-use crate::scenarios::large_files::LargeFiles;
+use crate::scenarios::large_files::{LargeFiles, part, patch};
 
 /// A node, what its disk holds, and what its clients have been told.
 pub(crate) struct Broker {
@@ -37,6 +37,9 @@ pub(crate) struct Broker {
     pub(crate) now: Now,
     pub(crate) files: BTreeMap<Segment, Vec<u8>>,
     pub(crate) state: Option<Bytes>,
+    pub(crate) manifest: Option<Vec<u8>>,
+    /// How often it has started again.
+    runs: u128,
     /// Page files.
     pub(crate) pages: BTreeMap<PageId, Vec<u8>>,
     /// Pages that this process has put on the disk for good.
@@ -57,6 +60,8 @@ pub(crate) struct Broker {
     is_busy: bool,
     pub(crate) waiting: Vec<Batch>,
     pub(crate) hold_disk: bool,
+    /// The next write of `node.state` is not answered.
+    pub(crate) hold_state: bool,
     /// Whether the invariants are checked after every step, which takes time in proportion to what there is.
     pub(crate) is_checked: bool,
     pub(crate) large: LargeFiles,
@@ -91,6 +96,8 @@ impl Broker {
             },
             files: BTreeMap::new(),
             state: None,
+            manifest: None,
+            runs: 0,
             pages: BTreeMap::new(),
             aside: Vec::new(),
             tails: Vec::new(),
@@ -102,6 +109,7 @@ impl Broker {
             is_busy: false,
             waiting: Vec::new(),
             hold_disk: false,
+            hold_state: false,
             is_checked: true,
             large: LargeFiles::default(),
             events: Vec::new(),
@@ -138,7 +146,9 @@ impl Broker {
         self.peers.clear();
         self.turnings.clear();
         self.store.clear();
-        self.node = Node::new(self.settings.clone(), Seed(8));
+        self.runs += 1;
+        let Seed(first) = seed(&self.settings);
+        self.node = Node::new(self.settings.clone(), Seed(first + (self.runs << 65) + 1));
         self.waiting.clear();
         self.events.clear();
         self.doors.clear();
@@ -205,16 +215,31 @@ impl Broker {
             }
             Request::WriteState(state) => {
                 self.state = Some(state);
+                if std::mem::take(&mut self.hold_state) {
+                    return;
+                }
                 Completion::StateWritten
             }
             Request::ReadState => Completion::State(self.state.clone()),
+            Request::WriteManifest(bytes) => {
+                return patch(self.manifest.get_or_insert_default(), 0, &bytes);
+            }
+            Request::ReadManifest => Completion::Manifest(self.manifest.clone().map(Bytes::from)),
+            Request::ReadPart {
+                segment,
+                offset,
+                length,
+            } => {
+                let file = self.files.get(&segment).ok_or("no such file".to_owned());
+                Completion::Part(segment, file.map(|file| part(file, offset, length)))
+            }
             Request::ListSegments => Completion::Segments(self.files.keys().copied().collect()),
             Request::ReadSegment(segment) => {
-                let bytes = Bytes::from(self.files[&segment].clone());
+                let bytes = Bytes::from(self.files.get(&segment).cloned().unwrap_or_default());
                 Completion::Segment(segment, Content::of(segment, bytes))
             }
             Request::SyncAll => Completion::Synced,
-            Request::SetAside { directory, .. } => {
+            Request::SetAside { directory, .. } | Request::SetAsideAll { directory } => {
                 let last = self.tails.last();
                 let number = last.and_then(|name| name.rsplit('.').next()?.parse().ok());
                 let name = format!("{directory}.{}", number.unwrap_or(0) + 1);
@@ -304,9 +329,7 @@ impl Broker {
             } => match self.pages.get(&page) {
                 Some(file) => {
                     self.reads.push(page);
-                    let from = usize::try_from(offset).expect("small").min(file.len());
-                    let to = (from + length as usize).min(file.len());
-                    let bytes = Bytes::copy_from_slice(&file[from..to]);
+                    let bytes = part(file, offset, length);
                     PageCompletion::Read {
                         page,
                         offset,
@@ -319,6 +342,14 @@ impl Broker {
                     why: "no such file".into(),
                 },
             },
+            PageRequest::Patch {
+                page,
+                offset,
+                bytes,
+            } => {
+                patch(self.pages.entry(page).or_default(), offset, &bytes);
+                return None;
+            }
             PageRequest::Delete(page) => {
                 self.pages.remove(&page);
                 self.sealed.remove(&page);
@@ -337,12 +368,8 @@ impl Broker {
                 let file = self
                     .files
                     .entry(write.segment)
-                    .or_insert_with(|| vec![0; 10 << 20]);
-                let mut at = usize::try_from(write.offset).expect("small");
-                for piece in &write.pieces {
-                    file[at..at + piece.len()].copy_from_slice(piece);
-                    at += piece.len();
-                }
+                    .or_insert_with(|| vec![0; self.settings.journal.file_size as usize]);
+                patch(file, write.offset, &write.pieces.concat());
             }
             self.input(Input::Disk(Completion::Stored(batch.end)));
         }

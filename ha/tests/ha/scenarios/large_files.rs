@@ -62,6 +62,14 @@ impl LargeFiles {
                 self.read_max = self.read_max.max(length);
                 Some(self.read(body, offset, length))
             }
+            LargeRequest::Patch {
+                body,
+                offset,
+                bytes,
+            } => {
+                patch(self.files.entry(body).or_default(), offset, &bytes);
+                None
+            }
             LargeRequest::Delete(body) => {
                 self.files.remove(&body);
                 None
@@ -82,9 +90,7 @@ impl LargeFiles {
             let why = "no such file".to_owned();
             return LargeCompletion::Unreadable { body, offset, why };
         };
-        let start = (offset as usize).min(file.len());
-        let end = (start + length as usize).min(file.len());
-        let bytes = Bytes::copy_from_slice(&file[start..end]);
+        let bytes = part(file, offset, length);
         LargeCompletion::Read {
             body,
             offset,
@@ -97,4 +103,18 @@ impl LargeFiles {
         assert_eq!(self.files.len(), 1);
         self.files.values_mut().next().expect("one")
     }
+}
+
+/// As much of this part of a file as there is.
+pub(crate) fn part(file: &[u8], offset: u64, length: u32) -> Bytes {
+    let start = (offset as usize).min(file.len());
+    let end = (start + length as usize).min(file.len());
+    Bytes::copy_from_slice(&file[start..end])
+}
+
+/// Writes into a file, which grows if need be.
+pub(crate) fn patch(file: &mut Vec<u8>, offset: u64, bytes: &[u8]) {
+    let (start, end) = (offset as usize, offset as usize + bytes.len());
+    file.resize(file.len().max(end), 0);
+    file[start..end].copy_from_slice(bytes);
 }

@@ -483,7 +483,7 @@ fn a_download_goes_on_when_its_message_is_gone_and_then_the_file_goes() {
 }
 
 #[test]
-fn messages_whose_files_are_gone_after_a_restart_leave_their_queues_with_a_word() {
+fn a_missing_body_stops_the_start_until_a_file_is_in_its_place() {
     let mut broker = Broker::with(&[]);
     broker.connect(1, "a");
     broker.consume(1, 1, "q", Some(Anycast));
@@ -493,17 +493,11 @@ fn messages_whose_files_are_gone_after_a_restart_leave_their_queues_with_a_word(
     );
     send_large(&mut broker, message("q", ""), Some(Anycast));
     broker.send(1, message("q", "small"), Some(Anycast));
-    broker.large.files.clear();
+    let (body, _) = broker.large.files.pop_first().expect("a body");
+    broker.refuses_to_start(&format!("hind-large-{body}.hlm is missing"));
+    broker.large.files.insert(body, Vec::new());
     broker.crash_and_restart();
-    assert_eq!(lost(&broker), ["q: the file is not there"]);
-    broker.connect(1, "a");
-    broker.consume(1, 1, "q", None);
-    assert_eq!(
-        broker.told(1).last().map(String::as_str),
-        Some("1 small #1")
-    );
-    broker.crash_and_restart();
-    assert_eq!((lost(&broker).len(), broker.queue_len("q")), (0, Some(1)));
+    assert_eq!(broker.queue_len("q"), Some(2));
 }
 
 #[test]

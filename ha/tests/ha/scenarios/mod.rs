@@ -11,6 +11,7 @@ mod broker;
 mod browsing;
 mod client;
 mod client_sessions;
+mod damage;
 mod disk_full;
 mod disk_reserve;
 mod diverts;

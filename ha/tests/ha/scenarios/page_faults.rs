@@ -30,12 +30,14 @@ fn a_page_that_cannot_be_read_is_named_and_kept_and_the_rest_is_delivered() {
 }
 
 #[test]
-fn a_page_whose_file_is_gone_is_named_and_the_rest_is_delivered() {
+fn a_missing_page_stops_the_start_and_an_empty_one_costs_only_its_messages() {
     let mut broker = paging();
     broker.connect(1, "a");
     broker.send_many(1, "q", 0..60);
     let page = *broker.pages.keys().nth(1).expect("several pages");
     broker.pages.remove(&page);
+    broker.refuses_to_start(&format!("hind-page-{page}.hpg is missing"));
+    broker.pages.insert(page, Vec::new());
     broker.crash_and_restart();
     broker.connect(1, "a");
     broker.consume(1, 1, "q", routing("q"));

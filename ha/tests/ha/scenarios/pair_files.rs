@@ -12,6 +12,8 @@ use hind_engine::notice::Notice;
 use hind_engine::storage::file::File;
 use hind_ha::Settings;
 use hind_ha::effect::Door;
+use hind_ha::input::{Input, Operation};
+use hind_ha::integrity::Integrity;
 use hind_ha::pair::Turning;
 use hind_ha::peer::{FileMessage, Message, PeerRequest};
 
@@ -388,5 +390,75 @@ fn whenever_the_active_one_dies_everything_acknowledged_is_delivered_with_its_co
         assert_eq!(taken, bodies(0..taken.len() as u32), "{seed}");
         nothing_is_lost(standby);
         assert_eq!(files(standby), (0, 0), "{seed}");
+    }
+}
+
+type Spoil = fn(&mut Vec<u8>);
+const SPOILS: [Spoil; 3] = [|file| file[100] ^= 1, |file| file.truncate(104), Vec::clear];
+
+/// A pair in sync that holds pages and one large body.
+fn with_files() -> Pair {
+    let mut pair = Pair::with(paging);
+    pair.brokers[0].connect(1, "a");
+    send_paged(&mut pair, 0..60);
+    upload(&mut pair, 1);
+    finish(&mut pair, 1);
+    pair
+}
+
+#[test]
+fn the_scrub_repairs_a_page_and_a_body_on_either_broker() {
+    for (side, spoil) in [0, 1]
+        .into_iter()
+        .flat_map(|side| SPOILS.map(|it| (side, it)))
+    {
+        let mut pair = with_files();
+        let broker = &mut pair.brokers[side];
+        let intact = (broker.pages.clone(), broker.large.files.clone());
+        spoil(broker.pages.values_mut().nth(1).unwrap());
+        spoil(broker.large.only());
+        // Between two chunks, where no checksum shows it.
+        broker.large.only().truncate(3 * 128 * 1024);
+        broker.pages.retain(|_, file| !file.is_empty());
+        pair.pass(6_000);
+        let broker = &pair.brokers[side];
+        assert!(
+            (&broker.pages, &broker.large.files) == (&intact.0, &intact.1),
+            "{:?}",
+            broker.turnings
+        );
+    }
+}
+
+/// Consumes `q` on the primary while the two exchange messages.
+fn drain_paged(pair: &mut Pair) -> Vec<String> {
+    let mut got = Vec::new();
+    for _ in 0..100 {
+        got.extend(pair.brokers[0].drain(1, 1));
+        pair.talk();
+    }
+    got
+}
+
+#[test]
+fn a_damaged_page_waits_for_the_absent_peer_until_that_returns_or_an_operator_gives_up() {
+    for returns in [true, false] {
+        let mut pair = with_files();
+        pair.pass(500);
+        pair.kill(1);
+        let primary = &mut pair.brokers[0];
+        primary.pages.values_mut().nth(1).unwrap().truncate(104);
+        primary.consume(1, 1, "q", Some(Anycast));
+        let mut got = drain_paged(&mut pair);
+        let waits =
+            |it: &Turning| matches!(it, Turning::Integrity(Integrity::FileAwaitsPeer { .. }));
+        assert!(pair.brokers[0].turnings.iter().any(waits));
+        nothing_is_lost(&pair.brokers[0]);
+        match returns {
+            true => pair.restart(1),
+            false => pair.brokers[0].input(Input::Operator(Operation::Force)),
+        }
+        got.extend(drain_paged(&mut pair));
+        assert_eq!((got.len() == 60, pair.brokers[0].count("q")), (returns, 0));
     }
 }

@@ -33,7 +33,7 @@ pub(crate) fn settings(primary: bool) -> Settings {
             primary,
             group: Arc::from(""),
             address: Arc::from("somewhere:61616"),
-            peer_address: None,
+            peer_address: Some(Arc::from("somewhere:61616")),
             allow_failback: false,
             saved_max: Some(2),
             isolation: Some(IsolationPolicy::Safe),
@@ -144,6 +144,15 @@ impl Pair {
         self.up[side] = false;
         self.end_link(side);
         self.talk();
+    }
+
+    /// It comes up, and no link opens.
+    pub(crate) fn start_alone(&mut self, side: usize) {
+        let other_is_up = std::mem::take(&mut self.up[1 - side]);
+        self.brokers[side].crash_and_come_up();
+        self.up[side] = true;
+        self.talk();
+        self.up[1 - side] = other_is_up;
     }
 
     pub(crate) fn restart(&mut self, side: usize) {

@@ -33,7 +33,7 @@ impl Claim {
     pub fn of(request: &Request) -> Self {
         match request {
             Request::Batch(_) => Self::Data,
-            Request::SetAside { .. } => Self::Copy,
+            Request::SetAside { .. } | Request::SetAsideAll { .. } => Self::Copy,
             _ => Self::State,
         }
     }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What is spoiled of files that were on the disk for good, in the part that is about to be read.
 
-use super::{Bulk, Fault, Name, small};
+use bytes::Bytes;
+
+use super::{Bulk, Entry, Fault, File, Name, Random, small};
 
 /// What was done to a sealed file, for checks to know what may be missing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -36,6 +38,39 @@ impl Bulk {
     /// What was in the files that have been damaged since this was last asked.
     pub fn take_before_damage(&mut self) -> Vec<(Name, Vec<u8>)> {
         std::mem::take(&mut self.before_damage)
+    }
+
+    /// Deletes a sealed file, if there is one.
+    pub(in crate::simulator::disk) fn lose_file(&mut self, random: &mut Random) -> bool {
+        let sealed = self.files.iter().filter(|(_, entry)| entry.sealed);
+        let names: Vec<Name> = sealed.map(|(name, _)| *name).collect();
+        !names.is_empty() && self.files.remove(&random.pick(&names)).is_some()
+    }
+
+    /// Puts an empty file in the place of each body that has vanished, as `hind data recover` does. Returns whether there
+    /// was any.
+    pub fn replace_vanished(&mut self) -> bool {
+        let gone = self
+            .damage
+            .iter()
+            .filter(|it| it.fault == Fault::BodyGone && !self.files.contains_key(&it.name));
+        let names: Vec<Name> = gone.map(|it| it.name).collect();
+        for name in &names {
+            self.patch(*name, 0, Bytes::new());
+        }
+        !names.is_empty()
+    }
+
+    /// Overwrites a part of a file and syncs it.
+    pub(super) fn patch(&mut self, name: Name, offset: u64, bytes: Bytes) {
+        let entry = self.files.entry(name).or_insert_with(|| Entry {
+            file: File::new(Vec::new()),
+            sealed: true,
+            finished: true,
+            aside: false,
+        });
+        entry.file.write(offset, bytes);
+        entry.file.sync();
     }
 
     /// Whether there is something in this part of a sealed file that could be damaged.

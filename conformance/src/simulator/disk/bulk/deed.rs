@@ -12,6 +12,7 @@ pub(super) enum Deed {
     Append(Name, u64, Vec<Bytes>),
     Seal(Name),
     Read(Name, u64, u32),
+    Patch(Name, u64, Bytes),
     Delete(Name),
     SetAside(Name),
 }
@@ -42,6 +43,16 @@ impl From<&Request> for Deed {
                 offset,
                 length,
             }) => Self::Read(Name::Body(body), offset, length),
+            Request::Page(PageRequest::Patch {
+                page,
+                offset,
+                bytes,
+            }) => Self::Patch(Name::Page(page), offset, bytes),
+            Request::Large(LargeRequest::Patch {
+                body,
+                offset,
+                bytes,
+            }) => Self::Patch(Name::Body(body), offset, bytes),
             Request::Page(PageRequest::Delete(page)) => Self::Delete(Name::Page(page)),
             Request::Large(LargeRequest::Delete(body)) => Self::Delete(Name::Body(body)),
             Request::Page(PageRequest::SetAside(page)) => Self::SetAside(Name::Page(page)),

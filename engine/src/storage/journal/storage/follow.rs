@@ -7,9 +7,10 @@ use std::fmt;
 use bytes::Bytes;
 
 use super::super::super::Position;
-use super::super::super::record::{Neighbours, Record, kind};
+use super::super::super::record::{Neighbours, Record};
 use super::super::head::{HEAD, Head, record_size};
 use super::super::header::POSITION_MAX;
+use super::super::manifest::PeerSynced;
 use super::super::replay::Visitor;
 use super::Storage;
 
@@ -43,6 +44,8 @@ pub(super) struct Follower {
     /// Records of a unit whose end has not come.
     unit: Vec<Received>,
     near: Neighbours,
+    /// What the latest note of the stream says.
+    peer_synced: PeerSynced,
 }
 
 /// A record of the stream whose checksum is right.
@@ -55,28 +58,22 @@ struct Received {
 }
 
 impl Received {
-    /// Takes the first record off a piece; `None` if it is a note, or what is wrong with it.
-    fn split_off(piece: &mut Bytes, near: &mut Neighbours) -> Result<Option<Self>, &'static str> {
+    /// Takes the first record off a piece, or says what is wrong with it.
+    fn split_off(piece: &mut Bytes, near: &mut Neighbours) -> Result<Self, &'static str> {
         let (head, payload) = Head::verify_foreign(piece).ok_or("is no whole record")?;
         let size = record_size(head.payload);
         let zeros = piece.get(HEAD + head.payload..size);
         if zeros.is_none_or(|zeros| zeros.iter().any(|byte| *byte != 0)) {
             return Err("is a record that does not end as it should");
         }
-        let record = match head.kind {
-            kind::SYNCED => None,
-            kind => Some(
-                Record::decode(kind, payload, near)
-                    .filter(|record| head.suits(record))
-                    .ok_or("is a record of a form that is not known")?,
-            ),
-        };
-        let bytes = piece.split_to(size);
-        Ok(record.map(|record| Self {
+        let record = Record::decode(head.kind, payload, near)
+            .filter(|record| head.suits(record))
+            .ok_or("is a record of a form that is not known")?;
+        Ok(Self {
             head,
             record,
-            bytes,
-        }))
+            bytes: piece.split_to(size),
+        })
     }
 }
 
@@ -124,6 +121,7 @@ impl Storage {
         if read.is_err() {
             follower.unit.clear();
         }
+        self.hear_peer_synced(follower.peer_synced);
         self.follower = Some(follower);
         read.map(Stretch)
     }
@@ -146,14 +144,26 @@ impl Storage {
 
     /// The records of all units that are whole now.
     fn read_stream(&self, follower: &mut Follower, piece: Bytes) -> Result<Vec<Received>, Foreign> {
-        let Follower { unit, near } = follower;
+        let Follower {
+            unit,
+            near,
+            peer_synced,
+        } = follower;
         let length = piece.len();
         let mut rest = piece;
         let mut whole = Vec::new();
         while !rest.is_empty() {
             let offset = length - rest.len();
-            let taken = Received::split_off(&mut rest, near)
-                .and_then(|received| self.arrange(received, unit, &mut whole));
+            let taken = Received::split_off(&mut rest, near).and_then(|received| {
+                let Record::Synced(note) = received.record else {
+                    return self.arrange(received, unit, &mut whole);
+                };
+                *peer_synced = PeerSynced {
+                    epoch: received.head.branch.epoch,
+                    position: note.synced,
+                };
+                Ok(())
+            });
             taken.map_err(|what| Foreign {
                 offset,
                 next: last(unit, &whole)
@@ -168,13 +178,10 @@ impl Storage {
     /// Puts a record with its unit, if it comes next, and the unit with those that are whole, if it ends.
     fn arrange(
         &self,
-        received: Option<Received>,
+        received: Received,
         unit: &mut Vec<Received>,
         whole: &mut Vec<Received>,
     ) -> Result<(), &'static str> {
-        let Some(received) = received else {
-            return Ok(());
-        };
         let head = received.head;
         if unit.first().map(|first| first.head.position) == Some(head.position) {
             // The unit was cut where it came from, or the stream has begun anew.

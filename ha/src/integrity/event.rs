@@ -1,0 +1,66 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What the log says about damaged, lost and restored data.
+
+use std::sync::Arc;
+
+use hind_engine::storage::Level;
+
+/// Something that concerns the integrity of the data directory.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub enum Integrity {
+    /// The journal has no usable manifest and gets one of this level. Lost files go unnoticed at this one start.
+    ManifestCreated(Level),
+    /// `node.state` is missing, damaged or outdated, as described; its copy in the manifest is used.
+    StateRestored(String),
+    /// The journal of a broker of a pair is damaged: it does not serve, and waits for its peer.
+    AwaitsRepair(String),
+    /// An operator tried to force such a broker.
+    DamagedNotForced,
+    /// The whole data directory was set aside, and is copied from the active broker.
+    StoreSetAside {
+        /// The name of the directory.
+        directory: String,
+        /// It may hold acknowledged messages that the active broker lacks.
+        is_needed: bool,
+    },
+    /// The scrub, or a read for the backup, has found damage in the journal of a running broker.
+    JournalRot {
+        /// The damage.
+        what: String,
+        /// This broker serves and rewrites its journal from memory; otherwise it copies the active broker's.
+        is_active: bool,
+    },
+    /// The damaged journal file has been replaced.
+    JournalRewritten,
+    /// A page or large body is damaged, and the peer is not available to repair it.
+    FileAwaitsPeer {
+        /// The file's name.
+        file: String,
+        /// The damage.
+        what: String,
+    },
+    /// A damaged part of a page or large body was replaced by the peer's copy.
+    FileRepaired {
+        /// The file's name.
+        file: String,
+        /// The damage.
+        what: String,
+    },
+    /// The peer has no intact copy of the damaged part either.
+    FileBeyondRepair {
+        /// The file's name.
+        file: String,
+        /// The damage.
+        what: String,
+    },
+    /// An operator has told the broker to stop waiting for its peer's copies.
+    RepairsAbandoned,
+    /// A primary without data has met its backup, which has some: it joins that node.
+    JoinsExistingNode,
+    /// The peer is empty, damaged or older than this broker, which therefore serves although it was not the last to.
+    PeerLostData,
+    /// The active broker lacks records that it once had synced: it was restored from a backup, or its disk lost them.
+    PeerLostRecords,
+    /// The primary at this address has lost its data and serves under a new node id: this broker merges into it.
+    PrimaryReplaced(Arc<str>),
+}

@@ -1,0 +1,30 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Damaged and lost files: how a broker notices them, and how it repairs them. `docs/ha-protocol.md`, §15.
+//!
+//! | file | when | job |
+//! |---|---|---|
+//! | `startup` | at the start | reads `node.state` with its copy; refuses or salvages a damaged journal |
+//! | `checkpoint` | while running | keeps `journal.manifest` current |
+//! | `scrub` | while running | reads all files again, slowly |
+//! | `repair` | while running | replaces damaged parts of pages and large bodies with the peer's |
+
+mod checkpoint;
+mod event;
+mod repair;
+mod scrub;
+mod startup;
+
+pub(crate) use checkpoint::Checkpoint;
+pub use event::Integrity;
+pub(crate) use repair::Repairs;
+pub(crate) use scrub::Scrub;
+pub(crate) use startup::Startup;
+
+use crate::effect::Effects;
+use crate::pair::Turning;
+
+impl Integrity {
+    pub(crate) fn log(self, effects: &mut Effects) {
+        effects.turnings.push(Turning::Integrity(self));
+    }
+}

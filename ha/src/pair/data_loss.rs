@@ -1,0 +1,184 @@
+// SPDX-License-Identifier: Apache-2.0
+//! One broker of the pair has lost data: it is damaged, empty, or restored from a backup. The other one's copy then counts,
+//! whichever of them served last. `docs/ha-protocol.md`, D3 to D8.
+
+use std::sync::Arc;
+
+use hind_engine::storage::{Level, PeerSynced, Position};
+
+use super::order::{Order, Turning, View};
+use super::{Pair, Role, Then, say};
+use crate::identity::{BrokerId, Electorate, HistoryEntry, Mark, NodeId};
+use crate::integrity::Integrity;
+use crate::peer::{Hello, LinkId, Message, Said};
+
+/// What is known of this broker's damaged journal. To its peer and the arbiter, the broker appears empty.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct Damage {
+    /// The last position that the journal is known to have reached.
+    pub end: Position,
+    /// No record after this position is lost.
+    pub lost_up_to: Position,
+}
+
+/// Orders the two copies of a pair of which neither is known to hold everything.
+fn standing(broker: BrokerId, history: &[HistoryEntry], end: Position) -> Option<(u64, Position)> {
+    // A broker that was never in sync may be half-way through its first copy, which is no consistent state.
+    let was_in_sync = history.iter().any(|entry| entry.in_sync.contains(&broker));
+    let last = history.iter().rfind(|entry| entry.first <= end)?;
+    was_in_sync.then_some((last.branch.epoch, end))
+}
+
+fn tell(event: Integrity, view: &mut View<'_>) {
+    view.orders.push(Order::Tell(Turning::Integrity(event)));
+}
+
+impl Pair {
+    /// The journal is damaged, and this broker must not serve from it. Called before [`Pair::recovered`].
+    pub fn hold_damaged(&mut self, end: Position, lost_up_to: Position) {
+        self.damage = Some(Damage { end, lost_up_to });
+    }
+
+    /// How far the peer has reported its own journal to be synced.
+    pub fn know_peer_synced(&mut self, peer_synced: PeerSynced) {
+        self.peer_synced = peer_synced;
+    }
+
+    /// D7: the journal of a replica is damaged. It gives up its right to take over, and copies the active broker's.
+    pub fn discard_journal(&mut self, view: &mut View<'_>) {
+        if let (Role::Replica { .. }, Some(link), None) = (&self.role, self.partner, self.writing) {
+            say(link, Message::Leave, view);
+            self.role = Role::Starting;
+            view.orders.push(Order::Clear);
+        }
+    }
+
+    /// Whether this is the broker that this one was last paired with, or a new installation at its address.
+    fn is_former_peer(&self, hello: &Hello, view: &View<'_>) -> bool {
+        let me = view.state.broker_id;
+        let mut peers = view
+            .state
+            .history
+            .iter()
+            .rev()
+            .flat_map(|it| &it.in_sync)
+            .filter(|it| **it != me);
+        match peers.clone().any(|broker| *broker == hello.broker) {
+            true => peers.next() == Some(&hello.broker),
+            false => view
+                .state
+                .peer
+                .as_ref()
+                .is_none_or(|it| *it == hello.address),
+        }
+    }
+
+    /// Why this broker does not pair with one of the two that states no node id, if it does not.
+    pub(super) fn check_without_node_id(
+        &self,
+        hello: &Hello,
+        view: &View<'_>,
+    ) -> Result<(), &'static str> {
+        let is_configured =
+            self.settings.peer_address.as_ref() == Some(&hello.address) || !hello.group.is_empty();
+        let has_data = view.end > Position(0) || self.damage.is_some();
+        let may_differ = hello.primary && (hello.node.is_none() || view.state.is_new());
+        if may_differ && has_data && !is_configured && !self.is_former_peer(hello, view) {
+            return Err("it is not at the address of this broker's former primary");
+        }
+        let keeps_node = self.damage.is_some() || self.settings.primary;
+        match hello.node {
+            Some(node) if keeps_node && !view.state.is_new() && node != view.state.node_id => {
+                Err("it speaks for another node id")
+            }
+            _ => Ok(()),
+        }
+    }
+
+    /// Whether the idle peer holds less than this broker, so that waiting for it would be in vain.
+    fn has_better_copy(&self, view: &View<'_>) -> Option<&Hello> {
+        let link = self
+            .partner
+            .filter(|it| self.level_of(*it) >= Level::REPAIR)?;
+        let hello = self.links.get(&link)?.hello.as_ref()?;
+        let own = standing(view.state.broker_id, &view.state.history, view.end);
+        let theirs = standing(hello.broker, &hello.history, hello.end);
+        let is_better = own.is_some()
+            && (own, self.settings.primary, view.state.broker_id)
+                > (theirs, hello.primary, hello.broker);
+        let may_serve =
+            !view.state.is_new() && hello.role == Said::Idle && self.is_former_peer(hello, view);
+        (may_serve && is_better).then_some(hello)
+    }
+
+    /// D4: both marks are `OUT`, which only a loss of data brings about. The better copy serves.
+    pub(super) fn claim_if_both_out(&mut self, view: &mut View<'_>) {
+        let hello = self.has_better_copy(view).filter(|hello| {
+            // A broker that asks voters may be `OUT` and yet be the one that they name.
+            hello.mark == Mark::Out && hello.electorate.seats.is_empty()
+        });
+        if let Some(seen) = hello
+            .map(|hello| hello.epoch)
+            .filter(|_| view.state.mark == Mark::Out)
+        {
+            tell(Integrity::PeerLostData, view);
+            self.claim(seen, view);
+        }
+    }
+
+    /// D4 with an arbiter: neither broker has the data that the register's in-sync set stands for.
+    pub(super) fn stands_in(&self, in_sync: &[BrokerId], view: &View<'_>) -> bool {
+        let hello = self.has_better_copy(view);
+        hello.is_some_and(|hello| hello.end == Position(0) || !in_sync.contains(&hello.broker))
+    }
+
+    /// D5: whether the active broker lacks records that it once had synced. `common` is the last position that both have.
+    pub(super) fn has_lost_records(
+        &self,
+        active: &Hello,
+        common: Position,
+        view: &View<'_>,
+    ) -> bool {
+        let both = [active.broker, view.state.broker_id];
+        let mut history = view.state.history.iter();
+        let shared = history.rfind(|entry| both.iter().all(|it| entry.in_sync.contains(it)));
+        shared.is_some_and(|entry| {
+            let PeerSynced { epoch, position } = self.peer_synced;
+            common < entry.first || epoch == entry.branch.epoch && common < position
+        })
+    }
+
+    /// D6: the primary has lost its data, met no backup, and serves under a new node id. This backup gives up its own node
+    /// id; when it has started again, it merges everything into the new node. Returns whether that is the case.
+    pub(super) fn yield_to_replacement(
+        &mut self,
+        link: LinkId,
+        hello: &Hello,
+        view: &mut View<'_>,
+    ) -> bool {
+        let mut history = view.state.history.iter();
+        let is_replacement = hello.primary
+            && hello.role == Said::Active
+            && hello.node.is_some_and(|node| node != view.state.node_id)
+            && hello.group == self.settings.group
+            && hello.isolation == self.settings.isolation
+            && view.state.peer.as_ref() == Some(&hello.address)
+            && hello.history.iter().all(|entry| entry.in_sync.len() == 1)
+            && !history.any(|entry| entry.in_sync.contains(&hello.broker));
+        let is_free = self.partner.is_none_or(|it| it == link)
+            && matches!(self.role, Role::Idle | Role::Active(_));
+        if !is_replacement || !is_free || self.settings.primary || view.is_blank() {
+            return false;
+        }
+        tell(Integrity::PrimaryReplaced(Arc::clone(&hello.address)), view);
+        if self.serves() {
+            view.orders.push(Order::Cease);
+        }
+        self.role = Role::Starting;
+        view.state.node_id = NodeId::NONE;
+        view.state.mark = Mark::Out;
+        view.state.electorate = Electorate::default();
+        self.write(Then::GiveWay, view);
+        true
+    }
+}

@@ -1,0 +1,127 @@
+// SPDX-License-Identifier: Apache-2.0
+//! A starting broker asks its peer before it takes a node id or serves: its data directory may be new, or restored from a
+//! backup, while the peer serves. `docs/ha-protocol.md`, D1 and D2.
+
+use std::time::Duration;
+
+use hind_engine::random::Random;
+use hind_engine::storage::Level;
+use hind_engine::time::Instant;
+
+use super::order::{Order, Turning, View};
+use super::{Pair, Role, say};
+use crate::identity::{Mark, NodeId};
+use crate::integrity::Integrity;
+use crate::peer::{Hello, LinkId, Message, PeerRequest};
+
+/// How long a primary without a node id waits for a peer whose address does not refuse connections. A backup dials at
+/// least every 5 s.
+const FOR_KNOWN_PEER: Duration = Duration::from_secs(6);
+/// How long it waits if the configuration names no single peer, and how long a broker with data waits.
+const BRIEFLY: Duration = Duration::from_millis(1_500);
+
+impl Pair {
+    /// The journal is recovered: begins to wait for the peer, if this broker would otherwise serve without its word.
+    pub(super) fn inquire(&mut self, view: &mut View<'_>) {
+        let address = self.settings.peer_address.clone();
+        let wait = match (self.needs_node_id(view), &address) {
+            (true, Some(_)) => FOR_KNOWN_PEER,
+            (true, None) => BRIEFLY,
+            (false, Some(_))
+                if view.state.mark == Mark::Sole && self.settings.isolation.is_some() =>
+            {
+                BRIEFLY
+            }
+            (false, _) => return self.begin(view),
+        };
+        self.inquires_until = Some(view.now.after(wait));
+        self.end_inquiry_if_due(view);
+        if let Some(address) = address.filter(|_| self.inquires_until.is_some()) {
+            view.orders
+                .push(Order::Peer(PeerRequest::Probe(LinkId::NONE, address)));
+        }
+    }
+
+    /// A probe has been answered. Returns whether it was the inquiry's.
+    pub(super) fn inquiry_probed(&mut self, link: LinkId, refused: bool, now: Instant) -> bool {
+        if link == LinkId::NONE && refused && self.inquires_until.is_some() {
+            self.inquires_until = Some(now);
+        }
+        link == LinkId::NONE
+    }
+
+    /// The inquiry ends when the peer has introduced itself, is not running, or has not answered in time.
+    pub(super) fn end_inquiry_if_due(&mut self, view: &mut View<'_>) {
+        let Some(until) = self.inquires_until else {
+            return;
+        };
+        if !matches!(self.role, Role::Starting) {
+            self.inquires_until = None;
+            return;
+        }
+        let hello = self.partner_hello();
+        let node = hello.and_then(|hello| hello.node);
+        // Among several brokers, an empty backup may be a spare and not the former peer.
+        let is_answered = node.is_some() || hello.is_some() && self.settings.peer_address.is_some();
+        if self.writing.is_some() || !is_answered && view.now < until {
+            return;
+        }
+        self.inquires_until = None;
+        if self.needs_node_id(view) {
+            match node {
+                Some(node) => {
+                    view.state.node_id = node;
+                    view.orders.push(Order::Tell(Turning::Integrity(
+                        Integrity::JoinsExistingNode,
+                    )));
+                }
+                None => {
+                    take_node_id(view);
+                    view.state.mark = Mark::Sole;
+                }
+            }
+        }
+        self.begin(view);
+    }
+
+    fn needs_node_id(&self, view: &View<'_>) -> bool {
+        self.settings.primary && view.state.is_new() && self.damage.is_none()
+    }
+
+    /// Whether a primary without a node id has to wait for [`Message::Recognized`] before it pairs with this broker. In a
+    /// cluster, the backups of other nodes dial it too.
+    pub(super) fn awaits_recognition(&self, link: LinkId, hello: &Hello, view: &View<'_>) -> bool {
+        let is_recognized = match self.links.get(&link) {
+            Some(peer) if peer.level >= Level::REPAIR => peer.has_recognized,
+            _ => self.settings.peer_address.as_ref() == Some(&hello.address),
+        };
+        self.settings.primary && view.state.is_new() && hello.node.is_some() && !is_recognized
+    }
+
+    /// This broker has accepted a primary that states no node id.
+    pub(super) fn recognize(&self, link: LinkId, hello: &Hello, view: &mut View<'_>) {
+        if hello.primary && hello.node.is_none() && self.level_of(link) >= Level::REPAIR {
+            say(link, Message::Recognized, view);
+        }
+    }
+
+    pub(super) fn recognized(&mut self, link: LinkId, view: &mut View<'_>) {
+        let Some(peer) = self.links.get_mut(&link) else {
+            return;
+        };
+        peer.has_recognized = true;
+        if let Some(hello) = peer.unrecognized.take() {
+            self.introduced(link, hello, view);
+        }
+    }
+}
+
+/// Gives a broker that is not part of a node a new node id. Its broker id is random, so this is too.
+pub(super) fn take_node_id(view: &mut View<'_>) {
+    if view.state.is_new() {
+        let own = u128::from_be_bytes(view.state.broker_id.0);
+        let mut random = Random::new(view.state.broker_id.holder());
+        let mask = u128::from(random.number()) << 64 | u128::from(random.number());
+        view.state.node_id = NodeId((own.rotate_left(64) ^ mask).to_be_bytes());
+    }
+}

@@ -1,0 +1,98 @@
+// SPDX-License-Identifier: Apache-2.0
+//! How a broker of a pair starts and stops, and how an operator forces it to serve.
+
+use super::inquiry::take_node_id;
+use super::order::{Order, Turning, View};
+use super::{Farewell, Pair, Progress, Role, say};
+use crate::identity::Mark;
+use crate::integrity::Integrity;
+use crate::peer::Message;
+
+impl Pair {
+    /// The log has been recovered and everything in it is synced.
+    pub fn recovered(&mut self, view: &mut View<'_>) {
+        if matches!(self.role, Role::Starting) && self.writing.is_none() {
+            self.inquire(view);
+        }
+    }
+
+    /// Serves, claims or stands by, as the mark and the arbiter allow.
+    pub(super) fn begin(&mut self, view: &mut View<'_>) {
+        self.role = Role::Idle;
+        self.announced.remember(view.state.peer.as_ref());
+        self.obey(view);
+        if self.is_arbitrated() {
+            return self.appeal(view);
+        }
+        if view.state.mark == Mark::Sole {
+            if self.surpassed_by(view).is_some() {
+                return self.give_way(view);
+            }
+            let seen = view.state.epoch;
+            self.claim(seen, view);
+            return;
+        }
+        view.orders.push(Order::Tell(Turning::StandsBy));
+        if self.damage.is_none() && (view.state.mark == Mark::In || self.settings.primary) {
+            let epoch = view.state.epoch;
+            view.orders
+                .push(Order::Tell(Turning::WaitsForPeer { epoch }));
+        }
+        self.introduce(view);
+        self.meet(view);
+    }
+
+    /// An operator wants this broker to stop in order.
+    pub fn stop(&mut self, view: &mut View<'_>) {
+        self.stopping = true;
+        if self.is_mute() {
+            // Whatever waits for a lease is not answered any more.
+            view.orders.push(Order::Cease);
+            return self.end(view);
+        }
+        match &self.role {
+            Role::Active(active) if active.progress == Progress::In => {
+                self.freeze(Farewell::Stop, view);
+            }
+            // It would have to ask its peer when it comes up again: it goes on alone first, which takes no long time.
+            Role::Active(active) if active.may_be_in => {}
+            Role::HandedOver(_) => self.role = Role::HandedOver(Farewell::Stop),
+            Role::Frozen { active, .. } => {
+                self.role = Role::Frozen {
+                    active: *active,
+                    then: Farewell::Stop,
+                }
+            }
+            Role::Replica { .. } | Role::Joining { .. } => {
+                if let Some(link) = self.partner {
+                    say(link, Message::Leave, view);
+                }
+                self.end(view);
+            }
+            _ => self.end(view),
+        }
+    }
+
+    /// S8: an operator says that the other one is dead, or that what it holds may wait.
+    pub fn force(&mut self, view: &mut View<'_>) {
+        if self.damage.is_some() {
+            let refused = Turning::Integrity(Integrity::DamagedNotForced);
+            return view.orders.push(Order::Tell(refused));
+        }
+        let alone = matches!(self.role, Role::Idle | Role::Probing { .. });
+        if !alone || self.writing.is_some() {
+            view.orders.push(Order::Tell(Turning::NotForced));
+            return;
+        }
+        take_node_id(view);
+        if self.is_arbitrated() {
+            return self.force_claim(view);
+        }
+        let epoch = view.state.epoch;
+        self.claim(epoch, view);
+        if let Some(entry) = view.state.history.last_mut() {
+            entry.forced = true;
+        }
+        view.orders.push(Order::Tell(Turning::Forced { epoch }));
+    }
+}
