@@ -80,9 +80,12 @@ class Pair:
         stream = self.programs.ledger.read().acked[f"stomp.only-{'ab'.index(node.name)}"]
         return [answer.answered_at for answer in stream.values() if answer.sent_at > self.cut_at]
 
-    def wait_for_service(self, node: Node) -> None:
-        seconds = min(wait_until(lambda: self.answers(node), SECONDS, f"service by {node.name}", pause=0.1)) - self.since
-        print(f"  {node.name} serves after {seconds:.1f} s", flush=True)
+    def wait_for_service(self, *nodes: Node) -> None:
+        """Until one of these brokers serves."""
+        names = " or ".join(node.name for node in nodes)
+        answers = wait_until(lambda: [at for node in nodes for at in self.answers(node)], SECONDS, f"service by {names}", pause=0.1)
+        seconds = min(answers) - self.since
+        print(f"  {names} serves after {seconds:.1f} s", flush=True)
         assert seconds <= SERVICE_SECONDS or not self.lab.has_limits, f"the limit is {SERVICE_SECONDS} s"
 
     def wait_for_clients(self) -> None:
@@ -175,7 +178,8 @@ def gateway_down(lab: Lab) -> None:
             pair.wait_for(node, STOPPED)
         pair.heal(GATEWAY, "a", "b")
         pair.cut_at = pair.since
-        pair.wait_for_service(pair.a)
+        # The broker that stopped last serves first.
+        pair.wait_for_service(pair.a, pair.b)
 
 
 def primary_killed(lab: Lab) -> None:
