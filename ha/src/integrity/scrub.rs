@@ -40,6 +40,8 @@ pub(crate) struct Scrub {
     check: Option<SegmentCheck>,
     /// The journal is being rewritten because of damage.
     is_rewriting: bool,
+    /// A replica waits until the pages and large bodies are verified, so they are read without pauses.
+    is_awaited: bool,
 }
 
 impl Scrub {
@@ -53,7 +55,24 @@ impl Scrub {
     /// A part of a page or body is intact, repaired or given up; `next` follows it.
     pub fn go_on(&mut self, now: Instant, next: Option<Part>) {
         self.part = next;
-        self.due = Some(now.after(STEP));
+        self.due = Some(if self.is_awaited {
+            now
+        } else {
+            now.after(STEP)
+        });
+    }
+
+    /// Verifies these files at once, and repairs them from the peer.
+    pub fn hurry(&mut self, files: BTreeSet<File>) {
+        self.is_awaited = true;
+        self.files = Some(files);
+        // A read that is under way schedules the next one.
+        self.due = self.due.map(|_| Instant::default());
+    }
+
+    /// Whether the files that [`hurry`](Self::hurry) named are still being read.
+    pub fn is_awaited(&self) -> bool {
+        self.is_awaited
     }
 }
 
@@ -65,7 +84,12 @@ impl Node {
             Integrity::JournalRewritten.log(effects);
         }
         if self.scrub.pause.is_zero() && self.may_scrub() {
-            self.scrub.end_pass(now);
+            self.scrub.pause = PAUSE_FIRST;
+            self.scrub.due = Some(if self.scrub.is_awaited {
+                now
+            } else {
+                now.after(PAUSE_FIRST)
+            });
         }
         if self.scrub.due.is_none_or(|due| due > now) {
             return;
@@ -83,6 +107,7 @@ impl Node {
             return self.read_part(part, Reader::Scrub, effects);
         }
         let scrub = &mut self.scrub;
+        scrub.is_awaited = false;
         let check = scrub
             .check
             .take()

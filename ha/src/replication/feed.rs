@@ -88,15 +88,27 @@ impl Feed {
 }
 
 impl Node {
-    /// A replica has everything up to `from`.
+    /// A replica has everything up to `from`. If it is too far behind it will give up its files, so this broker first
+    /// makes sure that it needs none of them.
     pub(super) fn feed_from(&mut self, from: Position, effects: &mut Effects) {
-        if self.storage.is_rewriting() {
-            self.end_feed();
-            if let Some(half) = &mut self.half {
-                half.feed_waits = Some(from);
-            }
-            return;
+        let is_too_old = from > Position(0) && self.storage.segments_from(from.next()).is_none();
+        let files = is_too_old.then(|| self.engine.state().files());
+        if let Some(files) = files.filter(|files| !files.is_empty()) {
+            self.scrub.hurry(files);
         }
+        self.end_feed();
+        if let Some(half) = &mut self.half {
+            half.feed_waits = Some(from);
+        }
+        self.begin_feed_if_ready(effects);
+    }
+
+    fn begin_feed_if_ready(&mut self, effects: &mut Effects) {
+        let is_ready = !self.storage.is_rewriting() && !self.scrub.is_awaited();
+        let half = self.half.as_mut().filter(|_| is_ready);
+        let Some(from) = half.and_then(|half| half.feed_waits.take()) else {
+            return;
+        };
         let next = match self.storage.segments_from(from.next()) {
             Some(_) => from.next(),
             // The log begins later, which is a complete state.
@@ -154,11 +166,7 @@ impl Node {
 
     /// The end of a turn: reads on, if the replica has stored enough, or begins to send what comes.
     pub(crate) fn feed_on(&mut self, now: Now, effects: &mut Effects) {
-        if !self.storage.is_rewriting()
-            && let Some(from) = self.half.as_mut().and_then(|half| half.feed_waits.take())
-        {
-            self.feed_from(from, effects);
-        }
+        self.begin_feed_if_ready(effects);
         let (stored, appended) = (self.storage.stored(), self.storage.appended());
         let Some(half) = &mut self.half else { return };
         let replicated = half.replicated();

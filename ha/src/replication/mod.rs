@@ -40,7 +40,7 @@ pub(crate) struct Half {
     pub machine: Pair,
     /// Its log, on the way to the other half.
     pub feed: Option<Feed>,
-    /// Where a replica has joined while this broker's damaged journal is being rewritten.
+    /// Where a replica has joined while this broker rewrites its journal or verifies its files.
     feed_waits: Option<Position>,
     pub repairs: Repairs,
     /// What clients have asked for since it was frozen.

@@ -5,6 +5,7 @@ use std::fs::{self, File};
 use std::io::{self, Write as _};
 use std::path::Path;
 
+use hind_engine::storage::Manifest;
 use hind_engine::storage::request::Segment;
 
 use super::{Disk, During, Fault, foreign};
@@ -28,7 +29,7 @@ impl Disk {
     pub fn open_shared(directories: &Directories, options: JournalOptions) -> io::Result<Self> {
         let plain = |fault: Fault| io::Error::new(fault.error.kind(), fault.to_string());
         retire_files(&directories.journal).map_err(plain)?;
-        detach(&directories.journal.join("journal.manifest")).map_err(plain)?;
+        detach(&directories.journal.join(Manifest::FILE_NAME)).map_err(plain)?;
         let mut disk = Self::open(directories, options)?;
         let newest = disk.segments().map_err(plain)?.pop();
         disk.inherited = Some(newest.unwrap_or_default());

@@ -8,7 +8,7 @@ use bytes::Bytes;
 use hind_engine::random::Random;
 use hind_engine::storage::Position;
 use hind_ha::identity::Mark;
-use hind_ha::pair::{Order, Pair, Progress as Followed, Role};
+use hind_ha::pair::{Order, Pair, Progress as Followed, Role, Turning};
 use hind_ha::peer::{LinkId, Loss, Message, PeerEvent, PeerRequest};
 use hind_ha::policy::{IsolationPolicy, MergePolicy};
 
@@ -622,6 +622,9 @@ impl Walk {
                 let who = (broker.state.broker_id, broker.pair.electorate());
                 let asked = (at, question);
                 self.arbiter.ask(self.now, side, who, asked, self.flaw);
+            }
+            Order::Tell(Turning::Integrity(event)) => {
+                panic!("no data is lost, yet {side} reports {event:?}")
             }
             Order::Cease | Order::Mute | Order::Unmute | Order::Tell(_) => {}
             Order::StartAgain => self.again(side),
