@@ -1,15 +1,17 @@
 # SPDX-License-Identifier: Apache-2.0
 """Upgrades from the program named by --previous-hind to the one under test, and back. See docs/upgrading.md."""
 
+import re
 import shutil
+import subprocess
 from contextlib import ExitStack
 from pathlib import Path
 
 import pytest
 
-from broker import Broker, wait_until
+from broker import ACTIVE, Broker, wait_until
 from mqtt_client import Mqtt, Will
-from replicated_pair import ReplicatedPair, end, use_program
+from replicated_pair import PASSIVE, ReplicatedPair, end, log_end, use_program, wait_for_log
 from upgrade_load import CONFIGURE, Load
 
 
@@ -126,6 +128,26 @@ def test_a_copy_of_a_stopped_broker_is_restored_into_a_new_instance_and_upgraded
     shutil.copytree(old.instance / "data", new.instance / "data")
     new.start()
     assert_nothing_lost(load, new)
+
+
+def test_a_lost_pair_is_restored_from_a_copy_of_its_passive_broker(stack, hind, tmp_path):
+    pair = ReplicatedPair(stack, hind, CONFIGURE)
+    load = start_load(stack, pair.primary, pair.backup)
+    load.stop()
+    end(pair.backup, kill=False)
+    shutil.copytree(pair.backup.instance / "data", tmp_path / "copy")
+    end(pair.primary, kill=True)
+    for broker in [pair.primary, pair.backup]:
+        shutil.rmtree(broker.instance / "data")
+    shutil.copytree(tmp_path / "copy", pair.backup.instance / "data")
+    mark = log_end(pair.backup)
+    pair.backup.launch()
+    wait_for_log(pair.backup, mark, PASSIVE)
+    node_id = re.search(r"nodeID=([0-9a-f-]+)", pair.backup.log_text())[1]
+    subprocess.run([pair.backup.instance / "bin" / "artemis", "activation", "force", "--node-id", node_id], check=True, timeout=60)
+    wait_for_log(pair.backup, mark, ACTIVE)
+    pair.rejoin(pair.primary)
+    assert_nothing_lost(load, pair.primary)
 
 
 def test_a_backup_of_the_earlier_version_publishes_the_will_of_a_clean_session(stack, previous, hind):
