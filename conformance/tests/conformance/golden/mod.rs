@@ -7,8 +7,10 @@ use std::collections::BTreeSet;
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use hind_engine::storage::Level;
+
 /// The highest record kind of each level, from level 1 on.
-const LAST_KINDS: [u8; 1] = [36];
+const LAST_KINDS: [u8; 2] = [36, 36];
 
 fn level(number: usize) -> PathBuf {
     Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("golden/level-{number}"))
@@ -27,6 +29,32 @@ fn kinds_in(segment: &[u8]) -> Vec<u8> {
         rest = &rest[end.next_multiple_of(8)..];
     }
     kinds
+}
+
+#[test]
+fn every_level_up_to_the_highest_of_this_build_has_golden_data() {
+    let highest = Level::HIGHEST.0 as usize;
+    for number in 1..=highest {
+        for name in ["single", "primary", "backup", "peer-stream.txt"] {
+            let path = level(number).join(name);
+            let advice = "see conformance/golden/README.md";
+            assert!(path.exists(), "{} is missing; {advice}", path.display());
+        }
+    }
+    assert_eq!(LAST_KINDS.len(), highest);
+}
+
+#[test]
+fn the_manifests_state_the_level_of_their_folder() {
+    for number in 1..=Level::HIGHEST.0 {
+        for broker in ["single", "primary", "backup"] {
+            let journal = level(number as usize).join(broker).join("journal");
+            let manifest = fs::read(journal.join("journal.manifest")).ok();
+            let stated = manifest.map(|bytes| bytes[8..12].to_vec());
+            let expected = (number > 1).then(|| number.to_le_bytes().to_vec());
+            assert_eq!(stated, expected, "{}", journal.display());
+        }
+    }
 }
 
 #[test]

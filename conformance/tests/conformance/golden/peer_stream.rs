@@ -9,7 +9,7 @@ use hind_engine::index_set::IndexSet;
 use hind_engine::merge::{Item, Progress, Tail};
 use hind_engine::storage::file::File;
 use hind_engine::storage::record::{PagePlace, Record};
-use hind_engine::storage::{Branch, Position};
+use hind_engine::storage::{Branch, Level, Position};
 use hind_ha::identity::{BrokerId, Electorate, HistoryEntry, Mark, NodeId};
 use hind_ha::peer::codec::{self, Greeting};
 use hind_ha::peer::{FileMessage, Hello, Message, Rank, Said};
@@ -173,6 +173,19 @@ fn check_frames(level: usize, messages: Vec<(&str, Message)>) -> BTreeSet<u8> {
 fn every_frame_of_level_1_has_its_golden_bytes() {
     let messages = [of_the_pair(), of_files(), of_a_merge()].concat();
     assert_eq!(check_frames(1, messages), (1..=20).collect());
+}
+
+#[test]
+fn every_frame_that_level_2_adds_has_its_golden_bytes() {
+    let page = |message| Message::File(File::Page(PageId(5)), message);
+    let (offset, length, bytes) = (7, 4, Bytes::from("part"));
+    let messages = vec![
+        ("level", Message::Level(Level(2))),
+        ("file-fetch", page(FileMessage::Fetch { offset, length })),
+        ("file-copy", page(FileMessage::Copy { offset, bytes })),
+        ("recognized", Message::Recognized),
+    ];
+    assert_eq!(check_frames(2, messages), [14, 15, 21].into());
 }
 
 #[test]
