@@ -78,20 +78,16 @@ impl Booth {
             return Ok(());
         }
         loop {
-            // Whoever says nonsense is let go without a word.
-            while let Ok(Some(fields)) = take_frame(&mut read) {
-                let Some(answer) = self.answer(&fields).await? else {
-                    return Ok(());
-                };
-                let mut answering = async || {
-                    socket.write_all(&answer).await?;
-                    socket.flush().await
-                };
-                if answering().await.is_err() {
-                    return Ok(());
-                }
-            }
-            if more(&mut socket, &mut read).await.is_none() {
+            let fields = match take_frame(&mut read) {
+                Ok(Some(fields)) => fields,
+                Ok(None) if more(&mut socket, &mut read).await.is_some() => continue,
+                // An oversized frame closes the connection: nothing more of it is buffered.
+                Ok(None) | Err(_) => return Ok(()),
+            };
+            let Some(answer) = self.answer(&fields).await? else {
+                return Ok(());
+            };
+            if socket.write_all(&answer).await.is_err() || socket.flush().await.is_err() {
                 return Ok(());
             }
         }

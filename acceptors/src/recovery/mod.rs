@@ -64,13 +64,11 @@ pub fn recover(settings: &Settings, instance: &Path) -> io::Result<Report> {
     let segments = old.segments()?;
     let node = settings.node();
     let mut restored = State::new(node.engine.clone().into());
-    let mut report = Report::default();
-    report.damage = old.replay(
-        &segments,
-        &manifest,
-        &mut restored,
-        Storage::new(node.journal.clone()),
-    )?;
+    let storage = Storage::new(node.journal.clone());
+    let mut report = Report {
+        damage: old.replay(&segments, &manifest, &mut restored, storage)?,
+        ..Report::default()
+    };
     if !is_state_intact {
         report
             .damage

@@ -319,11 +319,6 @@ fn segments_read_ahead_come_in_any_order_asked_for_and_never_older_than_what_was
         begins(&mut real, segment, b"new");
     }
     begins(&mut real, 7, b"old");
-    let missing = real.execute(Request::ReadSegment(Segment(9)));
-    assert!(
-        matches!(missing[..], [Completion::Failed(_)]),
-        "{missing:?}"
-    );
 }
 
 #[test]

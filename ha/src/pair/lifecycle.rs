@@ -33,7 +33,9 @@ impl Pair {
             return;
         }
         view.orders.push(Order::Tell(Turning::StandsBy));
-        if self.damage.is_none() && (view.state.mark == Mark::In || self.settings.primary) {
+        // An empty or damaged primary that has met its peer is about to copy it, and has logged why.
+        let is_explained = self.damage.is_some() || view.is_blank() && self.partner.is_some();
+        if !is_explained && (view.state.mark == Mark::In || self.settings.primary) {
             let epoch = view.state.epoch;
             view.orders
                 .push(Order::Tell(Turning::WaitsForPeer { epoch }));

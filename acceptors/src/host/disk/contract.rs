@@ -3,6 +3,7 @@
 //! `conformance`.
 
 mod bulk;
+mod manifest;
 mod tail;
 
 use bytes::Bytes;
@@ -204,6 +205,7 @@ fn cases() -> Vec<Case> {
     let mut cases = state_cases();
     cases.extend(segment_cases());
     cases.extend(tail::cases());
+    cases.extend(manifest::cases());
     cases.extend(failure_cases());
     cases.extend(bulk::cases());
     cases
@@ -328,10 +330,6 @@ fn segment_cases() -> Vec<Case> {
 fn failure_cases() -> Vec<Case> {
     vec![
         Case {
-            title: "reading a segment that does not exist → failed for good",
-            steps: vec![Step::Fails(Request::ReadSegment(Segment(4)))],
-        },
-        Case {
             title: "a segment whose first write is not at its start → failed for good",
             steps: vec![Step::Fails(batch(vec![write(1, 100, &[b"x"])], true, 1))],
         },
@@ -339,7 +337,7 @@ fn failure_cases() -> Vec<Case> {
             title: "a failed disk → works again for the next process",
             steps: vec![
                 stores(vec![write(1, 0, &[b"kept"])], true, 1),
-                Step::Fails(Request::ReadSegment(Segment(4))),
+                Step::Fails(batch(vec![write(4, 100, &[b"x"])], true, 2)),
                 Step::Restart,
                 lists(&[1]),
                 Step::Begins(1, b"kept"),

@@ -82,11 +82,7 @@ fn the_contract_finds_a_simulated_disk_that_answers_before_it_syncs() {
 
 #[test]
 fn a_request_that_breaks_the_nodes_side_of_the_contract_is_remembered() {
-    for request in [
-        Request::ReadSegment(Segment(4)),
-        Request::Release(Segment(4)),
-        batch(4, 100, b'a', 10, 1),
-    ] {
+    for request in [Request::Release(Segment(4)), batch(4, 100, b'a', 10, 1)] {
         let mut disk = disk(1);
         disk.submit(batch(1, 0, b'a', 10, 1));
         run(&mut disk);

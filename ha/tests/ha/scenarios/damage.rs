@@ -33,7 +33,7 @@ fn small(mut settings: Settings) -> Settings {
 fn pair() -> Pair {
     let mut pair = Pair::with(|primary| {
         let mut settings = small(settings(primary));
-        let pair = settings.pair.as_mut().unwrap();
+        let pair = settings.pair.as_mut().expect("it exists");
         let address = |primary| Arc::from(if primary { "primary:1" } else { "backup:1" });
         (pair.address, pair.peer_address) = (address(primary), Some(address(!primary)));
         settings
@@ -65,7 +65,7 @@ fn numbers(broker: &Broker) -> Vec<usize> {
     let mut numbers: Vec<usize> = bodies
         .map(|(_, entry)| match &entry.message.body {
             hind_engine::message::Body::Inline(body) => {
-                String::from_utf8_lossy(body).parse().unwrap()
+                String::from_utf8_lossy(body).parse().expect("it exists")
             }
             large => panic!("{large:?}"),
         })
@@ -144,7 +144,7 @@ impl Broker {
 type Fault = fn(&mut Broker);
 
 fn nth(broker: &mut Broker, at: usize) -> &mut Vec<u8> {
-    broker.files.values_mut().nth(at).unwrap()
+    broker.files.values_mut().nth(at).expect("it exists")
 }
 
 /// Faults of one journal file; each with the number of the segment that it hits, of five.
@@ -175,7 +175,7 @@ fn a_single_broker_refuses_a_journal_that_lacks_any_file_and_names_it() {
 fn a_lost_damaged_or_old_node_state_is_replaced_by_its_copy() {
     let mut broker = Broker::start(Settings::default());
     let old = broker.state.clone();
-    let identity = broker.node.identity().unwrap().clone();
+    let identity = broker.node.identity().expect("it exists").clone();
     for (epoch, state) in (3..)
         .step_by(2)
         .zip([None, Some(Bytes::from_static(b"HINDNODE")), old])
@@ -183,7 +183,7 @@ fn a_lost_damaged_or_old_node_state_is_replaced_by_its_copy() {
         broker.crash_and_restart();
         broker.state = state;
         broker.crash_and_restart();
-        let now = broker.node.identity().unwrap();
+        let now = broker.node.identity().expect("it exists");
         assert_eq!(
             (now.node_id, now.broker_id, now.epoch),
             (identity.node_id, identity.broker_id, epoch)
@@ -214,7 +214,7 @@ fn data_of_a_higher_level_is_refused_unchanged_also_in_a_pair() {
     let mut pair = pair();
     pair.kill(BACKUP);
     let backup = &mut pair.brokers[BACKUP];
-    let manifest = backup.manifest.as_mut().unwrap();
+    let manifest = backup.manifest.as_mut().expect("it exists");
     manifest[8] += 1;
     let checksum = crc32c::crc32c(&[&manifest[..12], &manifest[16..64]].concat());
     manifest[12..16].copy_from_slice(&checksum.to_le_bytes());
@@ -235,7 +235,8 @@ fn the_scrub_finds_rot_and_a_serving_broker_rewrites_its_journal_from_memory() {
         }
         (0..40).for_each(|_| broker.pass(100));
         assert_eq!(events(&broker).last(), Some(&Integrity::JournalRewritten));
-        let manifest = Manifest::decode(broker.manifest.as_ref().unwrap()).unwrap();
+        let manifest =
+            Manifest::decode(broker.manifest.as_ref().expect("it exists")).expect("it exists");
         assert_eq!(broker.files.keys().next(), Some(&manifest.oldest));
         broker.crash_and_restart();
         assert_eq!(numbers(&broker), Vec::from_iter(0..MESSAGES));
@@ -286,7 +287,11 @@ fn what_a_damaged_broker_accepted_alone_is_merged_into_its_stale_peer() {
         assert_eq!(events(primary).last(), Some(&Integrity::DamagedNotForced));
         pair.restart(BACKUP);
         heals(&mut pair, 3..150);
-        let kept = &pair.brokers[PRIMARY].node.identity().unwrap().set_aside;
+        let kept = &pair.brokers[PRIMARY]
+            .node
+            .identity()
+            .expect("it exists")
+            .set_aside;
         assert_eq!(
             kept[0].state,
             TailState::Merged,
@@ -328,7 +333,11 @@ fn a_wiped_primary_asks_its_backup_and_keeps_the_node_id() {
     for backup_serves in [true, false] {
         let mut pair = pair();
         fill_pair(&mut pair, PRIMARY, 0, 30);
-        let node_id = pair.brokers[PRIMARY].node.identity().unwrap().node_id;
+        let node_id = pair.brokers[PRIMARY]
+            .node
+            .identity()
+            .expect("it exists")
+            .node_id;
         if !backup_serves {
             pair.forget_link();
             pair.brokers[BACKUP].crash_and_come_up();
@@ -339,7 +348,11 @@ fn a_wiped_primary_asks_its_backup_and_keeps_the_node_id() {
         heals(&mut pair, 0..30);
         assert_eq!(pair.brokers[PRIMARY].doors, [Door::Ajar]);
         assert_eq!(
-            pair.brokers[PRIMARY].node.identity().unwrap().node_id,
+            pair.brokers[PRIMARY]
+                .node
+                .identity()
+                .expect("it exists")
+                .node_id,
             node_id
         );
     }

@@ -415,7 +415,7 @@ fn the_scrub_repairs_a_page_and_a_body_on_either_broker() {
         let mut pair = with_files();
         let broker = &mut pair.brokers[side];
         let intact = (broker.pages.clone(), broker.large.files.clone());
-        spoil(broker.pages.values_mut().nth(1).unwrap());
+        spoil(broker.pages.values_mut().nth(1).expect("it exists"));
         spoil(broker.large.only());
         // Between two chunks, where no checksum shows it.
         broker.large.only().truncate(3 * 128 * 1024);
@@ -447,7 +447,12 @@ fn a_damaged_page_waits_for_the_absent_peer_until_that_returns_or_an_operator_gi
         pair.pass(500);
         pair.kill(1);
         let primary = &mut pair.brokers[0];
-        primary.pages.values_mut().nth(1).unwrap().truncate(104);
+        primary
+            .pages
+            .values_mut()
+            .nth(1)
+            .expect("it exists")
+            .truncate(104);
         primary.consume(1, 1, "q", Some(Anycast));
         let mut got = drain_paged(&mut pair);
         let waits =

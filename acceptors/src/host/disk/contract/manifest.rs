@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What a disk promises about `journal.manifest`, and about the reads that look for damage.
+
+use bytes::Bytes;
+use hind_engine::storage::Content;
+use hind_engine::storage::request::{Completion, Request, Segment};
+
+use super::{Case, Step, stores, write};
+
+fn writes(bytes: &'static str) -> Step {
+    Step::Ask(Request::WriteManifest(bytes.into()), Vec::new())
+}
+
+fn reads(bytes: Option<&'static str>) -> Step {
+    Step::Ask(
+        Request::ReadManifest,
+        vec![Completion::Manifest(bytes.map(Bytes::from))],
+    )
+}
+
+pub(super) fn cases() -> Vec<Case> {
+    let (segment, offset, length) = (Segment(1), 2, 3);
+    let empty = Content::of(segment, Bytes::new());
+    vec![
+        Case {
+            title: "a shorter write of the manifest → keeps what follows it, also after a restart",
+            steps: vec![
+                reads(None),
+                writes("old, state"),
+                writes("new"),
+                Step::Restart,
+                reads(Some("new, state")),
+            ],
+        },
+        Case {
+            title: "a segment that does not exist → reads as empty, and stops nothing",
+            steps: vec![
+                Step::Ask(
+                    Request::ReadSegment(segment),
+                    vec![Completion::Segment(segment, empty)],
+                ),
+                stores(vec![write(1, 0, &[b"record"])], true, 1),
+                Step::Ask(
+                    Request::ReadPart {
+                        segment,
+                        offset,
+                        length,
+                    },
+                    vec![Completion::Part(segment, Ok("cor".into()))],
+                ),
+            ],
+        },
+    ]
+}
