@@ -17,7 +17,7 @@ from replicated_pair import IN_SYNC, PASSIVE, ReplicatedPair, end, log_end
 
 CONFIGURE = changes(core_settings(journal_file_size="64K"), address_setting("paged", max_size_messages=5, page_size_bytes=8192))
 # For each queue: the messages of a round, and their size.
-QUEUES = {"journal": (100, 2_000), "paged": (40, 1_000), "large": (2, 300_000)}
+QUEUES = {"journal": (100, 2_000), "paged": (120, 1_000), "large": (2, 300_000)}
 ROLES = re.compile("|".join([ACTIVE, PASSIVE, IN_SYNC, "AMQ222091", "AMQ222092"]))
 
 

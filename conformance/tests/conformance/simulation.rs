@@ -266,6 +266,8 @@ fn five_hundred_seeds_break_no_promise_and_meet_everything() {
     let mut counters = outcome.counters;
     for (first, budget) in [
         (Limits::FIRST_SEED, LIMITED_BUDGET),
+        // A body is damaged while it is being sent in one of a hundred.
+        (Limits::FIRST_SEED + 179, 1),
         (mqtt::FIRST_SEED, MQTT_BUDGET),
         (Limits::FIRST_OF_KINDS, KINDS_BUDGET),
         (core::FIRST_SEED, CORE_BUDGET),

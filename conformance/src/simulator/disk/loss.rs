@@ -62,7 +62,11 @@ impl Loss {
 impl Disk {
     /// Applies the fault; `old` is an earlier copy of this disk. Returns whether there was anything to apply it to.
     pub fn suffer(&mut self, loss: Loss, old: Option<&Self>, random: &mut Random) -> bool {
-        let old = old.filter(|old| old.epoch() < self.epoch());
+        // A copy from before the pair got a new node id is refused, and needs an operator.
+        let old = old.filter(|old| match (old.node_state(), self.node_state()) {
+            (Some(old), Some(now)) => old.node_id == now.node_id && old.epoch < now.epoch,
+            _ => false,
+        });
         let Some(manifest) = self.current_manifest() else {
             return false;
         };
@@ -117,12 +121,8 @@ impl Disk {
         };
     }
 
-    fn epoch(&self) -> u64 {
-        let state = self
-            .state
-            .as_ref()
-            .and_then(|it| NodeState::decode(it).ok());
-        state.map_or(0, |state| state.epoch)
+    fn node_state(&self) -> Option<NodeState> {
+        NodeState::decode(self.state.as_ref()?).ok()
     }
 
     /// The manifest, unless the crash came just before or while it was written: a second fault then would not be single.
