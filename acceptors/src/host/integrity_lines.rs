@@ -15,6 +15,10 @@ pub fn line(event: &Integrity) -> Line {
         Integrity::StateRestored(why) => Line::server_warn(format!(
             "{why}. Using its copy in journal.manifest; no message is affected."
         )),
+        Integrity::StateLost(why) => Line::server_warn(format!(
+            "{why}, and there is no copy of it. This broker keeps its journal, but rejoins its pair as a new broker. Make sure \
+             that the other broker is running."
+        )),
         Integrity::AwaitsRepair(what) => Line::server_error(format!(
             "{what}. This broker does not serve. It repairs itself from the other broker of the pair: start that one if it \
              is down. If that broker is gone for good, stop this one and run `artemis data recover --force`."

@@ -12,6 +12,8 @@ pub enum Integrity {
     ManifestCreated(Level),
     /// `node.state` is missing, damaged or outdated, as described; its copy in the manifest is used.
     StateRestored(String),
+    /// `node.state` of a broker of a pair is unusable, as described, and has no copy.
+    StateLost(String),
     /// The journal of a broker of a pair is damaged: it does not serve, and waits for its peer.
     AwaitsRepair(String),
     /// An operator tried to force such a broker.

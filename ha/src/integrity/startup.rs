@@ -103,7 +103,7 @@ impl Node {
                 return Err(format!("{error}. {RECOVER}"));
             }
             (Some(Err(error)), None) => {
-                Integrity::AwaitsRepair(error.to_string()).log(effects);
+                Integrity::StateLost(error.to_string()).log(effects);
                 (None, None)
             }
             (None, Some(copy)) => restored("node.state is missing", copy),

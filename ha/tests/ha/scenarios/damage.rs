@@ -444,3 +444,26 @@ fn a_merge_whose_offer_is_not_answered_begins_again() {
     ));
     heals(&mut pair, 0..10);
 }
+
+#[test]
+fn a_broker_without_node_state_and_its_copy_rebuilds_its_history_and_doubles_nothing() {
+    for side in [PRIMARY, BACKUP] {
+        let mut pair = pair();
+        fill_pair(&mut pair, PRIMARY, 0, 30);
+        pair.kill(1 - side);
+        pair.pass(2_000);
+        fill(&mut pair.brokers[side], 30, 40);
+        pair.kill(side);
+        let broker = &mut pair.brokers[side];
+        (broker.state, broker.manifest) = (Some(Bytes::from_static(b"HINDNODE")), None);
+        broker.crash_and_come_up();
+        assert!(matches!(
+            events(broker).next(),
+            Some(Integrity::StateLost(_))
+        ));
+        broker.peers.clear();
+        pair.revive(side);
+        pair.restart(1 - side);
+        heals(&mut pair, 0..40);
+    }
+}
