@@ -40,7 +40,7 @@ pub(super) fn ask(
         (Asked::Roles(user), _) => (user, None),
         (Asked::Who, _) if !ldap.authenticates => return Answer::Ignored,
         (Asked::Who, None) => return Answer::Ignored,
-        // A bind without a password succeeds as nobody (RFC 4513 §6.3.1).
+        // A bind without a password succeeds as an anonymous one (RFC 4513 §6.3.1).
         (Asked::Who, Some(_)) if password.is_empty() => return Answer::No(Reason::WrongPassword),
         (Asked::Who, Some(user)) => (user.as_str(), Some(password)),
     };

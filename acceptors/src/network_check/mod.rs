@@ -251,7 +251,7 @@ async fn ping(
     }
 }
 
-/// Returns when nobody answers any more; never if nobody is to be asked.
+/// Returns when the network check fails; never if no check is configured.
 pub(crate) async fn until_cut_off(check: Option<NetworkCheck>) {
     let Some(check) = check else {
         return std::future::pending().await;

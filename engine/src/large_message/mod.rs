@@ -79,7 +79,7 @@ impl Engine {
         }
     }
 
-    /// Files that nobody needs were left by a process that died, or stayed when their last message had gone. A missing
+    /// Unreferenced files were left by a process that died, or stayed when their last message had gone. A missing
     /// file is noticed when it is read, where a pair can still repair it.
     fn large_files_found(&mut self, files: &[LargeId], turn: &mut Turn<'_>) {
         let (state, large) = (&self.state, &self.large);

@@ -11,7 +11,7 @@ use crate::policy::{ArbiterLoss, IsolationPolicy, MergePolicy};
 pub struct PairSettings {
     /// It is the primary.
     pub primary: bool,
-    /// The node id that both have from the start, if both are primaries: whoever claims first serves. It takes an arbiter.
+    /// The node id that both have from the start, if both are primaries: the first to claim serves. It needs an arbiter.
     pub coordination: Option<NodeId>,
     /// Brokers pair only within their group.
     pub group: Arc<str>,
