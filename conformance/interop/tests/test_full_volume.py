@@ -234,9 +234,6 @@ def test_the_primary_goes_on_when_the_volume_of_its_backup_is_full(volumes: Volu
     assert "No space left on device" in backup.log_text()
     drain(primary, 3000)
     # The backup is too far behind, and its volume has no room to keep its old journal beside the new one.
-    xml = backup.instance / "etc" / "broker.xml"
-    keep_none = "<backup><max-saved-replicated-journals-size>0</max-saved-replicated-journals-size>"
-    xml.write_text(xml.read_text().replace("<backup>", keep_none).replace("<backup/>", keep_none + "</backup>"))
     backup.start()
     with connect(primary) as client:
         send(client, range(10), 1000)

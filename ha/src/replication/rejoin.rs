@@ -122,6 +122,9 @@ impl Node {
                 branch,
             },
         });
+        // The name is new, so an entry with it is for a directory that an operator deleted. Dropping that entry later would
+        // delete this copy.
+        state.set_aside.retain(|old| old.directory != directory);
         state.set_aside.push(SetAside {
             branch,
             first,

@@ -13,21 +13,21 @@ use super::{Disk, During, Fault};
 /// Behind the name of a directory whose copy is not whole yet.
 const UNFINISHED: &str = ".new";
 
-impl Disk {
-    /// Where copies are put: beside the journal's directory.
-    fn beside(&self) -> PathBuf {
-        match self.path.parent() {
-            // The path of a shared store leads through its fence directory.
-            _ if self.path.ends_with("..") => self.path.join(".."),
-            Some(parent) if !parent.as_os_str().is_empty() => parent.to_owned(),
-            _ => PathBuf::from("."),
-        }
+/// Where copies are put: beside the journal's directory.
+pub(super) fn beside(journal: &Path) -> PathBuf {
+    match journal.parent() {
+        // The path of a shared store leads through its fence directory.
+        _ if journal.ends_with("..") => journal.join(".."),
+        Some(parent) if !parent.as_os_str().is_empty() => parent.to_owned(),
+        _ => PathBuf::from("."),
     }
+}
 
+impl Disk {
     /// Deletes a copy. Should the process die over it, what is left counts as one that was never finished.
     pub(super) fn drop_aside(&self, name: &str) -> Result<Completion, Fault> {
-        let directory = self.beside().join(name);
-        let doomed = self.beside().join(format!("{name}{UNFINISHED}"));
+        let directory = beside(&self.path).join(name);
+        let doomed = beside(&self.path).join(format!("{name}{UNFINISHED}"));
         match fs::rename(&directory, &doomed) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             renamed => {
@@ -49,7 +49,7 @@ impl Disk {
     pub(super) fn copy_aside(&self, segments: &[Segment]) -> Completion {
         const STEM: &str = "oldreplica";
         Completion::CopiedAside(self.copy(segments, STEM).map_err(|fault| {
-            let _ = next_number(&self.beside(), STEM);
+            let _ = next_number(&beside(&self.path), STEM);
             fault.to_string()
         }))
     }
@@ -97,7 +97,7 @@ impl Disk {
         stem: &str,
         fill: impl FnOnce(&Path) -> Result<(), Fault>,
     ) -> Result<String, Fault> {
-        let beside = &self.beside();
+        let beside = &beside(&self.path);
         let name = format!(
             "{stem}.{}",
             next_number(beside, stem).during("list", beside)?

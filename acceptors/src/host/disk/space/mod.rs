@@ -5,6 +5,7 @@
 //! The disk threads use an [`Account`] to trigger the next measurement, and to draw on the reserve when a write fails.
 
 mod account;
+mod merged_copy;
 mod reserve_file;
 mod volume;
 

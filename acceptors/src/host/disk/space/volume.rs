@@ -11,6 +11,7 @@ use parking_lot::Mutex;
 use tokio::sync::Notify;
 
 use super::account::{Claim, is_out_of_space};
+use super::merged_copy;
 use super::reserve_file::ReserveFile;
 use crate::host::disk::bulk::BulkQueue;
 use crate::host::disk::file_pool::FilePool;
@@ -183,7 +184,7 @@ impl Volume {
     /// Frees some space after a write has failed for the lack of it. `false` if none is left for this claim.
     pub fn release(&self, claim: Claim) -> bool {
         self.ask_for_measurement();
-        if self.discard_idle_segment() {
+        if self.discard_idle_segment() || self.empty_merged_copy() {
             return true;
         }
         let floor = match claim {
@@ -232,6 +233,33 @@ impl Volume {
 
     fn discard_idle_segment(&self) -> bool {
         self.pool.upgrade().is_some_and(|pool| pool.discard_one())
+    }
+
+    fn empty_merged_copy(&self) -> bool {
+        // The lock keeps two threads from deleting the same files.
+        let _reserve = self.reserve.lock();
+        // Copies are kept on the journal's volume.
+        if self.pool.strong_count() == 0 {
+            return false;
+        }
+        let emptied = merged_copy::empty_oldest(&self.directory);
+        let journal = self.directory.display();
+        let text = match &emptied {
+            Ok(None) => return false,
+            Ok(Some(copy)) => format!(
+                "No space is left on the file system of {journal}: deleted the files in {}. The other broker of the pair had \
+                 all their acknowledged messages. Give the broker more space if you want to keep such copies.",
+                copy.display()
+            ),
+            Err(error) => format!(
+                "No space is left on the file system of {journal}, and the broker cannot delete its merged copies: {error}. \
+                 Delete those that `activation list` shows as merged."
+            ),
+        };
+        if emptied.is_ok() || self.quota.admits("", "copy", 1).is_some() {
+            Line::server_warn(text).say();
+        }
+        emptied.is_ok()
     }
 
     fn is_standby(&self) -> bool {
