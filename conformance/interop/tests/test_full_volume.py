@@ -235,6 +235,7 @@ def test_the_primary_goes_on_when_the_volume_of_its_backup_is_full(volumes: Volu
     drain(primary, 3000)
     # The backup is too far behind, and its volume has no room to keep its old journal beside the new one.
     backup.start()
+    assert "deleted the files in" in backup.log_text()
     with connect(primary) as client:
         send(client, range(10), 1000)
     primary.stop()
