@@ -34,8 +34,6 @@ pub struct Configuration {
     pub broker_files: Files,
     /// log4j2.properties.
     pub log_files: Files,
-    /// Everything that is accepted and worth a line in the log, of all files.
-    pub remarks: Vec<Remark>,
 }
 
 /// Files that have been read, and what shows that they have changed since.
@@ -101,28 +99,46 @@ pub struct Overrides<'a> {
 impl Configuration {
     /// Reads `bootstrap.xml` and all that it leads to.
     pub fn load(instance: &Instance, overrides: Overrides<'_>) -> Result<Self, Vec<Remark>> {
+        Self::examine(instance, overrides, &mut Vec::new())
+    }
+
+    /// Like [`Self::load`]; appends the notes of all files to `notes`, whether or not there are errors.
+    pub fn examine(
+        instance: &Instance,
+        overrides: Overrides<'_>,
+        notes: &mut Vec<Remark>,
+    ) -> Result<Self, Vec<Remark>> {
         let bootstrap_path = instance.bootstrap_path(overrides.bootstrap);
         let bootstrap = bootstrap(instance, &bootstrap_path)?;
+        notes.extend(Remark::of_file_all(&bootstrap_path, &bootstrap.notes));
         let broker_xml = match overrides.broker_xml {
             Some(path) => path.to_path_buf(),
             None => instance.resolve(&bootstrap.configuration),
         };
         let (mut broker_files, mut log_files) = (Files::default(), Files::default());
         let properties = broker_properties::read(instance, &mut broker_files)?;
-        let loaded = broker_with(&properties, Some(instance), &broker_xml, &mut broker_files);
+        let loaded = broker_with(
+            &properties,
+            Some(instance),
+            &broker_xml,
+            &mut broker_files,
+            notes,
+        );
         // Where nobody logs in nothing is asked of login.config.
         let open = loaded
             .as_ref()
             .is_ok_and(|loaded| !loaded.settings.security.enabled);
         let login = if open {
-            Ok((None, Vec::new()))
+            Ok(None)
         } else {
             let doors = loaded.iter().flat_map(security_domains);
-            realms::load(instance, &properties, &bootstrap.security, doors)
-                .map(|(realms, remarks)| (Some(realms), remarks))
+            realms::load(instance, &properties, &bootstrap.security, doors, notes).map(Some)
         };
         let log = log_settings(instance, &mut log_files);
-        let (mut loaded, (realms, mut remarks), log) = match (loaded, login, log) {
+        if let Ok(log) = &log {
+            notes.extend(Remark::of_file_all(&log_path(instance), &log.notes));
+        }
+        let (mut loaded, realms, log) = match (loaded, login, log) {
             (Ok(loaded), Ok(login), Ok(log)) => (loaded, login, log),
             (loaded, login, log) => {
                 let problems = [loaded.err(), login.err(), log.err()];
@@ -130,19 +146,6 @@ impl Configuration {
             }
         };
         loaded.settings.audit = log.audit();
-        let log_path = log_path(instance);
-        remarks.extend(
-            bootstrap
-                .notes
-                .iter()
-                .map(|note| Remark::of_file(&bootstrap_path, note)),
-        );
-        remarks.extend(
-            log.notes
-                .iter()
-                .map(|note| Remark::of_file(&log_path, note)),
-        );
-        remarks.extend(loaded.notes.iter().map(Remark::of_note));
         Ok(Self {
             broker_xml,
             loaded,
@@ -151,7 +154,6 @@ impl Configuration {
             log,
             broker_files,
             log_files,
-            remarks,
         })
     }
 
@@ -167,20 +169,21 @@ impl Configuration {
 
 /// One broker.xml, alone or as an instance's.
 pub fn broker(instance: Option<&Instance>, path: &Path) -> Result<Loaded, Vec<Remark>> {
-    broker_of(instance, path, &mut Files::default())
+    broker_of(instance, path, &mut Files::default(), &mut Vec::new())
 }
 
-/// The same, and the files in which it stands.
+/// The same; records the files that were read, and appends the notes whether or not there are errors.
 pub fn broker_of(
     instance: Option<&Instance>,
     path: &Path,
     files: &mut Files,
+    notes: &mut Vec<Remark>,
 ) -> Result<Loaded, Vec<Remark>> {
     let properties = match instance {
         Some(instance) => broker_properties::read(instance, files)?,
         None => Vec::new(),
     };
-    broker_with(&properties, instance, path, files)
+    broker_with(&properties, instance, path, files, notes)
 }
 
 fn broker_with(
@@ -188,6 +191,7 @@ fn broker_with(
     instance: Option<&Instance>,
     path: &Path,
     files: &mut Files,
+    notes: &mut Vec<Remark>,
 ) -> Result<Loaded, Vec<Remark>> {
     let mut read = |name: &str| {
         let text = files.read(Path::new(name));
@@ -198,8 +202,16 @@ fn broker_with(
         Some(instance) => variables::variable(instance, name),
         None => std::env::var(name).ok(),
     };
-    let loaded = hind_config::load_with(&path.to_string_lossy(), properties, &mut read, &variable)
-        .map_err(|errors| errors.iter().map(Remark::of_error).collect::<Vec<_>>())?;
+    let loaded = hind_config::examine(&path.to_string_lossy(), properties, &mut read, &variable)
+        .map_err(|rejected| {
+            notes.extend(rejected.notes.iter().map(Remark::of_note));
+            rejected
+                .errors
+                .iter()
+                .map(Remark::of_error)
+                .collect::<Vec<_>>()
+        })?;
+    notes.extend(loaded.notes.iter().map(Remark::of_note));
     // What the protocols say of their parameters; who logs in is not asked here.
     assembly::options(&loaded.settings, Path::new(""), Arc::new(Open))
         .map_err(|errors| errors.iter().map(Remark::of_parameter).collect::<Vec<_>>())?;
@@ -239,6 +251,10 @@ pub fn log_settings(instance: &Instance, files: &mut Files) -> Result<LogSetting
 }
 
 impl Remark {
+    pub fn is_warning(&self) -> bool {
+        self.level == Level::Warn
+    }
+
     pub fn of_file(path: &Path, error: &FileError) -> Self {
         Self {
             file: path.display().to_string(),

@@ -30,13 +30,14 @@ pub struct Realms {
     pub directory_tls: Option<hind_tls::Client>,
 }
 
-/// The realms that `security` and the acceptors (`doors`) name, and what is odd about their users.
+/// The realms that `security` and the acceptors (`doors`) name. Notes on their modules and users are appended to `remarks`.
 pub fn load<'a>(
     instance: &Instance,
     properties: &[BrokerProperties],
     security: &Security,
     doors: impl Iterator<Item = &'a str>,
-) -> Result<(Realms, Vec<Remark>), Vec<Remark>> {
+    remarks: &mut Vec<Remark>,
+) -> Result<Realms, Vec<Remark>> {
     let Security::Domains {
         domain,
         certificate_domain,
@@ -49,7 +50,7 @@ pub fn load<'a>(
             doors: Vec::new(),
             directory_tls: None,
         };
-        return Ok((realms, Vec::new()));
+        return Ok(realms);
     };
     let path = instance.etc.join("login.config");
     let text =
@@ -67,7 +68,7 @@ pub fn load<'a>(
             (Path::new(&**file), other)
         })
     };
-    let (mut remarks, mut problems) = (Vec::new(), Vec::new());
+    let mut problems = Vec::new();
     let mut realm = |domain: &str| {
         let (path, config) = place(domain);
         let realm = config.realm(domain);
@@ -104,21 +105,18 @@ pub fn load<'a>(
         .chain(&doors)
         .any(Realm::uses_ldaps)
     {
-        match directory_tls::open(instance, &mut remarks) {
+        match directory_tls::open(instance, remarks) {
             Ok(tls) => directory_tls = tls,
             Err(problem) => problems.push(problem),
         }
     }
     match first {
-        Some(first) if problems.is_empty() => {
-            let realms = Realms {
-                first,
-                certificates,
-                doors,
-                directory_tls,
-            };
-            Ok((realms, remarks))
-        }
+        Some(first) if problems.is_empty() => Ok(Realms {
+            first,
+            certificates,
+            doors,
+            directory_tls,
+        }),
         _ => Err(problems),
     }
 }

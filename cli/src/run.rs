@@ -89,24 +89,38 @@ pub fn run(arguments: &Arguments) -> Outcome {
         bootstrap: arguments.configuration.as_deref(),
         broker_xml: arguments.folders.broker.as_deref(),
     };
-    let mut configuration = Configuration::load(&instance, overrides)
-        .map_err(|problems| Failure::remarks(&problems))?;
+    let mut notes = Vec::new();
+    let mut configuration = Configuration::examine(&instance, overrides, &mut notes)
+        .map_err(|errors| refusal(&errors, &notes))?;
     if arguments.check {
         let opened = configuration.try_key_stores();
-        opened.map_err(|problems| Failure::remarks(&problems))?;
+        opened.map_err(|errors| refusal(&errors, &notes))?;
+        warning_lines(&notes).for_each(|line| eprintln!("{line}"));
         say!("{}: valid", configuration.broker_xml.display());
         return Ok(());
     }
     arguments.folders.put_in(&mut configuration)?;
     let json = arguments.log_format == LogFormat::Json;
     log::install(&instance, &configuration.log, json)?;
-    configuration.remarks.iter().for_each(log_remark);
+    notes.iter().for_each(log_remark);
     let mut options = broker_options(&instance, &configuration)?;
     options.kill_allowed = arguments.allow_kill;
     let doors = std::mem::take(&mut options.acceptors);
     let in_force = Arc::new(InForce::new(configuration.loaded.settings.clone(), doors));
     options.watches = watches(&instance, configuration, json, &in_force);
     serve(&options, &in_force)
+}
+
+/// The errors that refuse the start, followed by the warnings.
+fn refusal(errors: &[Remark], notes: &[Remark]) -> Failure {
+    let errors = errors.iter().map(ToString::to_string);
+    let lines: Vec<String> = errors.chain(warning_lines(notes)).collect();
+    Failure::new(lines.join("\n"))
+}
+
+fn warning_lines(notes: &[Remark]) -> impl Iterator<Item = String> {
+    let warnings = notes.iter().filter(|note| note.is_warning());
+    warnings.map(|warning| format!("warn: {warning}"))
 }
 
 impl FolderArguments {

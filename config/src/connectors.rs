@@ -54,8 +54,8 @@ impl Connectors {
             let Some(name) = name else { continue };
             if connectors.knows(&name) {
                 let problem = format!("a second connector {name}");
-                let error = ConfigError::new(&element.position, "connector", problem);
-                findings.error(error.expected("a name of its own"));
+                let fault = ConfigError::new(&element.position, "connector", problem);
+                findings.tolerate(&fault, "the first one applies");
                 continue;
             }
             if let Some(uri) = &uri {

@@ -172,6 +172,20 @@ impl Findings {
         self.errors.push(error);
     }
 
+    /// Reports as a warning a fault that Artemis starts on. `consequence` is what the broker does about it, such as
+    /// "it is ignored".
+    pub fn tolerate(&mut self, fault: &ConfigError, consequence: &str) {
+        let mut text = fault.problem.clone();
+        if let Some(expected) = &fault.expected {
+            text += &format!(" (expected {expected})");
+        }
+        text += &format!("; {consequence}");
+        if let Some(nearest) = &fault.nearest {
+            text += &format!(": did you mean {nearest}?");
+        }
+        self.note(Level::Warn, &fault.position, &fault.element, text);
+    }
+
     /// Whether an error concerns one of `words` or a misspelt one of them: what refers to such an element by name may
     /// only have lost it by that error, which is then the one to mend.
     pub fn concern(&self, words: &[&str]) -> bool {

@@ -75,6 +75,16 @@ pub struct Loaded {
     pub notes: Vec<Note>,
 }
 
+/// A configuration that must not start, with everything that was found in it.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Rejected {
+    /// The reasons, in the order of the files; never empty.
+    pub errors: Vec<ConfigError>,
+    /// What [`Loaded::notes`] would have held.
+    pub notes: Vec<Note>,
+}
+
 /// Reads `file` and what it includes.
 ///
 /// `read` is given file names: `file` itself, and for an `xi:include` its `href` seen from the folder of the
@@ -100,6 +110,19 @@ pub fn load_with(
     read: &mut dyn FnMut(&str) -> Result<String, String>,
     variables: &dyn Fn(&str) -> Option<String>,
 ) -> Result<Loaded, Vec<ConfigError>> {
+    examine(file, properties, read, variables).map_err(|rejected| rejected.errors)
+}
+
+/// Like [`load_with`], but keeps the notes of a configuration that has errors.
+///
+/// # Errors
+/// All errors, and the notes beside them.
+pub fn examine(
+    file: &str,
+    properties: &[BrokerProperties],
+    read: &mut dyn FnMut(&str) -> Result<String, String>,
+    variables: &dyn Fn(&str) -> Option<String>,
+) -> Result<Loaded, Rejected> {
     let (settings, findings) = settings_and_findings(file, properties, read, variables);
     let Findings {
         mut errors,
@@ -114,7 +137,7 @@ pub fn load_with(
         _ => {
             errors.sort_by(|left, right| left.position.cmp(&right.position));
             errors.dedup();
-            Err(errors)
+            Err(Rejected { errors, notes })
         }
     }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `check config`: whether a configuration may start, said without starting it.
 
-use crate::configuration::{self, Configuration, Overrides, Remark};
+use crate::configuration::{self, Configuration, Files, Overrides, Remark};
 use crate::failure::{Failure, Outcome};
 use crate::instance::{self, Instance};
 use crate::{json, say};
@@ -20,6 +20,9 @@ pub struct Arguments {
     /// Print everything as one JSON object.
     #[arg(long)]
     json: bool,
+    /// Fail on warnings too.
+    #[arg(long)]
+    strict: bool,
 }
 
 /// What was found: without errors the configuration may start.
@@ -35,9 +38,16 @@ pub fn config(arguments: &Arguments) -> Outcome {
     let path =
         path.ok_or_else(|| Failure::new("Missing required parameter: '<directory|file>'"))?;
     let report = Report::of(&path)?;
+    let warnings = report.notes.iter().filter(|note| note.is_warning());
+    let warnings = if arguments.strict {
+        warnings.count()
+    } else {
+        0
+    };
+    let valid = report.errors.is_empty() && warnings == 0;
     if arguments.json {
-        say!("{}", report.json(arguments.print_effective));
-        return if report.errors.is_empty() {
+        say!("{}", report.json(valid, arguments.print_effective));
+        return if valid {
             Ok(())
         } else {
             Err(Failure::silent())
@@ -51,7 +61,7 @@ pub fn config(arguments: &Arguments) -> Outcome {
             say!("{} = {}  ({})", value.name, value.value, value.origin);
         }
     }
-    if report.errors.is_empty() {
+    if valid {
         say!("{}: valid", path.display());
         return Ok(());
     }
@@ -60,41 +70,35 @@ pub fn config(arguments: &Arguments) -> Outcome {
         .iter()
         .map(|error| format!("error: {error}"))
         .collect();
-    let count = lines.len();
-    lines.push(format!(
-        "{}: {count} error{}",
-        path.display(),
-        if count == 1 { "" } else { "s" }
-    ));
+    let counts: Vec<String> = [(lines.len(), "error"), (warnings, "warning")]
+        .into_iter()
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, noun)| format!("{count} {noun}{}", if count == 1 { "" } else { "s" }))
+        .collect();
+    lines.push(format!("{}: {}", path.display(), counts.join(", ")));
     Err(Failure::new(lines.join("\n")))
 }
 
 impl Report {
     fn of(path: &Path) -> Result<Self, Failure> {
+        let mut report = Self::default();
         let result = if path.is_dir() {
             let instance = Instance::at(path)?;
-            Configuration::load(&instance, Overrides::default())
-                .and_then(|it| it.try_key_stores().map(|()| (it.loaded, it.remarks)))
+            Configuration::examine(&instance, Overrides::default(), &mut report.notes)
+                .and_then(|it| it.try_key_stores().map(|()| it.loaded))
         } else {
-            configuration::broker(None, path).map(|loaded| {
-                let notes = loaded.notes.iter().map(Remark::of_note).collect();
-                (loaded, notes)
-            })
+            configuration::broker_of(None, path, &mut Files::default(), &mut report.notes)
         };
-        Ok(match result {
-            Ok((loaded, notes)) => Self {
-                errors: Vec::new(),
-                notes,
-                effective: GlobalMaxSize::of(&loaded.settings).effective(&loaded.settings),
-            },
-            Err(errors) => Self {
-                errors,
-                ..Self::default()
-            },
-        })
+        match result {
+            Ok(loaded) => {
+                report.effective = GlobalMaxSize::of(&loaded.settings).effective(&loaded.settings);
+            }
+            Err(errors) => report.errors = errors,
+        }
+        Ok(report)
     }
 
-    fn json(&self, with_effective: bool) -> String {
+    fn json(&self, valid: bool, with_effective: bool) -> String {
         let errors = json::list(self.errors.iter().map(|error| json::object(&place(error))));
         let notes = self.notes.iter().map(|note| {
             let mut fields = place(note);
@@ -102,7 +106,7 @@ impl Report {
             json::object(&fields)
         });
         let mut fields = vec![
-            ("valid", self.errors.is_empty().to_string()),
+            ("valid", valid.to_string()),
             ("errors", errors),
             ("notes", json::list(notes)),
         ];

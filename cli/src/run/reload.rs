@@ -65,9 +65,12 @@ impl Watch for BrokerFiles {
     }
 
     fn look(&self) -> Option<News> {
+        let mut notes = Vec::new();
         let loaded = read_anew(&self.files, |files| {
-            configuration::broker_of(Some(&self.instance), &self.broker_xml, files)
+            configuration::broker_of(Some(&self.instance), &self.broker_xml, files, &mut notes)
         })?;
+        notes.retain(Remark::is_warning);
+        notes.iter().for_each(super::log_remark);
         match loaded.and_then(|loaded| self.take(&loaded)) {
             Ok(news) => Some(news),
             Err(problems) => {

@@ -115,6 +115,49 @@ fn all_errors_of_all_files_are_reported_with_their_lines() {
     );
 }
 
+/// An instance whose broker.xml has `elements` at the start of `<core>`.
+fn instance_with(elements: &str) -> Place {
+    let place = Place::with_instance(&[]);
+    let broker = place.read("i/etc/broker.xml");
+    let name = "<name>0.0.0.0</name>";
+    let changed = broker.replace(name, &format!("{name}{elements}"));
+    place.write("i/etc/broker.xml", &changed);
+    place
+}
+
+const WARNED: &str = "<message-counter-enabled>true</message-counter-enabled>";
+
+#[test]
+fn an_error_does_not_hide_the_warnings() {
+    let place = instance_with(&format!("{WARNED}<id-cache-size>many</id-cache-size>"));
+    let done = place.hind(&["check", "config", "i"]);
+    assert!(done.err.ends_with("i: 1 error\n"), "{done:?}");
+    assert!(done.out.contains("<message-counter-enabled>"), "{done:?}");
+    let done = place.hind(&["check", "config", "i/etc/broker.xml", "--json"]);
+    assert!(done.out.contains("\"level\":\"warn\""), "{done:?}");
+    let done = place.artemis(&["run"]);
+    let lines: Vec<&str> = done.err.lines().collect();
+    assert!(
+        matches!(lines[..], [error, warning] if error.contains("<id-cache-size>") && warning.starts_with("warn: ")),
+        "{done:?}"
+    );
+}
+
+#[test]
+fn strict_fails_on_warnings_and_passes_a_fresh_instance() {
+    let done = instance_with("").hind(&["check", "config", "i", "--strict"]);
+    assert_eq!(done.status, 0, "{done:?}");
+    let place = instance_with(WARNED);
+    assert_eq!(place.hind(&["check", "config", "i"]).status, 0);
+    let done = place.hind(&["check", "config", "i", "--strict"]);
+    assert_eq!((done.status, done.err.as_str()), (1, "i: 1 warning\n"));
+    let done = place.hind(&["check", "config", "i", "--strict", "--json"]);
+    assert!(
+        done.status == 1 && done.out.starts_with("{\"valid\":false,\"errors\":[],"),
+        "{done:?}"
+    );
+}
+
 #[test]
 fn a_single_file_can_be_checked() {
     let place = Place::with_instance(&[]);
