@@ -51,6 +51,8 @@ impl Connection {
             match event {
                 Event::LoggedIn(..) => {
                     self.admission = Admission::Admitted;
+                    // From here on the protocol's own TTL or keep-alive applies.
+                    self.entrance.handshake = None;
                     return self.wire.exempt();
                 }
                 Event::Refused(..) => self.admission = Admission::AwaitingCredentials,

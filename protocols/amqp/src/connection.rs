@@ -1,24 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The machine of one connection: what it waits for, and who deals with what arrives [AMQP 2.4].
 
+mod login;
+
 use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Buf, BufMut, Bytes, BytesMut};
+use bytes::{Buf, Bytes, BytesMut};
 use hind_engine::command::{Command, Metadata, SessionCommand};
 use hind_engine::event::{Answer, Event, Refusal};
 use hind_engine::id::SessionId;
-use hind_engine::protocol::{self, Close as Closing, Login, Outbound, PeerViolation};
+use hind_engine::protocol::{self, Close as Closing, Outbound, PeerViolation};
 use hind_engine::security::exchange::Exchange;
-use hind_engine::security::user::{Credentials, Identity};
+use hind_engine::security::user::Identity;
 use hind_engine::time::{Instant, Now};
 use hind_engine::topology::Topology;
 
 use crate::channels::Channels;
 use crate::codec::{
-    self, Close, ErrorCondition, Frame, FrameKind, Performative, ProtocolHeader, ProtocolId,
-    SaslPerformative, Symbol,
+    self, Close, ErrorCondition, Frame, FrameKind, Performative, ProtocolHeader, Symbol,
 };
 use crate::failover;
 use crate::fault::{Fault, Scope, condition};
@@ -26,7 +27,6 @@ use crate::idle::Idle;
 use crate::open::{self, Terms};
 use crate::options::Options;
 use crate::payload::Payload;
-use crate::sasl::{self, Next};
 use crate::talk::say;
 use crate::ticket::Asked;
 
@@ -214,142 +214,6 @@ impl Connection {
     fn part(&mut self, out: &mut Outbound) {
         if let State::Parting { why, .. } = mem::replace(&mut self.state, State::Closed) {
             out.close = Some(Closing::Refused(why));
-        }
-    }
-
-    fn no_header(&mut self, out: &mut Outbound) -> Result<(), PeerViolation> {
-        out.bytes
-            .head()
-            .put_slice(&ProtocolHeader(ProtocolId::Amqp).bytes());
-        self.state = State::Closed;
-        Err(PeerViolation {
-            clause: "AMQP 2.2",
-            detail: "the first bytes are no protocol header of AMQP 1.0".to_owned(),
-        })
-    }
-
-    fn header(
-        &mut self,
-        header: Option<ProtocolHeader>,
-        out: &mut Outbound,
-    ) -> Result<(), PeerViolation> {
-        let state = mem::replace(&mut self.state, State::Closed);
-        match (header.map(|header| header.0), state) {
-            (Some(ProtocolId::Sasl), State::AwaitingHeader) => {
-                let bytes = out.bytes.head();
-                bytes.put_slice(&ProtocolHeader(ProtocolId::Sasl).bytes());
-                sasl::write_mechanisms(&self.options, bytes);
-                self.state = State::AwaitingSasl(None);
-                Ok(())
-            }
-            (Some(ProtocolId::Amqp), State::AwaitingHeader) if !self.is_elsewhere() => {
-                out.login = Some(Login {
-                    credentials: Credentials::default(),
-                    exchanged: None,
-                    takes_over: None,
-                    ticket: Asked::Login.ticket(),
-                });
-                self.state = State::AwaitingLogin(Entrance::Bare);
-                Ok(())
-            }
-            (Some(ProtocolId::Amqp), state) => {
-                out.bytes
-                    .head()
-                    .put_slice(&ProtocolHeader(ProtocolId::Amqp).bytes());
-                self.state = State::AwaitingOpen(match state {
-                    State::AwaitingSecondHeader(identity) => identity,
-                    _ => None,
-                });
-                Ok(())
-            }
-            (Some(ProtocolId::Tls), _) => {
-                // TLS begins before anything is said here, or not at all.
-                self.point_to_sasl(out);
-                Ok(())
-            }
-            _ => self.no_header(out),
-        }
-    }
-
-    /// The client is not let in as it is, and may try again by SASL [AMQP 2.2].
-    fn point_to_sasl(&mut self, out: &mut Outbound) {
-        out.bytes
-            .head()
-            .put_slice(&ProtocolHeader(ProtocolId::Sasl).bytes());
-        self.state = State::Closed;
-        let why = "the client has to log in by SASL".to_owned();
-        out.close = Some(Closing::Refused(why));
-    }
-
-    fn sasl(&mut self, body: &[u8], out: &mut Outbound) -> Result<(), PeerViolation> {
-        let wrong = |detail: &str| PeerViolation {
-            clause: "AMQP 5.3.2",
-            detail: detail.to_owned(),
-        };
-        let State::AwaitingSasl(exchange) = mem::replace(&mut self.state, State::Closed) else {
-            return Ok(());
-        };
-        let (said, rest) = SaslPerformative::read(body).map_err(|it| wrong(it.detail))?;
-        if !rest.is_empty() {
-            return Err(wrong("something follows what is said to log in"));
-        }
-        let bytes = out.bytes.head();
-        let next = sasl::step(&said, exchange, &self.options, bytes);
-        let next = next.ok_or_else(|| wrong("a client says what only a server may, or not now"))?;
-        self.state = match next {
-            Next::Response(exchange) => State::AwaitingSasl(Some(exchange)),
-            Next::Login(..) if self.is_elsewhere() => {
-                // It will only be told where to go.
-                sasl::write_outcome(0, None, out.bytes.head());
-                State::AwaitingSecondHeader(None)
-            }
-            Next::Login(login, last_word) => {
-                out.login = Some(*login);
-                State::AwaitingLogin(Entrance::Sasl(last_word))
-            }
-            Next::Refuse => {
-                sasl::write_outcome(1, None, out.bytes.head());
-                let why = "the client could not log in: its mechanism or its response is none";
-                out.close = Some(Closing::Refused(why.to_owned()));
-                State::Closed
-            }
-        };
-        Ok(())
-    }
-
-    fn logged_in(&mut self, identity: Identity, out: &mut Outbound) {
-        let State::AwaitingLogin(entrance) = mem::replace(&mut self.state, State::Closed) else {
-            return;
-        };
-        self.state = match entrance {
-            Entrance::Sasl(last_word) => {
-                sasl::write_outcome(0, last_word.as_deref(), out.bytes.head());
-                State::AwaitingSecondHeader(Some(identity))
-            }
-            Entrance::Bare => {
-                out.bytes
-                    .head()
-                    .put_slice(&ProtocolHeader(ProtocolId::Amqp).bytes());
-                State::AwaitingOpen(Some(identity))
-            }
-        };
-    }
-
-    fn not_logged_in(&mut self, refusal: &Refusal, out: &mut Outbound) {
-        let State::AwaitingLogin(entrance) = mem::replace(&mut self.state, State::Closed) else {
-            return;
-        };
-        match entrance {
-            Entrance::Sasl(_) => {
-                // Not that user, or something that may pass [AMQP 5.3.3.6].
-                let code = match refusal {
-                    Refusal::NotAuthenticated { .. } => 1,
-                    _ => 4,
-                };
-                sasl::write_outcome(code, None, out.bytes.head());
-                out.close = Some(Closing::Refused(refusal.to_string()));
-            }
-            Entrance::Bare => self.point_to_sasl(out),
         }
     }
 
@@ -544,7 +408,7 @@ impl Connection {
 
     fn deal_with(&mut self, now: Now, event: Event, out: &mut Outbound) {
         match event {
-            Event::LoggedIn(_, identity) => self.logged_in(identity, out),
+            Event::LoggedIn(_, identity) => self.logged_in(now, identity, out),
             Event::Done(ticket) => self.answered(now, Asked::of(ticket), Ok(None), out),
             Event::Answer(ticket, answer) => {
                 self.answered(now, Asked::of(ticket), Ok(Some(answer)), out);
@@ -678,6 +542,12 @@ impl protocol::Connection for Connection {
                 "AMQ229014: Did not receive data within the {}ms connection TTL. The connection will now be closed.",
                 ttl.as_millis()
             );
+            if matches!(self.state, State::AwaitingSecondHeader(_)) {
+                // No frame may precede the protocol header [AMQP 2.2].
+                self.state = State::Closed;
+                out.close = Some(Closing::Refused(detail));
+                return;
+            }
             let condition = condition::RESOURCE_LIMIT_EXCEEDED;
             self.fail(
                 now,

@@ -35,6 +35,8 @@ pub(crate) struct Coordinator {
     /// Begun here, and to be undone when it goes [AMQP 4.1].
     declared: BTreeSet<TransactionId>,
     knows_rejected: bool,
+    /// Without `rejected`: the `delivery-id` of each discharge that the engine has not answered.
+    discharging: BTreeSet<u32>,
 }
 
 impl Coordinator {
@@ -46,6 +48,7 @@ impl Coordinator {
             count,
             told: count,
             declared: BTreeSet::new(),
+            discharging: BTreeSet::new(),
             knows_rejected: outcomes.is_none_or(|outcomes| {
                 outcomes.is_empty() || outcomes.contains(&"amqp:rejected:list")
             }),
@@ -187,6 +190,9 @@ impl Coordinator {
                     return refused(condition::TRANSACTION_ROLLBACK, detail);
                 }
                 self.declared.remove(&id);
+                if !self.knows_rejected {
+                    self.discharging.insert(number);
+                }
                 let ticket = Asked::Discharge(place.channel, number).ticket();
                 let end = talk.transactions.discharge(id, discharge.fail, ticket);
                 talk.out.commands.extend(end);
@@ -197,6 +203,12 @@ impl Coordinator {
                 "a coordinator takes declare and discharge",
             ),
         }
+    }
+
+    /// The engine has answered the discharge with this `delivery-id`. Returns whether a failure detaches this link: the
+    /// discharge came over it, and its source does not support `rejected` [AMQP 4.3].
+    pub fn take_discharge(&mut self, number: u32) -> bool {
+        self.discharging.remove(&number)
     }
 
     /// The link goes: what has been begun on it and not ended is undone.

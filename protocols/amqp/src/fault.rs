@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What was wrong, and what ends because of it: the link, its session or the connection [AMQP 2.8.14 to 2.8.18].
 
+use bytes::BytesMut;
 use hind_engine::protocol::PeerViolation;
 
-use crate::codec::{ErrorCondition, Malformed, Symbol};
+use crate::codec::{Encoder, ErrorCondition, Items, Malformed, Map, Symbol, Value};
+use crate::delivery_tag::DeliveryTag;
 
 /// The names by which peers know what went wrong [AMQP 2.8.15 to 2.8.18, 4.5.8].
 pub(crate) mod condition {
     pub const DETACH_FORCED: &str = "amqp:link:detach-forced";
+    /// Not in the specification: what Artemis calls a failed commit.
+    pub const FAILED: &str = "failed";
     pub const FORCED: &str = "amqp:connection:forced";
     pub const FRAMING_ERROR: &str = "amqp:connection:framing-error";
     pub const HANDLE_IN_USE: &str = "amqp:session:handle-in-use";
@@ -53,6 +57,8 @@ pub(crate) struct Fault {
     pub description: String,
     /// The clause that the peer has broken, if it has.
     pub clause: Option<&'static str>,
+    /// The only entry of the error's `info` map, encoded.
+    info: Option<Box<[u8]>>,
 }
 
 impl Fault {
@@ -68,6 +74,7 @@ impl Fault {
             condition,
             description: description.into(),
             clause: Some(clause),
+            info: None,
         }
     }
 
@@ -78,7 +85,20 @@ impl Fault {
             condition,
             description: description.into(),
             clause: None,
+            info: None,
         }
+    }
+
+    /// Names the delivery that caused the error, as an anonymous relay must [ANONTERM 2.2.2].
+    pub fn naming(self, tag: Option<DeliveryTag>) -> Self {
+        let info = tag.map(|tag| {
+            let mut entry = BytesMut::new();
+            let mut encoder = Encoder::new(&mut entry);
+            encoder.value(&Value::Symbol("delivery-tag"));
+            encoder.value(&Value::Binary(tag.as_bytes()));
+            Box::from(&entry[..])
+        });
+        Self { info, ..self }
     }
 
     /// As it is sent.
@@ -86,7 +106,7 @@ impl Fault {
         ErrorCondition {
             condition: Symbol(self.condition),
             description: Some(&self.description),
-            info: None,
+            info: (self.info.as_deref()).map(|encoded| Map(Items { count: 2, encoded })),
         }
     }
 

@@ -22,6 +22,7 @@ mod convert;
 mod coordinator;
 mod deliveries;
 mod delivery;
+mod delivery_tag;
 mod failover;
 mod fault;
 mod filter;

@@ -36,6 +36,8 @@ pub(crate) struct Terms {
     pub idle_time_out: Option<Duration>,
     /// Nobody else may have its name.
     pub is_sole: bool,
+    /// Its `product` is the Qpid JMS client.
+    pub is_qpid_jms: bool,
 }
 
 impl Terms {
@@ -54,7 +56,9 @@ impl Terms {
             ));
         }
         let idle = open.idle_time_out.filter(|millis| *millis > 0);
+        let product = open.properties.and_then(|it| it.get("product"));
         Ok(Self {
+            is_qpid_jms: matches!(product, Some(Value::String("QpidJMS"))),
             container_id: open.container_id.into(),
             frame_size_max: frame_size_max as usize,
             idle_time_out: idle.map(|millis| Duration::from_millis(millis.into())),

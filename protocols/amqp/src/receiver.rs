@@ -5,13 +5,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use hind_engine::command::{Command, Send, SessionCommand};
-use hind_engine::id::SessionId;
+use hind_engine::id::{SessionId, TransactionId};
 use hind_engine::terminus::{Tag, TerminusCommand};
 use hind_engine::time::Instant;
 
 use crate::attach::Place;
 use crate::codec::{Flow, Transfer};
 use crate::convert::Target;
+use crate::delivery_tag::DeliveryTag;
 use crate::fault::{Fault, Scope, condition};
 use crate::options::Options;
 use crate::partial::Partial;
@@ -36,6 +37,8 @@ pub(crate) struct Receiver {
     pub dynamic: Option<Arc<str>>,
     /// The message that is arriving in parts.
     pub partial: Option<Box<Partial>>,
+    /// On an anonymous relay, the tag of the latest delivery.
+    pub relayed: Option<DeliveryTag>,
     /// Its target outlives it.
     pub remembered: Option<Remembered>,
     /// Messages that have come (`delivery-count`).
@@ -76,6 +79,7 @@ impl Receiver {
             knows_modified: true,
             dynamic: None,
             partial: None,
+            relayed: None,
             remembered: None,
             count,
             credit: 0,
@@ -115,7 +119,16 @@ impl Receiver {
         };
         self.credit = credit;
         self.count = self.count.wrapping_add(1);
+        if matches!(self.target, Target::Anonymous) {
+            self.relayed = transfer.delivery_tag.and_then(DeliveryTag::new);
+        }
         Ok(())
+    }
+
+    /// Whether a pre-settled message that cannot be routed detaches this link [ANONTERM 2.2.2]. In a transaction the
+    /// failed commit reports the error instead, as in Artemis and Qpid Broker-J.
+    pub fn reports_presettled(&self, transaction: Option<TransactionId>) -> bool {
+        matches!(self.target, Target::Anonymous) && (transaction.is_none() || !self.knows_rejected)
     }
 
     /// A delivery is resumed under this number. Whether it is one that was accepted.
@@ -134,12 +147,21 @@ impl Receiver {
         true
     }
 
-    /// Hands the message of this number to the engine.
-    pub fn send(&mut self, number: u32, send: Send, place: Place, talk: &mut Talk<'_>) {
+    /// Hands the message of this number to the engine, with a ticket if its result matters to the link.
+    pub fn send(
+        &mut self,
+        number: u32,
+        is_settled: bool,
+        mut send: Send,
+        place: Place,
+        talk: &mut Talk<'_>,
+    ) {
+        let is_awaited = !is_settled || self.reports_presettled(send.transaction);
+        send.ticket = is_awaited.then(|| Asked::Transfer(place.channel, number).ticket());
         self.ask_for_room(place.channel, place.handle, place.session, talk);
         if let Some(remembered) = &mut self.remembered
             && let Some(tag) = remembered.arriving.take()
-            && send.ticket.is_some()
+            && !is_settled
             && send.transaction.is_none()
         {
             remembered.unsettled.insert(number, tag.clone());
@@ -318,7 +340,10 @@ pub(crate) fn check_part(
         let detail = "a message asks for a settle mode that its link does not have";
         return wrong("AMQP 2.7.5 rcv-settle-mode", detail);
     }
-    if transfer.delivery_tag.is_some_and(|tag| tag.len() > 32) {
+    if transfer
+        .delivery_tag
+        .is_some_and(|tag| tag.len() > DeliveryTag::LENGTH_MAX)
+    {
         return wrong("AMQP 2.8.7", "a delivery tag is longer than 32 bytes");
     }
     let Some(partial) = partial else {

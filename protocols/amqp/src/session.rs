@@ -4,6 +4,7 @@
 mod arriving;
 mod enlisted;
 mod leaving;
+mod refused;
 mod second;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -19,6 +20,7 @@ use crate::attach::{self, Attached, Attaching, Place};
 use crate::codec::{self, Begin, Detach, Flow, Performative, Role, Symbols, TargetOrCoordinator};
 use crate::coordinator::Coordinator;
 use crate::deliveries::Deliveries;
+use crate::delivery_tag::DeliveryTag;
 use crate::fault::{Fault, Scope, condition};
 use crate::outbox::{Next, Outbox};
 use crate::payload::Payload;
@@ -93,6 +95,10 @@ struct Arrival {
     transaction: Option<TransactionId>,
     /// It has its outcome, and the client is to settle it.
     is_answered: bool,
+    /// The client sent it pre-settled, so it gets no disposition.
+    is_settled: bool,
+    /// Its tag, if it came over an anonymous relay.
+    relayed: Option<DeliveryTag>,
 }
 
 /// A message for the client.

@@ -2,19 +2,18 @@
 //! Messages of the client: from their first transfer to their outcome [AMQP 2.6.12, 2.6.14].
 
 use bytes::BytesMut;
-use hind_engine::command::{Command, Send, TransactionCommand};
+use hind_engine::command::Send;
 use hind_engine::event::Refusal;
 use hind_engine::id::{TransactionId, UploadId};
 
 use super::{Arrival, Link, Session};
 use crate::attach;
-use crate::codec::{DeliveryState, Modified, Outcome, Transfer};
+use crate::codec::{DeliveryState, Outcome, Transfer};
 use crate::convert::{self, Unfit};
 use crate::fault::{Fault, Scope, condition};
 use crate::partial::{Content, Partial, Upload};
 use crate::payload::Payload;
 use crate::receiver::check_part;
-use crate::refusal;
 use crate::settle::say_outcome;
 use crate::talk::Talk;
 use crate::ticket::Asked;
@@ -48,6 +47,7 @@ impl Session {
         if !transfer.resume {
             receiver.begin(transfer, handle)?;
         }
+        let relayed = receiver.relayed;
         let number = transfer.delivery_id.unwrap_or(0);
         if !self.arrivals.may_follow(number) {
             let detail = "delivery-ids do not count up";
@@ -69,13 +69,13 @@ impl Session {
         }
         let transaction = match terms_of(transfer, handle, talk) {
             Ok(transaction) => transaction,
-            Err(fault) if transfer.settled => return Err(fault),
+            Err(fault) if transfer.settled => return Err(fault.naming(relayed)),
             Err(fault) => {
                 if let Some(Link::Receiver(receiver)) = self.link(handle) {
                     receiver.arrived(0, true);
                     receiver.partial = transfer.more.then(|| Partial::unwanted(transfer));
                 }
-                self.reject(handle, number, &fault, talk);
+                self.reject(handle, number, None, &fault.naming(relayed), talk);
                 return self.more_credit(handle, talk);
             }
         };
@@ -95,7 +95,7 @@ impl Session {
             content: Content::Memory(BytesMut::from(&*payload)),
             share,
         };
-        self.expect(handle, number, transaction);
+        self.expect(handle, number, transfer.settled, transaction);
         if let Some(Link::Receiver(receiver)) = self.link(handle) {
             receiver.partial = Some(Box::new(partial));
         }
@@ -128,13 +128,36 @@ impl Session {
         Ok(())
     }
 
-    pub(super) fn expect(&mut self, handle: u32, number: u32, transaction: Option<TransactionId>) {
+    pub(super) fn expect(
+        &mut self,
+        handle: u32,
+        number: u32,
+        is_settled: bool,
+        transaction: Option<TransactionId>,
+    ) {
+        let relayed = match self.link(handle) {
+            Some(Link::Receiver(receiver)) => receiver.relayed,
+            _ => None,
+        };
         let arrival = Arrival {
             handle: Some(handle),
             transaction,
             is_answered: false,
+            is_settled,
+            relayed,
         };
         self.arrivals.push(number, arrival);
+    }
+
+    /// Whether the engine is asked for the result of such a transfer.
+    fn is_awaited(
+        &mut self,
+        handle: u32,
+        is_settled: bool,
+        transaction: Option<TransactionId>,
+    ) -> bool {
+        !is_settled
+            || matches!(self.link(handle), Some(Link::Receiver(receiver)) if receiver.reports_presettled(transaction))
     }
 
     pub(super) fn more_credit(&mut self, handle: u32, talk: &mut Talk<'_>) -> Result<(), Fault> {
@@ -155,8 +178,8 @@ impl Session {
         payload: Payload<'_>,
         talk: &mut Talk<'_>,
     ) -> Result<(), Fault> {
-        if !is_settled {
-            self.expect(handle, number, transaction);
+        if self.is_awaited(handle, is_settled, transaction) {
+            self.expect(handle, number, is_settled, transaction);
         }
         self.send(handle, number, is_settled, transaction, payload, talk)
     }
@@ -178,7 +201,6 @@ impl Session {
         receiver.arrived(payload.len() as u64, !is_settled);
         match convert::message(payload, &receiver.target, talk.options, talk.now) {
             Ok((message, routing)) => {
-                let asked = Asked::Transfer(place.channel, number);
                 let send = Send {
                     message,
                     retain: false,
@@ -186,56 +208,13 @@ impl Session {
                     routing,
                     transaction,
                     upload: None,
-                    ticket: (!is_settled).then(|| asked.ticket()),
+                    ticket: None,
                 };
-                receiver.send(number, send, place, talk);
+                receiver.send(number, is_settled, send, place, talk);
                 Ok(())
             }
             Err(unfit) => self.unfit(handle, number, is_settled, transaction, &unfit, talk),
         }
-    }
-
-    /// A message that cannot be taken as it is.
-    fn unfit(
-        &mut self,
-        handle: u32,
-        number: u32,
-        is_settled: bool,
-        transaction: Option<TransactionId>,
-        unfit: &Unfit,
-        talk: &mut Talk<'_>,
-    ) -> Result<(), Fault> {
-        fail(transaction, &Refusal::Incomplete, talk);
-        let scope = Scope::Link(handle);
-        let fault = match unfit {
-            Unfit::Malformed(malformed) => {
-                let (condition, clause) = (malformed.condition, malformed.clause);
-                Fault::violation(scope, condition, clause, malformed.detail)
-            }
-            Unfit::Nowhere => {
-                let detail = "the message does not say where it goes";
-                Fault::refused(scope, condition::PRECONDITION_FAILED, detail)
-            }
-        };
-        if is_settled {
-            return Err(fault);
-        }
-        self.arrivals.take_one(number);
-        self.reject(handle, number, &fault, talk);
-        self.more_credit(handle, talk)
-    }
-
-    /// Says that a message is refused, in the words that its link has for that.
-    fn reject(&mut self, handle: u32, number: u32, fault: &Fault, talk: &mut Talk<'_>) {
-        let Some(Link::Receiver(receiver)) = self.link(handle) else {
-            return;
-        };
-        receiver.answered();
-        if !receiver.knows_rejected {
-            return self.break_link(handle, fault, talk);
-        }
-        let rejected = DeliveryState::Outcome(Outcome::Rejected(Some(fault.error())));
-        say_outcome(self.channel, number, true, &rejected, talk);
     }
 
     /// More of a message that comes in parts.
@@ -247,13 +226,18 @@ impl Session {
         talk: &mut Talk<'_>,
     ) -> Result<(), Fault> {
         let limit = talk.options.small_message_bytes_max;
-        let Some(Link::Receiver(receiver)) = self.link(handle) else {
+        let Some(Some(Link::Receiver(receiver))) = self.links.get_mut(handle as usize) else {
             return Ok(());
         };
         let Some(partial) = &mut receiver.partial else {
             return Ok(());
         };
         partial.is_settled |= transfer.settled;
+        if transfer.settled
+            && let Some(arrival) = self.arrivals.get_mut(partial.number)
+        {
+            arrival.is_settled = true;
+        }
         if transfer.aborted {
             partial.abort(talk);
             let number = partial.number;
@@ -332,7 +316,7 @@ impl Session {
             Content::Memory(came) => {
                 let whole = std::mem::take(came).freeze();
                 let (number, transaction) = (partial.number, partial.transaction);
-                if partial.is_settled {
+                if !self.is_awaited(handle, partial.is_settled, transaction) {
                     self.arrivals.take_one(number);
                 }
                 self.send(
@@ -377,10 +361,8 @@ impl Session {
         receiver.arrived(0, !partial.is_settled);
         let mut send = upload.finish();
         send.transaction = partial.transaction;
-        let asked = Asked::Transfer(place.channel, partial.number);
-        send.ticket = (!partial.is_settled).then(|| asked.ticket());
-        receiver.send(partial.number, send, place, talk);
-        if partial.is_settled {
+        receiver.send(partial.number, partial.is_settled, send, place, talk);
+        if !self.is_awaited(handle, partial.is_settled, partial.transaction) {
             self.arrivals.take_one(partial.number);
         }
     }
@@ -426,6 +408,10 @@ impl Session {
         let Some(arrival) = self.arrivals.get_mut(number) else {
             return;
         };
+        if arrival.is_settled {
+            self.arrivals.take_one(number);
+            return;
+        }
         let (handle, transaction) = (arrival.handle, arrival.transaction);
         arrival.is_answered = true;
         let (channel, id) = (self.channel, self.id);
@@ -457,96 +443,6 @@ impl Session {
                 say_outcome(channel, number, !is_second, &state, talk);
             }
         }
-    }
-
-    /// The engine has refused a message of the client.
-    pub(super) fn not_taken(&mut self, number: u32, refusal: &Refusal, talk: &mut Talk<'_>) {
-        let Some(arrival) = self.arrivals.take_one(number) else {
-            return;
-        };
-        if *refusal == Refusal::LinkStolen {
-            // It has no outcome: its client sends it again where the link is now.
-            return;
-        }
-        // The engine knows of what was sent, and not of what was to be.
-        fail(arrival.transaction, refusal, talk);
-        let condition = refusal::condition(refusal);
-        let Some(handle) = arrival.handle else {
-            // Its link is gone, and its client may still want to know.
-            let fault = Fault::refused(Scope::Session, condition, refusal.to_string());
-            let rejected = DeliveryState::Outcome(Outcome::Rejected(Some(fault.error())));
-            return say_outcome(self.channel, number, true, &rejected, talk);
-        };
-        let fault = Fault::refused(Scope::Link(handle), condition, refusal.to_string());
-        self.drain(handle, refusal, talk);
-        let passes = talk.options.modified_for_transient_errors && refusal::passes(refusal);
-        let place = self.place(handle);
-        if let Some(Link::Receiver(receiver)) = self.link(handle) {
-            receiver.forget(number, place, talk);
-            if let Some(partial) = &mut receiver.partial
-                && partial.number == number
-                && !partial.has_ended()
-            {
-                partial.refuse();
-            }
-            if passes && receiver.knows_modified {
-                receiver.answered();
-                let modified = Modified {
-                    delivery_failed: true,
-                    undeliverable_here: false,
-                    message_annotations: None,
-                };
-                let modified = DeliveryState::Outcome(Outcome::Modified(modified));
-                say_outcome(self.channel, number, true, &modified, talk);
-            } else {
-                self.reject(handle, number, &fault, talk);
-            }
-        }
-        // Nothing of this can fail.
-        let _ = self.more_credit(handle, talk);
-    }
-
-    /// An address is full: its sender is not to go on until there is room.
-    fn drain(&mut self, handle: u32, refusal: &Refusal, talk: &mut Talk<'_>) {
-        let (channel, session) = (self.channel, self.id);
-        let Refusal::AddressFull(full) = refusal else {
-            return;
-        };
-        if talk.options.drain_when_full
-            && let Some(Link::Receiver(receiver)) = self.link(handle)
-            && receiver.drain(full, channel, handle, session, talk)
-        {
-            let state = receiver.state(handle);
-            self.say_flow(&state, talk);
-        }
-    }
-
-    /// A transaction has ended, or could not be committed.
-    pub(super) fn discharged(
-        &mut self,
-        number: u32,
-        refusal: Option<&Refusal>,
-        talk: &mut Talk<'_>,
-    ) {
-        let text = refusal.map(ToString::to_string);
-        let state = match &text {
-            None => Outcome::Accepted,
-            Some(text) => Outcome::Rejected(Some(crate::codec::ErrorCondition {
-                condition: crate::codec::Symbol(condition::TRANSACTION_ROLLBACK),
-                description: Some(text),
-                info: None,
-            })),
-        };
-        let state = DeliveryState::Outcome(state);
-        say_outcome(self.channel, number, true, &state, talk);
-    }
-}
-
-/// A transaction of which a message was refused cannot be committed.
-fn fail(transaction: Option<TransactionId>, why: &Refusal, talk: &mut Talk<'_>) {
-    if let Some(transaction) = transaction {
-        let fail = TransactionCommand::Fail(why.clone());
-        talk.ask(Command::Transaction(transaction, fail));
     }
 }
 

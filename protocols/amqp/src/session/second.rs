@@ -30,7 +30,7 @@ impl Session {
                 receiver.forget(number, place, talk);
                 receiver.answered();
             } else {
-                self.expect(handle, number, None);
+                self.expect(handle, number, false, None);
                 self.taken(number, talk);
             }
         }
@@ -44,6 +44,7 @@ impl Session {
             if let Some(handle) = arrival.handle
                 && let Some(Some(Link::Receiver(receiver))) = links.get_mut(handle as usize)
                 && receiver.is_second
+                && !arrival.is_settled
                 && (arrival.is_answered
                     || receiver
                         .partial

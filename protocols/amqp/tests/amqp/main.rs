@@ -8,6 +8,7 @@ mod fuzz;
 mod links;
 mod messaging;
 mod recorded;
+mod relay;
 mod resuming;
 mod sasl;
 mod sessions;

@@ -2,6 +2,7 @@
 //! Logging in before the connection is opened.
 
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use hind_amqp::Options;
@@ -65,6 +66,28 @@ fn amqp_5_3_a_header_of_sasl_is_answered_with_the_mechanisms() {
         talk.header(ProtocolId::Sasl);
         let mechanisms = format!("sasl-mechanisms channel=0 sasl-server-mechanisms={told}");
         talk.hears(["AMQP 3 1.0.0", &mechanisms]);
+    }
+}
+
+#[test]
+fn after_the_login_the_connection_ttl_limits_the_wait_for_open() {
+    for has_sent_header in [false, true] {
+        let mut talk = greeted(Options::default());
+        talk.writes(&sasl(&init("PLAIN", Some(b"\0user\0password"))));
+        talk.logs_in();
+        if has_sent_header {
+            talk.header(ProtocolId::Amqp);
+        }
+        talk.said();
+        talk.passes(Duration::from_secs(59));
+        talk.hears([]);
+        assert_eq!(talk.close, None);
+        talk.passes(Duration::from_secs(1));
+        match has_sent_header {
+            true => talk.hears_close("amqp:resource-limit-exceeded"),
+            false => talk.hears([]),
+        }
+        assert!(matches!(talk.close, Some(Close::Refused(_))));
     }
 }
 

@@ -4,24 +4,24 @@
 use bytes::BytesMut;
 use hind_amqp::codec::{
     Attach, Composite, Coordinator, Declare, DeliveryState, Discharge, Disposition, Encoder, End,
-    Flow, Modified, Outcome, Role, Source, Symbols, TargetOrCoordinator, Transfer, Value,
+    Flow, Modified, Open, Outcome, Role, Source, Symbols, TargetOrCoordinator, Transfer, Value,
 };
 use hind_engine::command::{Command, ConsumerCommand, Outcome as Fate, TransactionCommand};
 use hind_engine::event::Refusal;
 use hind_engine::id::TransactionId;
 
 use crate::talk::{
-    Talk, begin, detach, flow, frame, link, map, message, receives_from, sends_to, settles, source,
-    text, ticket, transfer, transferred,
+    Talk, begin, detach, flow, frame, link, map, message, open, receives_from, sends_to, settles,
+    source, text, ticket, transfer, transferred,
 };
 
-const DECLARE: Declare<'_> = Declare { global_id: None };
+pub const DECLARE: Declare<'_> = Declare { global_id: None };
 /// The names that the broker gives to the first two.
-const ONE: &[u8] = &1_u64.to_be_bytes();
+pub const ONE: &[u8] = &1_u64.to_be_bytes();
 const TWO: &[u8] = &2_u64.to_be_bytes();
 
 /// A link to the coordinator, with the handle 9; these are the outcomes that the client knows.
-fn coordinates(outcomes: &[&'static str]) -> Attach<'static> {
+pub fn coordinates(outcomes: &[&'static str]) -> Attach<'static> {
     let coordinator = Coordinator {
         capabilities: Symbols::default(),
     };
@@ -38,14 +38,14 @@ fn coordinates(outcomes: &[&'static str]) -> Attach<'static> {
 }
 
 /// A message whose value is a request.
-fn value<'p>(request: &impl Composite<'p>) -> Vec<u8> {
+pub fn value<'p>(request: &impl Composite<'p>) -> Vec<u8> {
     let mut value = BytesMut::from(&[0, 0x53, 0x77][..]);
     request.write(&mut Encoder::new(&mut value));
     value.to_vec()
 }
 
 /// A message to the coordinator.
-fn asks(id: u32, message: &[u8]) -> Vec<u8> {
+pub fn asks(id: u32, message: &[u8]) -> Vec<u8> {
     let handle = 9;
     let transfer = Transfer {
         handle,
@@ -80,7 +80,7 @@ fn client() -> Talk {
 }
 
 /// A message in a transaction, on the link of handle 0.
-fn posts(id: u32, txn_id: &[u8]) -> Transfer<'_> {
+pub fn posts(id: u32, txn_id: &[u8]) -> Transfer<'_> {
     let outcome = None;
     Transfer {
         state: Some(DeliveryState::Transactional { txn_id, outcome }),
@@ -321,6 +321,42 @@ fn amqp_4_4_4_a_commit_that_lacks_a_message_is_refused() {
     let commit = talk.asked_one();
     talk.refuse(ticket(&commit), full());
     talk.hears(["disposition first=2 settled state=rejected(amqp:transaction:rollback)"]);
+}
+
+/// A controller with these outcomes commits a transaction that holds a duplicate id.
+fn commits_a_duplicate(open: &Open<'_>, outcomes: &[&'static str]) -> Talk {
+    let mut talk = Talk::new().open(open).begin(&begin());
+    talk.attach(&coordinates(outcomes));
+    talk.writes(&asks(0, &value(&DECLARE)));
+    talk.writes(&asks(1, &value(&DECLARE)));
+    talk.writes(&discharge(2, TWO, false));
+    talk.agrees();
+    assert!(talk.said()[2].is("disposition first=2 state=accepted"));
+    talk.writes(&discharge(3, ONE, false));
+    let commit = talk.asked_one();
+    talk.refuse(ticket(&commit), Refusal::DuplicateId("orders".into()));
+    talk
+}
+
+#[test]
+fn amqp_4_3_a_failed_commit_detaches_a_controller_without_rejected() {
+    commits_a_duplicate(&open(), &["amqp:accepted:list"])
+        .hears(["detach handle=0 closed error=amqp:transaction:rollback"]);
+    commits_a_duplicate(&open(), &["amqp:accepted:list", "amqp:rejected:list"])
+        .hears(["disposition first=3 settled state=rejected(amqp:transaction:rollback)"]);
+}
+
+#[test]
+fn qpid_jms_gets_the_condition_that_it_reports_as_a_rollback() {
+    let properties = Some(map(1, b"\xa3\x07product\xa1\x07QpidJMS"));
+    commits_a_duplicate(
+        &Open {
+            properties,
+            ..open()
+        },
+        &[],
+    )
+    .hears(["disposition first=3 settled state=rejected(failed)"]);
 }
 
 #[test]

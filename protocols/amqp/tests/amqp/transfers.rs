@@ -189,7 +189,7 @@ fn amqp_2_8_15_a_message_to_nowhere_lacks_a_precondition() {
         ..link(Role::Sender, 0)
     });
     talk.sends(&transfer(0), &text("x"));
-    talk.hears(["disposition settled state=rejected(amqp:precondition-failed)"]);
+    talk.hears(["disposition settled state=rejected(amqp:precondition-failed[delivery-tag:tag])"]);
     let to_orders = b"\0\x53\x73\xc0\x0b\x03\x40\x40\xa1\x06orders";
     talk.sends(&transfer(1), &[to_orders, &text("x")[..]].concat());
     assert_eq!(&*talk.asked_send().message.address, "orders");

@@ -202,10 +202,11 @@ fn add(value: &Value<'_>, path: &str, words: &mut Vec<String>) {
             }
             Value::Boolean(true) => words.push(name),
             Value::Described(error) if error.descriptor.code() == Some(ERROR) => {
-                words.push(format!("{name}={}", text(&value)));
-                if let Ok(Value::List(fields)) = error.value()
-                    && let Some(Ok(Value::Map(info))) = fields.iter().nth(2)
-                {
+                let Ok(Value::List(fields)) = error.value() else {
+                    panic!("an error is a list");
+                };
+                words.push(format!("{name}={}", text(&first(fields))));
+                if let Some(Ok(Value::Map(info))) = fields.iter().nth(2) {
                     words.push(format!("info={}", text(&Value::Map(info))));
                 }
             }
@@ -243,7 +244,10 @@ fn text(value: &Value<'_>) -> String {
             let (_, name, names) = kind.unwrap_or(&(0, "unknown", ""));
             let inside = match described.value().expect("a value") {
                 // What is said to people is left out.
-                Value::List(fields) if code == Some(ERROR) => return text(&first(fields)),
+                Value::List(fields) if code == Some(ERROR) => {
+                    let info = fields.iter().nth(2).map(|it| text(&it.expect("a value")));
+                    return text(&first(fields)) + &info.unwrap_or_default();
+                }
                 Value::List(fields) => fields_of(fields, names),
                 value => text(&value),
             };

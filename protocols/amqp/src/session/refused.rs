@@ -1,0 +1,210 @@
+// SPDX-License-Identifier: Apache-2.0
+//! How a refused message or commit is reported to its sender: by an outcome, or by detaching the link [AMQP 3.4.3, 4.3].
+//!
+//! `ANONTERM` is the OASIS specification "Using the AMQP Anonymous Terminus for Message Routing Version 1.0".
+
+use hind_engine::command::{Command, TransactionCommand};
+use hind_engine::event::Refusal;
+use hind_engine::id::TransactionId;
+
+use super::{Link, Session};
+use crate::codec::{DeliveryState, Modified, Outcome};
+use crate::convert::Unfit;
+use crate::fault::{Fault, Scope, condition};
+use crate::refusal;
+use crate::settle::say_outcome;
+use crate::talk::Talk;
+use crate::transactions;
+
+impl Session {
+    /// Refuses the link's latest message, which is malformed or has no address.
+    pub(super) fn unfit(
+        &mut self,
+        handle: u32,
+        number: u32,
+        is_settled: bool,
+        transaction: Option<TransactionId>,
+        unfit: &Unfit,
+        talk: &mut Talk<'_>,
+    ) -> Result<(), Fault> {
+        fail(transaction, &Refusal::Incomplete, talk);
+        let scope = Scope::Link(handle);
+        let fault = match unfit {
+            Unfit::Malformed(malformed) => {
+                let (condition, clause) = (malformed.condition, malformed.clause);
+                Fault::violation(scope, condition, clause, malformed.detail)
+            }
+            Unfit::Nowhere => {
+                let detail = "Missing 'to' field for message sent to an anonymous producer";
+                Fault::refused(scope, condition::PRECONDITION_FAILED, detail)
+            }
+        };
+        self.arrivals.take_one(number);
+        let relayed = match self.link(handle) {
+            Some(Link::Receiver(receiver)) => receiver.relayed,
+            _ => None,
+        };
+        let fault = fault.naming(relayed);
+        if is_settled {
+            return Err(fault);
+        }
+        self.reject(handle, number, relayed.and(transaction), &fault, talk);
+        self.more_credit(handle, talk)
+    }
+
+    /// Rejects an unsettled message, or detaches its link if the source does not support `rejected`. The outcome is
+    /// wrapped in the state of `transaction`, if one is given.
+    pub(super) fn reject(
+        &mut self,
+        handle: u32,
+        number: u32,
+        transaction: Option<TransactionId>,
+        fault: &Fault,
+        talk: &mut Talk<'_>,
+    ) {
+        let Some(Link::Receiver(receiver)) = self.link(handle) else {
+            return;
+        };
+        receiver.answered();
+        if !receiver.knows_rejected {
+            return self.break_link(handle, fault, talk);
+        }
+        let rejected = Outcome::Rejected(Some(fault.error()));
+        self.settle_arrival(number, transaction, rejected, talk);
+    }
+
+    fn settle_arrival(
+        &self,
+        number: u32,
+        transaction: Option<TransactionId>,
+        outcome: Outcome<'_>,
+        talk: &mut Talk<'_>,
+    ) {
+        let name = transaction.map(transactions::name);
+        let state = match &name {
+            Some(txn_id) => DeliveryState::Transactional {
+                txn_id,
+                outcome: Some(outcome),
+            },
+            None => DeliveryState::Outcome(outcome),
+        };
+        say_outcome(self.channel, number, true, &state, talk);
+    }
+
+    /// The engine has refused a message of the client.
+    pub(super) fn not_taken(&mut self, number: u32, refusal: &Refusal, talk: &mut Talk<'_>) {
+        let Some(arrival) = self.arrivals.take_one(number) else {
+            return;
+        };
+        if *refusal == Refusal::LinkStolen {
+            // It has no outcome: the client sends it again on the link that took over.
+            return;
+        }
+        // A refused upload is not part of the transaction yet, so the engine has not failed it.
+        fail(arrival.transaction, refusal, talk);
+        let scope = arrival.handle.map_or(Scope::Session, Scope::Link);
+        let (condition, description) =
+            (refusal::condition(refusal), refusal::of_link(refusal, true));
+        let fault = Fault::refused(scope, condition, description).naming(arrival.relayed);
+        // On a link with an address the outcome stays bare, as in Artemis: Proton reports only that as a rejection.
+        let transaction = arrival.relayed.and(arrival.transaction);
+        let Some(handle) = arrival.handle else {
+            if !arrival.is_settled {
+                // The link is gone, but the client may still wait for the outcome.
+                let rejected = Outcome::Rejected(Some(fault.error()));
+                self.settle_arrival(number, transaction, rejected, talk);
+            }
+            return;
+        };
+        if !arrival.is_settled {
+            self.drain(handle, refusal, talk);
+        }
+        let (place, is_transient) = (self.place(handle), refusal::passes(refusal));
+        let Some(Link::Receiver(receiver)) = self.link(handle) else {
+            return;
+        };
+        receiver.forget(number, place, talk);
+        if let Some(partial) = &mut receiver.partial
+            && partial.number == number
+            && !partial.has_ended()
+        {
+            partial.refuse();
+        }
+        if arrival.is_settled {
+            // A full address is not a routing error: the message is dropped, as on a link with an address.
+            if !is_transient && receiver.reports_presettled(arrival.transaction) {
+                self.break_link(handle, &fault, talk);
+            }
+        } else if is_transient
+            && talk.options.modified_for_transient_errors
+            && receiver.knows_modified
+        {
+            receiver.answered();
+            let modified = Modified {
+                delivery_failed: true,
+                undeliverable_here: false,
+                message_annotations: None,
+            };
+            self.settle_arrival(number, transaction, Outcome::Modified(modified), talk);
+        } else {
+            self.reject(handle, number, transaction, &fault, talk);
+        }
+        // Nothing of this can fail.
+        let _ = self.more_credit(handle, talk);
+    }
+
+    /// An address is full: its sender is not to go on until there is room.
+    fn drain(&mut self, handle: u32, refusal: &Refusal, talk: &mut Talk<'_>) {
+        let (channel, session) = (self.channel, self.id);
+        let Refusal::AddressFull(full) = refusal else {
+            return;
+        };
+        if talk.options.drain_when_full
+            && let Some(Link::Receiver(receiver)) = self.link(handle)
+            && receiver.drain(full, channel, handle, session, talk)
+        {
+            let state = receiver.state(handle);
+            self.say_flow(&state, talk);
+        }
+    }
+
+    /// The engine has ended a transaction, or refused its commit [AMQP 4.3].
+    pub(super) fn discharged(
+        &mut self,
+        number: u32,
+        refusal: Option<&Refusal>,
+        talk: &mut Talk<'_>,
+    ) {
+        let to_detach = (0..)
+            .zip(&mut self.links)
+            .find_map(|(handle, link)| match link {
+                Some(Link::Coordinator(coordinator)) => {
+                    coordinator.take_discharge(number).then_some(handle)
+                }
+                _ => None,
+            });
+        let Some(refusal) = refusal else {
+            return self.settle_arrival(number, None, Outcome::Accepted, talk);
+        };
+        let condition = match to_detach.is_none() && talk.terms.is_qpid_jms {
+            // Qpid JMS reports a commit rejected with `amqp:transaction:rollback` as in doubt, and one rejected with any
+            // other condition as rolled back.
+            true => condition::FAILED,
+            false => condition::TRANSACTION_ROLLBACK,
+        };
+        let scope = to_detach.map_or(Scope::Session, Scope::Link);
+        let fault = Fault::refused(scope, condition, refusal.to_string());
+        match to_detach {
+            Some(handle) => self.break_link(handle, &fault, talk),
+            None => self.settle_arrival(number, None, Outcome::Rejected(Some(fault.error())), talk),
+        }
+    }
+}
+
+/// A transaction of which a message was refused cannot be committed.
+fn fail(transaction: Option<TransactionId>, why: &Refusal, talk: &mut Talk<'_>) {
+    if let Some(transaction) = transaction {
+        let fail = TransactionCommand::Fail(why.clone());
+        talk.ask(Command::Transaction(transaction, fail));
+    }
+}

@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Routing errors on an anonymous relay: "Using the AMQP Anonymous Terminus for Message Routing 1.0", section 2.2.2.
+
+use hind_amqp::codec::{Attach, Source, Symbols, TargetOrCoordinator, Transfer};
+use hind_engine::command::{Command, TransactionCommand, UploadCommand};
+use hind_engine::event::Refusal;
+
+use crate::talk::{Talk, part, sends_to, source, target, text, transfer};
+use crate::transactions::{DECLARE, ONE, asks, coordinates, posts, value};
+
+const ACCEPTED_ONLY: &[&str] = &["amqp:accepted:list"];
+const DETACHED: &str = "detach handle=0 closed error=amqp:not-found info=[delivery-tag:tag]";
+
+/// A client with an anonymous relay on handle 0, whose source supports these outcomes.
+fn relaying(outcomes: &[&'static str]) -> Talk {
+    let mut talk = Talk::begun();
+    let outcomes = Symbols(outcomes.to_vec());
+    talk.attach(&Attach {
+        source: Some(Box::new(Source {
+            outcomes,
+            ..source()
+        })),
+        target: Some(TargetOrCoordinator::Target(Box::new(target()))),
+        ..sends_to("", 0)
+    });
+    talk
+}
+
+/// The same, with a transaction declared by delivery 0.
+fn relaying_in_transaction(outcomes: &[&'static str]) -> Talk {
+    let mut talk = relaying(outcomes);
+    talk.attach(&coordinates(&[]));
+    talk.writes(&asks(0, &value(&DECLARE)));
+    talk.agrees();
+    talk.said();
+    talk
+}
+
+/// A text message whose `to` is `q`.
+fn addressed(body: &str) -> Vec<u8> {
+    [&b"\0\x53\x73\xc0\x06\x03\x40\x40\xa1\x01q"[..], &text(body)].concat()
+}
+
+fn presettled(transfer: Transfer<'_>) -> Transfer<'_> {
+    Transfer {
+        settled: true,
+        ..transfer
+    }
+}
+
+fn missing() -> Refusal {
+    Refusal::AddressMissing("q".into())
+}
+
+/// Sends a message that the engine refuses.
+fn send_refused(talk: &mut Talk, transfer: &Transfer<'_>, refusal: Refusal) {
+    talk.sends(transfer, &addressed("x"));
+    let ticket = talk.asked_send().ticket;
+    talk.refuse(ticket, refusal);
+}
+
+#[test]
+fn anonterm_2_2_2_an_unroutable_message_is_rejected_with_its_tag() {
+    let mut talk = relaying(&[]);
+    send_refused(&mut talk, &transfer(0), missing());
+    talk.hears(["disposition first=0 settled state=rejected(amqp:not-found[delivery-tag:tag])"]);
+    talk.sends(&transfer(1), &text("no address"));
+    talk.hears(["disposition first=1 state=rejected(amqp:precondition-failed[delivery-tag:tag])"]);
+}
+
+#[test]
+fn anonterm_2_2_2_a_source_without_rejected_is_detached() {
+    let mut talk = relaying(ACCEPTED_ONLY);
+    send_refused(&mut talk, &transfer(0), missing());
+    talk.hears([DETACHED]);
+}
+
+#[test]
+fn anonterm_2_2_2_an_unroutable_presettled_message_detaches_with_its_own_tag() {
+    let mut talk = relaying(&[]);
+    for (id, tag) in [(0, "routed"), (1, "tag"), (2, "later")] {
+        let delivery_tag = Some(tag.as_bytes());
+        let transfer = Transfer {
+            delivery_tag,
+            ..presettled(transfer(id))
+        };
+        talk.sends(&transfer, &addressed("x"));
+    }
+    let sends = talk.asked_sends();
+    talk.done(sends[0].ticket);
+    talk.hears([]);
+    talk.refuse(sends[1].ticket, missing());
+    talk.hears([DETACHED]);
+    talk.refuse(sends[2].ticket, missing());
+    talk.hears([]);
+
+    let mut talk = relaying(&[]);
+    talk.sends(&presettled(transfer(0)), &text("no address"));
+    talk.hears(["detach error=amqp:precondition-failed info=[delivery-tag:tag]"]);
+}
+
+#[test]
+fn anonterm_2_2_2_a_presettled_message_in_several_transfers_detaches_too() {
+    let first = Transfer {
+        more: true,
+        ..transfer(0)
+    };
+    let mut talk = relaying(&[]);
+    let message = addressed("in memory");
+    talk.sends(&first, &message[..5]);
+    talk.sends(&presettled(part()), &message[5..]);
+    let ticket = talk.asked_send().ticket;
+    talk.refuse(ticket, missing());
+    talk.hears([DETACHED]);
+
+    let mut talk = relaying(&[]);
+    talk.sends(
+        &presettled(first),
+        &addressed(&"x".repeat(200_000))[..110_000],
+    );
+    let Command::Upload(_, UploadCommand::Begin(begin)) = &talk.asked()[0] else {
+        panic!("expected an upload");
+    };
+    talk.refuse(begin.ticket, missing());
+    talk.hears([DETACHED]);
+}
+
+#[test]
+fn a_presettled_message_for_a_full_address_leaves_the_relay_attached() {
+    let mut talk = relaying(&[]);
+    let full = Refusal::AddressFull("q".into());
+    send_refused(&mut talk, &presettled(transfer(0)), full);
+    talk.hears([]);
+}
+
+#[test]
+fn a_presettled_relay_keeps_getting_credit() {
+    let mut talk = relaying(&[]);
+    for id in 0..3_000 {
+        talk.sends(&presettled(transfer(id)), &addressed("x"));
+        talk.agrees();
+    }
+    assert!(talk.said().iter().all(|frame| frame.is("flow handle=0")));
+}
+
+#[test]
+fn anonterm_2_2_2_a_rejection_in_a_transaction_has_transactional_state() {
+    let mut talk = relaying_in_transaction(&[]);
+    send_refused(&mut talk, &posts(1, ONE), missing());
+    talk.hears(["disposition first=1 settled \
+        state=transactional(0000000000000001,rejected(amqp:not-found[delivery-tag:tag]))"]);
+    let is_failed =
+        |it: &Command| matches!(it, Command::Transaction(_, TransactionCommand::Fail(_)));
+    assert!(talk.asked().iter().any(is_failed));
+}
+
+#[test]
+fn anonterm_2_2_2_a_presettled_message_in_a_transaction_detaches_only_a_source_without_rejected() {
+    let mut talk = relaying_in_transaction(&[]);
+    send_refused(&mut talk, &presettled(posts(1, ONE)), missing());
+    talk.hears([]);
+
+    let mut talk = relaying_in_transaction(ACCEPTED_ONLY);
+    send_refused(&mut talk, &presettled(posts(1, ONE)), missing());
+    talk.hears([DETACHED]);
+}
