@@ -223,6 +223,18 @@ pub enum DownloadCommand {
     Next,
     /// No more is wanted. Not needed after the last window.
     Close,
+    /// Asks for an empty window, with or without an open download. It schedules the next step of a conversion that has
+    /// input left.
+    Resume,
+    /// Reports for the log that a compressed message is delivered as it is stored.
+    NotInflated {
+        /// The consumer that receives it.
+        consumer: ConsumerId,
+        /// The message.
+        message: MessageId,
+        /// The reason.
+        why: crate::protocol::InflationFailure,
+    },
 }
 
 /// Which body, and whose delivery it belongs to.

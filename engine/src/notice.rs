@@ -119,6 +119,15 @@ pub enum Notice {
         /// The name it is kept under.
         file: String,
     },
+    /// A compressed message is delivered as it is stored to a consumer that does not use Core.
+    NotInflated {
+        /// The queue it is on.
+        queue: Arc<str>,
+        /// The message.
+        message: MessageId,
+        /// The reason.
+        why: crate::protocol::InflationFailure,
+    },
     /// The disk has reached a limit: addresses follow their `disk-full-policy` (AMQ222210, AMQ224128).
     DiskFull(DiskLimit),
     /// It no longer has (AMQ222211, AMQ224129).

@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The contract between a host and a protocol crate.
 
+mod conversion;
 mod download;
 pub mod options;
+mod text;
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -17,7 +19,9 @@ use crate::security::exchange::End;
 use crate::security::user::Credentials;
 use crate::time::{Instant, Now};
 
+pub use conversion::{INFLATED_MAX, InflationFailure, Measured, Transcoder};
 pub use download::Download;
+pub use text::{CoreText, Utf8Validator, Utf16Decoder};
 
 /// One connection's protocol machine: no socket, no clock, no thread inside.
 ///

@@ -361,6 +361,14 @@ impl Announcer {
                 "the body of large message {message} on queue {queue} is lost: file number {body} in the \
                  large-messages directory cannot be used: {why}; the message was taken off the queue"
             )),
+            Notice::NotInflated {
+                queue,
+                message,
+                why,
+            } => Line::server_warn(format!(
+                "Cannot inflate compressed message {message} on queue {queue}: {why}. The consumer receives the \
+                 compressed bytes; send such messages without compressLargeMessage, or consume them over Core."
+            )),
             Notice::BodySetAside { file } => {
                 Line::server_warn(format!("the body of a large message is kept as {file}"))
             }

@@ -39,7 +39,7 @@ impl Engine {
 
     fn has_reached_its_own(&self, address: &Address) -> bool {
         let settings = &address.settings;
-        reached(settings.max_size_bytes, address.memory.bytes)
+        reached(settings.max_size_bytes, address.size())
             || reached(settings.max_size_messages, address.memory.messages)
     }
 
@@ -98,8 +98,7 @@ impl Engine {
             && let Some(address) = self.state.addresses.get(id)
             && let settings = &address.settings
             && settings.address_full_policy == AddressFullPolicy::Block
-            && (settings.max_size_bytes_reject_threshold)
-                .is_some_and(|most| address.memory.bytes > most)
+            && (settings.max_size_bytes_reject_threshold).is_some_and(|most| address.size() > most)
         {
             return Err(full(address));
         }
@@ -259,7 +258,7 @@ impl Engine {
             return of_all;
         };
         Fill {
-            bytes: address.memory.bytes,
+            bytes: address.size(),
             messages: address.memory.messages,
             bytes_max: address.settings.max_size_bytes,
             messages_max: address.settings.max_size_messages,

@@ -108,6 +108,7 @@ impl State {
             }
         }
         address.memory.add(weight(message));
+        address.large_bytes += message.body.in_file();
         self.memory.add(weight(message));
         if shared {
             self.share(queue, message.id);
@@ -156,6 +157,7 @@ impl State {
             address.holders.remove(&message);
         }
         address.memory.subtract(weight(&entry.message));
+        address.large_bytes -= entry.message.body.in_file();
         self.memory.subtract(weight(&entry.message));
     }
 
@@ -185,6 +187,7 @@ impl State {
             }
             // Nobody shares what is on it: the queue has counted.
             let Ledger { messages, bytes } = queue.held.all;
+            address.large_bytes += queue.held.large_bytes;
             for ledger in [&mut address.memory, &mut self.memory] {
                 ledger.messages += messages;
                 ledger.bytes += bytes + OVERHEAD * messages;
@@ -215,13 +218,15 @@ impl State {
             for (id, entry) in queues.flat_map(|queue| queue.entries()) {
                 held.entry(id).or_default().push(entry);
             }
-            let mut ledger = Ledger::default();
+            let (mut ledger, mut large_bytes) = (Ledger::default(), 0);
             for entries in held.values() {
                 let alone = entries.iter().filter(|entry| !entry.shared).count();
                 let together = usize::from(alone < entries.len());
                 (0..alone + together).for_each(|_| ledger.add(weight(&entries[0].message)));
+                large_bytes += (alone + together) as u64 * entries[0].message.body.in_file();
             }
             assert_eq!(ledger, address.memory, "{}: ledger", address.record.name);
+            assert_eq!(large_bytes, address.large_bytes, "{}", address.record.name);
             total.messages += ledger.messages;
             total.bytes += ledger.bytes;
         }

@@ -51,6 +51,8 @@ pub struct Address {
     pub(crate) reach: Option<(u64, Arc<[QueueId]>)>,
     /// What the messages on its queues take in memory.
     pub memory: Ledger,
+    /// The length of those messages' large bodies, which lie in files, in bytes.
+    pub(crate) large_bytes: u64,
     /// How many of its queues hold a message that went to several.
     pub(crate) holders: FxHashMap<MessageId, u32>,
     /// Whether it pages, and into which page.
@@ -63,6 +65,16 @@ impl Address {
     /// Whether its queues deliver nothing.
     pub fn is_paused(&self) -> bool {
         self.record.paused || self.paused
+    }
+
+    /// The bytes that count against `max-size-bytes`.
+    ///
+    /// Large bodies count unless the address pages: paging would not free anything, because they are on disk already.
+    pub fn size(&self) -> u64 {
+        match self.settings.address_full_policy {
+            super::settings::AddressFullPolicy::Page => self.memory.bytes,
+            _ => self.memory.bytes + self.large_bytes,
+        }
     }
 
     /// Whether it has that routing type.
@@ -189,6 +201,7 @@ impl Addresses {
             unused_since: None,
             reach: None,
             memory: Ledger::default(),
+            large_bytes: 0,
             holders: FxHashMap::default(),
             paging: Paging::default(),
             blocked: Spell::default(),

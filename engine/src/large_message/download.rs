@@ -1,13 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A body on its way out to one client: read in windows, as the client's connection has room for them.
 
+use std::time::Duration;
+
 use bytes::Bytes;
 
 use crate::command::{DownloadCommand, DownloadOpen};
 use crate::engine::{Engine, Turn};
 use crate::event::Event;
-use crate::id::{ConnectionId, ConsumerId, DeliveryId, DownloadId, LargeId};
+use crate::id::{ConnectionId, ConsumerId, DeliveryId, DownloadId, LargeId, MessageId};
 use crate::message::LargeBody;
+use crate::notice::Notice;
+use crate::protocol::InflationFailure;
 use crate::storage::large_message::Chunks;
 use crate::storage::request::{LargeRequest, Request};
 
@@ -51,7 +55,38 @@ impl Engine {
             DownloadCommand::Open(open) => self.open_download(from, id, &open, turn),
             DownloadCommand::Next => self.read_next(from, id, turn),
             DownloadCommand::Close => self.close_download(from, id, turn),
+            DownloadCommand::Resume => turn.events.push((from, Event::Window(id, Bytes::new()))),
+            DownloadCommand::NotInflated {
+                consumer,
+                message,
+                why,
+            } => self.note_not_inflated(from, consumer, message, why, turn),
         }
+    }
+
+    fn note_not_inflated(
+        &mut self,
+        from: ConnectionId,
+        consumer: ConsumerId,
+        message: MessageId,
+        why: InflationFailure,
+        turn: &mut Turn<'_>,
+    ) {
+        const LOGGED_EVERY: Duration = Duration::from_secs(10);
+        let client = self.clients.get(from);
+        let queue = client.and_then(|client| client.consumers.get(&consumer));
+        let Some(queue) = queue.and_then(|queue| self.state.queues.get(*queue)) else {
+            return;
+        };
+        let condition = &mut self.large.not_inflated;
+        if condition.begins(turn.now.monotonic, LOGGED_EVERY) {
+            turn.notices.push(Notice::NotInflated {
+                queue: queue.name().clone(),
+                message,
+                why,
+            });
+        }
+        condition.ends();
     }
 
     fn open_download(

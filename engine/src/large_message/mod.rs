@@ -22,7 +22,7 @@ pub use upload::Upload;
 use crate::engine::{Engine, Turn};
 use crate::gate::Held;
 use crate::id::{ConnectionId, LargeId, UploadId};
-use crate::notice::Notice;
+use crate::notice::{Notice, Spell};
 use crate::storage::request::{LargeCompletion, LargeRequest, Request};
 use download::Read;
 
@@ -37,6 +37,8 @@ pub(crate) struct LargeMessages {
     unwritten: u64,
     /// Bytes of memory in which uploads collect what is not enough for the disk yet.
     collecting: u64,
+    /// Limits the rate of [`Notice::NotInflated`].
+    not_inflated: Spell,
 }
 
 impl Engine {

@@ -79,7 +79,7 @@ fn is_the_brokers(name: &[u8]) -> bool {
 }
 
 /// The first encoded value, and what follows it: every constructor says how far that is [AMQP 1.2].
-fn split(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
+pub(super) fn split(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
     let (mut rest, mut left) = (bytes, 1_usize);
     while left > 0 {
         let (constructor, data) = rest.split_first()?;
@@ -104,7 +104,7 @@ fn split(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
 }
 
 /// The bytes of a string or a symbol that a property may be called by.
-fn name(encoded: &[u8]) -> Option<&[u8]> {
+pub(super) fn name(encoded: &[u8]) -> Option<&[u8]> {
     match encoded {
         [0xa1 | 0xa3, _, name @ ..] | [0xb1 | 0xb3, 0, 0, _, _, name @ ..] => Some(name),
         _ => None,

@@ -53,6 +53,11 @@ impl Body {
         }
     }
 
+    /// Its length in bytes if it lies in a file, else 0.
+    pub fn in_file(&self) -> u64 {
+        self.large().map_or(0, |large| large.size)
+    }
+
     /// What it takes of the memory, in bytes.
     pub fn in_memory(&self) -> u64 {
         self.inline().map_or(0, |bytes| bytes.len() as u64)

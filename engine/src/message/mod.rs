@@ -9,6 +9,7 @@ use crate::selector;
 
 pub mod application;
 pub mod body;
+pub mod content;
 pub mod original;
 pub mod properties;
 pub mod published;

@@ -12,22 +12,40 @@ pub struct Tally {
     pub all: Ledger,
     /// The durable ones.
     pub durable: Ledger,
+    /// The length of all large bodies, which the ledgers leave out, in bytes.
+    pub(crate) large_bytes: u64,
+    /// The same of the durable messages.
+    durable_large_bytes: u64,
 }
 
 impl Tally {
+    /// The size of all messages with their large bodies, in bytes.
+    pub fn whole_size(&self) -> u64 {
+        self.all.bytes + self.large_bytes
+    }
+
+    /// The same of the durable messages.
+    pub fn durable_whole_size(&self) -> u64 {
+        self.durable.bytes + self.durable_large_bytes
+    }
+
     pub(super) fn add(&mut self, message: &Message) {
         let size = message.size();
         self.all.add(size);
+        self.large_bytes += message.body.in_file();
         if message.durable {
             self.durable.add(size);
+            self.durable_large_bytes += message.body.in_file();
         }
     }
 
     pub(super) fn subtract(&mut self, message: &Message) {
         let size = message.size();
         self.all.subtract(size);
+        self.large_bytes -= message.body.in_file();
         if message.durable {
             self.durable.subtract(size);
+            self.durable_large_bytes -= message.body.in_file();
         }
     }
 

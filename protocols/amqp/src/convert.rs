@@ -26,8 +26,8 @@ use crate::options::Options;
 use crate::payload::Payload;
 use crate::terminus::Node;
 
-/// What a serialised object of Java says that it is.
-pub(crate) const JAVA_OBJECT: &str = "application/x-java-serialized-object";
+pub(crate) use hind_engine::message::content::JAVA_OBJECT;
+
 /// The property for `subject`.
 pub(crate) const TYPE: &str = "JMSType";
 

@@ -6,31 +6,24 @@
 
 use bytes::{Bytes, BytesMut};
 use hind_engine::event::Delivery;
+use hind_engine::message::content::ORIGINAL_ENCODING;
 use hind_engine::message::properties::{
     ACTUAL_EXPIRY, AMQP_CONTENT_ENCODING, AMQP_CONTENT_TYPE, AMQP_REPLY_TO_GROUP_ID, ANNOTATION,
     CONNECTION_CLIENT_ID, CONTENT_TYPE, CORRELATION_ID, FOUND_OUT, GROUP_ID, GROUP_SEQUENCE,
     NATIVE_MESSAGE_ID, ORIGINAL_ROUTING_TYPE, PREFIX, REPLY_TO, ROUTE_TO, ROUTING_TYPE,
     SCHEDULED_DELIVERY, TEXT_IS_NULL, VALIDATED_USER,
 };
-use hind_engine::message::{Body, Kind, Message, Original, Value};
+use hind_engine::message::{Kind, Message, Original, Value};
 use hind_engine::time::Now;
 use smallvec::SmallVec;
-use std::collections::VecDeque;
 
+use crate::body;
 use crate::codec::{self, Composite, Descriptor, Encoder, Header, Properties, Sections, Symbol};
 use crate::convert::{JAVA_OBJECT, TYPE, annotation, pairs};
 use crate::ids::Id;
-use crate::native;
-use crate::seams::Seams;
 
 const MESSAGE_ANNOTATIONS: Descriptor<'static> = Descriptor::Code(0x72);
 const APPLICATION_PROPERTIES: Descriptor<'static> = Descriptor::Code(0x74);
-const DATA: Descriptor<'static> = Descriptor::Code(0x75);
-const SEQUENCE: Descriptor<'static> = Descriptor::Code(0x76);
-const VALUE: Descriptor<'static> = Descriptor::Code(0x77);
-
-/// No section that the broker makes is longer, in bytes: four times as much is all that can be said of one.
-const SECTION_MAX: usize = 1 << 30;
 
 /// What follows on the part of a message that has been written.
 #[derive(Clone, Copy, Debug, Default)]
@@ -72,31 +65,11 @@ pub(crate) fn write<'a>(delivery: &'a Delivery, now: Now, out: &mut BytesMut) ->
 pub(crate) fn length(delivery: &Delivery, now: Now) -> u64 {
     let mut head = BytesMut::new();
     let rest = write(delivery, now, &mut head);
-    let in_file = delivery.message.body.large().map_or(0, |body| {
-        let seams = seams(&delivery.message).into_iter();
-        body.size + seams.map(|(_, seam)| seam.len() as u64).sum::<u64>()
+    let in_file = delivery.message.body.large().map_or(0, |large| {
+        let seams = body::seams(&delivery.message).into_iter();
+        large.size + seams.map(|(_, seam)| seam.len() as u64).sum::<u64>()
     });
     (head.len() + rest.len()) as u64 + in_file
-}
-
-/// What stands between the parts of a body that lies in a file: how long each part is that has something behind it, and what
-/// that is.
-pub(crate) fn seams(message: &Message) -> VecDeque<(u64, Bytes)> {
-    if let Some(original) = &message.original {
-        return Seams::read(original.seams());
-    }
-    let mut seams = VecDeque::new();
-    let mut left = message.body.len();
-    while left > SECTION_MAX as u64 {
-        left -= SECTION_MAX as u64;
-        let next = left.min(SECTION_MAX as u64) as usize;
-        let mut head = BytesMut::new();
-        let mut out = Encoder::new(&mut head);
-        out.descriptor(DATA);
-        out.binary_head(next);
-        seams.push_back((SECTION_MAX as u64, head.freeze()));
-    }
-    seams
 }
 
 fn header(delivery: &Delivery, now: Now, out: &mut BytesMut) {
@@ -216,20 +189,12 @@ struct Sorted<'a> {
     reply_to_group_id: Option<&'a str>,
     group_sequence: Option<u32>,
     user: Option<&'a str>,
-    text_is_null: bool,
 }
 
 impl<'a> Sorted<'a> {
     fn of(message: &'a Message) -> Self {
         let mut sorted = Self::default();
-        let kind = match message.kind {
-            Kind::Default => 0,
-            Kind::Object => 1,
-            Kind::Map => 2,
-            Kind::Bytes => 3,
-            Kind::Stream => 4,
-            Kind::Text => 5,
-        };
+        let kind = body::jms_type(message);
         sorted
             .annotations
             .push((annotation::KIND, codec::Value::Byte(kind)));
@@ -256,7 +221,7 @@ impl<'a> Sorted<'a> {
                 self.group_sequence = value.as_integer().and_then(|n| u32::try_from(n).ok());
             }
             (VALIDATED_USER, Value::Text(text)) => self.user = Some(text),
-            (TEXT_IS_NULL, _) => self.text_is_null = true,
+            (TEXT_IS_NULL | ORIGINAL_ENCODING, _) => {}
             (ROUTING_TYPE, Value::Byte(routing)) => {
                 let destination = i8::from(routing == 0);
                 let destination = codec::Value::Byte(destination);
@@ -340,7 +305,7 @@ fn translated<'a>(message: &'a Message, out: &mut BytesMut) -> Rest<'a> {
         out.descriptor(APPLICATION_PROPERTIES);
         write_map(&sorted.application, codec::Value::String, &mut out);
     }
-    body(message, sorted.text_is_null, &mut out)
+    body::write(message, &mut out)
 }
 
 fn write_map<'a>(
@@ -354,63 +319,4 @@ fn write_map<'a>(
             out.value(value);
         }
     });
-}
-
-/// Appends the body, or what stands in front of it.
-fn body<'a>(message: &'a Message, text_is_null: bool, out: &mut Encoder<'_>) -> Rest<'a> {
-    let length = usize::try_from(message.body.len()).unwrap_or(usize::MAX);
-    let Body::Inline(body) = &message.body else {
-        // It goes out as it is read.
-        if message.kind == Kind::Text && length <= SECTION_MAX {
-            out.descriptor(VALUE);
-            out.string_head(length);
-        } else {
-            out.descriptor(DATA);
-            out.binary_head(length.min(SECTION_MAX));
-        }
-        return Rest::default();
-    };
-    let start = out.len();
-    let written = match message.kind {
-        Kind::Text if !text_is_null && std::str::from_utf8(body).is_ok() => {
-            out.descriptor(VALUE);
-            out.string_head(length);
-            return Rest {
-                body: Some(body),
-                tail: None,
-            };
-        }
-        Kind::Text if text_is_null => null(out),
-        Kind::Default if body.is_empty() => null(out),
-        Kind::Map => {
-            out.descriptor(VALUE);
-            native::core_to_map(body, out)
-        }
-        Kind::Stream => {
-            out.descriptor(SEQUENCE);
-            native::core_to_list(body, out)
-        }
-        Kind::Object => native::core_to_object(body).is_some_and(|object| {
-            out.descriptor(DATA);
-            out.value(&codec::Value::Binary(object));
-            true
-        }),
-        Kind::Text | Kind::Bytes | Kind::Default => false,
-    };
-    if written {
-        return Rest::default();
-    }
-    out.truncate(start);
-    out.descriptor(DATA);
-    out.binary_head(length);
-    Rest {
-        body: Some(body),
-        tail: None,
-    }
-}
-
-fn null(out: &mut Encoder<'_>) -> bool {
-    out.descriptor(VALUE);
-    out.value(&codec::Value::Null);
-    true
 }

@@ -15,6 +15,7 @@
 #![forbid(unsafe_code)]
 
 mod attach;
+mod body;
 mod channels;
 pub mod codec;
 mod connection;

@@ -10,6 +10,7 @@
 //! Numbers are big-endian. Text is a simple string in a map; in a stream, a byte that says whether there is any, then a Java
 //! string. What follows a whole map or object is left alone, as Artemis's clients do.
 
+pub(crate) mod streaming;
 mod text;
 
 use bytes::{BufMut, Bytes};
@@ -108,7 +109,7 @@ pub(crate) fn core_to_object(mut body: &[u8]) -> Option<&[u8]> {
 }
 
 /// The two ways in which values are written.
-#[derive(Clone, Copy, PartialEq, Eq)]
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Layout {
     Map,
     Stream,

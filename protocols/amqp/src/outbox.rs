@@ -6,14 +6,13 @@ use std::collections::VecDeque;
 use bytes::{BufMut, Bytes, BytesMut};
 use hind_engine::command::Outcome;
 use hind_engine::event::Delivery;
-use hind_engine::id::{DownloadId, TransactionId};
+use hind_engine::id::{DeliveryId, DownloadId, TransactionId};
 use hind_engine::protocol::Download;
 
 use crate::codec::{Composite, DeliveryState, Encoder, Frame, FrameKind, Received, Transfer};
-use crate::delivery;
 use crate::settle::decide;
 use crate::talk::Talk;
-use crate::transactions;
+use crate::{body, delivery, transactions};
 
 /// What a transfer needs beside its payload at most, in bytes.
 const HEAD_MAX: usize = 96;
@@ -57,6 +56,8 @@ pub(crate) struct Way {
     pub tag: Option<[u8; 16]>,
     /// It has gone out under that tag before, and goes again from its first byte [AMQP 3.4.6].
     pub is_resumed: bool,
+    /// Its body streams through a conversion.
+    pub is_converted: bool,
 }
 
 /// A message that goes out in parts.
@@ -65,6 +66,8 @@ struct Sending {
     way: Way,
     number: u32,
     has_begun: bool,
+    /// Its body is being measured for a conversion, so its head cannot be written yet.
+    is_measuring: bool,
     /// The rest of it does not follow.
     is_lost: bool,
     /// What may go out, in order.
@@ -146,30 +149,33 @@ impl Outbox {
     pub fn send(&mut self, delivery: Delivery, way: Way, talk: &mut Talk<'_>) -> Sent {
         let number = self.next_delivery;
         self.next_delivery = number.wrapping_add(1);
-        if self.window > 0 && self.send_whole(&delivery, way, number, talk) {
+        if !way.is_converted && self.window > 0 && self.send_whole(&delivery, way, number, talk) {
             return Sent::Whole(number);
         }
-        let mut head = BytesMut::new();
-        let rest = delivery::write(&delivery, talk.now, &mut head);
         let mut sending = Sending {
             way,
             number,
             has_begun: false,
+            is_measuring: way.is_converted,
             is_lost: false,
-            ready: VecDeque::from([head.freeze()]),
+            ready: VecDeque::new(),
             download: None,
             windows: VecDeque::new(),
             seams: VecDeque::new(),
-            tail: rest.tail.map(Bytes::copy_from_slice),
+            tail: None,
         };
-        sending.ready.extend(rest.body.cloned());
-        if let Some(body) = delivery.message.body.large() {
+        if way.is_converted {
             let id = DownloadId(talk.names.next_body(self.channel));
-            sending.seams = delivery::seams(&delivery.message);
+            let transcoder = body::transcoder(&delivery.message);
             let commands = &mut talk.out.commands;
-            sending.download = Some(Download::begin(id, delivery, body, commands));
+            sending.download = Some(Download::converting(id, delivery, transcoder, commands));
         } else {
-            sending.ready.extend(sending.tail.take());
+            sending.prepare(&delivery, talk);
+            if let Some(body) = delivery.message.body.large() {
+                let id = DownloadId(talk.names.next_body(self.channel));
+                let commands = &mut talk.out.commands;
+                sending.download = Some(Download::begin(id, delivery, body, commands));
+            }
         }
         self.current = Some(Box::new(sending));
         self.go_on(talk);
@@ -214,14 +220,24 @@ impl Outbox {
         self.window = self.window.saturating_sub(1);
     }
 
-    /// More of a body has been read.
-    pub fn window(&mut self, id: DownloadId, window: Bytes, talk: &mut Talk<'_>) {
-        if let Some(sending) = &mut self.current
-            && sending.download.as_ref().is_some_and(|it| it.is(id))
-        {
-            sending.windows.push_back(window);
-            self.go_on(talk);
+    /// Takes the next window of a body; [`Outbox::go_on`] sends it. If the window ends the measuring of a converted message,
+    /// the result is the link's handle and the message's length in bytes.
+    pub fn window(
+        &mut self,
+        id: DownloadId,
+        window: Bytes,
+        talk: &mut Talk<'_>,
+    ) -> Option<(u32, u64)> {
+        let sending = self.current.as_mut()?;
+        let download = sending.download.as_mut().filter(|it| it.is(id))?;
+        let part = download.convert(window, &mut talk.out.commands)?;
+        sending.windows.push_back(part);
+        if !std::mem::take(&mut sending.is_measuring) {
+            return None;
         }
+        let converted = download.converted().clone();
+        sending.prepare(&converted, talk);
+        Some((sending.way.handle, delivery::length(&converted, talk.now)))
     }
 
     /// A body cannot be read on: the client is told, as soon as it has room for that, that nothing more comes. The number of
@@ -287,6 +303,19 @@ impl Outbox {
 }
 
 impl Sending {
+    /// Encodes all of the message but a body that streams.
+    fn prepare(&mut self, delivery: &Delivery, talk: &Talk<'_>) {
+        let mut head = BytesMut::new();
+        let rest = delivery::write(delivery, talk.now, &mut head);
+        self.ready.push_back(head.freeze());
+        self.ready.extend(rest.body.cloned());
+        self.tail = rest.tail.map(Bytes::copy_from_slice);
+        match delivery.message.body.large() {
+            Some(_) => self.seams = body::seams(&delivery.message),
+            None => self.ready.extend(self.tail.take()),
+        }
+    }
+
     /// Appends the next transfer. `None`: there is nothing to be sent yet; `true`: it is the last one.
     fn write(&mut self, channel: u16, talk: &mut Talk<'_>) -> Option<bool> {
         if self.is_lost {
@@ -336,7 +365,9 @@ impl Sending {
     /// does not for whom messages are settled.
     fn end(self, talk: &mut Talk<'_>) {
         let is_due = self.way.is_settled && self.way.transaction.is_none();
-        if let Some(Download { delivery, .. }) = self.download.filter(|_| is_due) {
+        if let Some(Download { delivery, .. }) = self.download.filter(|_| is_due)
+            && delivery.delivery != DeliveryId(0)
+        {
             let accept = decide(delivery.delivery, Outcome::Accepted, None);
             talk.ask_of(delivery.consumer, accept);
         }

@@ -8,6 +8,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use hind_engine::address::routing_type::RoutingType;
+use hind_engine::message::content::COMPRESSED;
 use hind_engine::message::properties::{
     self, NATIVE_MESSAGE_ID, PropertiesBuilder, REPLY_TO, ROUTING_TYPE, TEXT_IS_NULL,
 };
@@ -15,11 +16,10 @@ use hind_engine::message::{self, Kind, Message};
 use hind_engine::protocol::Scratch;
 use sha1::{Digest, Sha1};
 
-use crate::codec::{self, Body, Dialect, Head, HeadBuilder, Utf16, Uuid, hornetq, text_body};
+use crate::body::Description;
+use crate::codec::{self, Body, Dialect, Head, HeadBuilder, Utf16, Uuid, hornetq};
 use crate::options::prefixed;
 
-/// The body is compressed, whatever the message's kind.
-pub(crate) const COMPRESSED: &str = "_AMQ_LARGE_COMPRESSED";
 /// What stands before the UUID in a JMSMessageID, and in the filter field that shows it.
 const USER_ID: &str = "ID:";
 /// From this length a body is a slice of the read buffer; below, it is copied to its exact size, so that a message that
@@ -176,6 +176,7 @@ fn core_value(value: message::Value<'_>) -> codec::Value<'_, &str> {
 /// The head of a message for a consumer that put `prefix` before the name of its queue.
 pub(crate) fn head(
     message: &Message,
+    body: Description,
     prefix: Option<&Arc<str>>,
     dialect: Dialect,
     scratch: &mut Scratch,
@@ -184,7 +185,7 @@ pub(crate) fn head(
         id: message.id.0.cast_signed(),
         address: Some(prefixed(prefix, &message.address)),
         user_id: message.user_id.as_deref().map(uuid),
-        kind: (message.kind as u8).cast_signed(),
+        kind: (body.kind as u8).cast_signed(),
         durable: message.durable,
         expiration: i64::try_from(message.expiration).unwrap_or(i64::MAX),
         timestamp: i64::try_from(message.timestamp).unwrap_or(i64::MAX),
@@ -199,7 +200,7 @@ pub(crate) fn head(
     let native = native.as_deref().map(message::Value::Text);
     let native = native.map(|id| (NATIVE_MESSAGE_ID, id));
     let properties = message.all_properties().chain(native);
-    let shown = properties.filter(|(name, _)| *name != TEXT_IS_NULL);
+    let shown = body.amend(message, properties);
     let shown = shown.map(|(name, value)| match &answers {
         Some(topic) if name == REPLY_TO => (name, codec::Value::Text(topic.as_str())),
         _ => (name, core_value(value)),
@@ -227,18 +228,4 @@ fn uuid(user_id: &str) -> Uuid {
         let digest = Sha1::digest(user_id);
         Uuid(*digest.first_chunk().expect("a digest has 20 bytes"))
     })
-}
-
-/// The body of a message that lies in memory, as clients read one of its kind.
-pub(crate) fn body(message: &Message) -> Bytes {
-    let Some(body) = message.body.inline() else {
-        return Bytes::new();
-    };
-    if message.kind != Kind::Text || is_compressed(message) {
-        return body.clone();
-    }
-    if body.is_empty() && message.properties.get(TEXT_IS_NULL).is_some() {
-        return text_body(None);
-    }
-    text_body(Some(&String::from_utf8_lossy(body)))
 }

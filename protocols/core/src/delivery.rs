@@ -10,10 +10,10 @@ use crate::channel::Channel;
 use crate::codec::packet::consumer::Receive;
 use crate::codec::{HeadBuilder, Message, Packet, Value};
 use crate::consumer::{Consumer, Waiting};
-use crate::convert;
 use crate::options::prefixed;
 use crate::session::Session;
 use crate::talk::Talk;
+use crate::{body, convert};
 
 /// By which property a client knows the mark it has asked for.
 const FORCED_DELIVERY: &str = "_hornetq.forced.delivery.seq";
@@ -35,11 +35,11 @@ impl Consumer {
     /// Sends a message whose body is in memory.
     pub fn send(&mut self, channel: &mut Channel, delivery: &Delivery, talk: &mut Talk<'_>) {
         let message = &*delivery.message;
+        let (description, body) = body::inline(message);
+        let scratch = &mut talk.out.scratch;
+        let head = convert::head(message, description, self.prefix(), talk.dialect, scratch);
         let receive = Receive {
-            message: Message {
-                body: convert::body(message),
-                head: convert::head(message, self.prefix(), talk.dialect, &mut talk.out.scratch),
-            },
+            message: Message { body, head },
             consumer_id: self.number(),
             delivery_count: self.attempt(delivery),
         };

@@ -13,11 +13,13 @@ use hind_engine::address::routing_type::RoutingType;
 use hind_engine::command::{self, Command, TransactionCommand, UploadBegin, UploadCommand};
 use hind_engine::event::{Delivery, Refusal};
 use hind_engine::id::{DownloadId, Ticket, UploadId};
+use hind_engine::message::content::LARGE_SIZE;
 use hind_engine::message::properties::TEXT_IS_NULL;
 use hind_engine::message::{Kind, LargeBody, Message, Value};
 use hind_engine::protocol::Download;
 
 use crate::answers::Expected;
+use crate::body::Description;
 use crate::channel::Channel;
 use crate::codec::Packet;
 use crate::codec::packet::consumer::{ReceiveContinuation, ReceiveLarge};
@@ -28,8 +30,6 @@ use crate::session::Session;
 use crate::talk::Talk;
 use text::{Admitted, Shown};
 
-/// How large the body is without compression, in bytes (long).
-const LARGE_SIZE: &str = "_AMQ_LARGE_SIZE";
 /// What clients send and expect in one part.
 const PART: usize = 100 * 1024;
 
@@ -48,6 +48,8 @@ pub(crate) struct Upload {
     refusal: Option<Refusal>,
     /// Bytes given to the engine.
     size: u64,
+    /// Bytes that the client has sent.
+    received: u64,
     /// Bytes of which it has not said that they are on the disk.
     unanswered: u64,
     /// All of it has come; what its sender waits for.
@@ -70,6 +72,7 @@ impl Upload {
     }
 
     fn append(&mut self, part: &Bytes, talk: &mut Talk<'_>) {
+        self.received += part.len() as u64;
         let part = match &mut self.text {
             Some(text) => text.push(part),
             None => part.clone(),
@@ -83,14 +86,17 @@ impl Upload {
 
     /// What its last part says of the whole, and what its body has turned out to be.
     fn complete(&mut self, total: i64) {
+        if self.text.as_ref().is_some_and(Admitted::is_bytes) {
+            self.message.kind = Kind::Bytes;
+        }
         let is_null = self.text.as_ref().is_some_and(Admitted::is_null);
-        if total < 0 && !is_null {
-            return;
-        }
+        // A bridge states no total, and passes on the property instead.
+        let carried = self.message.properties.get(LARGE_SIZE);
+        let total = (total >= 0).then_some(total);
+        let total = total.or_else(|| carried?.as_integer());
         let mut properties = self.message.properties.without(&[LARGE_SIZE]);
-        if total >= 0 {
-            properties.push(LARGE_SIZE, Value::Long(total));
-        }
+        let total = total.unwrap_or(self.received.cast_signed());
+        properties.push(LARGE_SIZE, Value::Long(total));
         if is_null {
             properties.push(TEXT_IS_NULL, Value::Null);
         }
@@ -126,6 +132,7 @@ impl Session {
             begun,
             refusal: None,
             size: 0,
+            received: 0,
             unanswered: 0,
             end: None,
         });
@@ -288,6 +295,7 @@ pub(crate) struct Outgoing {
     windows: VecDeque<Bytes>,
     /// What is left of the last one.
     rest: Bytes,
+    kind: Kind,
     text: Option<Shown>,
     /// Its head has gone out.
     has_begun: bool,
@@ -296,12 +304,16 @@ pub(crate) struct Outgoing {
 impl Outgoing {
     fn begin(id: DownloadId, delivery: &Delivery, body: LargeBody, talk: &mut Talk<'_>) -> Self {
         let message = &*delivery.message;
-        let is_text = message.kind == Kind::Text && !convert::is_compressed(message);
+        let kind = message.jms_kind();
+        let is_text = kind == Kind::Text && !convert::is_compressed(message);
+        // AMQP bodies are stored unread; the other protocols validate text when it arrives.
+        let is_unchecked = message.original.is_some();
         Self {
             download: Download::begin(id, delivery.clone(), body, &mut talk.out.commands),
             windows: VecDeque::new(),
             rest: Bytes::new(),
-            text: is_text.then(Shown::default),
+            kind,
+            text: is_text.then(|| Shown::new(is_unchecked)),
             has_begun: false,
         }
     }
@@ -327,7 +339,9 @@ impl Outgoing {
             text.measure(&window);
             self.download.pass(&window, &mut talk.out.commands);
             if self.download.is_over() {
-                text.end_measuring();
+                if !text.end_measuring() {
+                    (self.kind, self.text) = (Kind::Bytes, None);
+                }
                 let commands = &mut talk.out.commands;
                 self.download = Download::begin(next, delivery.clone(), body, commands);
                 return true;
@@ -373,7 +387,7 @@ impl Consumer {
                 }
                 if !std::mem::replace(&mut outgoing.has_begun, true) {
                     let size = outgoing.text.as_ref().map_or(body.size, Shown::size);
-                    self.send_large_head(channel, delivery, size, talk);
+                    self.send_large_head(channel, delivery, outgoing.kind, size, talk);
                 }
                 let Some((part, continues)) = outgoing.next_part(talk) else {
                     break;
@@ -398,15 +412,18 @@ impl Consumer {
         &mut self,
         channel: &mut Channel,
         delivery: &Delivery,
+        kind: Kind,
         size: u64,
         talk: &mut Talk<'_>,
     ) {
+        let size = i64::try_from(size).unwrap_or(i64::MAX);
         let head = ReceiveLarge {
             consumer_id: self.number(),
             delivery_count: self.attempt(delivery),
-            size: i64::try_from(size).unwrap_or(i64::MAX),
+            size,
             head: convert::head(
                 &delivery.message,
+                Description::large(&delivery.message, kind, size),
                 self.prefix(),
                 talk.dialect,
                 &mut talk.out.scratch,

@@ -23,6 +23,7 @@
 
 mod answers;
 mod blocked;
+mod body;
 mod channel;
 pub mod cluster;
 pub mod codec;

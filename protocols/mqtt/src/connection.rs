@@ -280,7 +280,7 @@ impl Connection {
                 };
                 self.fail(&Fault::refused(reason, what), out);
             }
-            Event::Window(download, window) => self.window(now, download, &window, out),
+            Event::Window(download, window) => self.window(now, download, window, out),
             Event::DownloadFailed(download) => self.download_failed(now, download, out),
             Event::Uploaded(upload, bytes) => {
                 if let State::Connected(session) = &mut self.state {

@@ -39,7 +39,7 @@ pub(crate) fn write_head(
     let topic = topic::of_address(&message.address, &reader.options.addresses);
     let mut head = head(delivery, label, reader.version, &topic);
     let mut carried = BytesMut::new();
-    let payload = message.body.len();
+    let payload = message.jms_body().len();
     if reader.version < Version::V5 {
         return fits(&head, payload, reader.packet_max) && head.write(payload, out.head());
     }

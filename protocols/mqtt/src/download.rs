@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A PUBLISH whose payload comes from a file while it is sent.
+//! A PUBLISH whose payload comes from a file, or is inflated, while it is sent.
 
 use std::collections::VecDeque;
 use std::mem;
@@ -7,7 +7,8 @@ use std::mem;
 use bytes::Bytes;
 use hind_engine::event::{Delivery, Event};
 use hind_engine::id::DownloadId;
-use hind_engine::protocol::{Download, Outbound, Segments};
+use hind_engine::message::Kind;
+use hind_engine::protocol::{CoreText, Download, Outbound, Segments, Transcoder};
 use hind_engine::time::Now;
 
 use crate::codec::Reason;
@@ -40,17 +41,20 @@ impl Connection {
         let State::Connected(session) = &mut self.state else {
             return;
         };
-        match delivery.message.body.large() {
-            None => session.deliver(now, &delivery, out),
-            Some(body) => {
-                let id = session.download_id();
-                self.outgoing = Some(Box::new(Outgoing {
-                    download: Download::begin(id, delivery, body, &mut out.commands),
-                    waiting: VecDeque::new(),
-                    aside: Segments::default(),
-                }));
-            }
-        }
+        let download = if delivery.message.is_compressed() {
+            let is_text = delivery.message.kind == Kind::Text;
+            let text = is_text.then(|| Box::new(CoreText::default()) as Box<dyn Transcoder>);
+            Download::converting(session.download_id(), delivery, text, &mut out.commands)
+        } else if let Some(body) = delivery.message.body.large() {
+            Download::begin(session.download_id(), delivery, body, &mut out.commands)
+        } else {
+            return session.deliver(now, &delivery, out);
+        };
+        self.outgoing = Some(Box::new(Outgoing {
+            download,
+            waiting: VecDeque::new(),
+            aside: Segments::default(),
+        }));
     }
 
     /// What the engine says of messages waits until the one that is on its way has gone.
@@ -65,7 +69,7 @@ impl Connection {
         }
     }
 
-    pub(crate) fn window(&mut self, now: Now, id: DownloadId, window: &Bytes, out: &mut Outbound) {
+    pub(crate) fn window(&mut self, now: Now, id: DownloadId, window: Bytes, out: &mut Outbound) {
         let download = self
             .outgoing
             .as_mut()
@@ -76,15 +80,18 @@ impl Connection {
         let State::Connected(session) = &mut self.state else {
             return;
         };
-        if download.pass(window, &mut out.commands)
-            && !session.write_head(now, &download.delivery, out)
+        let Some(part) = download.convert(window, &mut out.commands) else {
+            return;
+        };
+        if download.pass(&part, &mut out.commands)
+            && !session.write_head(now, download.converted(), out)
         {
             out.commands.push(download.close());
             session.delivered(&download.delivery, false, out);
             self.next_message(now, out);
             return;
         }
-        out.bytes.payload(window);
+        out.bytes.payload(&part);
         if download.is_over() {
             session.delivered(&download.delivery, true, out);
             self.next_message(now, out);

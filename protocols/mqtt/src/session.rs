@@ -202,7 +202,7 @@ impl Session {
     /// A message for one of the subscriptions.
     pub fn deliver(&mut self, now: Now, delivery: &Delivery, out: &mut Out) {
         let written = self.write_head(now, delivery, out);
-        if written && let Some(body) = delivery.message.body.inline() {
+        if written && let Some(body) = delivery.message.jms_body().inline() {
             out.bytes.payload(body);
         }
         self.delivered(delivery, written, out);

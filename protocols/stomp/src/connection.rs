@@ -325,7 +325,7 @@ impl Connection {
                     session.uploaded(bytes);
                 }
             }
-            Event::Window(download, window) => self.window(now, download, &window, out),
+            Event::Window(download, window) => self.window(now, download, window, out),
             Event::DownloadFailed(download) => self.download_failed(now, download, out),
             Event::Blocked(_) => self.blocked(),
             Event::Unblocked => self.unblocked(now, out),

@@ -8,10 +8,11 @@ use hind_engine::message::properties::{
     CONTENT_TYPE, GROUP_ID, INGRESS_TIMESTAMP, NATIVE_MESSAGE_ID, PREFIX, ROUTING_TYPE,
     VALIDATED_USER,
 };
-use hind_engine::message::{Kind, Message, Value};
+use hind_engine::message::{Message, Value};
 use hind_engine::protocol::Segments;
 use smallvec::SmallVec;
 
+use crate::body::Content;
 use crate::codec::{FRAME_END, HeadWriter, ServerCommand, Version};
 use crate::convert::{CORRELATION_ID, REPLY_TO, TYPE};
 use crate::subscription::Subscription;
@@ -26,8 +27,9 @@ pub(crate) fn write(
     version: Version,
     out: &mut Segments,
 ) {
-    write_head(delivery, subscription, version, out);
-    if let Some(body) = delivery.message.body.inline() {
+    let content = Content::of(&delivery.message, version);
+    write_head(delivery, &content, subscription, version, out);
+    if let Some(body) = content.body.inline() {
         out.payload(body);
     }
     out.head().put_slice(FRAME_END);
@@ -39,6 +41,7 @@ pub(crate) fn write(
 /// Header Entries]; a property that has the name of one of them is left out.
 pub(crate) fn write_head(
     delivery: &Delivery,
+    content: &Content<'_>,
     subscription: &Subscription,
     version: Version,
     out: &mut Segments,
@@ -46,7 +49,7 @@ pub(crate) fn write_head(
     let message = &*delivery.message;
     let standard = Standard::of(message);
     let head = out.head();
-    let body = message.body.inline();
+    let body = content.body.inline();
     let body_copied = body.map_or(0, |body| body.len());
     let body_copied = if body_copied < Segments::SHARED {
         body_copied
@@ -74,8 +77,11 @@ pub(crate) fn write_head(
     if let Some(id) = message.native_id() {
         writer.text(NATIVE_MESSAGE_ID, &id);
     }
-    if wants_content_length(message, version) {
-        writer.number("content-length", message.body.len());
+    if let Some((name, encoding)) = message.original_encoding() {
+        writer.text(name, &encoding.to_text());
+    }
+    if content.has_length {
+        writer.number("content-length", content.body.len());
     }
     writer.finish();
 }
@@ -212,19 +218,9 @@ fn is_reserved(name: &str) -> bool {
             | "persistent"
             | "redelivered"
             | "content-length"
+            | hind_engine::message::properties::TEXT_IS_NULL
             | "receipt"
             | "receipt-id"
             | "transaction"
     )
-}
-
-/// A length eases parsing [1.2 §Header content-length], but clients of 1.0 take it as the sign of bytes, so text goes
-/// without unless it could not be framed.
-fn wants_content_length(message: &Message, version: Version) -> bool {
-    message.kind != Kind::Text
-        || version >= Version::V1_1
-        || message
-            .body
-            .inline()
-            .is_none_or(|body| memchr::memchr(0, body).is_some())
 }

@@ -18,6 +18,7 @@
 //! manual's chapter STOMP.
 #![forbid(unsafe_code)]
 
+mod body;
 pub mod codec;
 mod connection;
 mod convert;

@@ -14,6 +14,7 @@ use hind_engine::protocol::{Download, Outbound};
 use hind_engine::security::user::Identity;
 use hind_engine::time::Now;
 
+use crate::body::{self, Content};
 use crate::codec::{ClientCommand, Frame, Version};
 use crate::convert::{self, SendHead};
 use crate::delivery;
@@ -287,13 +288,17 @@ impl Session {
         went_out(subscription, delivery, out);
     }
 
-    /// Begins to send a message whose body comes from a file; nothing, if its subscription is closed.
+    /// Begins to send a message whose body comes from a file or is converted; nothing, if its subscription is closed.
     pub fn begin_download(&mut self, delivery: Delivery, out: &mut Outbound) -> Option<Download> {
         self.subscriptions.of(delivery.consumer)?;
-        let body = delivery.message.body.large()?;
         self.transfers += 1;
-        let id = DownloadId(self.transfers);
-        Some(Download::begin(id, delivery, body, &mut out.commands))
+        let (id, commands) = (DownloadId(self.transfers), &mut out.commands);
+        if body::needs_conversion(&delivery.message, self.version) {
+            let transcoder = body::transcoder(&delivery.message);
+            return Some(Download::converting(id, delivery, transcoder, commands));
+        }
+        let body = delivery.message.body.large()?;
+        Some(Download::begin(id, delivery, body, commands))
     }
 
     /// Appends the head of such a message. `false`, and nothing: its subscription has been closed.
@@ -301,7 +306,14 @@ impl Session {
         let Some(subscription) = self.subscriptions.of(delivery.consumer) else {
             return false;
         };
-        delivery::write_head(delivery, subscription, self.version, &mut out.bytes);
+        let content = Content::of(&delivery.message, self.version);
+        delivery::write_head(
+            delivery,
+            &content,
+            subscription,
+            self.version,
+            &mut out.bytes,
+        );
         true
     }
 

@@ -10,10 +10,10 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Address>] = &[
     get("getAddress", |of| (&of.at.record.name).into()),
     get("getAddressLimitPercent", |of| {
         let limit = of.at.settings.max_size_bytes.filter(|limit| *limit > 0);
-        let percent = |limit| of.at.memory.bytes.saturating_mul(100) / limit;
+        let percent = |limit| of.at.size().saturating_mul(100) / limit;
         limit.map_or(0, percent).into()
     }),
-    get("getAddressSize", |of| of.at.memory.bytes.into()),
+    get("getAddressSize", |of| of.at.size().into()),
     get("getAllQueueNames", queue_names),
     get("isAutoCreated", |of| of.at.record.auto_created.into()),
     get("getBindingNames", queue_names),

@@ -33,13 +33,15 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
     get("getDeliveringCount", |of| {
         of.at.delivering.all.messages.into()
     }),
-    get("getDeliveringSize", |of| of.at.delivering.all.bytes.into()),
+    get("getDeliveringSize", |of| {
+        of.at.delivering.whole_size().into()
+    }),
     get("isDurable", |of| of.at.durable.into()),
     get("getDurableDeliveringCount", |of| {
         of.at.delivering.durable.messages.into()
     }),
     get("getDurableDeliveringSize", |of| {
-        of.at.delivering.durable.bytes.into()
+        of.at.delivering.durable_whole_size().into()
     }),
     get("getDurableMessageCount", |of| match of.at.durable {
         // What stands in pages is counted as if all of it was durable.
@@ -47,14 +49,14 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
         false => 0_u64.into(),
     }),
     get("getDurablePersistentSize", |of| match of.at.durable {
-        true => of.at.held.durable.bytes.into(),
+        true => of.at.held.durable_whole_size().into(),
         false => 0_u64.into(),
     }),
     get("getDurableScheduledCount", |of| {
         of.at.waiting.durable.messages.into()
     }),
     get("getDurableScheduledSize", |of| {
-        of.at.waiting.durable.bytes.into()
+        of.at.waiting.durable_whole_size().into()
     }),
     get("isEnabled", |of| of.at.options.enabled.into()),
     get("isExclusive", |of| of.at.options.exclusive.into()),
@@ -110,7 +112,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
     get("getName", |of| of.at.name().into()),
     get("isPaused", |of| of.at.is_paused().into()),
     get("isPersistedPause", |of| of.at.record.paused.into()),
-    get("getPersistentSize", |of| of.at.held.all.bytes.into()),
+    get("getPersistentSize", |of| of.at.held.whole_size().into()),
     get("getPreparedTransactionMessageCount", |of| {
         let branches = of.engine.state.prepared.iter();
         let taken = branches.flat_map(|(record, _)| &record.acknowledged);
@@ -126,7 +128,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
     get("getRingSize", |of| or_none(of.at.options.ring_size)),
     get("getRoutingType", |of| of.at.routing().word().into()),
     get("getScheduledCount", |of| of.at.waiting.all.messages.into()),
-    get("getScheduledSize", |of| of.at.waiting.all.bytes.into()),
+    get("getScheduledSize", |of| of.at.waiting.whole_size().into()),
     get("isTemporary", |of| {
         (of.at.temporary || of.at.owner.is_some()).into()
     }),

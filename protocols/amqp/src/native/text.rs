@@ -11,7 +11,7 @@ use super::{read_array, read_block, read_length};
 /// A shorter Java string is its bare code units, high byte first.
 const MODIFIED_FROM: usize = 9;
 /// A shorter one is modified UTF-8; all others are simple strings.
-const SIMPLE_FROM: usize = 0xfff;
+pub(super) const SIMPLE_FROM: usize = 0xfff;
 
 /// Appends a simple string; `None`: it is too long.
 pub(super) fn put_simple(text: &str, out: &mut Vec<u8>) -> Option<()> {

@@ -14,7 +14,7 @@ use crate::sender::Sender;
 use crate::settle::{Ruling, decide};
 use crate::talk::Talk;
 use crate::ticket::Asked;
-use crate::{delivery, transactions};
+use crate::{body, delivery, transactions};
 
 impl Session {
     /// A message for one of the links; for one that is gone it is dropped, the engine takes it back.
@@ -34,18 +34,13 @@ impl Session {
         let Some(Link::Sender(sender)) = self.link(handle) else {
             return;
         };
-        if let Some(max) = sender.message_size_max
+        // The length of a converted message is checked when it has been measured.
+        let is_converted = body::needs_conversion(&delivery.message);
+        if let Some(max) = sender.message_size_max.filter(|_| !is_converted)
             && let length = delivery::length(&delivery, talk.now)
             && length > max
         {
-            // It goes back to its queue with the link: others may take it [AMQP 2.7.3].
-            let detail = format!("a message has {length} bytes, and max-message-size is {max}");
-            let fault = Fault::refused(
-                Scope::Link(handle),
-                condition::MESSAGE_SIZE_EXCEEDED,
-                detail,
-            );
-            return self.cut_link(handle, &fault, talk);
+            return self.refuse_length(handle, length, max, talk);
         }
         sender.sent();
         let (consumer, is_settled) = (sender.consumer, sender.is_settled);
@@ -63,13 +58,14 @@ impl Session {
             message: delivery.message.id,
             part: transaction.map_or(Part::None, Part::Acquired),
         };
-        let is_in_memory = delivery.message.body.large().is_none();
+        let is_in_memory = !is_converted && delivery.message.body.large().is_none();
         let way = Way {
             handle,
             is_settled,
             transaction,
             tag: kept.map(|(tags, _)| tags.of(delivery.delivery)),
             is_resumed,
+            is_converted,
         };
         let (Sent::Whole(number) | Sent::Begun(number)) = self.outbox.send(delivery, way, talk);
         if !is_settled {
@@ -78,6 +74,17 @@ impl Session {
             let accept = decide(departure.delivery, Fate::Accepted, transaction);
             talk.ask_of(consumer, accept);
         }
+    }
+
+    /// Detaches a link whose next message is too long. That returns to its queue for other consumers [AMQP 2.7.3].
+    fn refuse_length(&mut self, handle: u32, length: u64, max: u64, talk: &mut Talk<'_>) {
+        let detail = format!("a message has {length} bytes, and max-message-size is {max}");
+        let fault = Fault::refused(
+            Scope::Link(handle),
+            condition::MESSAGE_SIZE_EXCEEDED,
+            detail,
+        );
+        self.cut_link(handle, &fault, talk);
     }
 
     /// There may be room for more.
@@ -93,7 +100,12 @@ impl Session {
 
     /// More of the body of a message has been read.
     pub fn window(&mut self, id: DownloadId, window: Bytes, talk: &mut Talk<'_>) {
-        self.outbox.window(id, window, talk);
+        if let Some((handle, length)) = self.outbox.window(id, window, talk)
+            && let Some(Link::Sender(sender)) = self.link(handle)
+            && let Some(max) = sender.message_size_max.filter(|max| length > *max)
+        {
+            self.refuse_length(handle, length, max, talk);
+        }
         self.go_on(talk);
     }
 

@@ -3,80 +3,56 @@
 //! first; in the engine UTF-8.
 
 use bytes::{BufMut, Bytes, BytesMut};
+use hind_engine::protocol::{CoreText, Utf8Validator};
 
-/// The flag and the length before a text.
-const HEAD: usize = 1 + 4;
-
-/// A text on its way into the broker.
+/// The body of a text message on its way into the broker.
 ///
-/// Half a surrogate pair, which UTF-8 cannot hold, becomes a replacement character.
-#[derive(Debug, Default)]
-pub(crate) struct Admitted {
-    head: Vec<u8>,
-    /// Bytes of the text that have not come.
-    left: u64,
-    /// The first byte of a code unit.
-    odd: Option<u8>,
-    /// The first half of a surrogate pair.
-    high: Option<u16>,
+/// A Core client can write anything into such a body. One that does not begin as a text is stored unchanged, as bytes.
+#[derive(Debug)]
+pub(crate) enum Admitted {
+    /// The bytes so far, which are fewer than the head of a text.
+    Undecided(Vec<u8>),
+    Text(CoreText),
+    Bytes,
+}
+
+impl Default for Admitted {
+    fn default() -> Self {
+        Self::Undecided(Vec::new())
+    }
 }
 
 impl Admitted {
-    /// The next part of the body, translated.
-    pub fn push(&mut self, mut part: &[u8]) -> Bytes {
-        while self.head.len() < HEAD
-            && let Some((first, rest)) = part.split_first()
-        {
-            self.head.push(*first);
-            part = rest;
-            if let [flag, a, b, c, d] = self.head[..]
-                && flag != 0
-            {
-                self.left = u64::from(u32::from_be_bytes([a, b, c, d]));
+    /// The next part of the body, as it is stored.
+    pub fn push(&mut self, part: &Bytes) -> Bytes {
+        match self {
+            Self::Text(text) => text.push(part),
+            Self::Bytes => part.clone(),
+            Self::Undecided(begun) => {
+                begun.extend_from_slice(part);
+                let mut head = CoreText::default();
+                head.push(&begun[..begun.len().min(CoreText::HEAD)]);
+                if !head.is_malformed() && begun.len() < CoreText::HEAD {
+                    return Bytes::new();
+                }
+                let begun = Bytes::from(std::mem::take(begun));
+                *self = match head.is_malformed() {
+                    true => Self::Bytes,
+                    false => Self::Text(CoreText::default()),
+                };
+                self.push(&begun)
             }
         }
-        let taken = self.left.min(part.len() as u64);
-        let part = &part[..taken as usize];
-        self.left -= taken;
-        self.translate(part)
-    }
-
-    fn translate(&mut self, part: &[u8]) -> Bytes {
-        let mut text = String::with_capacity(part.len() / 2 + 4);
-        let (first, part) = match (self.odd.take(), part.split_first()) {
-            (Some(low), Some((high, rest))) => (Some(u16::from_le_bytes([low, *high])), rest),
-            (odd, _) => {
-                self.odd = odd;
-                (None, part)
-            }
-        };
-        let (pairs, odd) = part.as_chunks::<2>();
-        if let [odd] = odd {
-            self.odd = Some(*odd);
-        }
-        let units = pairs.iter().map(|pair| u16::from_le_bytes(*pair));
-        let before = self.high.take().into_iter().chain(first);
-        let mut units = before.chain(units).peekable();
-        while let Some(unit) = units.next() {
-            let is_high = (0xd800..0xdc00).contains(&unit);
-            if is_high && units.peek().is_none() && self.left > 0 {
-                self.high = Some(unit);
-                break;
-            }
-            let low = units.next_if(|low| is_high && (0xdc00..0xe000).contains(low));
-            let character = char::decode_utf16([unit].into_iter().chain(low)).next();
-            text.push(
-                character
-                    .and_then(Result::ok)
-                    .unwrap_or(char::REPLACEMENT_CHARACTER),
-            );
-        }
-        Bytes::from(text)
     }
 
     /// There is no text, not even an empty one.
     pub fn is_null(&self) -> bool {
-        self.head.first() == Some(&0)
+        matches!(self, Self::Undecided(begun) if *begun == [0])
+    }
+
+    /// The body is not a text.
+    pub fn is_bytes(&self) -> bool {
+        matches!(self, Self::Bytes)
     }
 }
 
@@ -84,6 +60,8 @@ impl Admitted {
 #[derive(Debug, Default)]
 pub(crate) struct Shown {
     units: u64,
+    /// Present if the body is not known to be UTF-8.
+    utf8: Option<Utf8Validator>,
     is_measured: bool,
     has_begun: bool,
     /// The beginning of a character that the last window cut in two.
@@ -91,15 +69,27 @@ pub(crate) struct Shown {
 }
 
 impl Shown {
+    pub fn new(is_unchecked: bool) -> Self {
+        Self {
+            utf8: is_unchecked.then(Utf8Validator::default),
+            ..Self::default()
+        }
+    }
+
     /// Counts the code units in a window, wherever it begins and ends.
     pub fn measure(&mut self, window: &[u8]) {
         let beginnings = window.iter().filter(|byte| **byte & 0xc0 != 0x80).count();
         let pairs = window.iter().filter(|byte| **byte >= 0xf0).count();
         self.units += (beginnings + pairs) as u64;
+        if let Some(utf8) = &mut self.utf8 {
+            utf8.push(window);
+        }
     }
 
-    pub fn end_measuring(&mut self) {
+    /// Ends the first pass. `false`: the body is not UTF-8, or longer than a Core text can be.
+    pub fn end_measuring(&mut self) -> bool {
         self.is_measured = true;
+        self.utf8.as_ref().is_none_or(Utf8Validator::is_valid) && i32::try_from(self.size()).is_ok()
     }
 
     pub fn is_measured(&self) -> bool {
@@ -108,12 +98,12 @@ impl Shown {
 
     /// How long the whole body is for clients, in bytes.
     pub fn size(&self) -> u64 {
-        HEAD as u64 + 2 * self.units
+        CoreText::HEAD as u64 + 2 * self.units
     }
 
     /// The next window, translated; the first with what stands before the text.
     pub fn push(&mut self, window: &[u8]) -> Bytes {
-        let mut out = BytesMut::with_capacity(HEAD + 2 * (window.len() + self.cut.len()));
+        let mut out = BytesMut::with_capacity(CoreText::HEAD + 2 * (window.len() + self.cut.len()));
         if !std::mem::replace(&mut self.has_begun, true) {
             out.put_u8(1);
             out.put_u32(u32::try_from(2 * self.units).unwrap_or(u32::MAX));
@@ -159,7 +149,9 @@ mod tests {
             let body = text_body(Some(text));
             for size in 1..=body.len() {
                 let mut admitted = Admitted::default();
-                let parts = body.chunks(size).map(|part| admitted.push(part));
+                let parts = body
+                    .chunks(size)
+                    .map(|part| admitted.push(&body.slice_ref(part)));
                 assert_eq!(parts.collect::<Vec<_>>().concat(), text.as_bytes());
                 assert!(!admitted.is_null());
             }
@@ -182,6 +174,20 @@ mod tests {
         assert!(admitted.is_null());
         let mut half = text_body(Some("ab")).to_vec();
         half[5..7].copy_from_slice(&0xd800_u16.to_le_bytes());
-        assert_eq!(Admitted::default().push(&half), "\u{fffd}b");
+        assert_eq!(Admitted::default().push(&half.into()), "\u{fffd}b");
+    }
+
+    #[test]
+    fn a_body_that_does_not_begin_as_a_text_is_stored_unchanged() {
+        for body in ["plain bytes", "\0\0\0\x03a\0b\0c\0", "\x01\0\0\0\x03abc"].map(Bytes::from) {
+            for size in 1..=body.len() {
+                let mut admitted = Admitted::default();
+                let parts = body
+                    .chunks(size)
+                    .map(|part| admitted.push(&body.slice_ref(part)));
+                assert_eq!(parts.collect::<Vec<_>>().concat(), body);
+                assert!(admitted.is_bytes() && !admitted.is_null());
+            }
+        }
     }
 }

@@ -23,7 +23,7 @@ impl Connection {
         let State::Connected(session) = &mut self.state else {
             return;
         };
-        if delivery.message.body.large().is_some() {
+        if delivery.message.body.large().is_some() || delivery.message.is_compressed() {
             self.download = session.begin_download(delivery, out);
         } else {
             session.deliver(&delivery, out);
@@ -44,25 +44,27 @@ impl Connection {
             )
     }
 
-    pub(super) fn window(&mut self, now: Now, id: DownloadId, window: &Bytes, out: &mut Outbound) {
+    pub(super) fn window(&mut self, now: Now, id: DownloadId, window: Bytes, out: &mut Outbound) {
         let Some(download) = self.download.as_mut().filter(|download| download.is(id)) else {
             return;
         };
-        let is_first = download.pass(window, &mut out.commands);
         if let (State::AwaitingLastAnswers(_), Some(heart_beat)) =
             (&self.state, &mut self.heart_beat)
         {
             // It takes what it is sent: windows come only when there is room for them.
             heart_beat.heard(now);
         }
-        if is_first {
+        let Some(part) = download.convert(window, &mut out.commands) else {
+            return;
+        };
+        if download.pass(&part, &mut out.commands) {
             let delivery = &download.delivery;
             let wanted = match &mut self.state {
                 State::Connected(session) if delivery.message.is_expired(now.wall) => {
                     session.give_back(delivery, out);
                     false
                 }
-                State::Connected(session) => session.write_head(delivery, out),
+                State::Connected(session) => session.write_head(download.converted(), out),
                 _ => false,
             };
             if !wanted {
@@ -72,7 +74,7 @@ impl Connection {
             }
         }
         let is_over = download.is_over();
-        out.bytes.payload(window);
+        out.bytes.payload(&part);
         if is_over {
             out.bytes.head().put_slice(FRAME_END);
             if let (Some(download), State::Connected(session)) =
