@@ -3,6 +3,7 @@
 
 use std::sync::Arc;
 
+use super::name::split_fqqn;
 use super::routing_type::RoutingType;
 use crate::engine::{Engine, Turn};
 use crate::event::Refusal;
@@ -168,7 +169,7 @@ impl Engine {
             && address.settings.auto_create_queues
             && self.state.queues.named(name).is_none()
         {
-            self.auto_create_queue(from, session, name.clone(), id, RoutingType::Anycast, turn)?;
+            self.auto_create_queue(from, session, name.clone(), (id, routing), "", turn)?;
         }
         Ok(id)
     }
@@ -256,46 +257,69 @@ impl Engine {
         id
     }
 
-    /// The queue an FQQN names, made if settings and permissions allow it.
+    /// The queue that an FQQN names, created if settings and permissions allow it. A new multicast queue is a subscription
+    /// and gets `filter`; a new anycast queue keeps what its first consumer does not select for the others.
     pub(crate) fn queue_by_fqqn(
         &mut self,
         from: ConnectionId,
         session: SessionId,
-        address: &str,
-        queue: &str,
+        fqqn: &str,
         routing: Option<RoutingType>,
+        filter: &str,
         turn: &mut Turn<'_>,
     ) -> Result<QueueId, Refusal> {
+        let (address, queue) = split_fqqn(fqqn);
+        let queue = queue.unwrap_or(address);
         if let Some(existing) = self.state.queues.named(queue) {
             if *existing.address != *address {
-                return Err(Refusal::QueueMissing(format!("{address}::{queue}").into()));
+                return Err(Refusal::QueueMissing(fqqn.into()));
             }
             return Ok(existing.id());
         }
-        let settings = State::settings_of(&self.settings, address);
-        if !settings.auto_create_queues {
+        if !self.settings_for(address).auto_create_queues {
             return Err(Refusal::QueueMissing(queue.into()));
         }
-        let address: Arc<str> = address.into();
-        let routing = routing.or_else(|| {
-            self.state
-                .addresses
-                .named(&address)
-                .is_none()
-                .then_some(settings.default_queue_routing_type)
-        });
-        let (id, routing) = self.address_for_use(from, session, &address, routing, turn)?;
-        self.auto_create_queue(from, session, queue.into(), id, routing, turn)
+        let (id, routing) = self.address_for_use(from, session, &address.into(), routing, turn)?;
+        let filter = match routing {
+            RoutingType::Multicast => filter,
+            RoutingType::Anycast => "",
+        };
+        self.auto_create_queue(from, session, queue.into(), (id, routing), filter, turn)
     }
 
-    /// Makes a durable queue because somebody uses it.
+    /// Creates a durable queue for messages that the broker itself routes, with the defaults of its address.
+    pub(crate) fn create_broker_queue(
+        &mut self,
+        address: AddressId,
+        name: &str,
+        routing: RoutingType,
+        filter: &str,
+        turn: &mut Turn<'_>,
+    ) {
+        let Some(of) = self.state.addresses.get(address) else {
+            return;
+        };
+        let new = NewQueue {
+            name: name.into(),
+            address,
+            routing,
+            filter: filter.into(),
+            user: "".into(),
+            options: QueueOptionsOverrides::default().resolve(&of.settings),
+            durable: true,
+            auto_created: true,
+        };
+        self.create_queue(None, new, turn);
+    }
+
+    /// Creates a durable queue because a client uses it.
     pub(crate) fn auto_create_queue(
         &mut self,
         from: ConnectionId,
         session: SessionId,
         name: Arc<str>,
-        address: AddressId,
-        routing: RoutingType,
+        (address, routing): (AddressId, RoutingType),
+        filter: &str,
         turn: &mut Turn<'_>,
     ) -> Result<QueueId, Refusal> {
         self.check_new(&name)?;
@@ -308,7 +332,7 @@ impl Engine {
         self.check_queue_limit(from, session)?;
         let options = QueueOptionsOverrides::default().resolve(&settings);
         let user = self.user_of(from, session);
-        let filter = "".into();
+        let filter = filter.into();
         let new = NewQueue {
             name,
             address,

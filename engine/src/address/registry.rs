@@ -240,7 +240,19 @@ impl Addresses {
         self.changed(id);
     }
 
-    /// The queues a message to this address may reach.
+    /// Whether a message to that name may reach a queue, also if no address has the name.
+    pub(crate) fn has_queues_for(&self, name: &str) -> bool {
+        let has_queues = |address: &Address| !address.queues.is_empty();
+        let mut found = self.named(name).is_some_and(has_queues);
+        if !found && self.syntax.routing_enabled {
+            self.wildcards.matching(name, |_, wildcard: &AddressId| {
+                found |= self.by_id.get(*wildcard).is_some_and(has_queues);
+            });
+        }
+        found
+    }
+
+    /// The queues a message to this address may reach: its own, then those of each matching wildcard address.
     pub(crate) fn reach(&mut self, id: AddressId) -> Arc<[QueueId]> {
         let Some(address) = self.by_id.get(id) else {
             return Arc::from([]);

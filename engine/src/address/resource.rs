@@ -76,16 +76,11 @@ impl Engine {
             return Ok(());
         }
         let target = self.target(from, session, &probe, turn)?;
-        // Where no queue is and none can be made all would be accepted and dropped. Of a topic that is expected.
-        let is_topic =
-            routing.is_none() && self.serves(target.address, Some(RoutingType::Multicast));
-        let leads_somewhere = target.queue.is_some()
-            || self.serves(target.address, routing)
-            || !self.diverts().of(address).is_empty();
-        match is_topic || leads_somewhere {
-            true => Ok(()),
-            false => Err(Refusal::AddressMissing(Arc::clone(address))),
+        // Unlike a send, an attach is refused in spite of `send-to-dla-on-no-route`, as in Artemis.
+        if self.lacks_queue(target, routing) && self.diverts().of(address).is_empty() {
+            return Err(Refusal::AddressMissing(Arc::clone(address)));
         }
+        Ok(())
     }
 
     fn create_address_for(

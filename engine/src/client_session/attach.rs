@@ -271,6 +271,7 @@ impl Engine {
             } else {
                 queue.hold(flight.message);
                 self.make_ready(flight.queue, flight.message, turn.now);
+                self.purge_returned(flight.queue, &[flight.message], turn);
             }
         }
     }

@@ -172,7 +172,7 @@ impl Engine {
             ticket: None,
         };
         // However full its address is: who asks may be about to make room, and does not wait for himself.
-        let target = self.target(from, session, &reply, turn)?;
+        let target = self.locate(from, session, &reply, turn)?;
         self.take(from, session, reply, target, Unit::new(), turn);
         Ok(())
     }

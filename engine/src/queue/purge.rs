@@ -22,12 +22,28 @@ impl Engine {
             return 0;
         };
         queue.pauses.purge = true;
+        // Messages in memory are counted as they are removed; these leave with their pages.
+        queue.counters.killed += count.saturating_sub(queue.len() as u64);
         let delivering = queue.delivering();
         let places = delivering.iter().filter_map(|(_, place)| *place).collect();
         self.purge_pages(id, PageId(u64::MAX), &places, turn);
         self.purges.insert(id, last);
         self.purge_on(turn);
         count.saturating_sub(delivering.len() as u64)
+    }
+
+    /// Removes messages that have come back to a `purge-on-no-consumers` queue after its last consumer left, for example by
+    /// a rollback.
+    pub(crate) fn purge_returned(
+        &mut self,
+        id: QueueId,
+        messages: &[MessageId],
+        turn: &mut Turn<'_>,
+    ) {
+        let queue = self.state.queues.get(id);
+        if queue.is_some_and(|queue| queue.options.purge_on_no_consumers && queue.is_deserted()) {
+            self.remove(None, id, messages, Departure::Killed, false, turn);
+        }
     }
 
     /// Takes off the next portion of what is to go.

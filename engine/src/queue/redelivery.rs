@@ -5,16 +5,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::address::lifecycle::NewQueue;
 use crate::address::name::split_fqqn;
-use crate::address::routing_type::RoutingType;
 use crate::address::settings::AddressSettings;
 use crate::engine::{Engine, Turn, Unit};
 use crate::id::{AddressId, ConnectionId, MessageId, QueueId};
 use crate::message::Message;
 use crate::message::properties::{self, Value};
 use crate::notice::Notice;
-use crate::queue::QueueOptions;
+use crate::queue::Queue;
 use crate::queue::settle::Departure;
 use crate::routing::{Routed, Target};
 use crate::storage::record::{Mark, Record};
@@ -227,15 +225,15 @@ impl Engine {
         cause: Cause,
         turn: &mut Turn<'_>,
     ) -> Option<Fate> {
-        let settings = self.settings_of_queue(queue_id)?;
         let queue = self.state.queues.get(queue_id)?;
         let entry = queue.entry(message)?;
         let (original, from_address) = (entry.message.clone(), queue.address.clone());
+        let settings = self.undelivered_settings(queue, &original, cause);
         let expired = (cause == Cause::Expired).then_some(turn.now.wall);
         let copy = copy_of(&original, Some(queue.name()), expired);
         let routed = self
             .undelivered_target(&settings, &original, &from_address, cause, turn)
-            .map(|(address, name)| (self.route_copy(copy, address, name.clone(), turn), name));
+            .map(|(target, name)| (self.route_copy(copy, target, name.clone(), turn), name));
         let mut unit = Unit::new();
         if let Some((routed, _)) = &routed {
             routed.records(&mut unit);
@@ -273,12 +271,29 @@ impl Engine {
         Some(self.route_copy(copy, target, target_name, turn))
     }
 
-    /// Decides where a copy goes. One that goes nowhere is not sent to yet another dead-letter address: two that name
-    /// each other would never end.
+    /// The settings that name the dead-letter or expiry address. For a message that came through a wildcard, Artemis takes the
+    /// expiry address from the address that it was sent to; if that has none, the queue's still saves the message.
+    fn undelivered_settings(
+        &self,
+        queue: &Queue,
+        message: &Message,
+        cause: Cause,
+    ) -> Arc<AddressSettings> {
+        let sent_to = split_fqqn(&message.address).0;
+        if cause == Cause::Expired && *sent_to != *queue.address {
+            let settings = self.settings_for(sent_to);
+            if cause.of(&settings).address.is_some_and(|it| !it.is_empty()) {
+                return settings;
+            }
+        }
+        self.settings_for(&queue.address)
+    }
+
+    /// Routes a copy to the dead-letter or expiry address of that name, without a routing type.
     fn route_copy(
         &mut self,
         copy: Message,
-        address: AddressId,
+        target: Target,
         name: Arc<str>,
         turn: &mut Turn<'_>,
     ) -> Routed {
@@ -286,16 +301,13 @@ impl Engine {
             address: name,
             ..copy
         };
-        let target = Target {
-            address,
-            queue: None,
-        };
-        self.route_to(copy.into(), target, None, None, turn)
+        self.route_undelivered(copy, target, turn)
     }
 
-    /// The dead-letter or expiry address, with its queue made if the settings say so: one for each address that the
-    /// messages were sent to (by Artemis for the address of their queue, whose filter then takes nothing that came
-    /// through a wildcard or an FQQN).
+    /// The dead-letter or expiry destination, an address or an FQQN, with its configured name.
+    ///
+    /// If the settings say so, its queue is created: the one that the FQQN names, else one for each address that messages
+    /// were sent to. (Artemis filters by the address of their queue, and so loses what came through a wildcard or an FQQN.)
     fn undelivered_target(
         &mut self,
         settings: &AddressSettings,
@@ -303,31 +315,41 @@ impl Engine {
         from_address: &str,
         cause: Cause,
         turn: &mut Turn<'_>,
-    ) -> Option<(AddressId, Arc<str>)> {
+    ) -> Option<(Target, Arc<str>)> {
         let undelivered = cause.of(settings);
-        let name: Arc<str> = undelivered.address.filter(|name| !name.is_empty())?.into();
-        if undelivered.auto_create && *name != *from_address {
-            let sent_to = split_fqqn(&message.address).0;
-            let address = self.give_routing(None, &name, &[RoutingType::Multicast], true, turn);
-            let queue: Arc<str> =
-                format!("{}{sent_to}{}", undelivered.prefix, undelivered.suffix).into();
-            if self.state.queues.named(&queue).is_none() {
-                let quoted = sent_to.replace('\'', "''");
-                let new = NewQueue {
-                    name: queue,
-                    address,
-                    routing: RoutingType::Multicast,
-                    filter: format!("{} = '{quoted}'", properties::ORIGINAL_ADDRESS).into(),
-                    user: "".into(),
-                    options: QueueOptions::default(),
-                    durable: true,
-                    auto_created: true,
-                };
-                self.create_queue(None, new, turn);
+        let name = undelivered.address.filter(|name| !name.is_empty())?;
+        let (address, queue) = split_fqqn(name);
+        let creates = undelivered.auto_create && name != from_address;
+        if let Some(queue) = queue {
+            if creates {
+                self.create_undelivered_queue(address, queue, "", turn);
             }
-            return Some((address, name));
+            return Some((self.queue_target(address, queue)?, name.into()));
         }
-        Some((self.state.addresses.id(&name)?, name))
+        if creates {
+            let sent_to = split_fqqn(&message.address).0;
+            let queue = format!("{}{sent_to}{}", undelivered.prefix, undelivered.suffix);
+            let quoted = sent_to.replace('\'', "''");
+            let filter = format!("{} = '{quoted}'", properties::ORIGINAL_ADDRESS);
+            self.create_undelivered_queue(address, &queue, &filter, turn);
+        }
+        let (address, queue) = (self.bound_address(address, turn)?, None);
+        Some((Target { address, queue }, name.into()))
+    }
+
+    /// Creates a dead-letter or expiry queue and its address, unless the queue exists.
+    fn create_undelivered_queue(
+        &mut self,
+        address: &str,
+        queue: &str,
+        filter: &str,
+        turn: &mut Turn<'_>,
+    ) {
+        if self.state.queues.named(queue).is_none() {
+            let routing = self.settings_for(address).default_queue_routing_type;
+            let address = self.give_routing(None, &address.into(), &[routing], true, turn);
+            self.create_broker_queue(address, queue, routing, filter, turn);
+        }
     }
 
     fn settings_of_queue(&self, queue: QueueId) -> Option<Arc<AddressSettings>> {

@@ -48,7 +48,12 @@ impl Engine {
                 // What has been read already goes in its turn.
                 let read = queue.entries.values();
                 let kept: BTreeSet<_> = read.filter_map(|entry| entry.paged).collect();
+                let count = self.state.message_count(id);
                 self.purge_pages(id, before, &kept, turn);
+                let replaced = count.saturating_sub(self.state.message_count(id));
+                if let Some(queue) = self.state.queues.get_mut(id) {
+                    queue.counters.replaced += replaced;
+                }
             }
         }
     }

@@ -167,6 +167,9 @@ impl Engine {
                 .iter()
                 .for_each(|message| self.expire_message(queue, *message, turn)),
         }
+        if matches!(outcome, Outcome::Released | Outcome::Failed) {
+            self.purge_returned(queue, messages, turn);
+        }
     }
 
     /// Takes messages off a queue in one unit.

@@ -224,11 +224,14 @@ impl Engine {
         if open.subscription == Subscription::Existing {
             return self.existing_source(from, open);
         }
-        if let Some(queue) = queue {
-            self.authorize(from, open.session, permission(open), &open.address)?;
-            return self.queue_by_fqqn(from, open.session, address, queue, open.routing, turn);
+        let routing = match open.routing {
+            None if self.client_session_of(from).is_some() => self.mqtt_routing(address),
+            asked => asked,
+        };
+        if queue.is_some() {
+            return self.fqqn_source(from, open, routing, turn);
         }
-        if open.routing != Some(RoutingType::Multicast)
+        if routing != Some(RoutingType::Multicast)
             && let Some(queue) = self.state.queues.named(address)
             && queue.routing() == RoutingType::Anycast
         {
@@ -237,11 +240,37 @@ impl Engine {
             return Ok(id);
         }
         let (id, routing) =
-            self.address_for_use(from, open.session, &open.address, open.routing, turn)?;
+            self.address_for_use(from, open.session, &open.address, routing, turn)?;
         match routing {
             RoutingType::Anycast => self.anycast_source(from, open, id, turn),
             RoutingType::Multicast => self.subscription(from, open, id, turn),
         }
+    }
+
+    /// The queue of an FQQN. A multicast queue that this consumer auto-creates gets its selector as the filter.
+    fn fqqn_source(
+        &mut self,
+        from: ConnectionId,
+        open: &ConsumerOpen,
+        routing: Option<RoutingType>,
+        turn: &mut Turn<'_>,
+    ) -> Result<QueueId, Refusal> {
+        self.authorize(from, open.session, permission(open), &open.address)?;
+        let wanted = &open.selector;
+        let id = self.queue_by_fqqn(from, open.session, &open.address, routing, wanted, turn)?;
+        // With another consumer's selector as the filter, this one would miss messages without noticing.
+        if let Some(queue) = self.state.queues.get(id)
+            && queue.record.auto_created
+            && queue.routing() == RoutingType::Multicast
+            && let filter = &*queue.record.filter
+            && !(wanted.is_empty() || filter.is_empty() || filter == wanted)
+        {
+            return Err(Refusal::InvalidSelector(format!(
+                "Queue: {} filter mismatch [{wanted}] is different than existing filter [{filter}]",
+                queue.name()
+            )));
+        }
+        Ok(id)
     }
 
     /// The queue that a consumer names, which has to be there.
@@ -295,9 +324,9 @@ impl Engine {
         self.auto_create_queue(
             from,
             open.session,
-            open.address.clone(),
-            id,
-            RoutingType::Anycast,
+            name,
+            (id, RoutingType::Anycast),
+            "",
             turn,
         )
     }

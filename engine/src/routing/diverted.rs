@@ -3,18 +3,18 @@
 
 use std::sync::Arc;
 
+use smallvec::{SmallVec, smallvec};
+
 use super::{Routed, Target};
 use crate::address::divert::{Divert, DivertRouting};
-use crate::address::lifecycle::NewQueue;
 use crate::address::name::split_fqqn;
 use crate::address::routing_type::RoutingType;
+use crate::command::Send;
 use crate::engine::{Engine, Turn};
 use crate::event::Refusal;
 use crate::id::{AddressId, ConnectionId};
 use crate::message::Message;
 use crate::message::properties::{self, Value};
-use crate::queue::QueueOptionsOverrides;
-use crate::state::State;
 
 /// So many copies diverts may make of one message; what is beyond stays on the queues of the address it has come to.
 const COPIES_MAX: usize = 1_000;
@@ -23,6 +23,8 @@ const COPIES_MAX: usize = 1_000;
 #[derive(Debug, Default)]
 pub(super) struct Diverted {
     pub copies: Vec<Routed>,
+    /// At least one divert accepts it.
+    pub applies: bool,
     /// It does not go to the queues of its own address.
     pub exclusive: bool,
 }
@@ -53,6 +55,7 @@ impl Engine {
             return diverted;
         };
         let mut diverts = self.applicable(&name, message);
+        diverted.applies = !diverts.is_empty();
         diverted.exclusive = diverts.iter().any(|divert| divert.deployment.exclusive);
         diverts.retain(|divert| divert.deployment.exclusive == diverted.exclusive);
         if !diverted.exclusive {
@@ -103,16 +106,16 @@ impl Engine {
         forwarding: &Arc<str>,
         turn: &mut Turn<'_>,
     ) -> Option<Routed> {
-        let routing = match divert.deployment.routing {
-            DivertRouting::Strip => None,
-            DivertRouting::Pass => original.routing,
-            DivertRouting::Set(routing) => Some(routing),
+        let routing = routing_after(divert, original.routing);
+        let Some(target) = self.forwarding_target(forwarding, routing, turn) else {
+            let address = self.state.addresses.id(split_fqqn(forwarding).0)?;
+            self.note_unrouted(address, routing, false, turn);
+            return None;
         };
-        let target = self.forwarding_target(forwarding, routing, turn)?;
         if self.diverts.passed.contains(&target.address) {
             return None;
         }
-        if self.drops(target.address) {
+        if self.drops(target.address) && !self.overflows(target, false) {
             let fill = self.fill(target.address);
             self.note_dropped(target.address, Some(fill), turn);
             return None;
@@ -127,89 +130,133 @@ impl Engine {
         })
     }
 
-    /// Where a divert sends; an address that is missing is made, with a queue if it is anycast, as its settings say.
+    /// Where a divert sends. A missing address or queue is created if the settings allow it; the queue of an FQQN only for a
+    /// message with a routing type.
     fn forwarding_target(
         &mut self,
-        forwarding: &Arc<str>,
+        forwarding: &str,
         routing: Option<RoutingType>,
         turn: &mut Turn<'_>,
     ) -> Option<Target> {
         let (name, queue) = split_fqqn(forwarding);
-        if let Some(queue) = queue {
-            let queue = self.state.queues.named(queue);
-            let queue = queue.filter(|queue| *queue.address == *name)?;
-            let (address, queue) = (queue.address_id(), Some(queue.id()));
-            return Some(Target { address, queue });
-        }
-        let settings = State::settings_of(&self.settings, name);
-        let address = self.state.addresses.id(name);
-        let address = match (address, settings.auto_create_addresses) {
-            (Some(address), _) => address,
-            (None, false) => return None,
-            (None, true) => {
-                let routing = routing.unwrap_or(settings.default_address_routing_type);
-                self.give_routing(None, &name.into(), &[routing], true, turn)
+        let Some(queue) = queue else {
+            let address = self.forwarding_address(name, routing, turn)?;
+            let is_empty = self.state.addresses.get(address)?.queues.is_empty();
+            if is_empty && routing != Some(RoutingType::Multicast) {
+                self.create_forwarding_queue(address, name, RoutingType::Anycast, turn);
             }
+            let queue = None;
+            return Some(Target { address, queue });
         };
-        let of = self.state.addresses.get(address)?;
-        let lacks_queue = of.queues.is_empty() && of.record.anycast;
-        let wanted = routing != Some(RoutingType::Multicast) && settings.auto_create_queues;
-        if lacks_queue && wanted && self.state.queues.named(name).is_none() {
-            let new = NewQueue {
-                name: name.into(),
-                address,
-                routing: RoutingType::Anycast,
-                filter: "".into(),
-                user: "".into(),
-                options: QueueOptionsOverrides::default().resolve(&settings),
-                durable: true,
-                auto_created: true,
-            };
-            self.create_queue(None, new, turn);
+        if let Some(routing) = routing
+            && self.state.queues.named(queue).is_none()
+        {
+            let address = self.forwarding_address(name, Some(routing), turn)?;
+            self.create_forwarding_queue(address, queue, routing, turn);
         }
-        Some(Target {
-            address,
-            queue: None,
-        })
+        self.queue_target(name, queue)
     }
 
-    /// What the addresses say that a message will be diverted to: whoever sends waits for one that is full, or is refused.
-    pub(crate) fn admit_diverted(
+    /// A forwarding address. One without queues is created or given the routing type if `auto-create-addresses` allows it.
+    fn forwarding_address(
+        &mut self,
+        name: &str,
+        routing: Option<RoutingType>,
+        turn: &mut Turn<'_>,
+    ) -> Option<AddressId> {
+        if let Some(address) = self.state.addresses.named(name)
+            && (!address.queues.is_empty() || routing.is_none_or(|routing| address.has(routing)))
+        {
+            return Some(address.record.id);
+        }
+        let settings = self.settings_for(name);
+        if !settings.auto_create_addresses {
+            return self.bound_address(name, turn);
+        }
+        let routing = routing.unwrap_or(settings.default_address_routing_type);
+        Some(self.give_routing(None, &name.into(), &[routing], true, turn))
+    }
+
+    /// Creates a queue for diverted messages, if the address allows it and the name is free.
+    fn create_forwarding_queue(
+        &mut self,
+        address: AddressId,
+        name: &str,
+        routing: RoutingType,
+        turn: &mut Turn<'_>,
+    ) {
+        let of = self.state.addresses.get(address);
+        if of.is_some_and(|of| of.has(routing) && of.settings.auto_create_queues)
+            && self.state.queues.named(name).is_none()
+        {
+            self.create_broker_queue(address, name, routing, "", turn);
+        }
+    }
+
+    /// Applies the policies of the addresses that a message will be diverted to: a full one blocks or refuses the sender.
+    /// Returns whether a divert accepts the message.
+    ///
+    /// # Errors
+    /// A forwarding address is full. Or, as in Artemis, a copy has a routing type and its destination cannot be created.
+    pub(super) fn admit_diverted(
         &mut self,
         from: ConnectionId,
-        message: &Message,
+        send: &Send,
         address: AddressId,
         turn: &mut Turn<'_>,
-    ) -> Result<(), Refusal> {
-        if self.diverts.is_empty() {
-            return Ok(());
-        }
-        let mut seen = vec![address];
-        let mut next = 0;
-        while let Some(id) = seen.get(next).copied() {
+    ) -> Result<bool, Refusal> {
+        let mut seen: SmallVec<[_; 4]> = smallvec![(address, send.routing)];
+        let (mut next, mut is_diverted) = (0, false);
+        while let Some((id, routing)) = seen.get(next).copied() {
             next += 1;
             let Some(address) = self.state.addresses.get(id) else {
                 continue;
             };
-            let mut diverts = self.diverts.of(&address.record.name);
-            diverts.retain(|divert| divert.accepts(message));
-            let forwarding = diverts
-                .iter()
-                .flat_map(|it| it.deployment.forwarding.iter());
-            for name in forwarding {
-                let Some(id) = self.state.addresses.id(split_fqqn(name).0) else {
-                    continue;
-                };
-                if seen.contains(&id) {
-                    continue;
-                }
-                seen.push(id);
-                if !self.drops(id) {
-                    self.admit(from, id, turn)?;
+            let mut diverts = self.applicable(&address.record.name, &send.message);
+            let exclusive = diverts.iter().any(|divert| divert.deployment.exclusive);
+            diverts.retain(|divert| divert.deployment.exclusive == exclusive);
+            is_diverted |= !diverts.is_empty();
+            for divert in diverts {
+                let routing = routing_after(&divert, routing);
+                for name in &divert.deployment.forwarding {
+                    let Some(id) = self.admit_forwarding(name, routing, turn)? else {
+                        continue;
+                    };
+                    if seen.iter().any(|(seen, _)| *seen == id) {
+                        continue;
+                    }
+                    seen.push((id, routing));
+                    if !self.drops(id) {
+                        self.admit(from, id, turn)?;
+                    }
                 }
             }
         }
-        Ok(())
+        Ok(is_diverted)
+    }
+
+    /// The address that takes a diverted copy; `None` if the copy is dropped.
+    fn admit_forwarding(
+        &mut self,
+        forwarding: &Arc<str>,
+        routing: Option<RoutingType>,
+        turn: &mut Turn<'_>,
+    ) -> Result<Option<AddressId>, Refusal> {
+        let target = self.forwarding_target(forwarding, routing, turn);
+        let is_missing = routing.is_some() && target.is_none_or(|it| self.lacks_queue(it, routing));
+        if is_missing && !self.has_bindings(split_fqqn(forwarding).0) {
+            return Err(Refusal::AddressMissing(forwarding.clone()));
+        }
+        Ok(target.map(|target| target.address))
+    }
+}
+
+/// The routing type of the copy that a divert makes of a message with this one.
+fn routing_after(divert: &Divert, routing: Option<RoutingType>) -> Option<RoutingType> {
+    match divert.deployment.routing {
+        DivertRouting::Strip => None,
+        DivertRouting::Pass => routing,
+        DivertRouting::Set(routing) => Some(routing),
     }
 }
 

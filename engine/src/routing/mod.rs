@@ -1,11 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! From a message and an address to places on queues (Artemis's post office).
 
+mod choose;
 mod diverted;
 pub mod duplicate_id_cache;
 mod named;
 mod routed;
 mod stamp;
+mod target;
 pub mod wildcard;
 
 use diverted::Diverted;
@@ -16,7 +18,6 @@ pub(crate) use routed::Routed;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use smallvec::SmallVec;
 
 use crate::address::full_policy::Verdict;
 use crate::address::name::split_fqqn;
@@ -29,7 +30,6 @@ use crate::id::{AddressId, ConnectionId, MessageId, QueueId, SessionId};
 use crate::message::Message;
 use crate::message::properties::{self, Value};
 use crate::notice::Notice;
-use crate::security::permissions::Permission;
 use crate::storage::record::{DuplicateIdRecord, Record};
 
 /// Where a message is to go: an address, and with an FQQN one queue of it.
@@ -37,6 +37,17 @@ use crate::storage::record::{DuplicateIdRecord, Record};
 pub(crate) struct Target {
     pub address: AddressId,
     pub queue: Option<QueueId>,
+}
+
+/// Why a message is routed, which decides the rules that apply on its way.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+enum Purpose {
+    /// A client or a divert sends it: diverts and the policy `DROP` apply.
+    Send,
+    /// It was dead-lettered or has expired: diverts apply, and a full address takes it.
+    Undelivered,
+    /// The broker places it. Diverts apply unless the target is one queue.
+    Placement,
 }
 
 impl Engine {
@@ -48,8 +59,14 @@ impl Engine {
         send: Send,
         turn: &mut Turn<'_>,
     ) {
-        let ticket = send.ticket;
+        let (ticket, routing) = (send.ticket, send.routing);
         let end = self.try_send(from, session, send, turn);
+        // A sender that waits for no answer may never learn that its anycast address has no queue.
+        if let (None, Err(Refusal::AddressMissing(name))) = (ticket, &end)
+            && let Some(address) = self.state.addresses.id(name)
+        {
+            self.note_unrouted(address, routing, false, turn);
+        }
         // Inside a transaction the answer promises nothing yet; it only keeps its place among the client's answers.
         self.answer(from, ticket, end, turn);
     }
@@ -114,10 +131,7 @@ impl Engine {
         let duplicate = self.is_duplicate(&send.message);
         let verdict = match duplicate {
             true => Verdict::Drop,
-            false => {
-                self.admit_diverted(from, &send.message, target.address, turn)?;
-                self.admit_message(from, &send.message, target.address, turn)?
-            }
+            false => self.admit_send(from, &send, target, turn)?,
         };
         if let Some(packet) = send.packet {
             self.remember_sent(from, packet, &mut unit);
@@ -158,72 +172,6 @@ impl Engine {
         self.arrive(Some(from), routed, turn);
     }
 
-    /// Finds (or makes) the address and queue a message is sent to, and checks that the user may send there.
-    pub(crate) fn target(
-        &mut self,
-        from: ConnectionId,
-        session: SessionId,
-        send: &Send,
-        turn: &mut Turn<'_>,
-    ) -> Result<Target, Refusal> {
-        let name = &send.message.address;
-        self.authorize(from, session, Permission::Send, name)?;
-        if self.settings.reject_empty_validated_user
-            && !self.has_validated_user(from, session, &send.message)
-        {
-            return Err(Refusal::NoValidatedUser);
-        }
-        if let Some((last, address)) = self
-            .clients
-            .get(from)
-            .and_then(|client| client.last_address.as_ref())
-            && last == name
-            && self.serves(*address, send.routing)
-        {
-            return Ok(Target {
-                address: *address,
-                queue: None,
-            });
-        }
-        let (address, queue) = split_fqqn(name);
-        let target = match queue {
-            None => Target {
-                address: self.address_for_send(from, session, name, send.routing, turn)?,
-                queue: None,
-            },
-            Some(queue) => {
-                let queue =
-                    self.queue_by_fqqn(from, session, address, queue, send.routing, turn)?;
-                let address = self.state.queues.get(queue).map(|queue| queue.address_id());
-                Target {
-                    address: address.ok_or_else(|| Refusal::QueueMissing(name.clone()))?,
-                    queue: Some(queue),
-                }
-            }
-        };
-        if target.queue.is_none()
-            && let Some(client) = self.clients.get_mut(from)
-        {
-            client.last_address = Some((name.clone(), target.address));
-        }
-        Ok(target)
-    }
-
-    /// Whether an address can take a message of that routing type as it stands.
-    pub(crate) fn serves(&self, address: AddressId, routing: Option<RoutingType>) -> bool {
-        let Some(address) = self.state.addresses.get(address) else {
-            return false;
-        };
-        match routing {
-            Some(RoutingType::Multicast) => address.record.multicast,
-            None if !address.record.anycast => true,
-            Some(RoutingType::Anycast) | None => address.queues.iter().any(|queue| {
-                let queue = self.state.queues.get(*queue);
-                queue.is_some_and(|queue| queue.routing() == RoutingType::Anycast)
-            }),
-        }
-    }
-
     /// Whether the address has seen the message's duplicate id.
     pub(crate) fn is_duplicate(&self, message: &Message) -> bool {
         duplicate_id(message)
@@ -239,12 +187,13 @@ impl Engine {
         from: Option<ConnectionId>,
         turn: &mut Turn<'_>,
     ) -> Routed {
-        let routed = self.route_to(message, target, routing, from, turn);
+        let routed = self.route_for(Purpose::Send, message, target, routing, from, turn);
         if routed.reaches_a_queue() {
             return routed;
         }
         let address = self.state.addresses.get(target.address);
         if address.is_some_and(|address| address.settings.send_to_dla_on_no_route)
+            && !self.drops(target.address)
             && let Some(dead) = self.dead_letter_of(&routed.message, target.address, turn)
         {
             let duplicate = routed.duplicate;
@@ -256,6 +205,29 @@ impl Engine {
     /// Gives a message its id and decides where it goes, which may be nowhere.
     pub(crate) fn route_to(
         &mut self,
+        message: Arc<Message>,
+        target: Target,
+        routing: Option<RoutingType>,
+        from: Option<ConnectionId>,
+        turn: &mut Turn<'_>,
+    ) -> Routed {
+        self.route_for(Purpose::Placement, message, target, routing, from, turn)
+    }
+
+    /// Routes the copy of a dead or expired message. If no queue takes it, it is not passed to a further dead-letter address:
+    /// two that name each other would loop.
+    pub(crate) fn route_undelivered(
+        &mut self,
+        copy: Message,
+        target: Target,
+        turn: &mut Turn<'_>,
+    ) -> Routed {
+        self.route_for(Purpose::Undelivered, copy.into(), target, None, None, turn)
+    }
+
+    fn route_for(
+        &mut self,
+        purpose: Purpose,
         mut message: Arc<Message>,
         target: Target,
         routing: Option<RoutingType>,
@@ -276,18 +248,26 @@ impl Engine {
             .unwrap_or(0);
         let duplicate = self.duplicate_record(&message);
         let mut diverted = Diverted::default();
-        if !self.diverts.is_empty() && target.queue.is_none() && named.is_none() {
+        let is_placed = named.is_some() || purpose == Purpose::Placement && target.queue.is_some();
+        if !self.diverts.is_empty() && !is_placed {
             diverted = self.divert(&message, target, routing, from, turn);
         }
+        let overflows = purpose == Purpose::Send
+            && !diverted.exclusive
+            && self.overflows(target, diverted.applies);
         let mut chosen = match (diverted.exclusive, named) {
             (true, _) => Chosen::default(),
-            (false, Some(named)) => self.choose_named(&message, target.address, &named),
-            (false, None) => self.choose(&message, target, routing, from),
+            (false, Some(named)) if !overflows => {
+                self.choose_named(&message, target.address, &named)
+            }
+            (false, Some(_)) => Chosen::default(),
+            (false, None) => self.choose(&message, target, routing, from, overflows),
         };
-        if chosen.is_empty() && diverted.copies.is_empty() {
-            // Publishers of MQTT do not expect that anybody listens.
-            let is_odd = message.published.is_none();
-            self.note_unrouted(target.address, is_odd, turn);
+        if overflows {
+            self.note_dropped(target.address, Some(self.fill(target.address)), turn);
+        } else if chosen.is_empty() && diverted.copies.is_empty() {
+            let is_published = message.published.is_some();
+            self.note_unrouted(target.address, routing, is_published, turn);
         } else if let Some(address) = self.state.addresses.get_mut(target.address) {
             address.routed += 1;
         }
@@ -333,59 +313,6 @@ impl Engine {
             id,
             sequence: message.id.0,
         })
-    }
-
-    /// The queues for a message: every multicast queue that wants it, and one anycast queue that does, in turn.
-    fn choose(
-        &mut self,
-        message: &Message,
-        target: Target,
-        routing: Option<RoutingType>,
-        from: Option<ConnectionId>,
-    ) -> Chosen {
-        let mut chosen = Chosen::default();
-        let clients = &self.clients;
-        let publisher = || clients.get(from?)?.client_id();
-        if let Some(queue) = target.queue {
-            let queue = self.state.queues.get(queue);
-            if let Some(queue) = queue.filter(|queue| queue.accepts(message, publisher)) {
-                chosen.add(queue, message);
-            }
-            return chosen;
-        }
-        let reach = self.state.addresses.reach(target.address);
-        if !message.durable {
-            chosen.volatile.reserve(reach.len());
-        }
-        let mut anycast: SmallVec<[QueueId; 4]> = SmallVec::new();
-        for id in reach.iter() {
-            let Some(queue) = self.state.queues.get(*id) else {
-                continue;
-            };
-            let other_type = routing.is_some_and(|routing| routing != queue.routing());
-            let unwanted = from.is_some() && queue.no_local_of == from;
-            if other_type
-                || unwanted
-                || queue.is_excluded(message)
-                || !queue.accepts(message, publisher)
-            {
-                continue;
-            }
-            match queue.routing() {
-                RoutingType::Multicast => chosen.add(queue, message),
-                RoutingType::Anycast => anycast.push(*id),
-            }
-        }
-        if let Some(address) = self.state.addresses.get_mut(target.address)
-            && !anycast.is_empty()
-        {
-            let next = anycast[address.next_anycast % anycast.len()];
-            address.next_anycast = address.next_anycast.wrapping_add(1);
-            if let Some(queue) = self.state.queues.get(next) {
-                chosen.add(queue, message);
-            }
-        }
-        chosen
     }
 
     /// After the records of a routed message are in the log: puts it on its other queues and lets it be delivered when
@@ -444,12 +371,23 @@ impl Engine {
         self.state.apply(&record, turn.storage.live());
     }
 
-    fn note_unrouted(&mut self, id: AddressId, is_odd: bool, turn: &mut Turn<'_>) {
+    /// Counts a message that reached no queue, and logs the first of an address, unless subscribers are expected to come and go:
+    /// on MQTT topics, temporary addresses, and auto-created addresses that the sender names as a topic. A late reply to a
+    /// deleted temporary topic is among the last.
+    fn note_unrouted(
+        &mut self,
+        id: AddressId,
+        routing: Option<RoutingType>,
+        is_published: bool,
+        turn: &mut Turn<'_>,
+    ) {
         let Some(address) = self.state.addresses.get_mut(id) else {
             return;
         };
         address.unrouted += 1;
-        if address.unrouted == 1 && is_odd {
+        let is_topic = address.record.auto_created && routing == Some(RoutingType::Multicast);
+        let is_expected = is_published || is_topic || address.record.temporary;
+        if address.unrouted == 1 && !is_expected {
             turn.notices.push(Notice::Unrouted {
                 address: address.record.name.clone(),
             });

@@ -94,11 +94,7 @@ impl Engine {
             return Err(Refusal::Unknown("transaction"));
         };
         let checked = self.target(from, session, &send, turn);
-        let checked = checked.and_then(|to| {
-            self.admit_diverted(from, &send.message, to.address, turn)?;
-            let verdict = self.admit_message(from, &send.message, to.address, turn)?;
-            Ok((to, verdict))
-        });
+        let checked = checked.and_then(|to| Ok((to, self.admit_send(from, &send, to, turn)?)));
         let open = self.open_transaction(from, transaction)?;
         let target = match checked {
             Ok((target, Verdict::Accept)) => target,

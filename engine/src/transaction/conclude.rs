@@ -181,7 +181,7 @@ impl Engine {
                     if engine.is_duplicate(&send.message) {
                         continue;
                     }
-                    let Ok(target) = engine.target(from, session, send, turn) else {
+                    let Ok(target) = engine.locate(from, session, send, turn) else {
                         continue;
                     };
                     targets.push(target);

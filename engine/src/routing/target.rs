@@ -1,0 +1,217 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The destination of a send: found or auto-created, and refused if an anycast message would find no queue there.
+
+use std::sync::Arc;
+
+use super::Target;
+use crate::address::full_policy::Verdict;
+use crate::address::name::split_fqqn;
+use crate::address::routing_type::RoutingType;
+use crate::command::Send;
+use crate::engine::{Engine, Turn};
+use crate::event::Refusal;
+use crate::id::{AddressId, ConnectionId, SessionId};
+use crate::security::permissions::Permission;
+
+impl Engine {
+    /// Finds or creates the address and queue that a client sends to.
+    ///
+    /// # Errors
+    /// Those of [`Engine::locate`]; or the destination is anycast and has neither a queue nor a divert, so that the message
+    /// would be confirmed and lost.
+    pub(crate) fn target(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        send: &Send,
+        turn: &mut Turn<'_>,
+    ) -> Result<Target, Refusal> {
+        self.check_sender(from, session, send)?;
+        let name = &send.message.address;
+        let last = self.clients.get(from);
+        if let Some((last, address)) = last.and_then(|client| client.last_address.as_ref())
+            && last == name
+            && self.serves(*address, send.routing)
+        {
+            let (address, queue) = (*address, None);
+            return Ok(Target { address, queue });
+        }
+        let target = self.find_or_create(from, session, send, turn)?;
+        if self.would_lose(target, send.routing) && self.diverts.of(name).is_empty() {
+            return Err(Refusal::AddressMissing(name.clone()));
+        }
+        if target.queue.is_none()
+            && let Some(client) = self.clients.get_mut(from)
+        {
+            client.last_address = Some((name.clone(), target.address));
+        }
+        Ok(target)
+    }
+
+    /// Like [`Engine::target`], for a message that cannot be refused any more. Without a queue it is counted as unrouted.
+    ///
+    /// # Errors
+    /// The user may not send there, or the destination is missing and may not be created.
+    pub(crate) fn locate(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        send: &Send,
+        turn: &mut Turn<'_>,
+    ) -> Result<Target, Refusal> {
+        self.check_sender(from, session, send)?;
+        self.find_or_create(from, session, send, turn)
+    }
+
+    fn check_sender(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        send: &Send,
+    ) -> Result<(), Refusal> {
+        self.authorize(from, session, Permission::Send, &send.message.address)?;
+        if self.settings.reject_empty_validated_user
+            && !self.has_validated_user(from, session, &send.message)
+        {
+            return Err(Refusal::NoValidatedUser);
+        }
+        Ok(())
+    }
+
+    fn find_or_create(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        send: &Send,
+        turn: &mut Turn<'_>,
+    ) -> Result<Target, Refusal> {
+        let name = &send.message.address;
+        let (address, queue) = split_fqqn(name);
+        // A will has no connection, and the probe for a large message has no MQTT header.
+        let is_mqtt = send.message.published.is_some() || self.client_session_of(from).is_some();
+        let routing = match send.routing {
+            None if is_mqtt => self.mqtt_routing(address),
+            asked => asked,
+        };
+        if let Some(queue) = queue {
+            self.queue_by_fqqn(from, session, name, routing, "", turn)?;
+            let target = self.queue_target(address, queue);
+            return target.ok_or_else(|| Refusal::QueueMissing(name.clone()));
+        }
+        let address = match self.address_for_send(from, session, name, routing, turn) {
+            // Artemis routes an MQTT topic without an address to the wildcard subscriptions that match it.
+            Err(missing @ Refusal::AddressMissing(_)) if is_mqtt => {
+                self.bound_address(name, turn).ok_or(missing)?
+            }
+            found => found?,
+        };
+        let queue = None;
+        Ok(Target { address, queue })
+    }
+
+    /// The routing type of an MQTT topic without a prefix: multicast, whatever the default routing types are, unless its address
+    /// exists and is anycast only.
+    pub(crate) fn mqtt_routing(&self, address: &str) -> Option<RoutingType> {
+        let address = self.state.addresses.named(address);
+        let is_topic = address.is_none_or(|address| address.record.multicast);
+        is_topic.then_some(RoutingType::Multicast)
+    }
+
+    /// The queue that the two parts of an FQQN name, if it exists.
+    pub(crate) fn queue_target(&self, address: &str, queue: &str) -> Option<Target> {
+        let queue = self.state.queues.named(queue);
+        let queue = queue.filter(|queue| *queue.address == *address)?;
+        let (address, queue) = (queue.address_id(), Some(queue.id()));
+        Some(Target { address, queue })
+    }
+
+    /// Whether a queue, a wildcard queue or a divert is bound to the name, which need not be an address.
+    pub(super) fn has_bindings(&self, name: &str) -> bool {
+        self.state.addresses.has_queues_for(name) || !self.diverts.of(name).is_empty()
+    }
+
+    /// The address of that name. A missing one is created if it has bindings, whatever `auto-create-addresses` says: Artemis
+    /// routes to bindings without an address, and Hind's routing needs one.
+    pub(crate) fn bound_address(&mut self, name: &str, turn: &mut Turn<'_>) -> Option<AddressId> {
+        if let Some(address) = self.state.addresses.id(name) {
+            return Some(address);
+        }
+        if !self.has_bindings(name) {
+            return None;
+        }
+        let id = self.give_routing(
+            None,
+            &Arc::from(name),
+            &[RoutingType::Multicast],
+            true,
+            turn,
+        );
+        self.state.addresses.get_mut(id)?.unused_since = Some(turn.now.wall);
+        Some(id)
+    }
+
+    /// Whether an address takes a message of that routing type without anything being created.
+    pub(crate) fn serves(&self, address: AddressId, routing: Option<RoutingType>) -> bool {
+        let Some(address) = self.state.addresses.get(address) else {
+            return false;
+        };
+        match routing {
+            Some(RoutingType::Multicast) => address.record.multicast,
+            None if !address.record.anycast => true,
+            Some(RoutingType::Anycast) | None => address.queues.iter().any(|queue| {
+                let queue = self.state.queues.get(*queue);
+                queue.is_some_and(|queue| queue.routing() == RoutingType::Anycast)
+            }),
+        }
+    }
+
+    /// Whether the target is an anycast destination without a queue. A topic without subscribers is not.
+    pub(crate) fn lacks_queue(&mut self, target: Target, routing: Option<RoutingType>) -> bool {
+        let address = self.state.addresses.get(target.address);
+        let is_anycast = match routing {
+            Some(routing) => routing == RoutingType::Anycast,
+            None => address.is_some_and(|address| !address.record.multicast),
+        };
+        if !is_anycast || target.queue.is_some() {
+            return false;
+        }
+        let reach = self.state.addresses.reach(target.address);
+        let mut queues = reach.iter().filter_map(|id| self.state.queues.get(*id));
+        !queues.any(|queue| routing.is_none_or(|routing| routing == queue.routing()))
+    }
+
+    /// Whether a message that is not diverted would be lost for want of a queue. As in Artemis, `send-to-dla-on-no-route`
+    /// takes only those without a routing type.
+    fn would_lose(&mut self, target: Target, routing: Option<RoutingType>) -> bool {
+        let address = self.state.addresses.get(target.address);
+        let is_dead_lettered = address.is_some_and(|address| {
+            address.settings.send_to_dla_on_no_route
+                && address.settings.dead_letter_address.is_some()
+        });
+        !(is_dead_lettered && routing.is_none()) && self.lacks_queue(target, routing)
+    }
+
+    /// Applies the policies of the target's address and of the addresses that the message is diverted to.
+    ///
+    /// # Errors
+    /// One of them is full or lacks its queue.
+    pub(crate) fn admit_send(
+        &mut self,
+        from: ConnectionId,
+        send: &Send,
+        target: Target,
+        turn: &mut Turn<'_>,
+    ) -> Result<Verdict, Refusal> {
+        let mut is_diverted = false;
+        if !self.diverts.is_empty() {
+            is_diverted = self.admit_diverted(from, send, target.address, turn)?;
+            if !is_diverted && self.would_lose(target, send.routing) {
+                return Err(Refusal::AddressMissing(send.message.address.clone()));
+            }
+        }
+        if self.overflows(target, is_diverted) {
+            return Ok(Verdict::Accept);
+        }
+        self.admit_message(from, &send.message, target.address, turn)
+    }
+}
