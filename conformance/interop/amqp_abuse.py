@@ -209,7 +209,6 @@ CASES = {
     "an unknown handle, detach": (SESSION + encoded(DETACH, uint(7), truth(True)), "end amqp:session:unattached-handle"),
     "a handle twice": (SESSION + producer() + producer(), "end amqp:session:handle-in-use"),
     "a transfer to a consumer": (SESSION + consumer() + transfer(b"x", 1), "detach amqp:link:transfer-limit-exceeded"),
-    "a transfer without credit": (SESSION + producer() + transfer(b"x"), "detach amqp:link:transfer-limit-exceeded"),
     "a selector of 50,000 brackets": (
         SESSION + consumer(filters=selector(b"(" * 50_000 + b"a = 1" + b")" * 50_000)), "detach amqp:invalid-field"),
 }

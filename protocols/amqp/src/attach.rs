@@ -450,6 +450,14 @@ impl Attaching {
         true
     }
 
+    /// Whether the broker will be the link's receiver.
+    pub fn is_receiver(&self) -> bool {
+        matches!(
+            self.step,
+            Step::Target(_) | Step::KeptTarget(_) | Step::DynamicTarget(_)
+        )
+    }
+
     /// Why the client does not have it.
     pub fn explain(&self, refusal: &Refusal) -> String {
         refusal::of_link(refusal, matches!(self.step, Step::Target(_)))

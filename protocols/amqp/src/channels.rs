@@ -4,6 +4,7 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use hind_engine::command::{Command, SessionCommand, TransactionCommand};
 use hind_engine::event::{Answer, Event, Refusal};
 use hind_engine::id::SessionId;
@@ -11,7 +12,7 @@ use hind_engine::protocol::Outbound;
 use hind_engine::security::user::Identity;
 use hind_engine::time::{Instant, Now};
 
-use crate::codec::{Begin, End, Performative};
+use crate::codec::{Begin, End, Performative, Transfer};
 use crate::fault::{Fault, Scope, condition};
 use crate::hoard::Hoard;
 use crate::open::Terms;
@@ -41,6 +42,9 @@ pub(crate) struct Channels {
     all: Vec<Option<Channel>>,
     /// Those by the client's.
     remote: BTreeMap<u16, u16>,
+    /// The client's channel and the frame of a transfer that waits for credit (see [`Session::is_early`]). No further
+    /// frame is read meanwhile.
+    early: Option<(u16, Bytes)>,
 }
 
 /// What is on a channel.
@@ -74,6 +78,7 @@ impl Channels {
             hoard: Hoard::default(),
             all: Vec::new(),
             remote: BTreeMap::new(),
+            early: None,
         }
     }
 
@@ -149,6 +154,12 @@ impl Channels {
             self.end(now, channel, out);
             return Ok(());
         }
+        if let Performative::Transfer(transfer) = performative
+            && self.is_early(channel, transfer)
+        {
+            self.early = Some((remote, Bytes::copy_from_slice(frame)));
+            return Ok(());
+        }
         let end = self.on(channel, now, out, |session, talk| {
             session.frame(performative, frame, payload, talk)
         });
@@ -156,6 +167,31 @@ impl Channels {
             Some(Err(fault)) => self.fault(now, channel, fault, out),
             _ => Ok(()),
         }
+    }
+
+    fn is_early(&self, channel: u16, transfer: &Transfer<'_>) -> bool {
+        let channel = self.all.get(usize::from(channel));
+        matches!(channel, Some(Some(Channel::Open(session))) if session.is_early(transfer))
+    }
+
+    /// Handles the transfer that waited for credit, unless it still has to wait.
+    fn retry_early(&mut self, now: Now, out: &mut Outbound) {
+        let Some((remote, frame)) = self.early.take() else {
+            return;
+        };
+        let Ok((performative, rest)) = Performative::read(&frame) else {
+            unreachable!("the same bytes have been read as a transfer before");
+        };
+        if let (Performative::Transfer(transfer), Some(channel)) =
+            (&performative, self.remote.get(&remote))
+            && self.is_early(*channel, transfer)
+        {
+            self.early = Some((remote, frame.clone()));
+            return;
+        }
+        let payload = Payload::from(&frame).part(rest);
+        let end = self.frame(now, remote, &performative, &frame, payload, out);
+        debug_assert!(end.is_ok(), "a message ends at most its link or session");
     }
 
     fn begin(
@@ -289,6 +325,7 @@ impl Channels {
             Ok(answer) => session.done(asked, answer, talk),
             Err(refusal) => session.refused(asked, &refusal, talk),
         });
+        self.retry_early(now, out);
     }
 
     /// The engine is done with a session: nothing that it still had to say of it can be taken for a word on the next one.
@@ -326,6 +363,7 @@ impl Channels {
                 self.on(of(consumer.0), now, out, |it, talk| {
                     it.detached(consumer, &refusal, talk);
                 });
+                self.retry_early(now, out);
             }
             _ => {}
         }
@@ -345,6 +383,7 @@ impl Channels {
             let channel = u16::try_from(channel).unwrap_or(u16::MAX);
             self.on(channel, now, out, Session::expire);
         }
+        self.retry_early(now, out);
     }
 
     /// Nothing is to be read for now.
@@ -354,7 +393,7 @@ impl Channels {
             Channel::Ending(_) | Channel::Broken(_) => false,
         };
         // Asked before and after every word: what is waited for holds a share of the hoard.
-        !self.hoard.is_empty() && self.all.iter().flatten().any(must_wait)
+        self.early.is_some() || !self.hoard.is_empty() && self.all.iter().flatten().any(must_wait)
     }
 
     /// The client closes everything. Answered when all that it has said before is done.

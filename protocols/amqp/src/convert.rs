@@ -312,8 +312,8 @@ fn standard(properties: &Properties<'_>, said: Annotations, builder: &mut Proper
         }
     }
     if let Some(sequence) = properties.group_sequence {
-        let sequence = i32::try_from(sequence).unwrap_or(i32::MAX);
-        builder.push(GROUP_SEQUENCE, message::Value::Int(sequence));
+        // JMS clients close a group with -1, which is the highest number here.
+        builder.push(GROUP_SEQUENCE, message::Value::Int(sequence.cast_signed()));
     }
 }
 

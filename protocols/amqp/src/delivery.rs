@@ -218,7 +218,10 @@ impl<'a> Sorted<'a> {
             (NATIVE_MESSAGE_ID, Value::Text(text)) => self.native_id = Some(Id::read(text)),
             (GROUP_ID, Value::Text(text)) => self.group_id = Some(text),
             (GROUP_SEQUENCE, value) => {
-                self.group_sequence = value.as_integer().and_then(|n| u32::try_from(n).ok());
+                self.group_sequence = value
+                    .as_integer()
+                    .and_then(|n| i32::try_from(n).ok())
+                    .map(i32::cast_unsigned);
             }
             (VALIDATED_USER, Value::Text(text)) => self.user = Some(text),
             (TEXT_IS_NULL | ORIGINAL_ENCODING, _) => {}

@@ -270,6 +270,11 @@ impl Receiver {
         true
     }
 
+    /// Whether the next message needs credit that the engine has been asked for.
+    pub fn awaits_credit(&self) -> bool {
+        self.credit == 0 && self.asked && self.partial.is_none()
+    }
+
     /// Whether the client is to give its credit back.
     pub fn is_draining(&self) -> bool {
         self.drain.is_some()

@@ -4,6 +4,7 @@
 mod arriving;
 mod enlisted;
 mod leaving;
+mod pipelined;
 mod refused;
 mod second;
 

@@ -7,6 +7,7 @@ mod flow;
 mod fuzz;
 mod links;
 mod messaging;
+mod pipelining;
 mod recorded;
 mod relay;
 mod resuming;
