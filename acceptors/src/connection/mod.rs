@@ -8,6 +8,7 @@
 mod admission;
 mod alarm;
 mod arrival;
+mod drain;
 mod intake;
 pub mod login_budget;
 pub mod outbox;
@@ -42,6 +43,7 @@ use crate::options::Protocol;
 use admission::Admission;
 use alarm::Alarm;
 use arrival::Arrival;
+use drain::Drain;
 pub(crate) use intake::farewell;
 use outbox::Outbox;
 use permits::Permits;
@@ -81,8 +83,8 @@ pub enum End {
 ///
 /// *Invariants*: the node is told of the connection once when it begins and once when it ends, whatever happens;
 /// commands reach it in the machine's order; above the outbox's high-water mark neither events are heard nor bytes
-/// read; with [`Permits::MAX`] answers outstanding, or the node's backlog full, no bytes are read; what a peer sent that
-/// has been cut off while it was not read is not carried out: it may have come back and be saying it again.
+/// read; with [`Permits::MAX`] answers outstanding, or the node's backlog full, no bytes are read; after a socket
+/// error, unread input is carried out only within the bounds of `drain.rs`.
 #[derive(Debug)]
 pub struct Connection {
     wire: Wire,
@@ -103,6 +105,7 @@ pub struct Connection {
     arrival: Arrival,
     /// When it is looked at next while it is not read.
     probe: Option<Instant>,
+    drain: Drain,
     /// There is one as soon as the machine has a name by which clients find it again.
     heir: Option<Box<Heir>>,
     /// The machine wants its client to be given another, of that name.
@@ -175,6 +178,7 @@ impl Connection {
             alarm: Alarm::default(),
             arrival: Arrival::new(id),
             probe: None,
+            drain: Drain::default(),
             heir: None,
             wanted: None,
         })
@@ -190,6 +194,7 @@ impl Connection {
             Ok(()) => poll_fn(|cx| self.poll(cx)).await,
             Err(end) => end,
         };
+        end = self.drain.reason(end);
         while matches!(end, End::Gone(_)) && self.survives() {
             end = poll_fn(|cx| self.poll(cx)).await;
         }
@@ -245,6 +250,7 @@ impl Connection {
 
     /// Does whatever can be done; `false` when nothing could, and every reason to wake but the mailbox is registered.
     fn step(&mut self, cx: &mut Context<'_>, now: Now) -> Result<bool, End> {
+        self.drain.check(now)?;
         let arrived = self.arrive(cx, now)?;
         // Read before events fill the outbox again: a client that takes a long message slowly is still to be heard.
         let read = self.read(cx, now)?;
@@ -253,8 +259,8 @@ impl Connection {
         let expired = self.expire(cx, now)?;
         self.submit();
         let was_full = self.outbox.is_full();
-        let written = self.wire.poll_write(cx, &mut self.outbox).map_err(gone)?;
-        self.account_for_step(read, written.is_ready())?;
+        let is_flushed = self.write(cx, now)?;
+        self.account_for_step(read, is_flushed)?;
         Ok(arrived || heard || read || expired || (was_full && !self.outbox.is_full()))
     }
 
@@ -267,7 +273,7 @@ impl Connection {
             return Ok(false);
         }
         if self.machine.paused() {
-            self.look_for_an_end()?;
+            self.look_for_an_end(now)?;
         }
         self.notice_verdict();
         let mut heard = std::mem::take(&mut self.heard);
@@ -287,11 +293,12 @@ impl Connection {
     /// goes into one buffer.
     fn tell(&mut self, now: Now, heard: &mut VecDeque<Event>) -> Result<(), End> {
         let room = self.outbox.room();
-        let mut answered = 0;
+        let (mut answered, mut is_blocked) = (0, self.drain.is_blocked);
         self.drive(|machine, out| {
             out.bytes.reserve(heard.iter().map(on_the_wire), room);
             while let Some(event) = heard.pop_front() {
                 answered += usize::from(permits::answers(&event));
+                is_blocked = drain::blocks(&event).unwrap_or(is_blocked);
                 machine.event(now, event, out);
                 if !out.is_plain() || out.bytes.len() >= room {
                     break;
@@ -299,12 +306,8 @@ impl Connection {
             }
         })?;
         self.permits.refund(answered);
+        self.drain.is_blocked = is_blocked;
         Ok(())
-    }
-
-    /// A connection that is not read does not notice by reading that the peer is gone.
-    fn look_for_an_end(&self) -> Result<(), End> {
-        self.wire.error().map_or(Ok(()), |error| Err(gone(error)))
     }
 
     fn expire(&mut self, cx: &mut Context<'_>, now: Now) -> Result<bool, End> {
@@ -312,6 +315,7 @@ impl Connection {
         let next = || now.monotonic.after(PROBE);
         self.probe = (self.machine.paused()).then(|| self.probe.unwrap_or_else(next));
         let others = handshake.into_iter().chain(self.probe);
+        let others = others.chain(self.drain.deadline());
         let deadline = self.machine.deadline().into_iter().chain(others).min();
         if self
             .alarm
@@ -324,6 +328,7 @@ impl Connection {
             monotonic: self.member.house.clock.monotonic(),
             ..now
         };
+        self.drain.check(now)?;
         if let Some(handshake) = self.entrance.handshake
             && handshake.until <= now.monotonic
         {
@@ -331,7 +336,7 @@ impl Connection {
         }
         if self.probe.is_some_and(|probe| probe <= now.monotonic) {
             self.probe = None;
-            self.look_for_an_end()?;
+            self.look_for_an_end(now)?;
         }
         let due = |deadline: Instant| deadline <= now.monotonic;
         if self.machine.deadline().is_some_and(due) {
