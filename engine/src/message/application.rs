@@ -26,10 +26,13 @@ impl<'a> ApplicationProperties<'a> {
             matches!(descriptor, [0x53, 0x74] | [0x80, 0, 0, 0, 0, 0, 0, 0, 0x74])
                 || name(descriptor) == Some(b"amqp:application-properties:map")
         });
-        match found {
-            Some((_, [0xc1, _, _, pairs @ ..] | [0xd1, _, _, _, _, _, _, _, _, pairs @ ..], _)) => {
-                Self(pairs)
-            }
+        found.map_or_else(Self::default, |(_, map, _)| Self::of_map(map))
+    }
+
+    /// The entries of an encoded map; none if it is no map.
+    pub(super) fn of_map(map: &'a [u8]) -> Self {
+        match map {
+            [0xc1, _, _, pairs @ ..] | [0xd1, _, _, _, _, _, _, _, _, pairs @ ..] => Self(pairs),
             _ => Self::default(),
         }
     }

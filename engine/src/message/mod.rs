@@ -13,6 +13,7 @@ pub mod content;
 pub mod original;
 pub mod properties;
 pub mod published;
+pub mod reply_to;
 
 pub use application::ApplicationProperties;
 pub use body::{Body, LargeBody};
@@ -122,6 +123,30 @@ impl Message {
         ENVELOPE + original + self.address.len() as u64 + self.properties.encoded().len() as u64
     }
 
+    /// Whether it was dead-lettered, expired, moved or diverted to its address.
+    pub fn is_copy(&self) -> bool {
+        self.properties.get(properties::ORIGINAL_ADDRESS).is_some()
+    }
+
+    /// The routing type that its sender named, as [`properties::ROUTING_TYPE`] numbers it. MQTT has only multicast.
+    pub fn asked_routing(&self) -> Option<i8> {
+        match self.properties.get(properties::ROUTING_TYPE) {
+            Some(Value::Byte(routing)) => Some(routing),
+            _ if self.published.is_some() => (!self.is_copy()).then_some(0),
+            _ => self.original.as_ref()?.asked_routing(),
+        }
+    }
+
+    /// Changes when it expires, also in the encoding that AMQP consumers get: they check that time themselves.
+    pub fn set_expiration(&mut self, expiration: u64) {
+        if expiration != self.expiration {
+            self.expiration = expiration;
+            if let Some(original) = &mut self.original {
+                original.set_expiry(expiration);
+            }
+        }
+    }
+
     /// Whether it has expired at `wall` (milliseconds since 1970 UTC).
     pub fn is_expired(&self, wall: u64) -> bool {
         self.expiration != 0 && self.expiration <= wall
@@ -188,6 +213,40 @@ impl Message {
         Some(match id.starts_with("ID:") {
             true => Cow::Borrowed(id),
             false => Cow::Owned(format!("ID:AMQP_NO_PREFIX:{id}")),
+        })
+    }
+
+    /// The broker's annotations on a message of AMQP, by the names under which Artemis shows annotations to other protocols.
+    pub fn annotation_copies(&self) -> impl Iterator<Item = (&str, Value<'_>)> {
+        const NAMES: [(&str, &str); 7] = [
+ (properties::ORIGINAL_ROUTING_TYPE, "JMS_AMQP_MA_x-opt-ORIG-ROUTING-TYPE"),
+            (properties::ORIGINAL_QUEUE, "JMS_AMQP_MA_x-opt-ORIG-QUEUE"),
+            (
+                properties::ORIGINAL_ADDRESS,
+                "JMS_AMQP_MA_x-opt-ORIG-ADDRESS",
+            ),
+            (
+                properties::ORIGINAL_MESSAGE_ID,
+                "JMS_AMQP_MA_x-opt-ORIG-MESSAGE-ID",
+            ),
+            (properties::ACTUAL_EXPIRY, "JMS_AMQP_MA_x-opt-ACTUAL-EXPIRY"),
+            (
+                properties::INGRESS_TIMESTAMP,
+                "JMS_AMQP_MA_x-opt-ingress-time",
+            ),
+            (
+                properties::SCHEDULED_DELIVERY,
+                "JMS_AMQP_MA_x-opt-delivery-time",
+            ),
+        ];
+        let own = self.original.iter().flat_map(|_| self.properties.iter());
+        own.filter_map(|(name, value)| {
+            let (_, shown) = NAMES.iter().find(|(property, _)| *property == name)?;
+            // The sender may have passed on the annotation of a message that it had received.
+            self.properties
+                .get(shown)
+                .is_none()
+                .then_some((*shown, value))
         })
     }
 

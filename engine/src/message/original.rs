@@ -6,7 +6,7 @@ use std::fmt;
 
 use smallvec::SmallVec;
 
-use super::application::ApplicationProperties;
+use super::application::{self, ApplicationProperties};
 
 /// A message as its sender has encoded it, without its body or with it.
 ///
@@ -81,6 +81,25 @@ impl Original {
         }
     }
 
+    /// The routing type that the annotations name, by itself or as the kind of a JMS destination: 0 multicast, 1 anycast.
+    pub(super) fn asked_routing(&self) -> Option<i8> {
+        let (_descriptor, map) = application::split(self.annotations().strip_prefix(&[0])?)?;
+        let number = |name| ApplicationProperties::of_map(map).get(name)?.as_integer();
+        match (number("x-opt-routing-type"), number("x-opt-jms-dest")) {
+            (Some(0), _) | (None, Some(1 | 3)) => Some(0),
+            (Some(1), _) | (None, Some(0 | 2)) => Some(1),
+            _ => None,
+        }
+    }
+
+    /// Replaces `absolute-expiry-time` if the message has one; 0 removes it.
+    pub(super) fn set_expiry(&mut self, expiration: u64) {
+        if let Some(head) = with_expiry(self.head(), expiration) {
+            let around = [self.annotations(), &head, self.tail()];
+            *self = Self::of(around, self.seams(), self.is_whole).lending(self.lends_properties);
+        }
+    }
+
     /// Takes the parts as they were stored: those around the body together, with the lengths of the first two. `None`: they are
     /// longer.
     pub(crate) fn stored(
@@ -131,6 +150,53 @@ impl Original {
     }
 }
 
+/// The start of a bare message with another `absolute-expiry-time` [AMQP 3.2.4]; `None` if it has none.
+fn with_expiry(bare: &[u8], expiration: u64) -> Option<Vec<u8>> {
+    const FIELDS_BEFORE: usize = 8;
+    const TIMESTAMP: u8 = 0x83;
+    let (descriptor, rest) = application::split(bare.strip_prefix(&[0])?)?;
+    let is_properties = matches!(descriptor, [0x53, 0x73] | [0x80, 0, 0, 0, 0, 0, 0, 0, 0x73])
+        || application::name(descriptor) == Some(b"amqp:properties:list");
+    let (list, behind) = application::split(rest).filter(|_| is_properties)?;
+    let (count, fields) = match list {
+        [0xc0, _, count, fields @ ..] => (u32::from(*count), fields),
+        [0xd0, _, _, _, _, a, b, c, d, fields @ ..] => {
+            (u32::from_be_bytes([*a, *b, *c, *d]), fields)
+        }
+        _ => return None,
+    };
+    let from_expiry =
+        (0..FIELDS_BEFORE).try_fold(fields, |rest, _| Some(application::split(rest)?.1))?;
+    let ([TIMESTAMP, ..], after) = application::split(from_expiry)? else {
+        return None;
+    };
+    let before = &fields[..fields.len() - from_expiry.len()];
+    let expiry = match expiration {
+        0 => vec![0x40],
+        at => [
+            &[TIMESTAMP][..],
+            &at.min(i64::MAX.cast_unsigned()).to_be_bytes(),
+        ]
+        .concat(),
+    };
+    let size = u32::try_from(4 + before.len() + expiry.len() + after.len()).ok()?;
+    let (size, count) = (size.to_be_bytes(), count.to_be_bytes());
+    Some(
+        [
+            &[0],
+            descriptor,
+            &[0xd0],
+            &size,
+            &count,
+            before,
+            &expiry,
+            after,
+            behind,
+        ]
+        .concat(),
+    )
+}
+
 impl fmt::Debug for Original {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Original")
@@ -141,5 +207,39 @@ impl fmt::Debug for Original {
             .field("is_whole", &self.is_whole())
             .field("lends_properties", &self.lends_properties)
             .finish()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Properties whose ninth field is `expiry` and whose tenth is `true`, then the start of a data section.
+    fn bare(list: &[u8], expiry: &[u8]) -> Vec<u8> {
+        [
+            &[0, 0x53, 0x73],
+            list,
+            b"\xa1\x02id",
+            &[0x40; 7],
+            expiry,
+            &[0x41, 0, 0x53, 0x75],
+        ]
+        .concat()
+    }
+
+    #[test]
+    fn the_expiry_time_is_replaced_or_removed_and_all_else_stays() {
+        let sent = bare(&[0xc0, 22, 10], &[0x83, 0, 0, 0, 0, 0, 0, 0, 1]);
+        let later = bare(
+            &[0xd0, 0, 0, 0, 25, 0, 0, 0, 10],
+            &[0x83, 0, 0, 0, 0, 0, 0, 1, 2],
+        );
+        let never = bare(&[0xd0, 0, 0, 0, 17, 0, 0, 0, 10], &[0x40]);
+        assert_eq!(with_expiry(&sent, 0x102), Some(later.clone()));
+        assert_eq!(with_expiry(&later, 0), Some(never.clone()));
+        assert_eq!(with_expiry(&never, 5), None);
+        for end in 0..sent.len() - 3 {
+            assert_eq!(with_expiry(&sent[..end], 5), None, "{end}");
+        }
     }
 }

@@ -58,7 +58,8 @@ pub const MQTT_USER_PROPERTY: &str = "mqtt.ordered.user.property.";
 /// By what its answer can be told from others, in JMS and STOMP (text, or bytes that are no text).
 pub const CORRELATION_ID: &str = "JMSCorrelationID";
 /// What the broker has found out about a message: its name as a property, and as an annotation of AMQP.
-pub const FOUND_OUT: [(&str, &str); 5] = [
+pub const FOUND_OUT: [(&str, &str); 6] = [
+    (ORIGINAL_ROUTING_TYPE, "x-opt-ORIG-ROUTING-TYPE"),
     (ORIGINAL_QUEUE, "x-opt-ORIG-QUEUE"),
     (ORIGINAL_ADDRESS, "x-opt-ORIG-ADDRESS"),
     (ORIGINAL_MESSAGE_ID, "x-opt-ORIG-MESSAGE-ID"),

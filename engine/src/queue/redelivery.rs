@@ -369,7 +369,7 @@ impl Engine {
 /// the expiry of an earlier copy stays unless there is something newer to say; a duplicate id does not, because the same
 /// message may die on several queues.
 pub(super) fn copy_of(message: &Message, queue: Option<&str>, expired: Option<u64>) -> Message {
-    let asked = message.properties.get(properties::ROUTING_TYPE);
+    let asked = message.asked_routing().map(Value::Byte);
     let mut replaced = vec![
         properties::ORIGINAL_ADDRESS,
         properties::ORIGINAL_QUEUE,

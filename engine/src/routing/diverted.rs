@@ -266,7 +266,7 @@ fn copy_of(original: &Original<'_>, divert: &Divert, forwarding: Arc<str>) -> Me
     let headers = &divert.deployment.headers;
     let gathered = (!headers.is_empty()).then(|| original.message.gathered());
     let message = gathered.as_ref().unwrap_or(original.message);
-    let asked = message.properties.get(properties::ROUTING_TYPE);
+    let asked = message.asked_routing().map(Value::Byte);
     let mut replaced = vec![
         properties::ORIGINAL_ADDRESS,
         properties::ORIGINAL_QUEUE,

@@ -418,17 +418,15 @@ fn limit_expiration(message: &mut Message, settings: &AddressSettings, wall: u64
     let after = |delay: std::time::Duration| {
         wall.saturating_add(u64::try_from(delay.as_millis()).unwrap_or(u64::MAX))
     };
+    let mut expiration = message.expiration;
     if settings.no_expiry {
-        message.expiration = 0;
-    } else if message.expiration == 0 {
+        expiration = 0;
+    } else if expiration == 0 {
         let bounds = settings.max_expiry_delay.or(settings.min_expiry_delay);
-        message.expiration = settings.expiry_delay.or(bounds).map_or(0, after);
+        expiration = settings.expiry_delay.or(bounds).map_or(0, after);
     } else if settings.expiry_delay.is_none() {
-        if let Some(min) = settings.min_expiry_delay {
-            message.expiration = message.expiration.max(after(min));
-        }
-        if let Some(max) = settings.max_expiry_delay {
-            message.expiration = message.expiration.min(after(max));
-        }
+        expiration = expiration.max(settings.min_expiry_delay.map_or(0, after));
+        expiration = expiration.min(settings.max_expiry_delay.map_or(u64::MAX, after));
     }
+    message.set_expiration(expiration);
 }

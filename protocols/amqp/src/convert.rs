@@ -16,6 +16,7 @@ use hind_engine::message::properties::{
     DUPLICATE_ID, GROUP_ID, GROUP_SEQUENCE, NATIVE_MESSAGE_ID, REPLY_TO, SCHEDULED_DELIVERY,
     TEXT_IS_NULL,
 };
+use hind_engine::message::reply_to::ReplyKind;
 use hind_engine::message::{self, Kind, Message, Original, PropertiesBuilder};
 use hind_engine::time::Now;
 
@@ -206,7 +207,7 @@ fn named(
     (!node.address.is_empty()).then_some((node.address, routing))
 }
 
-/// A whole number of any type.
+/// A number of any type, without its fraction: JavaScript clients send times as doubles.
 fn integer(value: &Value<'_>) -> Option<i64> {
     match *value {
         Value::Ubyte(n) => Some(n.into()),
@@ -217,6 +218,8 @@ fn integer(value: &Value<'_>) -> Option<i64> {
         Value::Short(n) => Some(n.into()),
         Value::Int(n) => Some(n.into()),
         Value::Long(n) | Value::Timestamp(n) => Some(n),
+        Value::Float(n) => Some(n as i64),
+        Value::Double(n) => Some(n as i64),
         _ => None,
     }
 }
@@ -275,13 +278,8 @@ fn standard(properties: &Properties<'_>, said: Annotations, builder: &mut Proper
         builder.push(TYPE, message::Value::Text(subject));
     }
     if let Some(Value::String(address)) = properties.reply_to {
-        let scheme = match said.reply_to {
-            Some(0) => "queue://",
-            Some(1) => "topic://",
-            Some(2) => "temp-queue://",
-            Some(3) => "temp-topic://",
-            _ => "",
-        };
+        let kind = said.reply_to.and_then(ReplyKind::from_number);
+        let scheme = kind.map_or("", ReplyKind::prefix);
         let reply_to = format!("{scheme}{address}");
         builder.push(REPLY_TO, message::Value::Text(&reply_to));
     }

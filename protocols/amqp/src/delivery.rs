@@ -1,18 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Engine message → message of AMQP. The way in is in `convert`.
 //!
-//! What came by AMQP goes out as it came, but for its header and what is added to its annotations [AMQP 3.2]. Everything else
+//! What came by AMQP goes out as it came, but for its header, added annotations and the address and expiry of a copy. Everything else
 //! is put together from properties and body, as Artemis and the JMS mapping of AMQP have it.
 
 use bytes::{Bytes, BytesMut};
 use hind_engine::event::Delivery;
 use hind_engine::message::content::ORIGINAL_ENCODING;
 use hind_engine::message::properties::{
-    ACTUAL_EXPIRY, AMQP_CONTENT_ENCODING, AMQP_CONTENT_TYPE, AMQP_REPLY_TO_GROUP_ID, ANNOTATION,
+    AMQP_CONTENT_ENCODING, AMQP_CONTENT_TYPE, AMQP_REPLY_TO_GROUP_ID, ANNOTATION,
     CONNECTION_CLIENT_ID, CONTENT_TYPE, CORRELATION_ID, FOUND_OUT, GROUP_ID, GROUP_SEQUENCE,
-    NATIVE_MESSAGE_ID, ORIGINAL_ROUTING_TYPE, PREFIX, REPLY_TO, ROUTE_TO, ROUTING_TYPE,
+    INGRESS_TIMESTAMP, NATIVE_MESSAGE_ID, PREFIX, REPLY_TO, ROUTE_TO, ROUTING_TYPE,
     SCHEDULED_DELIVERY, TEXT_IS_NULL, VALIDATED_USER,
 };
+use hind_engine::message::reply_to::{self, ReplyKind};
 use hind_engine::message::{Kind, Message, Original, Value};
 use hind_engine::time::Now;
 use smallvec::SmallVec;
@@ -141,13 +142,17 @@ fn annotations(message: &Message, original: &Original, out: &mut BytesMut) {
     });
 }
 
-/// What stands before the body. Of a message that has expired the time when it would is not passed on, as in Artemis: clients
-/// would not look at what they find at the expiry address.
+/// What stands before the body. A dead-lettered, expired, moved or diverted copy is a new message, as in Artemis: it names
+/// its new address and its own expiry time. Clients would discard a dead letter that still had the original's.
 fn head(message: &Message, original: &Original, out: &mut BytesMut) {
-    let has_expired = message.expiration == 0 && message.properties.get(ACTUAL_EXPIRY).is_some();
-    let properties = has_expired.then(|| Properties::leading(original.head()));
+    let properties = message
+        .is_copy()
+        .then(|| Properties::leading(original.head()));
     if let Some(Some((mut properties, rest))) = properties {
-        properties.absolute_expiry_time = None;
+        properties.to = Some(codec::Value::String(&message.address));
+        if message.expiration == 0 {
+            properties.absolute_expiry_time = None;
+        }
         properties.write(&mut Encoder::new(out));
         out.extend_from_slice(rest);
     } else {
@@ -198,21 +203,34 @@ impl<'a> Sorted<'a> {
         sorted
             .annotations
             .push((annotation::KIND, codec::Value::Byte(kind)));
+        if let Some(routing) = message.asked_routing() {
+            let destination = codec::Value::Byte(i8::from(routing == 0));
+            sorted
+                .annotations
+                .push((annotation::DESTINATION, destination));
+        }
+        let is_published = message.published.is_some();
         for (name, value) in message.all_properties() {
-            sorted.add(name, value);
+            sorted.add(name, value, is_published);
         }
         sorted
     }
 
-    fn add(&mut self, name: &'a str, value: Value<'a>) {
+    fn add(&mut self, name: &'a str, value: Value<'a>, is_published: bool) {
         match (name, value) {
             (CORRELATION_ID, Value::Text(text)) => self.correlation_id = Some(Id::read(text)),
             (CORRELATION_ID, Value::Bytes(bytes)) => {
                 self.correlation_id = Some(Id::Binary(bytes.into()));
             }
-            (REPLY_TO, Value::Text(address)) => self.answer_to(address),
+            (REPLY_TO, Value::Text(address)) => self.reply_to(address, is_published),
             (TYPE, Value::Text(text)) => self.subject = Some(text),
-            (CONTENT_TYPE | AMQP_CONTENT_TYPE, Value::Text(text)) => self.content_type = Some(text),
+            (CONTENT_TYPE | AMQP_CONTENT_TYPE, Value::Text(text)) => {
+                self.content_type = Some(text);
+                // Artemis has it only there. For MQTT that place is `mqtt.content.type`.
+                if name == CONTENT_TYPE && !is_published {
+                    self.application.push((name, amqp_value(value)));
+                }
+            }
             (AMQP_CONTENT_ENCODING, Value::Text(text)) => self.content_encoding = Some(text),
             (AMQP_REPLY_TO_GROUP_ID, Value::Text(text)) => self.reply_to_group_id = Some(text),
             (NATIVE_MESSAGE_ID, Value::Text(text)) => self.native_id = Some(Id::read(text)),
@@ -225,52 +243,35 @@ impl<'a> Sorted<'a> {
             }
             (VALIDATED_USER, Value::Text(text)) => self.user = Some(text),
             (TEXT_IS_NULL | ORIGINAL_ENCODING, _) => {}
-            (ROUTING_TYPE, Value::Byte(routing)) => {
-                let destination = i8::from(routing == 0);
-                let destination = codec::Value::Byte(destination);
-                self.annotations
-                    .push((annotation::DESTINATION, destination));
-            }
             (SCHEDULED_DELIVERY, value) => self
                 .annotations
                 .push((annotation::DELIVERY_TIME, amqp_value(value))),
-            (
-                PREFIX
-                | ROUTE_TO
-                | CONNECTION_CLIENT_ID
-                | ORIGINAL_ROUTING_TYPE
-                | NATIVE_MESSAGE_ID,
-                _,
-            ) => {}
-            (name, _) if name.starts_with("mqtt.") => {}
+            (PREFIX | ROUTE_TO | ROUTING_TYPE | CONNECTION_CLIENT_ID | NATIVE_MESSAGE_ID, _) => {}
             (name, value) => {
+                let value = amqp_value(value);
+                if let Some(annotation) = name.strip_prefix(ANNOTATION) {
+                    return self.annotations.push((annotation, value));
+                }
+                // Artemis has annotations for messages of AMQP and properties for others. Here the annotation is always there.
                 let known = FOUND_OUT.iter().find(|(property, _)| *property == name);
-                let own = name.strip_prefix(ANNOTATION);
-                match own.or(known.map(|(_, annotation)| *annotation)) {
-                    Some(annotation) => self.annotations.push((annotation, amqp_value(value))),
-                    None => self.application.push((name, amqp_value(value))),
+                self.annotations
+                    .extend(known.map(|(_, annotation)| (*annotation, value)));
+                if name != INGRESS_TIMESTAMP {
+                    self.application.push((name, value));
                 }
             }
         }
     }
 
-    /// To JMS an address for answers is of a kind, which AMQP says beside it.
-    fn answer_to(&mut self, address: &'a str) {
-        const SCHEMES: [(&str, i8); 4] = [
-            ("queue://", 0),
-            ("topic://", 1),
-            ("temp-queue://", 2),
-            ("temp-topic://", 3),
-        ];
-        let mut schemes = SCHEMES.iter();
-        let found = schemes.find_map(|(scheme, kind)| Some((address.strip_prefix(scheme)?, *kind)));
-        if let Some((bare, kind)) = found {
-            self.reply_to = Some(bare);
-            self.annotations
-                .push((annotation::REPLY_TO, codec::Value::Byte(kind)));
-        } else {
-            self.reply_to = Some(address);
-        }
+    /// A JMS reply address has its kind as a prefix; AMQP has it as an annotation.
+    fn reply_to(&mut self, address: &'a str, is_published: bool) {
+        let (kind, bare) = reply_to::split(address).unwrap_or(match is_published {
+            true => (ReplyKind::Topic, address),
+            false => (ReplyKind::Queue, address),
+        });
+        self.reply_to = Some(bare);
+        self.annotations
+            .push((annotation::REPLY_TO, codec::Value::Byte(kind as i8)));
     }
 }
 

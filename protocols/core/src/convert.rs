@@ -12,6 +12,7 @@ use hind_engine::message::content::COMPRESSED;
 use hind_engine::message::properties::{
     self, NATIVE_MESSAGE_ID, PropertiesBuilder, REPLY_TO, ROUTING_TYPE, TEXT_IS_NULL,
 };
+use hind_engine::message::reply_to::ReplyKind;
 use hind_engine::message::{self, Kind, Message};
 use hind_engine::protocol::Scratch;
 use sha1::{Digest, Sha1};
@@ -192,17 +193,17 @@ pub(crate) fn head(
         priority: message.priority.cast_signed(),
         properties: codec::PropertiesBuilder::default(),
     };
-    // To JMS an address for answers is of a kind; those of MQTT are topics.
-    let answers = message.published.as_ref();
-    let answers = answers.and_then(|_| message.properties.text(REPLY_TO));
-    let answers = answers.map(|address| format!("{}{address}", topic_prefix(dialect)));
+    let reply_to = reply_to(message, dialect);
     let native = message.native_id();
     let native = native.as_deref().map(message::Value::Text);
     let native = native.map(|id| (NATIVE_MESSAGE_ID, id));
-    let properties = message.all_properties().chain(native);
+    let properties = message
+        .all_properties()
+        .chain(native)
+        .chain(message.annotation_copies());
     let shown = body.amend(message, properties);
-    let shown = shown.map(|(name, value)| match &answers {
-        Some(topic) if name == REPLY_TO => (name, codec::Value::Text(topic.as_str())),
+    let shown = shown.map(|(name, value)| match &reply_to {
+        Some(address) if name == REPLY_TO => (name, codec::Value::Text(address.as_str())),
         _ => (name, core_value(value)),
     });
     let published = message.published.as_ref().map_or(0, |_| PUBLISHED);
@@ -214,11 +215,24 @@ pub(crate) fn head(
     }
 }
 
-const fn topic_prefix(dialect: Dialect) -> &'static str {
-    match dialect {
-        Dialect::Artemis => "topic://",
-        Dialect::HornetQ => "jms.topic.",
+/// The reply address with the kind that a JMS client needs, if its sender named none: a topic for MQTT, a queue for AMQP.
+fn reply_to(message: &Message, dialect: Dialect) -> Option<String> {
+    let kind = match (&message.published, &message.original) {
+        (Some(_), _) => ReplyKind::Topic,
+        (_, Some(_)) => ReplyKind::Queue,
+        (None, None) => return None,
+    };
+    let address = message.properties.text(REPLY_TO)?;
+    if message::reply_to::split(address).is_some() {
+        return None;
     }
+    let prefix = match (dialect, kind) {
+        (Dialect::Artemis, kind) => kind.prefix(),
+        (Dialect::HornetQ, ReplyKind::Topic) if !address.starts_with("jms.") => "jms.topic.",
+        (Dialect::HornetQ, _) if !address.starts_with("jms.") => "jms.queue.",
+        (Dialect::HornetQ, _) => return None,
+    };
+    Some(format!("{prefix}{address}"))
 }
 
 /// A `JMSMessageID` can only be a UUID here. For any other id Artemis draws one with each delivery; this one is made of the id,

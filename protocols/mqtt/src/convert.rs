@@ -179,8 +179,7 @@ pub(crate) fn carry(message: &Message, addresses: &WildcardSyntax, carried: &mut
 /// The topic of what another protocol calls the address for answers: clients of JMS say of which kind it is, those of STOMP
 /// may have written a topic, for clients of this protocol.
 fn response_topic<'a>(reply_to: &'a str, addresses: &WildcardSyntax) -> Cow<'a, str> {
-    let kinds = ["topic://", "queue://", "temp-topic://", "temp-queue://"];
-    let address = kinds.iter().find_map(|kind| reply_to.strip_prefix(kind));
+    let address = message::reply_to::split(reply_to).map(|(_, address)| address);
     if address.is_none() && reply_to.contains('/') {
         return Cow::Borrowed(reply_to);
     }

@@ -10,14 +10,15 @@ from typing import Any
 
 from broker import core_settings
 from differential.messages import amqp, core, mqtt, stomp
-from differential.messages.cell import WAIT_SECONDS, Cell, Client, stable
+from differential.messages.cell import HOUR_MS, WAIT_SECONDS, Cell, Client, stable
 from differential.messages.intended_bodies import BODY_DIFFERENCES
 from differential.messages.intended_headers import HEADER_DIFFERENCES
 from differential.part import Answer, Part, Run
 
-ROUTES = ("plain", "paged", "diverted", "scheduled", "dead-lettered", "expired", "moved")
+ROUTES = ("plain", "paged", "diverted", "scheduled", "dead-lettered", "expired", "moved", "expiry-capped")
 BODIES = {"core": core.BODIES, "amqp": amqp.BODIES, "stomp": stomp.BODIES, "mqtt": mqtt.BODIES}
-WITHOUT_PAYLOAD = ("null-text", "none", "null", "number")
+# These have no payload, or are there for their headers.
+ONLY_SMALL = ("null-text", "none", "null", "number", "bare", "jms-text")
 # Each broker numbers its messages in its own way.
 BROKER_IDS = re.compile(r"header message-id|header ack|ORIG.MESSAGE.ID")
 
@@ -27,10 +28,21 @@ def all_cells() -> list[Cell]:
     for sender, receiver, route in itertools.product(BODIES, BODIES, ROUTES):
         sizes = ["small", "large", *(["compressed", "compressed-large"] if sender == "core" else [])]
         for size, body in itertools.product(sizes, BODIES[sender]):
-            # MQTT cannot schedule.
-            if (size == "small" or body not in WITHOUT_PAYLOAD) and (sender, route) != ("mqtt", "scheduled"):
-                cells.append(Cell(len(cells), route, sender, receiver, size, body))
+            cell = Cell(len(cells), route, sender, receiver, size, body)
+            if exists(cell):
+                cells.append(cell)
     return cells
+
+
+def exists(cell: Cell) -> bool:
+    """MQTT cannot schedule, and a message without headers neither expires nor is scheduled."""
+    if cell.size != "small" and cell.body in ONLY_SMALL:
+        return False
+    if cell.route == "expiry-capped":
+        return cell.body in ("text", "string", "bare")
+    if cell.body == "bare":
+        return cell.route not in ("scheduled", "expired")
+    return (cell.sender, cell.route) != ("mqtt", "scheduled")
 
 
 def configure(xml: str) -> str:
@@ -49,6 +61,7 @@ def configure(xml: str) -> str:
         setting = {
             "paged": "<max-size-messages>1</max-size-messages>",
             "dead-lettered": f"<dead-letter-address>{cell.target}</dead-letter-address><max-delivery-attempts>1</max-delivery-attempts>",
+            "expiry-capped": f"<max-expiry-delay>{HOUR_MS}</max-expiry-delay>",
             "expired": f"<expiry-address>{cell.target}</expiry-address>",
         }.get(cell.route)
         if setting:

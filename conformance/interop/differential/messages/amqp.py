@@ -11,7 +11,8 @@ from amqp_proton.client import Capability, Client
 from differential.messages.cell import Cell, modified_utf8, now_ms
 from differential.part import Answer, Run
 
-BODIES = ("string", "data", "data-in-parts", "json", "object", "binary", "map", "list", "sequence", "null", "number", "none")
+BODIES = ("string", "data", "data-in-parts", "json", "object", "binary", "map", "list", "sequence", "null", "number", "none", "bare",
+          "jms-text")
 HEADER, DELIVERY_ANNOTATIONS, ANNOTATIONS, PROPERTIES, APPLICATION, DATA, SEQUENCE, VALUE, FOOTER = range(0x70, 0x79)
 LISTS = {
     HEADER: ("durable", "priority", "ttl", "first-acquirer", "delivery-count"),
@@ -34,6 +35,10 @@ class Amqp:
     def send(self, cell: Cell) -> str:
         now = now_ms()
         annotations: dict[Any, object] = {symbol("x-opt-colour"): "red"}
+        if cell.body == "jms-text":
+            # As Qpid JMS annotates a text message whose reply goes to a topic.
+            annotations |= {symbol("x-opt-jms-msg-type"): byte(5), symbol("x-opt-jms-dest"): byte(int(cell.is_topic)),
+                            symbol("x-opt-jms-reply-to"): byte(1)}
         if cell.delay_ms:
             annotations[symbol("x-opt-delivery-time")] = now + cell.delay_ms
         content_type = symbol(CONTENT_TYPES[cell.body]) if cell.body in CONTENT_TYPES else None
@@ -41,8 +46,9 @@ class Amqp:
                       timestamp(now + cell.ttl_ms), timestamp(now), "group", uint(3), "reply-group"]
         application = {"string": "grün", "boolean": True, "byte": byte(-7), "short": short(-7), "int": int32(-7), "long": -7,
                        "float": float32(1.5), "double": 1.5, "uint": uint(7), "binary": b"\x01\x02"}
-        sections = [(HEADER, [True, ubyte(6), uint(cell.ttl_ms)]), (ANNOTATIONS, annotations), (PROPERTIES, properties),
-                    (APPLICATION, application), *body_sections(cell)]
+        headers = [(HEADER, [True, ubyte(6), uint(cell.ttl_ms)]), (ANNOTATIONS, annotations), (PROPERTIES, properties),
+                   (APPLICATION, application)]
+        sections = [*([] if cell.body == "bare" else headers), *body_sections(cell)]
         self.client.send(cell.source, b"".join(encode(*section) for section in sections), options=[capability(cell)])
         return SENT_ID
 
@@ -91,6 +97,8 @@ def body_sections(cell: Cell) -> list[tuple[int, Any]]:
     serialised = b"\xac\xed\x00\x05" + (b"\x74" + len(string).to_bytes(2) if len(string) < 65536 else b"\x7c" + len(string).to_bytes(8))
     sections: dict[str, list[tuple[int, Any]]] = {
         "string": [(VALUE, cell.text)],
+        "bare": [(VALUE, cell.text)],
+        "jms-text": [(VALUE, cell.text)],
         "data": [(DATA, cell.binary)],
         "data-in-parts": [(DATA, cell.binary[:2]), (DATA, cell.binary[2:])],
         "json": [(DATA, cell.text.encode())],

@@ -27,6 +27,7 @@ class Cell:
     sender: str
     receiver: str
     size: str
+    # The type of the body; `bare` is a text without any optional header.
     body: str
 
     @property
@@ -46,7 +47,7 @@ class Cell:
     @property
     def source(self) -> str:
         """The address to which the message is sent."""
-        return self.target if self.route in ("plain", "paged", "scheduled") else f"in.{self.number}"
+        return self.target if self.route in ("plain", "paged", "scheduled", "expiry-capped") else f"in.{self.number}"
 
     @property
     def ttl_ms(self) -> int:
@@ -129,8 +130,10 @@ def stable(value: Any, sent_id: str | None) -> Any:
         hours = (int(found[0]) - now_ms()) / HOUR_MS
         if -0.4 < hours < 2.4:
             return f"<now + {round(hours)} h>"
-        return "<2 h in ms>" if 1.6 * HOUR_MS < int(found[0]) <= 2 * HOUR_MS else found[0]
+        left = int(found[0]) / HOUR_MS
+        return f"<{round(left)} h in ms>" if 0.6 < left <= 2 else found[0]
 
     value = UUID.sub(lambda found: "<sent id>" if found[0] == sent_id else "<UUID>", value)
+    value = re.sub(r"\[B@[0-9a-f]+", "<address of a Java array>", value)
     value = re.sub(r"\b(in|out)([./])\d+", r"\1\2N", value)
     return re.sub(r"\b(\d{7}|\d{13})\b", number, value)

@@ -9,7 +9,7 @@ from differential.jvm import jms_connection
 from differential.messages.cell import WAIT_SECONDS, Cell
 from differential.part import Answer, Run
 
-BODIES = ("text", "bytes", "map", "stream", "object", "null-text", "none")
+BODIES = ("text", "bytes", "map", "stream", "object", "null-text", "none", "bare")
 PERSISTENT, TRANSACTED = 2, 0
 HEADERS = ("MessageID", "CorrelationID", "Type", "ReplyTo", "Destination", "Priority", "DeliveryMode", "Expiration", "Timestamp",
            "Redelivered", "DeliveryTime")
@@ -23,20 +23,13 @@ class Core:
     def send(self, cell: Cell) -> str:
         session = self.connections[cell.size.startswith("compressed")].createSession()
         message = with_body(session, cell)
-        message.setJMSCorrelationID("order-7")
-        message.setJMSType("invoice")
-        message.setJMSReplyTo(session.createQueue("replies"))
-        message.setStringProperty("JMSXGroupID", "group")
-        message.setIntProperty("JMSXGroupSeq", 3)
-        message.setStringProperty("string", "grün")
-        message.setBooleanProperty("boolean", True)
-        for kind in "Byte", "Short", "Int", "Long":
-            getattr(message, f"set{kind}Property")(kind.lower(), -7)
-        for kind in "Float", "Double":
-            getattr(message, f"set{kind}Property")(kind.lower(), 1.5)
         producer = session.createProducer(destination(session, cell, cell.source))
-        producer.setDeliveryDelay(cell.delay_ms)
-        producer.send(message, PERSISTENT, 6, cell.ttl_ms)
+        if cell.body == "bare":
+            producer.send(message)
+        else:
+            add_headers(session, message)
+            producer.setDeliveryDelay(cell.delay_ms)
+            producer.send(message, PERSISTENT, 6, cell.ttl_ms)
         session.close()
         return str(message.getJMSMessageID()).removeprefix("ID:")
 
@@ -85,9 +78,23 @@ def destination(session: Any, cell: Cell, name: str) -> Any:
     return session.createTopic(name) if cell.is_topic else session.createQueue(name)
 
 
+def add_headers(session: Any, message: Any) -> None:
+    message.setJMSCorrelationID("order-7")
+    message.setJMSType("invoice")
+    message.setJMSReplyTo(session.createQueue("replies"))
+    message.setStringProperty("JMSXGroupID", "group")
+    message.setIntProperty("JMSXGroupSeq", 3)
+    message.setStringProperty("string", "grün")
+    message.setBooleanProperty("boolean", True)
+    for kind in "Byte", "Short", "Int", "Long":
+        getattr(message, f"set{kind}Property")(kind.lower(), -7)
+    for kind in "Float", "Double":
+        getattr(message, f"set{kind}Property")(kind.lower(), 1.5)
+
+
 def with_body(session: Any, cell: Cell) -> Any:
     match cell.body:
-        case "text":
+        case "text" | "bare":
             return session.createTextMessage(cell.text)
         case "null-text":
             return session.createTextMessage()

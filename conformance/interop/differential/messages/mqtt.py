@@ -8,7 +8,7 @@ import mqtt_client
 from differential.messages.cell import Cell
 from differential.part import Answer, Run
 
-BODIES = ("text", "bytes")
+BODIES = ("text", "bytes", "bare")
 
 
 class Mqtt:
@@ -19,7 +19,8 @@ class Mqtt:
         properties: dict[str, Any] = {"ResponseTopic": "replies/a", "CorrelationData": b"order-7", "UserProperty": [("string", "grün")],
                                       "MessageExpiryInterval": max(1, cell.ttl_ms // 1000)}
         properties |= {"PayloadFormatIndicator": 1, "ContentType": "text/plain"} if cell.body == "text" else {"ContentType": "image/png"}
-        reason = self.client.publish(topic(cell.source), cell.text.encode() if cell.body == "text" else cell.binary, **properties)
+        payload = cell.binary if cell.body == "bytes" else cell.text.encode()
+        reason = self.client.publish(topic(cell.source), payload, **({} if cell.body == "bare" else properties))
         if reason >= 0x80:
             raise AssertionError(f"{cell.name}: PUBACK {reason:#x}")
 

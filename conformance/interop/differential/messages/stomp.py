@@ -7,7 +7,7 @@ from differential.messages.cell import WAIT_SECONDS, Cell, now_ms
 from differential.part import Answer, Run
 from raw_stomp import RawStomp
 
-BODIES = ("text", "bytes")
+BODIES = ("text", "bytes", "bare")
 
 
 class Stomp:
@@ -15,9 +15,10 @@ class Stomp:
         self.run, self.connection = run, connect(run)
 
     def send(self, cell: Cell) -> None:
-        headers = {"destination": cell.source, "destination-type": routing_type(cell), "receipt": "sent", "persistent": "true",
-                   "priority": 6, "expires": now_ms() + cell.ttl_ms, "correlation-id": "order-7", "type": "invoice", "reply-to": "replies",
-                   "JMSXGroupID": "group", "string": "grün"}
+        headers: dict[str, object] = {"destination": cell.source, "destination-type": routing_type(cell), "receipt": "sent"}
+        if cell.body != "bare":
+            headers |= {"persistent": "true", "priority": 6, "expires": now_ms() + cell.ttl_ms, "correlation-id": "order-7",
+                        "type": "invoice", "reply-to": "replies", "JMSXGroupID": "group", "string": "grün"}
         if cell.delay_ms:
             headers["AMQ_SCHEDULED_DELAY"] = cell.delay_ms
         if cell.body == "bytes":
