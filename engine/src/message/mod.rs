@@ -219,7 +219,10 @@ impl Message {
     /// The broker's annotations on a message of AMQP, by the names under which Artemis shows annotations to other protocols.
     pub fn annotation_copies(&self) -> impl Iterator<Item = (&str, Value<'_>)> {
         const NAMES: [(&str, &str); 7] = [
- (properties::ORIGINAL_ROUTING_TYPE, "JMS_AMQP_MA_x-opt-ORIG-ROUTING-TYPE"),
+            (
+                properties::ORIGINAL_ROUTING_TYPE,
+                "JMS_AMQP_MA_x-opt-ORIG-ROUTING-TYPE",
+            ),
             (properties::ORIGINAL_QUEUE, "JMS_AMQP_MA_x-opt-ORIG-QUEUE"),
             (
                 properties::ORIGINAL_ADDRESS,

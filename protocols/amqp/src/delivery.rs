@@ -209,14 +209,14 @@ impl<'a> Sorted<'a> {
                 .annotations
                 .push((annotation::DESTINATION, destination));
         }
-        let is_published = message.published.is_some();
         for (name, value) in message.all_properties() {
-            sorted.add(name, value, is_published);
+            sorted.add(name, value, message);
         }
         sorted
     }
 
-    fn add(&mut self, name: &'a str, value: Value<'a>, is_published: bool) {
+    fn add(&mut self, name: &'a str, value: Value<'a>, message: &Message) {
+        let is_published = message.published.is_some();
         match (name, value) {
             (CORRELATION_ID, Value::Text(text)) => self.correlation_id = Some(Id::read(text)),
             (CORRELATION_ID, Value::Bytes(bytes)) => {
@@ -226,8 +226,8 @@ impl<'a> Sorted<'a> {
             (TYPE, Value::Text(text)) => self.subject = Some(text),
             (CONTENT_TYPE | AMQP_CONTENT_TYPE, Value::Text(text)) => {
                 self.content_type = Some(text);
-                // Artemis has it only there. For MQTT that place is `mqtt.content.type`.
-                if name == CONTENT_TYPE && !is_published {
+                // Artemis shows it as this property, unless MQTT or AMQP set it.
+                if !is_published && message.properties.get(AMQP_CONTENT_TYPE).is_none() {
                     self.application.push((name, amqp_value(value)));
                 }
             }

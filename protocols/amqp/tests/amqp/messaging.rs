@@ -544,13 +544,20 @@ fn a_delivery_time_or_delay_counts_as_any_kind_of_number() {
         ("x-opt-delivery-time", double(at as f64 + 0.5)),
         ("x-opt-delivery-time", format!("83 {at:016x}")),
         ("x-opt-delivery-delay", double(60_000.5)),
-        ("x-opt-delivery-delay", format!("72 {:08x}", 60_000_f32.to_bits())),
+        (
+            "x-opt-delivery-delay",
+            format!("72 {:08x}", 60_000_f32.to_bits()),
+        ),
         ("x-opt-delivery-delay", "60 ea60".to_owned()),
     ] {
         let pair = octets(&format!("a3 {:02x} '{name}' {value}", name.len()));
         let head = octets(&format!("00 53 72 c1 {:02x} 02", pair.len() + 1));
         let (came, _) = there_and_back(&[head, pair, text("x")].concat());
         let scheduled = came.properties.get(message::properties::SCHEDULED_DELIVERY);
-        assert_eq!(scheduled, Some(message::Value::Long(at.cast_signed())), "{name} {value}");
+        assert_eq!(
+            scheduled,
+            Some(message::Value::Long(at.cast_signed())),
+            "{name} {value}"
+        );
     }
 }
