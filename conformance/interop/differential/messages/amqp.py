@@ -25,7 +25,7 @@ MAPS = {DELIVERY_ANNOTATIONS: "delivery-annotation", ANNOTATIONS: "annotation", 
 CONTENT_TYPES = {"json": "application/json", "object": "application/x-java-serialized-object", "data": "image/png"}
 SENT_ID = "0a1b2c3d-0000-4000-8000-000000000001"
 # Proton would load the system's certificates for each connection, which takes longer than all else in a cell.
-proton._reactor.SSLConfig = lambda: None
+vars(proton._reactor)["SSLConfig"] = lambda: None
 
 
 class Amqp:
@@ -129,7 +129,7 @@ def decode(cell: Cell, encoded: bytes) -> Answer:
         encoded = encoded[data.decode(encoded):]
         data.rewind()
         data.next()
-        section = data.get_object()
+        section: Any = data.get_object()
         code, value = section.descriptor, section.value
         if code in LISTS:
             fields = zip(LISTS[code], value, strict=False)

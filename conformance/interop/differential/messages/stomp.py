@@ -42,9 +42,12 @@ class Subscriber:
 
     def receive(self, seconds: int) -> Answer:
         try:
-            command, headers, body = self.connection.frame(seconds) or ("the connection is closed", {}, b"")
+            received = self.connection.frame(seconds)
         except TimeoutError:
             return {"failure": "no message"}
+        if received is None:
+            return {"failure": "the connection is closed"}
+        command, headers, body = received
         if command != "MESSAGE":
             return {"failure": command}
         # The length says only whether the body is binary; the frame could not have been read with a wrong one.
