@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `check cluster`: all brokers know the same brokers, and their clocks agree.
 
-use super::node::{Pair, topology};
+use super::node::topology;
 use super::run::attribute;
+use crate::client::Pair;
 use crate::client::{Mode, Session, now_millis};
 use crate::connect::{self, Broker};
 use crate::failure::{Failure, Outcome};

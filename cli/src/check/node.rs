@@ -2,9 +2,8 @@
 //! `check node`: a broker is up, has its partner, its peers, and room.
 
 use super::run::{self, Assertion, Problem, attribute, run};
-use crate::client::{Error, Management, Session};
+use crate::client::{Management, Pair, Session, pairs};
 use crate::failure::{Failure, Outcome};
-use serde::Deserialize;
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Arguments {
@@ -31,35 +30,6 @@ pub struct Arguments {
     memory_usage: Option<i32>,
     #[command(flatten)]
     run: run::Arguments,
-}
-
-/// A pair of brokers.
-#[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
-#[serde(from = "Told")]
-pub struct Pair {
-    pub id: String,
-    pub primary: Option<String>,
-    pub backup: Option<String>,
-}
-
-/// As brokers tell it: older ones have only the older word, newer ones both.
-#[derive(Deserialize)]
-struct Told {
-    #[serde(rename = "nodeID")]
-    id: String,
-    live: Option<String>,
-    primary: Option<String>,
-    backup: Option<String>,
-}
-
-impl From<Told> for Pair {
-    fn from(told: Told) -> Self {
-        Self {
-            id: told.id,
-            primary: told.primary.or(told.live),
-            backup: told.backup,
-        }
-    }
 }
 
 pub fn node(arguments: &Arguments) -> Outcome {
@@ -164,15 +134,14 @@ fn has(
         Some(name) => name.to_owned(),
         None => attribute(session, "broker", "NodeID")?,
     };
-    let pairs = topology(session)?;
-    let there = pairs.iter().any(|pair| pair.id == name && found(pair));
+    let known = topology(session)?;
+    let there = known.iter().any(|pair| pair.id == name && found(pair));
     require(there, || format!("No {role} found for the node {name}"))
 }
 
 /// The pairs that a broker knows.
 pub fn topology(session: &mut Session) -> Result<Vec<Pair>, Problem> {
-    let text: String = Management::open(session)?.call("broker", "listNetworkTopology", &[])?;
-    Ok(serde_json::from_str(&text).map_err(|error| Error::Misunderstood(error.to_string()))?)
+    Ok(pairs(&mut Management::open(session)?)?)
 }
 
 fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Result<(), Problem> {
@@ -180,28 +149,5 @@ fn require(holds: bool, otherwise: impl FnOnce() -> String) -> Result<(), Proble
         Ok(())
     } else {
         Err(Problem::Failure(otherwise()))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::Pair;
-
-    #[test]
-    fn a_pair_is_read_in_either_word_for_its_active_broker_and_in_both() {
-        let pair = Pair {
-            id: "n".to_owned(),
-            primary: Some("a:1".to_owned()),
-            backup: None,
-        };
-        for words in [
-            r#""live":"a:1""#,
-            r#""primary":"a:1""#,
-            r#""live":"a:1","primary":"a:1""#,
-        ] {
-            let text = format!(r#"{{"nodeID":"n",{words}}}"#);
-            let read: Pair = serde_json::from_str(&text).expect("a pair");
-            assert_eq!(read, pair, "{text}");
-        }
     }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `queue stat`: a table of queues, or the same as JSON.
 
-use crate::client::{Error, Login, Management, Mode};
+use crate::client::{Error, Login, Management, Mode, pairs};
 use crate::connect::{self, Broker};
 use crate::failure::{Failure, Outcome};
 use crate::table::Table;
@@ -88,16 +88,6 @@ struct Listing {
     count: u64,
 }
 
-/// One broker of the cluster.
-#[derive(Debug, Deserialize)]
-struct Node {
-    #[serde(rename = "nodeID")]
-    id: String,
-    /// HOST:PORT of the active one, if there is one.
-    #[serde(alias = "live")]
-    primary: Option<String>,
-}
-
 pub fn stat(arguments: &Arguments) -> Outcome {
     let filter = arguments.filter()?;
     let mut broker = arguments.connect.broker(arguments.json)?;
@@ -170,7 +160,7 @@ impl Arguments {
         let mut session = broker.open(Mode::AutoCommit)?;
         let mut management = Management::open(&mut session)?;
         let node_id: String = management.call("broker", "getNodeID", &[])?;
-        let members = members(&mut management)?;
+        let members = pairs(&mut management)?;
         let several = members.len() > 1;
         if self.clustered && several {
             title(&node_id, &broker.text);
@@ -261,11 +251,6 @@ impl Arguments {
         });
         table.lines(&titles.collect::<Vec<_>>())
     }
-}
-
-fn members(management: &mut Management<'_>) -> Result<Vec<Node>, Failure> {
-    let topology: String = management.call("broker", "listNetworkTopology", &[])?;
-    serde_json::from_str(&topology).map_err(|error| Error::Misunderstood(error.to_string()).into())
 }
 
 fn title(node_id: &str, url: &str) {
