@@ -48,6 +48,11 @@ impl Dialer {
         }))
     }
 
+    /// Whether any connector has TLS.
+    pub(crate) fn has_tls(&self) -> bool {
+        self.0.own.is_some() || self.0.named.values().any(Option::is_some)
+    }
+
     /// The cache of host names. A caller with a time limit resolves an address before the limit begins.
     pub(crate) fn resolver(&self) -> &Resolver {
         &self.0.resolver

@@ -11,8 +11,8 @@ use std::task::{Context, Poll, ready};
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use flate2::{Compress, Compression, Decompress, FlushCompress, FlushDecompress, Status};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
+use tokio_tungstenite::tungstenite::protocol::frame::FrameHeader;
 use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
-use tokio_tungstenite::tungstenite::protocol::frame::{Frame, FrameHeader};
 use tokio_util::io::poll_read_buf;
 
 use crate::socket::Socket;
@@ -85,23 +85,23 @@ impl Deflater {
         }
     }
 
-    /// A whole message as one frame.
+    /// The compressed form of a message, or of the next part of one. It is never empty.
     ///
     /// # Errors
     /// The compressor has failed.
-    pub fn frame(&mut self, kind: Data, payload: &[u8]) -> io::Result<Frame> {
+    pub fn compress(&mut self, payload: &[u8], ends_message: bool) -> io::Result<Bytes> {
         let mut out = Vec::new();
         // Apart, because a call that still has something to hand out does nothing else.
         self.deflate(payload, FlushCompress::None, &mut out)?;
         self.deflate(&[], FlushCompress::Sync, &mut out)?;
         assert!(out.ends_with(&TAIL), "a flush ends in an empty block");
-        out.truncate(out.len() - TAIL.len());
-        if self.forgets {
-            self.stream.reset();
+        if ends_message {
+            out.truncate(out.len() - TAIL.len());
+            if self.forgets {
+                self.stream.reset();
+            }
         }
-        let mut frame = Frame::message(out, OpCode::Data(kind), true);
-        frame.header_mut().rsv1 = true;
-        Ok(frame)
+        Ok(out.into())
     }
 
     fn deflate(
@@ -300,6 +300,8 @@ impl AsyncWrite for Inflated {
 
 #[cfg(test)]
 mod tests {
+    use tokio_tungstenite::tungstenite::protocol::frame::Frame;
+
     use super::*;
 
     /// A client's frame with this first byte.
@@ -399,14 +401,25 @@ mod tests {
                     forgets,
                     names_window: false,
                 });
-                let mut frame = || deflater.frame(Data::Binary, &payload).expect("compressed");
-                let frames = [frame(), frame()].map(|it| masked(0xc2, it.payload()));
+                let mut frame = || deflater.compress(&payload, true).expect("compressed");
+                let frames = [frame(), frame()].map(|it| masked(0xc2, &it));
                 let limit = payload.len().max(frames[0].len()).max(frames[1].len());
                 assert!(inflated(&frames, limit).expect("readable") == payload.repeat(2));
                 assert!(inflated(&frames, payload.len() - 1).is_err());
                 assert!(!forgets || frames[0] == frames[1]);
             }
         }
+    }
+
+    #[test]
+    fn a_message_that_is_compressed_in_parts_inflates_as_one() {
+        let mut deflater = Deflater::new(Agreement::default());
+        let mut part = |text: &[u8], is_last| deflater.compress(text, is_last).expect("compressed");
+        let frames = [
+            masked(0x42, &part(b"Hello, ", false)),
+            masked(0x80, &part(b"Hello", true)),
+        ];
+        assert_eq!(inflated(&frames, 100).expect("readable"), b"Hello, Hello");
     }
 
     #[test]

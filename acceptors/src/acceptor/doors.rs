@@ -15,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use super::Acceptor;
+use super::relay::Relays;
 use crate::host::House;
 use crate::host::lines::{self, Line};
 use crate::options::AcceptorOptions;
@@ -74,7 +75,8 @@ impl Acceptors {
         house: &Arc<House>,
         connections: &TaskTracker,
     ) -> Self {
-        let acceptor = |options| Acceptor::closed(options, house, connections);
+        let ports = Relays::core_ports(options.iter());
+        let acceptor = |options| Acceptor::closed(options, &ports, house, connections);
         Self {
             all: options.into_iter().map(acceptor).collect(),
             open: Vec::new(),
@@ -94,7 +96,8 @@ impl Acceptors {
         connections: &TaskTracker,
     ) -> Result<Vec<Line>, Line> {
         let (name, lock) = (options.name.clone(), options.lock.clone());
-        let acceptor = Acceptor::closed(options, house, connections);
+        let ports = Relays::core_ports(self.all.iter().map(|it| &it.options).chain([&options]));
+        let acceptor = Acceptor::closed(options, &ports, house, connections);
         acceptor.stopped.store(lock.is_some(), Ordering::Relaxed);
         self.all.push(acceptor);
         match lock {
@@ -247,6 +250,7 @@ impl Acceptor {
     /// One that nobody has come through yet.
     fn closed(
         options: AcceptorOptions,
+        core_ports: &Arc<[u16]>,
         house: &Arc<House>,
         connections: &TaskTracker,
     ) -> Arc<Self> {
@@ -261,6 +265,7 @@ impl Acceptor {
             connected: AtomicUsize::new(0),
             stopped: AtomicBool::new(false),
             closing: Mutex::default(),
+            relays: Relays::new(Arc::clone(core_ports)),
         })
     }
 

@@ -5,7 +5,10 @@ mod deflate;
 mod descriptors;
 pub mod detect;
 pub mod doors;
+mod fragments;
 mod proxy;
+mod relay;
+mod segmenter;
 mod standby;
 pub mod tls;
 pub mod websocket;
@@ -71,6 +74,7 @@ struct Acceptor {
     stopped: AtomicBool,
     /// What those who come now are told to go by.
     closing: Mutex<Closing>,
+    relays: relay::Relays,
 }
 
 impl Acceptor {
@@ -235,6 +239,11 @@ impl Acceptor {
         admission: Admission,
     ) -> Option<Box<Connection>> {
         let peer = origin.peer;
+        if self.refuses_tls_while_passive()
+            && let Served::Elsewhere(_) = self.served(&silent).await
+        {
+            return None;
+        }
         let socket = match &self.options.tls {
             None => Socket::Accepted(socket),
             Some(tls) => tokio::select! {
@@ -260,6 +269,21 @@ impl Acceptor {
                 Some(self.connection(wire, protocol, (id, machine), read, origin, handshake))
             }
             Served::Elsewhere(topology) => {
+                let (mut wire, mut read) = (wire, read);
+                if let (Protocol::Core | Protocol::HornetQ, Wire::Plain(socket)) =
+                    (protocol, &mut wire)
+                {
+                    if Box::pin(self.relay((socket, peer), &mut read, &topology, &silent)).await {
+                        return None;
+                    }
+                    // This broker may have taken over while it looked for the active one.
+                    if *self.house.serves.borrow() {
+                        let machine = (id, machine);
+                        return Some(
+                            self.connection(wire, protocol, machine, read, origin, handshake),
+                        );
+                    }
+                }
                 standby::send_on(&self.house, wire, machine, topology, read).await;
                 None
             }

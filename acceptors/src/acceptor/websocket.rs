@@ -14,11 +14,13 @@ use tokio_tungstenite::tungstenite::error::ProtocolError;
 use tokio_tungstenite::tungstenite::handshake::server::{ErrorResponse, Request, Response};
 use tokio_tungstenite::tungstenite::http::{HeaderValue, StatusCode};
 use tokio_tungstenite::tungstenite::protocol::frame::Frame;
-use tokio_tungstenite::tungstenite::protocol::frame::coding::{Data, OpCode};
-use tokio_tungstenite::tungstenite::protocol::{Role, WebSocketConfig};
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{CloseCode, Data, OpCode};
+use tokio_tungstenite::tungstenite::protocol::{CloseFrame, Role, WebSocketConfig};
 use tokio_tungstenite::tungstenite::{self, Message};
 
 use super::deflate::{Agreement, Deflater, Inflated, Inflater};
+use super::fragments::Unfragmented;
+use super::segmenter::Segmenter;
 use crate::connection::outbox::Outbox;
 use crate::options::{AcceptorOptions, Protocol};
 use crate::socket::Socket;
@@ -27,11 +29,11 @@ const EXTENSIONS: &str = "Sec-WebSocket-Extensions";
 
 /// A WebSocket whose opening handshake is done.
 ///
-/// *Invariants*: at most one frame of ours is being written; what comes in is bounded by the acceptor's
-/// `webSocketMaxFramePayloadLength` per frame.
+/// *Invariants*: at most one outbox is being written; frames of both directions are bounded by the acceptor's
+/// `webSocketMaxFramePayloadLength`, messages only by the protocol.
 #[derive(Debug)]
 pub struct WebSocket {
-    stream: WebSocketStream<Inflated>,
+    stream: WebSocketStream<Unfragmented>,
     /// The client accepts compressed messages.
     compression: Option<Agreement>,
     /// Created after login, because it is large. Earlier messages go out uncompressed [RFC 7692 6].
@@ -39,8 +41,27 @@ pub struct WebSocket {
     text: bool,
     /// Nothing else may come in: what MQTT asks for [MQTT-6.0.0-1].
     binary_only: bool,
+    segmenter: Segmenter,
+    /// The longest payload of a frame that is sent, in bytes.
+    payload_max: usize,
+    /// The last frame sent did not end its message.
+    in_message: bool,
     flushing: bool,
     closing: bool,
+    /// The client has sent Close. Only the reply is still to be written.
+    closed_by_client: bool,
+}
+
+/// The configured limit. [`AcceptorOptions::web_socket_frame_max`] is higher on an acceptor that takes longer AMQP frames.
+fn payload_max(options: &AcceptorOptions) -> usize {
+    const DEFAULT: usize = 64 << 10;
+    let names = [
+        "webSocketMaxFramePayloadLength",
+        "stompMaxFramePayloadLength",
+    ];
+    let value = |name: &&str| options.params.get(*name)?.parse().ok();
+    let configured = names.iter().find_map(value).unwrap_or(DEFAULT);
+    configured.min(options.web_socket_frame_max).max(1)
 }
 
 /// The sub-protocols of a protocol, in the client's words.
@@ -113,7 +134,7 @@ pub async fn accept(
     };
     let config = WebSocketConfig::default()
         .read_buffer_size(8 * 1024)
-        .write_buffer_size(0)
+        .write_buffer_size(16 * 1024)
         .max_frame_size(Some(options.web_socket_frame_max))
         .max_message_size(Some(options.web_socket_frame_max));
     let rewound = Rewound {
@@ -128,17 +149,22 @@ pub async fn accept(
     }
     let (protocol, _) = chosen.ok_or(io::ErrorKind::InvalidData)?;
     let inflater = agreed.map(|_| Inflater::new(options.web_socket_frame_max));
-    let socket = Inflated::new(socket, inflater);
+    let binary_only = protocol == Protocol::Mqtt;
+    let socket = Unfragmented::new(Inflated::new(socket, inflater), binary_only);
     // Nothing the client has said is lost with the handshake's reader: a request with anything behind it is refused.
     let stream = WebSocketStream::from_raw_socket(socket, Role::Server, Some(config)).await;
     let socket = WebSocket {
         stream,
         compression: agreed,
         deflater: None,
-        text: options.web_socket_text && protocol != Protocol::Mqtt,
-        binary_only: protocol == Protocol::Mqtt,
+        text: options.web_socket_text && !binary_only,
+        binary_only,
+        segmenter: Segmenter::new(protocol),
+        payload_max: payload_max(options),
+        in_message: false,
         flushing: false,
         closing: false,
+        closed_by_client: false,
     };
     Ok((socket, protocol))
 }
@@ -197,11 +223,11 @@ fn refusal(error: &tungstenite::Error, options: &AcceptorOptions) -> Option<Stri
 impl WebSocket {
     /// The socket under it.
     pub fn socket(&self) -> &Socket {
-        &self.stream.get_ref().socket
+        &self.stream.get_ref().inner.socket
     }
 
     pub(crate) fn socket_mut(&mut self) -> &mut Socket {
-        &mut self.stream.get_mut().socket
+        &mut self.stream.get_mut().inner.socket
     }
 
     /// Appends the payload of the frames that have arrived; pings are answered on the way.
@@ -214,9 +240,14 @@ impl WebSocket {
         input: &mut BytesMut,
     ) -> Poll<io::Result<usize>> {
         loop {
+            if self.closed_by_client {
+                // The library has queued the reply [RFC 6455 5.5.1].
+                ready!(Pin::new(&mut self.stream).poll_flush(cx)).map_err(into_io)?;
+                return Poll::Ready(Ok(0));
+            }
             let message = match ready!(Pin::new(&mut self.stream).poll_next(cx)) {
                 None => return Poll::Ready(Ok(0)),
-                Some(message) => message.map_err(into_io)?,
+                Some(message) => message.map_err(|error| self.fail(cx, error))?,
             };
             let payload: Bytes = match message {
                 Message::Binary(payload) => payload,
@@ -225,7 +256,10 @@ impl WebSocket {
                     return Poll::Ready(Err(io::Error::new(io::ErrorKind::InvalidData, what)));
                 }
                 Message::Text(text) => text.into(),
-                Message::Close(_) => return Poll::Ready(Ok(0)),
+                Message::Close(_) => {
+                    self.closed_by_client = true;
+                    continue;
+                }
                 Message::Ping(_) | Message::Pong(_) | Message::Frame(_) => continue,
             };
             if !payload.is_empty() {
@@ -235,7 +269,21 @@ impl WebSocket {
         }
     }
 
-    /// Sends the outbox as one frame: machines append whole protocol frames, and clients expect them whole.
+    /// Tells the client why its connection fails, if the socket takes it at once [RFC 6455 7.1.7].
+    fn fail(&mut self, cx: &mut Context<'_>, error: tungstenite::Error) -> io::Error {
+        let code = match &error {
+            tungstenite::Error::Capacity(_) => CloseCode::Size,
+            tungstenite::Error::Utf8(_) => CloseCode::Invalid,
+            tungstenite::Error::Protocol(_) => CloseCode::Protocol,
+            _ => return into_io(error),
+        };
+        if Pin::new(&mut self.stream).start_send(close(code)).is_ok() {
+            let _ = Pin::new(&mut self.stream).poll_flush(cx);
+        }
+        into_io(error)
+    }
+
+    /// Sends the outbox, cut into messages where the protocol's clients expect it.
     ///
     /// # Errors
     /// The peer is gone.
@@ -245,34 +293,62 @@ impl WebSocket {
         outbox: &mut Outbox,
     ) -> Poll<io::Result<()>> {
         loop {
-            if self.flushing {
+            if self.flushing || self.closed_by_client {
                 ready!(Pin::new(&mut self.stream).poll_flush(cx)).map_err(into_io)?;
                 self.flushing = false;
+            }
+            if self.closed_by_client {
+                return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
             }
             if outbox.is_empty() {
                 return Poll::Ready(Ok(()));
             }
             ready!(Pin::new(&mut self.stream).poll_ready(cx)).map_err(into_io)?;
-            let frame = self.frame(outbox.take_all())?;
-            Pin::new(&mut self.stream)
-                .start_send(frame)
-                .map_err(into_io)?;
             self.flushing = true;
+            let mut output = outbox.take_all();
+            while !output.is_empty() {
+                let segment = self.segmenter.next(&output, self.payload_max);
+                self.send(output.split_to(segment.length), segment.is_last)?;
+            }
         }
     }
 
-    fn frame(&mut self, payload: Bytes) -> io::Result<Message> {
-        let kind = match self.text && std::str::from_utf8(&payload).is_ok() {
+    /// Queues a message or a part of one. The library buffers what the socket does not take.
+    fn send(&mut self, mut payload: Bytes, is_last: bool) -> io::Result<()> {
+        let mut kind = Data::Continue;
+        if !self.in_message {
+            kind = self.kind(&payload, is_last);
+            if self.deflater.is_none() && self.socket().account().is_none() {
+                self.deflater = self.compression.map(Deflater::new);
+            }
+        }
+        self.in_message = !is_last;
+        if let Some(deflater) = &mut self.deflater {
+            payload = deflater.compress(&payload, is_last)?;
+        }
+        while !payload.is_empty() {
+            let fragment = payload.split_to(payload.len().min(self.payload_max));
+            let is_final = is_last && payload.is_empty();
+            let mut frame = Frame::message(fragment, OpCode::Data(kind), is_final);
+            frame.header_mut().rsv1 = self.deflater.is_some() && kind != Data::Continue;
+            let queued = Pin::new(&mut self.stream).start_send(Message::Frame(frame));
+            queued.map_err(into_io)?;
+            kind = Data::Continue;
+        }
+        Ok(())
+    }
+
+    /// The type of the message that begins with `start`. A body that is still being read from disk is judged by its first
+    /// window, which may end inside a character.
+    fn kind(&self, start: &[u8], is_whole: bool) -> Data {
+        let is_text = || match std::str::from_utf8(start) {
+            Ok(_) => true,
+            Err(error) => !is_whole && error.error_len().is_none(),
+        };
+        match self.text && is_text() {
             true => Data::Text,
             false => Data::Binary,
-        };
-        if self.deflater.is_none() && self.socket().account().is_none() {
-            self.deflater = self.compression.map(Deflater::new);
         }
-        Ok(Message::Frame(match &mut self.deflater {
-            Some(deflater) => deflater.frame(kind, &payload)?,
-            None => Frame::message(payload, OpCode::Data(kind), true),
-        }))
     }
 
     /// Sends a close frame.
@@ -280,9 +356,9 @@ impl WebSocket {
     /// # Errors
     /// The peer is gone.
     pub fn poll_close(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
-        if !self.closing {
+        if !self.closing && !self.closed_by_client {
             ready!(Pin::new(&mut self.stream).poll_ready(cx)).map_err(into_io)?;
-            let closed = Pin::new(&mut self.stream).start_send(Message::Close(None));
+            let closed = Pin::new(&mut self.stream).start_send(close(CloseCode::Normal));
             closed.map_err(into_io)?;
             self.closing = true;
         }
@@ -296,6 +372,11 @@ impl WebSocket {
     pub fn poll_shutdown(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         Pin::new(self.stream.get_mut()).poll_shutdown(cx)
     }
+}
+
+fn close(code: CloseCode) -> Message {
+    let reason = "".into();
+    Message::Close(Some(CloseFrame { code, reason }))
 }
 
 fn into_io(error: tungstenite::Error) -> io::Error {

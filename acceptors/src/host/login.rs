@@ -42,6 +42,11 @@ pub trait Authenticator: Send + Sync {
         Vec::new()
     }
 
+    /// Whether a client's certificate can decide who it is.
+    fn reads_certificates(&self) -> bool {
+        true
+    }
+
     /// Counts up when users or roles have changed: what was found out before is checked again.
     fn generation(&self) -> u64 {
         0
@@ -83,6 +88,11 @@ impl LoginDesk {
     /// The ways to log in by an exchange instead of a password.
     pub fn methods(&self) -> Arc<[Arc<dyn Method>]> {
         Arc::clone(&self.methods)
+    }
+
+    /// See [`Authenticator::reads_certificates`].
+    pub(crate) fn reads_certificates(&self) -> bool {
+        self.options.authenticator.reads_certificates()
     }
 
     /// Checks a login; the answer goes to `mailbox` with the login's ticket. `rejected` is told the user who is not let in.

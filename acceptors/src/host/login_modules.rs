@@ -28,6 +28,10 @@ use super::scram;
 pub struct Open;
 
 impl Authenticator for Open {
+    fn reads_certificates(&self) -> bool {
+        false
+    }
+
     fn check(&self, applicant: &Applicant) -> Result<Identity, Rejected> {
         let credentials = &applicant.credentials;
         let user = credentials.user.as_deref().unwrap_or_default().into();
@@ -87,6 +91,10 @@ impl Authenticator for Members {
 
     fn methods(&self) -> Vec<Arc<dyn Method>> {
         self.others.methods()
+    }
+
+    fn reads_certificates(&self) -> bool {
+        self.others.reads_certificates()
     }
 
     fn generation(&self) -> u64 {
@@ -287,6 +295,12 @@ impl Authenticator for RealmAuthenticator {
 
     fn methods(&self) -> Vec<Arc<dyn Method>> {
         self.methods.clone()
+    }
+
+    fn reads_certificates(&self) -> bool {
+        use LoginModule::{ExternalCertificate, TextFileCertificate};
+        let mut modules = self.realm.entries.iter().map(|entry| &entry.module);
+        modules.any(|it| matches!(it, TextFileCertificate(_) | ExternalCertificate(_)))
     }
 
     fn generation(&self) -> u64 {

@@ -67,6 +67,11 @@ impl Peers {
         }
     }
 
+    /// How this broker reaches others.
+    pub(crate) fn dialer(&self) -> &Dialer {
+        &self.dialer
+    }
+
     /// Whether there may be any.
     pub fn may_come(&self) -> bool {
         self.options.is_some()

@@ -10,6 +10,9 @@ use std::time::Duration;
 use crate::toy::{Client, Seen, address, options, start};
 use hind_acceptors::options::{AcceptorOptions, Protocol};
 use tokio_tungstenite::tungstenite::client::IntoClientRequest;
+use tokio_tungstenite::tungstenite::protocol::CloseFrame;
+use tokio_tungstenite::tungstenite::protocol::frame::Frame;
+use tokio_tungstenite::tungstenite::protocol::frame::coding::{CloseCode, Data, OpCode};
 use tokio_tungstenite::tungstenite::{self, Message, WebSocket};
 
 fn broker(
@@ -126,6 +129,35 @@ fn a_frame_longer_than_allowed_ends_the_connection() {
     socket.send(Message::text(long)).expect("sends");
     Seen::await_at_least(&seen.disconnected, 1);
     assert_eq!(seen.sends.load(Ordering::SeqCst), 0);
+    let closed = socket.read().expect("a close frame");
+    assert!(matches!(closed, Message::Close(Some(it)) if it.code == CloseCode::Size));
+}
+
+#[test]
+fn a_message_in_fragments_may_be_longer_than_a_frame() {
+    let (_, broker) = broker(|acceptor| acceptor.web_socket_frame_max = 7);
+    let (mut socket, _) = open(address(&broker), "v12.stomp").expect("opens");
+    // The second fragment begins inside a character.
+    let (first, second) = "login åse\n".as_bytes().split_at(7);
+    for (kind, part) in [(Data::Text, first), (Data::Continue, second)] {
+        let frame = Frame::message(part, OpCode::Data(kind), kind == Data::Continue);
+        socket.send(Message::Frame(frame)).expect("sends");
+    }
+    let mut answer = [0; 15];
+    socket.get_mut().read_exact(&mut answer).expect("answers");
+    assert_eq!(&answer, b"\x02\x07hello \xc3\x80\x04\xa5se\n");
+}
+
+#[test]
+fn a_close_is_answered_with_its_code() {
+    let (_, broker) = broker(|_| {});
+    let (mut socket, _) = open(address(&broker), "v12.stomp").expect("opens");
+    let close = CloseFrame {
+        code: CloseCode::Away,
+        reason: "leaving".into(),
+    };
+    socket.close(Some(close.clone())).expect("sends");
+    assert_eq!(socket.read().expect("answers"), Message::Close(Some(close)));
 }
 
 /// Sends an HTTP request and reads what comes until the end of the connection.

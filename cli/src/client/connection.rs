@@ -167,7 +167,6 @@ impl Connection {
         });
         ping(url.connection_ttl).encode(channel::CONTROL, VERSION, &mut first);
         subscribe.encode(channel::CONTROL, VERSION, &mut first);
-        outgoing.write(&first)?;
         let mut connection = Self {
             incoming,
             _heart: Heart::start(outgoing.clone(), url.connection_ttl),
@@ -177,11 +176,16 @@ impl Connection {
             endpoint: place.clone(),
             topology: Topology::default(),
         };
-        let session = connection.create_session(flags)?;
+        let session = connection.create_session(flags, first)?;
         Ok((connection, session))
     }
 
-    fn create_session(&mut self, flags: SessionFlags) -> Result<i64, Elsewhere> {
+    /// Sends the request together with `first`. A passive broker then redirects this client instead of relaying it.
+    fn create_session(
+        &mut self,
+        flags: SessionFlags,
+        mut first: BytesMut,
+    ) -> Result<i64, Elsewhere> {
         let session = channel::FIRST_OF_SESSIONS;
         let request = CreateSession {
             name: Ids::new().next().to_string(),
@@ -202,8 +206,8 @@ impl Connection {
             default_address: None,
             client_id: Form(None),
         };
-        self.outgoing
-            .write_packet(&Packet::CreateSession(Box::new(request)), channel::SESSION)?;
+        Packet::CreateSession(Box::new(request)).encode(channel::SESSION, VERSION, &mut first);
+        self.outgoing.write(&first)?;
         let until = Instant::now() + self.url.call_timeout;
         loop {
             let Some((on, packet, _)) = self.read(Some(until))? else {

@@ -31,7 +31,7 @@ use crate::talk::{Talk, say};
 /// The clause that a frame breaks which cannot be read. There is no specification to cite.
 const CLAUSE: &str = "Core protocol, frames";
 /// How long a frame may be before anybody has logged in, in bytes.
-const GUEST_FRAME_MAX: usize = 64 * 1024;
+pub(crate) const GUEST_FRAME_MAX: usize = 64 * 1024;
 
 /// One connection of a Core or HornetQ client.
 ///
@@ -53,6 +53,8 @@ pub struct Connection {
     /// `None`: the client has not said anything yet.
     dialect: Option<Dialect>,
     pub(crate) version: Version,
+    /// The client has announced its version.
+    pub(crate) has_version: bool,
     pub(crate) life: LifeSigns,
     /// By the number of their channel.
     pub(crate) sessions: BTreeMap<u32, Session>,
@@ -82,6 +84,7 @@ impl Connection {
             is_member: false,
             dialect: None,
             version: Version::default(),
+            has_version: false,
             sessions: BTreeMap::new(),
             requests: Requests::default(),
             login: None,
@@ -292,13 +295,18 @@ impl Connection {
 
     /// The node is served by others from now on, or by nobody: the client is told where to go, or where to look.
     pub(crate) fn say_farewell(&mut self, out: &mut Outbound) {
+        self.disconnect(out);
+        // Whatever the client waits for on that channel.
+        let what = "AMQ219016: Connection failure detected. Unblocking a blocking call that will never get a response";
+        self.no_session(code::UNBLOCKED, what.to_owned(), out);
+    }
+
+    /// Sends DISCONNECT, with a redirect if there is a target, and closes.
+    pub(crate) fn disconnect(&mut self, out: &mut Outbound) {
         let elsewhere = self.topology.as_ref().and_then(|it| it.worth_a_try());
         let farewell =
             failover::farewell(&self.node_id, elsewhere, &self.options.reach, self.version);
         say(&farewell, channel::CONTROL, self.version, out);
-        // Whatever the client waits for on that channel.
-        let what = "AMQ219016: Connection failure detected. Unblocking a blocking call that will never get a response";
-        self.no_session(code::UNBLOCKED, what.to_owned(), out);
         self.is_closed = true;
         out.close = Some(Close::Orderly);
     }

@@ -45,6 +45,7 @@ impl Connection {
             Packet::SubscribeTopology(subscribe) => {
                 if let Some(version) = subscribe.client_version.0 {
                     self.version = Version::spoken_with(version);
+                    self.has_version = true;
                 }
                 self.subscription = match subscribe.cluster_connection {
                     true => Subscription::Cluster,
@@ -133,7 +134,7 @@ impl Connection {
         self.subscription = Subscription::OwnNode;
     }
 
-    fn is_served_elsewhere(&self) -> bool {
+    pub(crate) fn is_served_elsewhere(&self) -> bool {
         self.topology.as_ref().is_some_and(|it| !it.is_here)
     }
 
@@ -143,20 +144,38 @@ impl Connection {
         self.take_for_client(out);
         if self.is_served_elsewhere() || self.parting.has_begun() {
             // A client that comes back asks here before it asks for the topology.
-            return self.say_farewell(out);
+            return match packet {
+                Packet::CheckForFailover(check) if check.node_id.is_none() => {
+                    self.decline(now, out)
+                }
+                _ => self.say_farewell(out),
+            };
         }
         match packet {
             Packet::CreateSession(create) => self.create_session(create, out),
             Packet::ReattachSession(wanted) => self.reattach(wanted, out),
-            Packet::CheckForFailover(_) => {
-                let reply = CheckForFailoverReply {
-                    ok_to_failover: true,
-                };
-                let reply = Packet::CheckForFailoverReply(reply);
-                say(&reply, channel::SESSION, self.version, out);
-            }
+            Packet::CheckForFailover(_) => self.answer_failover_check(true, out),
             _ => {}
         }
+    }
+
+    fn answer_failover_check(&self, ok_to_failover: bool, out: &mut Outbound) {
+        let reply = Packet::CheckForFailoverReply(CheckForFailoverReply { ok_to_failover });
+        say(&reply, channel::SESSION, self.version, out);
+    }
+
+    /// From 2.57 on, a client with credentials opens every connection with a failover check (its CONNECT). It tries its
+    /// next address after a negative reply, but gives up after an exception.
+    fn decline(&mut self, now: Now, out: &mut Outbound) {
+        let knows_active = self.topology.as_ref().and_then(|it| it.elsewhere());
+        if knows_active.is_some() && !self.parting.has_begun() {
+            self.tell_topology(now, out);
+            // The client closes the connection. A disconnect could overtake the reply inside the client.
+            return self.answer_failover_check(false, out);
+        }
+        // A client that is reconnecting leaves this address only for a redirect.
+        self.answer_failover_check(false, out);
+        self.disconnect(out);
     }
 
     /// Members of the cluster introduce themselves.
@@ -205,7 +224,10 @@ impl Connection {
             );
             return self.no_session(code::INCOMPATIBLE_CLIENT_SERVER_VERSIONS, what, out);
         }
-        self.version = Version::spoken_with(create.version);
+        // A client that recreates a session after a reconnect names the broker's version here, not its own.
+        if !std::mem::replace(&mut self.has_version, true) {
+            self.version = Version::spoken_with(create.version);
+        }
         let is_free = u32::try_from(create.channel)
             .is_ok_and(|channel| !self.sessions.contains_key(&channel));
         if !is_free || Channel::new(create.channel, -1).is_none() {

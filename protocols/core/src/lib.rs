@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Artemis's Core protocol, and HornetQ's, which is its past, for clients of version 121 to 136: from HornetQ 2.4 over
-//! Artemis 1.5 to 2.44.
+//! Artemis 1.5 to 2.57.
 //!
 //! ```text
 //!            ┌─ codec ──────────────────────────────────────────────────────────────────────┐
@@ -43,6 +43,7 @@ mod ping;
 mod producer;
 mod reattach;
 mod refusal;
+pub mod relay;
 mod requests;
 mod resource;
 mod session;

@@ -46,7 +46,9 @@ impl Connection {
         out: &mut Outbound,
     ) -> Result<bool, Malformed> {
         let is_new = self.sessions.is_empty() && matches!(self.search, Search::None);
-        if !is_new || next_kind(input) != Some(Kind::ReattachSession) {
+        // A passive broker has no sessions, and its host does not search.
+        if !is_new || self.is_served_elsewhere() || next_kind(input) != Some(Kind::ReattachSession)
+        {
             return Ok(false);
         }
         let whole = Frame::length(input, limit)?.and_then(|length| input.get(..length));

@@ -153,7 +153,7 @@ fn identifiers(text: &str) -> impl Iterator<Item = (usize, &str)> {
 }
 
 /// The last version whose clients look for HornetQ's classes.
-const LAST_OF_HORNETQ_CLASSES: i32 = 125;
+pub(crate) const LAST_OF_HORNETQ_CLASSES: i32 = 125;
 const CLASSES: &str = "org.apache.activemq.artemis";
 const HORNETQ_CLASSES: &str = "org.hornetq";
 

@@ -5,6 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hind_core::codec::packet::connection::{DisconnectV3, code, reason};
+use hind_core::codec::packet::session::ReattachSession;
 use hind_core::codec::packet::topology::{CheckForFailover, ClusterTopology, SubscribeTopology};
 use hind_core::codec::{Form, Packet, TransportConfiguration, Version};
 use hind_engine::event::Event;
@@ -14,7 +15,7 @@ use hind_engine::topology::Topology;
 use crate::talk::{Mode, Talk, create_session};
 
 /// `a` serves and `b` takes over, or the other way round.
-fn served_by(active: &str, backup: &str, epoch: u64, is_here: bool) -> Event {
+pub fn served_by(active: &str, backup: &str, epoch: u64, is_here: bool) -> Event {
     Event::Topology(Arc::new(Topology {
         node_id: "node".into(),
         event: Topology::event(epoch, is_here, 1),
@@ -32,6 +33,11 @@ fn subscribes(talk: &mut Talk) {
         client_version,
     };
     talk.says(0, Packet::SubscribeTopology(subscribe));
+}
+
+fn reconnects() -> Packet {
+    let node_id = Some("node".to_owned());
+    Packet::CheckForFailover(CheckForFailover { node_id })
 }
 
 fn hosts(topology: &ClusterTopology) -> (String, String, bool) {
@@ -61,6 +67,22 @@ fn a_client_hears_of_both_brokers_in_the_form_of_its_version() {
         assert_eq!(hosts(topology), ("a:61616".into(), "b:61616".into(), true));
         assert_eq!(talk.close, None);
     }
+}
+
+#[test]
+fn an_old_client_keeps_its_version_when_it_recreates_a_session_with_that_of_the_broker() {
+    let mut talk = Talk::new();
+    talk.version = Version::spoken_with(129);
+    talk.tell(served_by("a", "b", 1, true));
+    talk.sends(b"ARTEMIS");
+    subscribes(&mut talk);
+    let mut recreate = create_session(Mode::Auto);
+    recreate.version = Version::NEWEST.number();
+    talk.says(1, Packet::CreateSession(Box::new(recreate)));
+    talk.let_in();
+    talk.said();
+    talk.tell(served_by("a", "c", 2, true));
+    assert_eq!(talk.said()[0].1.kind().name(), "CLUSTER_TOPOLOGY_V3");
 }
 
 #[test]
@@ -108,9 +130,13 @@ fn a_standby_sends_clients_to_the_active_one_whatever_they_ask_first() {
     assert!(matches!(&said[0].1, Packet::ClusterTopology(it) if hosts(it).0 == "b:61616"));
     is_sent_to_b(&talk, &said[1].1);
 
-    let node_id = Some("node".to_owned());
+    let reattach = ReattachSession {
+        name: "session".to_owned(),
+        last_confirmed_command_id: -1,
+    };
     for first in [
-        Packet::CheckForFailover(CheckForFailover { node_id }),
+        reconnects(),
+        Packet::ReattachSession(reattach),
         Packet::CreateSession(Box::new(create_session(Mode::Auto))),
     ] {
         let mut talk = Talk::new();
@@ -125,6 +151,39 @@ fn a_standby_sends_clients_to_the_active_one_whatever_they_ask_first() {
     }
 }
 
+/// The CONNECT of client 2.57: no node id, then a map with its version, the mechanism and the credentials.
+const CONNECT: &[u8] = b"ARTEMIS\0\0\0\x33\xfc\0\0\0\0\0\0\0\x01\0\
+    \0\0\0\x29\0\x03\0\x01\x02\0\0\0\x88\0\x02\x01\0\0\0\x05\0P\0L\0A\0I\0N\
+    \0\x03\x05\0\0\0\x04\0a\0a";
+
+#[test]
+fn a_connect_is_accepted_by_the_active_broker_and_declined_by_the_passive_one() {
+    for is_active in [true, false] {
+        let mut talk = Talk::new();
+        talk.tell(served_by("a", "b", 1, is_active));
+        talk.sends(CONNECT);
+        let said = talk.said();
+        let Some((1, Packet::CheckForFailoverReply(reply))) = said.last() else {
+            panic!("expected the reply: {said:?}");
+        };
+        assert_eq!((reply.ok_to_failover, &talk.close), (is_active, &None));
+    }
+}
+
+#[test]
+fn a_connect_at_a_broker_that_stops_is_declined_and_then_redirected() {
+    let mut talk = Talk::new();
+    talk.tell(served_by("b", "a", 2, false));
+    talk.tell(Event::Stopping);
+    talk.sends(CONNECT);
+    let said = talk.said();
+    let [(1, Packet::CheckForFailoverReply(reply)), (0, farewell)] = &said[..] else {
+        panic!("expected the reply and a disconnect: {said:?}");
+    };
+    assert!(!reply.ok_to_failover);
+    is_sent_to_b(&talk, farewell);
+}
+
 #[test]
 fn while_nobody_knows_who_serves_clients_are_sent_to_look_at_the_other_one() {
     let mut talk = Talk::new();
@@ -137,10 +196,7 @@ fn while_nobody_knows_who_serves_clients_are_sent_to_look_at_the_other_one() {
     };
     talk.tell(Event::Topology(Arc::new(nobody)));
     talk.sends(b"ARTEMIS");
-    talk.says(
-        1,
-        Packet::CheckForFailover(CheckForFailover { node_id: None }),
-    );
+    talk.says(1, reconnects());
     let said = talk.said();
     is_sent_to_b(&talk, &said[0].1);
 }
@@ -164,10 +220,7 @@ fn who_has_just_called_is_told_to_go_at_its_next_call_or_a_moment_later() {
         let mut talk = Talk::new();
         talk.tell(served_by("a", "b", 1, true));
         talk.sends(b"ARTEMIS");
-        talk.says(
-            1,
-            Packet::CheckForFailover(CheckForFailover { node_id: None }),
-        );
+        talk.says(1, reconnects());
         assert_eq!(talk.said().len(), 1);
         talk.tell(served_by("b", "a", 2, false));
         talk.tell(Event::Stopping);

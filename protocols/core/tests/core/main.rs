@@ -16,6 +16,7 @@ mod producing;
 mod reattaching;
 mod recorded;
 mod recordings;
+mod relaying;
 mod requests;
 mod storm;
 mod talk;

@@ -14,6 +14,9 @@ body! {
     }
 
     /// Asks whether a node is, or has the messages of, the one a client was connected to.
+    ///
+    /// Clients from 2.57 on call it CONNECT and append their version and credentials. As in Artemis 2.44 these are not
+    /// read: each session logs in.
     CheckForFailover {
         /// That one.
         node_id: Option<String>,

@@ -1,0 +1,240 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The Core side of a passive broker's relay to the active broker.
+//!
+//! A passive Artemis does not listen, so its clients try the next address of their URL only when a connection is refused. A
+//! passive Hind has to listen for its peer. A client that it accepts and redirects follows only if it has
+//! `reconnectAttempts`, which the wire does not show. So a new client's connection is relayed to the active broker.
+
+use std::sync::Arc;
+
+use bytes::BytesMut;
+use hind_engine::topology::{self, Member, Topology, host_and_port};
+
+use crate::cluster;
+use crate::codec::hornetq::LAST_OF_HORNETQ_CLASSES;
+use crate::codec::packet::topology::SubscribeTopology;
+use crate::codec::{Dialect, Form, Frame, Kind, Malformed, Packet, Parameter, Version, channel};
+use crate::connection::GUEST_FRAME_MAX;
+use crate::reattach::next_kind;
+
+/// Bytes within which a client must have sent its [`FirstRequest`].
+const OPENING_MAX: usize = 4096;
+
+/// What a client sends first, apart from pings.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum FirstRequest {
+    /// It subscribes to the topology and waits for it: a new connection of Artemis's client.
+    Topology,
+    /// It waits for a reply before it goes on: a client that reconnects, or one from 2.57 on that has credentials.
+    FailoverCheck,
+    /// A cluster member, a client that does not wait for the topology (Hind's own), or malformed input.
+    Other,
+}
+
+impl FirstRequest {
+    /// Classifies everything that a connection has sent so far; `None`: more is needed.
+    pub fn of(input: &[u8]) -> Option<Self> {
+        if input.len() < Dialect::Artemis.handshake().len() {
+            return None;
+        }
+        let mut opening = BytesMut::from(&input[..input.len().min(OPENING_MAX)]);
+        Dialect::take(&mut opening);
+        let undecided = (input.len() >= OPENING_MAX).then_some(Self::Other);
+        Self::read(&mut opening)
+            .unwrap_or(Some(Self::Other))
+            .or(undecided)
+    }
+
+    fn read(frames: &mut BytesMut) -> Result<Option<Self>, Malformed> {
+        let mut found = None;
+        loop {
+            match next_kind(frames) {
+                Some(Kind::CheckForFailover) => return Ok(Some(Self::FailoverCheck)),
+                Some(Kind::CreateSession | Kind::CreateSessionV2) => return Ok(Some(Self::Other)),
+                _ => {}
+            }
+            let Some(frame) = Frame::take(frames, OPENING_MAX)? else {
+                return Ok(found);
+            };
+            match Packet::decode(&frame, Version::default())? {
+                Packet::Ping(_) => {}
+                Packet::SubscribeTopology(it) if !it.cluster_connection => {
+                    found = Some(Self::Topology);
+                }
+                _ => return Ok(found.or(Some(Self::Other))),
+            }
+        }
+    }
+}
+
+/// A broker that has answered a [probe](ActiveBroker::probe) as the active one of its node.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ActiveBroker {
+    /// The node that it serves.
+    pub node_id: Arc<str>,
+    /// Where clients reach it (`host:port`).
+    pub address: Arc<str>,
+    /// Where clients reach its peer.
+    pub backup: Option<Arc<str>>,
+    /// The other parameters of its connector.
+    reach: Vec<(String, String)>,
+}
+
+impl ActiveBroker {
+    /// Asks a broker for its topology as a cluster member does. That is never relayed, so two passive brokers cannot
+    /// relay to each other.
+    pub fn probe(dialect: Dialect) -> BytesMut {
+        let mut bytes = BytesMut::from(&dialect.handshake()[..]);
+        let subscribe = Packet::SubscribeTopology(SubscribeTopology {
+            cluster_connection: true,
+            client_version: Form(Some(Version::NEWEST.number())),
+        });
+        subscribe.encode(channel::CONTROL, Version::NEWEST, &mut bytes);
+        bytes
+    }
+
+    /// Reads the first frame of the answer to a probe; `None`: the broker is not active.
+    pub fn from_answer(frame: &Frame) -> Option<Self> {
+        let Ok(Packet::ClusterTopology(news)) = Packet::decode(frame, Version::NEWEST) else {
+            return None;
+        };
+        let parameters = news.member.as_ref()?.primary.as_ref()?.parameters.iter();
+        let reach = parameters.filter_map(|it| match (&*it.key, &it.value) {
+            ("host" | "port", _) => None,
+            (_, Parameter::Text(value)) => Some((it.key.clone(), value.clone())),
+            _ => None,
+        });
+        let reach = reach.collect();
+        let node = cluster::heard(*news);
+        let is_from_active = node.event & Topology::event(0, true, 0) != 0;
+        Some(Self {
+            node_id: node.node_id,
+            address: node.active.filter(|_| is_from_active)?,
+            backup: node.backup,
+            reach,
+        })
+    }
+
+    /// The same pair as reached through acceptors whose ports are `offset` above those of the connectors.
+    pub fn with_port_offset(self, offset: i32) -> Option<Self> {
+        let shifted = |address: &str| {
+            let (host, port) = host_and_port(address)?;
+            let port = u16::try_from(i32::from(port) + offset).ok()?;
+            Some(Arc::from(topology::address(host, port)))
+        };
+        Some(Self {
+            address: shifted(&self.address)?,
+            backup: self.backup.as_deref().and_then(shifted),
+            ..self
+        })
+    }
+}
+
+/// Forwards the frames of a relayed connection until the client asks for a session. The host copies bytes from then on.
+///
+/// At that moment the client is told where to fail over when the relaying broker dies. A client takes a backup only from a
+/// topology member whose primary is the address that it has connected to. So it is sent such a member under an id of its
+/// own, which is then corrected (a client without `ha=true` never removes a member) and removed.
+#[derive(Debug)]
+pub struct RelayHandshake {
+    active: ActiveBroker,
+    event: i64,
+    has_dialect: bool,
+    /// Known once the client has subscribed to the topology.
+    version: Option<Version>,
+    /// Bytes for the active broker, drained by the host.
+    pub to_active: BytesMut,
+    /// Bytes for the client, drained by the host. They end at a frame boundary.
+    pub to_client: BytesMut,
+}
+
+impl RelayHandshake {
+    /// `event` dates the extra member; it must be at least three above that of any earlier relay.
+    pub fn new(active: ActiveBroker, event: i64) -> Self {
+        Self {
+            active,
+            event,
+            has_dialect: false,
+            version: None,
+            to_active: BytesMut::new(),
+            to_client: BytesMut::new(),
+        }
+    }
+
+    /// Forwards whole frames of the client. `true`: the handshake is over, and what is left in either input is to be
+    /// forwarded as it is.
+    ///
+    /// # Errors
+    /// A frame is malformed, or too long for a client that has not logged in.
+    pub fn receive_from_client(&mut self, input: &mut BytesMut) -> Result<bool, Malformed> {
+        if !self.has_dialect {
+            if input.len() < Dialect::Artemis.handshake().len() {
+                return Ok(false);
+            }
+            if let Some(dialect) = Dialect::take(input) {
+                self.to_active.extend_from_slice(dialect.handshake());
+            }
+            self.has_dialect = true;
+        }
+        loop {
+            if let Some(Kind::CreateSession | Kind::CreateSessionV2 | Kind::ReattachSession) =
+                next_kind(input)
+            {
+                self.announce_failover_target();
+                return Ok(true);
+            }
+            let Some(mut bytes) = whole_frame(input)? else {
+                return Ok(false);
+            };
+            self.to_active.extend_from_slice(&bytes);
+            if let Some(Kind::SubscribeTopologyV2) = next_kind(&bytes)
+                && let Some(frame) = Frame::take(&mut bytes, GUEST_FRAME_MAX)?
+                && let Packet::SubscribeTopology(it) = Packet::decode(&frame, Version::default())?
+            {
+                self.version = it.client_version.0.map(Version::spoken_with);
+            }
+        }
+    }
+
+    /// Forwards whole frames of the active broker.
+    ///
+    /// # Errors
+    /// A frame has an impossible length.
+    pub fn receive_from_active(&mut self, input: &mut BytesMut) -> Result<(), Malformed> {
+        while let Some(bytes) = whole_frame(input)? {
+            self.to_client.extend_from_slice(&bytes);
+        }
+        Ok(())
+    }
+
+    fn announce_failover_target(&mut self) {
+        let (Some(version), Some(own)) = (self.version, &self.active.backup) else {
+            return;
+        };
+        let node_id: Arc<str> = format!("{}@{own}", self.active.node_id).into();
+        let (own, peer) = (Some(own), Some(&self.active.address));
+        let steps = [(own, peer), (peer, own), (None, None)];
+        // HornetQ's client handles topology changes concurrently, so a later step could undo the first.
+        let count = match version.number() <= LAST_OF_HORNETQ_CLASSES {
+            true => 1,
+            false => steps.len(),
+        };
+        for (event, (active, backup)) in (self.event..).zip(steps).take(count) {
+            let member = Member {
+                node_id: Arc::clone(&node_id),
+                event,
+                active: active.cloned(),
+                backup: backup.cloned(),
+                ..Member::default()
+            };
+            let packet = cluster::member(&member, false, &self.active.reach, version);
+            packet.encode(channel::CONTROL, version, &mut self.to_client);
+        }
+    }
+}
+
+fn whole_frame(input: &mut BytesMut) -> Result<Option<BytesMut>, Malformed> {
+    let length = Frame::length(input, GUEST_FRAME_MAX)?;
+    let length = length.filter(|length| *length <= input.len());
+    Ok(length.map(|length| input.split_to(length)))
+}
