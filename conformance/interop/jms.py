@@ -5,10 +5,12 @@
 Needs `mvn` and `java`; Maven fetches the clients from its registry. The other halves of two stories are paho-mqtt's and proton's.
 """
 
+import io
 import shutil
 import subprocess
 import sys
 import tempfile
+from contextlib import ExitStack, redirect_stdout
 from pathlib import Path
 
 from amqp_proton.client import Capability
@@ -17,18 +19,19 @@ from broker import Broker, arguments, limit_time
 from cutter import Cutter
 from mqtt_client import Mqtt, user_properties
 from proton import Message
+from replicated_pair import ReplicatedPair
 
 PROJECT = Path(__file__).parent / "jms"
 # Label → profile of pom.xml, the folder of its factory, and the acceptor it dials.
 CLIENTS = {
     "artemis-jms-client-2.44.0": ("artemis", "artemis", "core"),
     "artemis-jms-client-2.6.4": ("old", "artemis", "core"),
-    "artemis-jakarta-client-2.44.0": ("jakarta", "artemis", "core"),
+    "artemis-jakarta-client-2.57.0": ("jakarta", "artemis", "core"),
     "hornetq-jms-client-2.4.7": ("hornetq", "hornetq", "hornetq"),
 }
 # Those whose sessions are to survive their connection.
 CUT = {"artemis-jms-client-2.44.0"}
-STORIES = {"xa", "cuts", "mqtt", "amqp"}
+STORIES = {"xa", "cuts", "mqtt", "amqp", "pair"}
 FULL = """<address-setting match="q.full-{policy}"><max-size-bytes>300000</max-size-bytes><address-full-policy>{word}</address-full-policy></address-setting>"""
 
 
@@ -58,9 +61,10 @@ class Project:
         listed = subprocess.run(self.command("names"), check=True, capture_output=True, text=True, timeout=60)
         return listed.stdout.split()
 
-    def run(self, broker, *names, seconds=900, port=None, url=None):
+    def run(self, broker, *names, seconds=900, port=None, url=None, properties=()):
         """Whether all of them passed; each prints its line. `url`: what follows `?` in the client's URL."""
         command = self.command(self.label, port or broker.port(self.acceptor), *names)
+        command[1:1] = [f"-D{it}" for it in properties]
         if url:
             command.insert(1, f"-Dhind.url={url}")
         return subprocess.run(command, check=False, timeout=seconds, stdin=subprocess.DEVNULL).returncode == 0
@@ -84,14 +88,17 @@ def resources(names):
 def main():
     parser = arguments(__doc__.splitlines()[0])
     parser.add_argument("--client", action="append", choices=CLIENTS, help="only this one; may be given again")
-    parser.add_argument("names", nargs="*", help="only these scenarios; also xa, cuts, mqtt and amqp")
+    parser.add_argument("names", nargs="*", help="only these scenarios; also xa, cuts, mqtt, amqp and pair")
     options = parser.parse_args()
     limit_time(options.seconds)
     failed = []
     with tempfile.TemporaryDirectory(prefix="hind-jms.") as scratch:
         for label in options.client or CLIENTS:
             project = Project(label, Path(scratch))
-            with Broker(options.hind, configure=resources(project.names())) as broker:
+            configure = resources(project.names())
+            if (not options.names or "pair" in options.names) and not with_pair(project, options.hind, configure):
+                failed.append(f"{label} and a pair")
+            with Broker(options.hind, configure=configure) as broker:
                 plain = [name for name in options.names if name not in STORIES]
                 passed = project.run(broker, *plain) if plain or not options.names else True
                 if not options.names or "xa" in options.names:
@@ -108,6 +115,17 @@ def main():
                     broker.print_log()
     print(f"FAILED with {', '.join(failed)}" if failed else "every scenario passed with every client")
     return 1 if failed else 0
+
+
+def with_pair(project, hind, configure):
+    """The client names both brokers of a pair; then it is relayed by the passive one, which is killed."""
+    with redirect_stdout(io.StringIO()) as broker_logs, ExitStack() as stack:
+        pair = ReplicatedPair(stack, hind, configure)
+        passive = [f"hind.passive.port={pair.backup.port(project.acceptor)}", f"hind.passive.pid={pair.backup.process.pid}"]
+        passed = project.run(pair.primary, "pair:connect", "pair:outlive-relay", properties=passive)
+    if not passed:
+        print(broker_logs.getvalue())
+    return passed
 
 
 def killed_between_phases(project, broker):

@@ -27,15 +27,20 @@ class Provider(NamedTuple):
     broker: str
     url: str
 
+    @property
+    def output(self):
+        return JMS_CLASSES / f"{self.project.name}-{self.profile}"
+
 
 CORE = Provider(JMS, "artemis", JMS / "src" / "ha-artemis", "tcp://{}:61616", "({})?ha=true&reconnectAttempts=-1")
+CORE_2_57 = CORE._replace(profile="jakarta")
 # Half a minute without a broker is not to cost another half, and one that is cut off is to be missed within seconds.
 AMQP = Provider(AMQP_JMS, "javax", AMQP_JMS / "src" / "ha", "amqp://{}:5672?amqp.idleTimeout=8000&transport.connectTimeout=3000",
                 "failover:({})?failover.maxReconnectDelay=1000")
 # By how many of the brokers their URL names, too; the one that they find tells them of the other.
-JMS_PROTOCOLS = {f"{name}{known}": (provider, brokers) for name, provider in [("core", CORE), ("amqp-jms", AMQP)]
+JMS_PROTOCOLS = {f"{name}{known}": (provider, brokers) for name, provider in [("core", CORE), ("core57", CORE_2_57), ("amqp-jms", AMQP)]
                  for known, brokers in [("", slice(None)), ("-a", slice(0, 1)), ("-b", slice(1, 2))]}
-USUAL = [*PYTHON_PROTOCOLS, "core", "amqp-jms"]
+USUAL = [*PYTHON_PROTOCOLS, "core", "core57", "amqp-jms"]
 FILL = "fill"
 FILL_SECONDS = 600
 DRAIN_SECONDS = 300
@@ -80,7 +85,7 @@ class Programs:
         provider, known = JMS_PROTOCOLS[protocol]
         url = provider.url.format(",".join(map(provider.broker.format, self.hosts[known])))
         flags = ["-Xmx96m", "-XX:TieredStopAtLevel=1", "-XX:+UseSerialGC", "-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"]
-        output = JMS_CLASSES / provider.project.name
+        output = provider.output
         return ["java", *flags, "-cp", f"{output / 'classes'}:{output / 'lib'}/*", "hind.interop.Load", url, self.records(protocol), self.rate, protocol]
 
     def wait_for_answers(self, count, seconds):
@@ -126,13 +131,16 @@ def build_jms(protocols):
     for provider in {JMS_PROTOCOLS[protocol][0] for protocol in protocols if protocol in JMS_PROTOCOLS}:
         folders = [JMS / "src" / "ha", provider.sources]
         newest = max(source.stat().st_mtime for sources in folders for source in sources.rglob("*.java"))
-        output = JMS_CLASSES / provider.project.name
+        output = provider.output
         done = output / "built"
         if done.exists() and done.stat().st_mtime >= newest:
             continue
         shutil.rmtree(output, ignore_errors=True)
         for sources in folders:
             shutil.copytree(sources / "java", output / "src", dirs_exist_ok=True)
+        if provider.profile == "jakarta":
+            for source in (output / "src").rglob("*.java"):
+                source.write_text(source.read_text(encoding="utf-8").replace("javax.jms", "jakarta.jms"), encoding="utf-8")
         subprocess.run(
             ["mvn", "-q", "-B", "-Dstyle.color=never", "-f", str(provider.project / "pom.xml"), "-P", provider.profile, f"-Dsources={output / 'src'}",
              f"-Doutput={output}", f"-DoutputDirectory={output / 'lib'}", "compile", "dependency:copy-dependencies"],

@@ -48,9 +48,9 @@
       <id>jakarta</id>
       <dependencies>
         <dependency>
-          <groupId>org.apache.activemq</groupId>
+          <groupId>org.apache.artemis</groupId>
           <artifactId>artemis-jakarta-client</artifactId>
-          <version>2.44.0</version>
+          <version>2.57.0</version>
         </dependency>
       </dependencies>
     </profile>

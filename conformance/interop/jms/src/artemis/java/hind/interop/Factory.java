@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package hind.interop;
 
+import java.util.List;
 import java.util.Map;
 import java.util.StringJoiner;
 import javax.jms.ConnectionFactory;
@@ -18,6 +19,15 @@ final class Factory {
 
     static ConnectionFactory of(int port, Map<String, Object> options) {
         return create(port, options);
+    }
+
+    /** A factory that names several brokers. */
+    static ConnectionFactory ofAny(List<Integer> ports, Map<String, Object> options) {
+        StringJoiner brokers = new StringJoiner(",", "(", ")?");
+        ports.forEach(port -> brokers.add("tcp://127.0.0.1:" + port));
+        StringJoiner query = new StringJoiner("&");
+        options.forEach((name, value) -> query.add(name + "=" + value));
+        return new ActiveMQConnectionFactory(brokers.toString() + query);
     }
 
     static XAConnectionFactory xa(int port) {

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 package hind.interop;
 
+import java.util.List;
 import java.util.Map;
 import javax.jms.ConnectionFactory;
 import javax.jms.XAConnectionFactory;
@@ -28,13 +29,28 @@ final class Factory {
         return (ConnectionFactory) factory;
     }
 
+    /** A factory that names several brokers. */
+    static ConnectionFactory ofAny(List<Integer> ports, Map<String, Object> options) {
+        TransportConfiguration[] connectors = ports.stream().map(Factory::connector).toArray(TransportConfiguration[]::new);
+        HornetQConnectionFactory factory = options.containsKey("ha")
+            ? HornetQJMSClient.createConnectionFactoryWithHA(JMSFactoryType.CF, connectors)
+            : HornetQJMSClient.createConnectionFactoryWithoutHA(JMSFactoryType.CF, connectors);
+        factory.setRetryInterval((Integer) options.get("retryInterval"));
+        factory.setReconnectAttempts((Integer) options.getOrDefault("reconnectAttempts", 0));
+        factory.setInitialConnectAttempts((Integer) options.getOrDefault("initialConnectAttempts", 1));
+        factory.setConfirmationWindowSize((Integer) options.getOrDefault("confirmationWindowSize", -1));
+        return (ConnectionFactory) factory;
+    }
+
     static XAConnectionFactory xa(int port) {
         return (XAConnectionFactory) create(port, JMSFactoryType.XA_CF);
     }
 
     private static HornetQConnectionFactory create(int port, JMSFactoryType type) {
-        Map<String, Object> parameters = Map.of("host", "127.0.0.1", "port", port);
-        TransportConfiguration connector = new TransportConfiguration(NettyConnectorFactory.class.getName(), parameters);
-        return HornetQJMSClient.createConnectionFactoryWithoutHA(type, connector);
+        return HornetQJMSClient.createConnectionFactoryWithoutHA(type, connector(port));
+    }
+
+    private static TransportConfiguration connector(int port) {
+        return new TransportConfiguration(NettyConnectorFactory.class.getName(), Map.of("host", "127.0.0.1", "port", port));
     }
 }

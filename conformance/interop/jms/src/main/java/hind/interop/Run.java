@@ -51,6 +51,8 @@ public final class Run {
         SCENARIOS.put("xa:prepare", Branches::prepare);
         SCENARIOS.put("xa:recover", Branches::recover);
         SCENARIOS.put("cuts:load", Cuts::underLoad);
+        SCENARIOS.put("pair:connect", Pairs::connect);
+        SCENARIOS.put("pair:outlive-relay", Pairs::outliveRelay);
         SCENARIOS.put("mqtt:answer", Mqtt::answer);
         SCENARIOS.put("amqp:answer", Amqp::answer);
     }

@@ -1,0 +1,65 @@
+// SPDX-License-Identifier: Apache-2.0
+package hind.interop;
+
+import java.util.List;
+import java.util.Map;
+import java.util.concurrent.CountDownLatch;
+import java.util.concurrent.TimeUnit;
+import javax.jms.Connection;
+import javax.jms.JMSException;
+import javax.jms.MessageConsumer;
+import javax.jms.Session;
+
+/** A replicated pair. The client's port is the active broker's; system properties name the passive one. */
+final class Pairs {
+    private static final int PASSIVE_PORT = Integer.getInteger("hind.passive.port", 0);
+    private static final List<Map<String, Object>> OPTIONS = List.of(
+        Map.of("retryInterval", 20),
+        Map.of("retryInterval", 20, "ha", true),
+        Map.of("retryInterval", 20, "ha", true, "reconnectAttempts", -1),
+        Map.of("retryInterval", 20, "reconnectAttempts", 3, "confirmationWindowSize", 1 << 20),
+        Map.of("retryInterval", 20, "initialConnectAttempts", 2, "failoverAttempts", 2, "useTopologyForLoadBalancing", false));
+
+    private Pairs() {
+    }
+
+    /** A new factory starts with a random one of its addresses. */
+    static void connect(Client client) throws JMSException {
+        for (Map<String, Object> options : OPTIONS) {
+            for (int round = 0; round < 4; round++) {
+                try (Connection connection = open(options, PASSIVE_PORT, client.port)) {
+                    roundTrip(client, Client.auto(connection));
+                }
+            }
+        }
+    }
+
+    /** A client that is relayed and may reconnect goes on at the active broker when the passive one is killed. */
+    static void outliveRelay(Client client) throws Exception {
+        Map<String, Object> options = Map.of("ha", true, "reconnectAttempts", -1, "initialConnectAttempts", -1, "retryInterval", 100);
+        try (Connection connection = open(options, PASSIVE_PORT)) {
+            Session session = Client.auto(connection);
+            roundTrip(client, session);
+            CountDownLatch failedOver = new CountDownLatch(1);
+            connection.setExceptionListener(failure -> failedOver.countDown());
+            ProcessHandle.of(Long.getLong("hind.passive.pid")).orElseThrow().destroyForcibly();
+            Expect.that(failedOver.await(Client.PATIENCE, TimeUnit.MILLISECONDS), "the client has not failed over");
+            roundTrip(client, session);
+        }
+    }
+
+    private static Connection open(Map<String, Object> options, Integer... ports) throws JMSException {
+        Connection connection = Factory.ofAny(List.of(ports), options).createConnection(Client.USER, Client.USER);
+        connection.start();
+        return connection;
+    }
+
+    private static void roundTrip(Client client, Session session) throws JMSException {
+        Client.sendNumbers(session, client.queue(session), 1);
+        try (MessageConsumer consumer = session.createConsumer(client.queue(session))) {
+            Expect.equal(List.of("0"), Client.take(consumer, 1), "messages");
+        }
+        // The acknowledgement is not confirmed by itself, and must not be under way when the relay ends.
+        session.recover();
+    }
+}
