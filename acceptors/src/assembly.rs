@@ -432,7 +432,7 @@ fn mqtt(settings: &Settings, acceptor: &Acceptor) -> Result<Machine, BadParamete
 fn stomp(settings: &Settings, acceptor: &Acceptor) -> Result<Machine, BadParameter> {
     let mut options = hind_stomp::Options::parse(parameters(acceptor))
         .map_err(|error| bad_parameter(acceptor, &error))?;
-    if acceptor.connection_ttl.is_none()
+    if parameters(acceptor).all(|(name, _)| name != "connectionTtl")
         && let Some(ttl) = settings.periods.connection_ttl_override
     {
         options.connection_ttl = Some(ttl);

@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use crate::check::{note, refusal, shown};
-use crate::error::{ConfigError, Effective, Findings, Level, Origin, Position};
+use crate::check::shown;
+use crate::error::{ConfigError, Effective, Findings, Origin, Position};
 use crate::nearest::nearest;
 use crate::secrets::Codec;
 use crate::uri::{self, Parameter, Uri};
 use crate::value::{self, Kind};
-use crate::vocabulary::{Side, Status, Vocabulary, Word};
+use crate::vocabulary::{Side, Vocabulary};
 use crate::xml::Element;
 
 /// A protocol that an acceptor may speak.
@@ -97,7 +97,7 @@ pub struct Acceptor {
     pub backlog: Option<u32>,
     /// A connection that is silent for so long is dead; `None`: as the protocol and the broker have it.
     pub connection_ttl: Option<Duration>,
-    /// Every parameter as written, in order, for the protocols' own `options`. Names and values have been checked.
+    /// The parameters that apply, in order, for the protocols' own `options`. Names and values have been checked.
     pub parameters: Vec<Parameter>,
     /// It is open while this lock coordinator holds its lock; where that stands.
     pub lock_coordinator: Option<(String, Position)>,
@@ -155,6 +155,12 @@ pub(crate) fn read(
         let Some(acceptor) = acceptor(element, vocabulary, codec, findings) else {
             continue;
         };
+        if acceptors.iter().any(|other| other.is_alike(&acceptor)) {
+            let problem = format!("acceptor {} is repeated", acceptor.name);
+            let fault = ConfigError::new(&acceptor.position, "acceptor", problem);
+            findings.tolerate(&fault, "the repetition is ignored");
+            continue;
+        }
         for other in &acceptors {
             clash(other, &acceptor, findings);
         }
@@ -169,28 +175,11 @@ fn acceptor(
     codec: &Codec,
     findings: &mut Findings,
 ) -> Option<Acceptor> {
-    let name = named(element, findings);
-    let uri = uri::parse(element, findings).filter(|uri| scheme(uri, findings))?;
-    parameters(&uri, Side::Acceptor, vocabulary, codec, findings);
-    let name = name?;
-    let protocols = protocols(
-        parameter(&uri, "protocols").or_else(|| parameter(&uri, "protocol")),
-        findings,
-    );
-    if protocols.contains(&Protocol::Amqp)
-        && let Err(bad) = hind_amqp::Options::parse(pairs(&uri))
-    {
-        no_value(&uri, &bad.key, &bad.value, bad.expected, findings);
-    }
-    if protocols.contains(&Protocol::Stomp)
-        && let Err(bad) = hind_stomp::Options::parse(pairs(&uri))
-    {
-        no_value(&uri, &bad.key, &bad.value, bad.expected, findings);
-    }
-    if protocols.contains(&Protocol::Mqtt)
-        && let Err(bad) = hind_mqtt::Options::parse(pairs(&uri))
-    {
-        no_value(&uri, &bad.key, &bad.value, bad.expected, findings);
+    let mut uri = uri::read(element, Side::Acceptor, vocabulary, codec, findings)?;
+    let name = named(element, uri.value("name"), findings)?;
+    let protocols = protocols(&uri, findings);
+    if protocols.contains(&Protocol::Amqp) {
+        keep_supported_mechanisms(&mut uri, findings);
     }
     effective(
         "acceptors",
@@ -200,7 +189,7 @@ fn acceptor(
         vocabulary,
         findings,
     );
-    let text = |name: &str| parameter(&uri, name).map(|parameter| parameter.value.as_str());
+    let text = |name: &str| uri.value(name);
     let number = |name: &str| text(name).and_then(value::integer);
     let yes = |name: &str, default: bool| {
         text(name)
@@ -212,16 +201,15 @@ fn acceptor(
             u32::try_from(size).ok().filter(|size| *size > 0)
         })
     };
-    let tls = tls(&uri, hind_tls::Options::acceptor(), codec, findings);
+    let tls = tls(&uri, hind_tls::Options::acceptor(), findings);
+    let (hosts, port) = uri
+        .address
+        .clone()
+        .map_err(|error| findings.error(error))
+        .ok()?;
     Some(Acceptor {
-        hosts: text("host")
-            .map(list)
-            .filter(|hosts| !hosts.is_empty())
-            .unwrap_or_else(|| uri.hosts.clone()),
-        port: number("port")
-            .and_then(|port| u16::try_from(port).ok())
-            .or(uri.port)
-            .unwrap_or(61616),
+        hosts,
+        port,
         protocols,
         anycast_prefixes: text("anycastPrefix").map(list).unwrap_or_default(),
         multicast_prefixes: text("multicastPrefix").map(list).unwrap_or_default(),
@@ -248,33 +236,38 @@ fn acceptor(
     })
 }
 
-/// The last parameter of that name, which is the one that rules.
-pub(crate) fn parameter<'a>(uri: &'a Uri, name: &str) -> Option<&'a Parameter> {
-    uri.parameters
-        .iter()
-        .rfind(|parameter| parameter.name == name)
+/// Drops the SASL mechanisms that Hind lacks. If that leaves none, no AMQP client could log in, which is an error.
+fn keep_supported_mechanisms(uri: &mut Uri, findings: &mut Findings) {
+    const NAME: &str = "saslMechanisms";
+    let Some(parameter) = uri.parameters.iter_mut().find(|it| it.name == NAME) else {
+        return;
+    };
+    let parse = |value: &str| hind_amqp::Options::parse([(NAME, value)]);
+    let Err(bad) = parse(&parameter.value) else {
+        return;
+    };
+    let problem = format!("{} is no value of {NAME}", shown(&parameter.value));
+    let fault = ConfigError::new(&parameter.position, NAME, problem).expected(bad.expected);
+    let mut supported = list(&parameter.value);
+    supported.retain(|mechanism| parse(mechanism).is_ok());
+    parameter.value = supported.join(",");
+    match supported.is_empty() {
+        true => findings.error(fault),
+        false => findings.tolerate(&fault, &format!("the acceptor offers {}", parameter.value)),
+    }
 }
 
-/// The parameters for a protocol that reads its own: what each must be was checked, what they must be together only it
-/// knows.
-fn pairs(uri: &Uri) -> impl Iterator<Item = (&str, &str)> {
-    let parameters = uri.parameters.iter();
-    parameters.map(|parameter| (parameter.name.as_str(), parameter.value.as_str()))
-}
-
-/// How TLS is spoken where `sslEnabled` asks for it, on top of what the side has by itself.
+/// The TLS options if `sslEnabled` asks for TLS, on top of the defaults in `side`.
 pub(crate) fn tls(
     uri: &Uri,
     side: hind_tls::Options,
-    codec: &Codec,
     findings: &mut Findings,
 ) -> Option<hind_tls::Options> {
-    let enabled = parameter(uri, "sslEnabled")?;
-    if value::boolean(&enabled.value, true) != Some(true) {
+    if uri.value("sslEnabled") != Some("true") {
         return None;
     }
     let in_the_clear = |it: &Parameter| match it.name.ends_with("Password") {
-        true => codec.plain(&it.value).unwrap_or_default(),
+        true => uri.codec.plain(&it.value).unwrap_or_default(),
         false => it.value.clone(),
     };
     let pairs: Vec<(&str, String)> = uri
@@ -291,9 +284,11 @@ pub(crate) fn tls(
     }
 }
 
-/// A protocol does not understand a value.
+/// Reports a value that TLS cannot use.
 fn no_value(uri: &Uri, key: &str, value: &str, expected: &str, findings: &mut Findings) {
-    let position = parameter(uri, key).map_or(&uri.position, |parameter| &parameter.position);
+    let position = uri
+        .parameter(key)
+        .map_or(&uri.position, |parameter| &parameter.position);
     if findings
         .errors
         .iter()
@@ -321,50 +316,44 @@ fn list(text: &str) -> Vec<String> {
         .collect()
 }
 
-/// The name of an acceptor or connector; an error if it has none.
-pub(crate) fn named(element: &Element, findings: &mut Findings) -> Option<String> {
-    let name = element.attribute("name").map(|name| name.value.clone());
+/// The name of an acceptor or connector: its attribute, or else the `name` in its URI. Artemis skips one that has none.
+pub(crate) fn named(
+    element: &Element,
+    in_uri: Option<&str>,
+    findings: &mut Findings,
+) -> Option<String> {
+    let attribute = element.attribute("name").map(|name| name.value.as_str());
+    let name = attribute.or(in_uri).map(str::to_owned);
     if name.is_none() {
         let problem = format!("<{}> has no attribute name", element.name);
-        findings.error(ConfigError::new(&element.position, "name", problem));
+        let fault = ConfigError::new(&element.position, "name", problem);
+        findings.tolerate(&fault, "it is ignored");
     }
     name
 }
 
-/// Whether this is a transport between processes. Inside one JVM (`vm://`) nobody can come; anything else is an error.
-pub(crate) fn scheme(uri: &Uri, findings: &mut Findings) -> bool {
-    if uri.scheme == "vm" {
-        let text = "vm:// has no meaning without a JVM".to_owned();
-        findings.note(Level::Info, &uri.position, &uri.scheme, text);
-    } else if uri.scheme != "tcp" {
-        let problem = format!("{}:// is no transport of this broker", uri.scheme);
-        findings.error(ConfigError::new(&uri.position, &uri.scheme, problem).expected("tcp://"));
-    }
-    uri.scheme == "tcp"
-}
-
-fn protocols(parameter: Option<&Parameter>, findings: &mut Findings) -> Vec<Protocol> {
-    let Some(parameter) = parameter else {
-        return Protocol::ALL.to_vec();
-    };
+/// The protocols of `protocols` and of the deprecated `protocol` together; all of them if the two name none.
+fn protocols(uri: &Uri, findings: &mut Findings) -> Vec<Protocol> {
     let mut protocols = Vec::new();
-    for word in list(&parameter.value) {
-        match Protocol::from_word(&word) {
-            Some(protocol) if protocols.contains(&protocol) => {}
-            Some(protocol) => protocols.push(protocol),
-            None => {
-                let near = nearest(
-                    &word.to_ascii_uppercase(),
-                    Protocol::ALL.map(Protocol::word),
-                )
-                .map(str::to_owned);
-                let error = ConfigError::new(
-                    &parameter.position,
-                    &parameter.name,
-                    format!("{} is no protocol", shown(&word)),
-                );
-                let known = Protocol::ALL.map(Protocol::word).join(", ");
-                findings.error(error.expected(format!("one of {known}")).nearest(near));
+    let parameters = ["protocols", "protocol"].map(|name| uri.parameter(name));
+    for parameter in parameters.into_iter().flatten() {
+        for word in list(&parameter.value) {
+            let fault = |problem| ConfigError::new(&parameter.position, &parameter.name, problem);
+            let Some(protocol) = Protocol::from_word(&word) else {
+                let known = Protocol::ALL.map(Protocol::word);
+                let near = nearest(&word.to_ascii_uppercase(), known).map(str::to_owned);
+                let fault = fault(format!("unknown protocol {}", shown(&word))).nearest(near);
+                let consequence =
+                    "it is ignored, and an acceptor without a known protocol serves all";
+                findings.tolerate(&fault, consequence);
+                continue;
+            };
+            if protocol.word() != word {
+                let fault = fault(format!("protocol {word} is not in upper case"));
+                findings.tolerate(&fault, "it applies, but Artemis ignores it");
+            }
+            if !protocols.contains(&protocol) {
+                protocols.push(protocol);
             }
         }
     }
@@ -372,82 +361,6 @@ fn protocols(parameter: Option<&Parameter>, findings: &mut Findings) -> Vec<Prot
         Protocol::ALL.to_vec()
     } else {
         protocols
-    }
-}
-
-/// Checks names and values of what follows the question mark.
-pub(crate) fn parameters(
-    uri: &Uri,
-    side: Side,
-    vocabulary: &Vocabulary,
-    codec: &Codec,
-    findings: &mut Findings,
-) {
-    for (at, parameter) in uri.parameters.iter().enumerate() {
-        let Some(word) = vocabulary
-            .parameters(side)
-            .find(|word| word.name == parameter.name)
-        else {
-            let near = nearest(
-                &parameter.name,
-                vocabulary.parameters(side).map(|word| word.name),
-            )
-            .map(str::to_owned);
-            let problem = format!("unknown parameter {}", parameter.name);
-            findings.error(
-                ConfigError::new(&parameter.position, &parameter.name, problem).nearest(near),
-            );
-            continue;
-        };
-        if uri.parameters[..at]
-            .iter()
-            .any(|other| other.name == parameter.name)
-        {
-            let problem = format!("a second parameter {}", parameter.name);
-            findings.error(
-                ConfigError::new(&parameter.position, &parameter.name, problem)
-                    .expected("at most one"),
-            );
-        }
-        if let Some(expected) = word.value.refuse(&parameter.value) {
-            let problem = format!(
-                "{} is no value of {}",
-                shown(&parameter.value),
-                parameter.name
-            );
-            let near =
-                nearest(&parameter.value, word.value.words().iter().copied()).map(str::to_owned);
-            let error = ConfigError::new(&parameter.position, &parameter.name, problem);
-            findings.error(error.expected(expected).nearest(near));
-        }
-        if word.value.kind == Kind::Secret {
-            codec.check(
-                &parameter.value,
-                &parameter.position,
-                &parameter.name,
-                findings,
-            );
-        }
-        fate(word, parameter, side, findings);
-    }
-}
-
-fn fate(word: &Word, parameter: &Parameter, side: Side, findings: &mut Findings) {
-    if word.harmless(&parameter.value) {
-        return;
-    }
-    if word.status == Status::Refused {
-        findings.error(refusal(
-            &parameter.position,
-            &parameter.name,
-            &parameter.name,
-            word.reason,
-        ));
-    } else if let Some((level, text)) =
-        note(word, &parameter.name).filter(|_| side == Side::Acceptor)
-    {
-        // Connectors as a whole are noted by the check.
-        findings.note(level, &parameter.position, &parameter.name, text);
     }
 }
 
@@ -461,7 +374,10 @@ pub(crate) fn effective(
     findings: &mut Findings,
 ) {
     let origin = |position: &Position| Origin::Written(position.clone());
-    let address = format!("{}:{}", uri.hosts.join(","), uri.port.unwrap_or(61616));
+    let Ok((hosts, port)) = &uri.address else {
+        return;
+    };
+    let address = format!("{}:{port}", hosts.join(","));
     let entry = Effective {
         name: format!("{all}[{name}]"),
         value: address,
@@ -506,7 +422,8 @@ fn clash(first: &Acceptor, second: &Acceptor, findings: &mut Findings) {
     let shared = any(&first.hosts)
         || any(&second.hosts)
         || first.hosts.iter().any(|host| second.hosts.contains(host));
-    if shared && first.port == second.port && first.port != 0 {
+    let both_start = first.auto_start && second.auto_start;
+    if shared && both_start && first.port == second.port && first.port != 0 {
         let problem = format!(
             "acceptor {} wants port {} that acceptor {} has",
             second.name, second.port, first.name

@@ -8,6 +8,7 @@
 //! that work with one version of the Java broker have names of others.
 
 mod addresses;
+mod cluster_uris;
 mod logins;
 mod names;
 mod permissions;
@@ -31,6 +32,19 @@ const REDACTED: &str = "**redacted**";
 
 /// What system properties for the broker begin with, unless broker.xml says otherwise.
 const PREFIX: &str = "brokerconfig.";
+
+/// How the keys begin, in lower case, that must not be ignored: security or stored messages depend on them. Any other
+/// property that cannot be applied is skipped with a warning, as Artemis skips it.
+const CRITICAL: [&str; 8] = [
+    "security",
+    "jaasconfigs",
+    "managementmessagerbac",
+    "rejectemptyvalidateduser",
+    "persistenceenabled",
+    "storeconfiguration",
+    "hapolicyconfiguration",
+    "clusterconfigurations",
+];
 
 /// One property, its variables replaced.
 struct Line {
@@ -72,7 +86,8 @@ fn lines(
     written.map(line).collect()
 }
 
-/// Puts all that the properties say into `core`, the later over the earlier.
+/// Puts all that the properties say into `core`, the later over the earlier. The parameters of a
+/// `<cluster-connection-uri>` are properties too, and come first.
 pub(crate) fn apply(
     core: &mut Element,
     all: &[BrokerProperties],
@@ -85,6 +100,7 @@ pub(crate) fn apply(
         vocabulary,
         names: &names,
     };
+    cluster_uris::expand(&places, core, findings);
     for properties in all {
         let written = core.child("system-property-prefix");
         let prefix = written.map_or(PREFIX.to_owned(), |written| written.text.clone());
@@ -99,6 +115,7 @@ pub(crate) fn apply(
                 let setting = Setting {
                     rest: &parts,
                     removes: line.removes,
+                    is_critical: is_critical(&line.key),
                     value: &line.value,
                     position: &line.position,
                 };
@@ -111,6 +128,12 @@ pub(crate) fn apply(
     }
 }
 
+/// Whether the key is one of [`CRITICAL`].
+fn is_critical(key: &str) -> bool {
+    let key = key.to_ascii_lowercase();
+    CRITICAL.iter().any(|start| key.starts_with(start))
+}
+
 fn report(key: &str, misfit: Misfit, position: &Position, findings: &mut Findings) {
     match misfit {
         Misfit::Unknown { name, nearest } => {
@@ -119,6 +142,13 @@ fn report(key: &str, misfit: Misfit, position: &Position, findings: &mut Finding
             findings.note(Level::Warn, position, &name, text);
         }
         Misfit::Wrong(Fault { problem, expected }) => {
+            let error = ConfigError::new(position, key, format!("{key}: {problem}"));
+            match is_critical(key) {
+                true => findings.error(error.expected(expected)),
+                false => findings.tolerate(&error.expected(expected), "it is ignored"),
+            }
+        }
+        Misfit::Refused(Fault { problem, expected }) => {
             let error = ConfigError::new(position, key, format!("{key}: {problem}"));
             findings.error(error.expected(expected));
         }

@@ -273,5 +273,5 @@ pub(crate) fn note(word: &Word, shown_name: &str) -> Option<(Level, String)> {
 pub(crate) fn shown(text: &str) -> String {
     let short: String = text.chars().take(60).collect();
     let dots = if short.len() < text.len() { "…" } else { "" };
-    format!("\"{}{dots}\"", short.replace(['\n', '\r', '\t'], " "))
+    format!("\"{}{dots}\"", short.replace(char::is_control, " "))
 }

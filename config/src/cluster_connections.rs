@@ -69,8 +69,8 @@ fn user(core: &Element, codec: &Codec, findings: &mut Findings) -> Option<Cluste
         return Some(ClusterUser { name, password });
     }
     if let Some(connections) = core.child("cluster-connections") {
-        let text = "AMQ222007: <cluster-user> and <cluster-password> are the ones that everybody knows; no broker is \
-            let in by them";
+        let text = "AMQ222007: <cluster-user> and <cluster-password> have Artemis's well-known defaults, so no \
+            broker can join with them; set both to values of your own";
         findings.note(
             Level::Warn,
             &connections.position,

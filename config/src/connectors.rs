@@ -4,7 +4,7 @@
 use hind_engine::topology;
 use hind_ha::connector::Connector;
 
-use crate::acceptors::{effective, named, parameter, parameters, scheme, tls};
+use crate::acceptors::{effective, named, tls};
 use crate::check::shown;
 use crate::error::{ConfigError, Effective, Findings, Origin, Position};
 use crate::nearest::nearest;
@@ -28,13 +28,15 @@ pub struct Link {
 #[derive(Debug)]
 pub(crate) struct Connectors {
     all: Vec<Connector>,
-    /// Names of those that cannot be used; what is wrong with them has been said.
-    unusable: Vec<String>,
+    /// Those that cannot be used, which has been reported; with the fault if that was only a warning.
+    unusable: Vec<(String, Option<ConfigError>)>,
+    /// A replicated broker must not start without a connector that it refers to: it would run without its peer.
+    is_replicated: bool,
     links: Vec<Link>,
 }
 
 impl Connectors {
-    /// Reads all of them; a name that is given twice is an error.
+    /// Reads all of them; of two with the same name the first applies.
     pub fn read(
         core: &Element,
         vocabulary: &Vocabulary,
@@ -44,34 +46,38 @@ impl Connectors {
         let mut connectors = Self {
             all: Vec::new(),
             unusable: Vec::new(),
+            is_replicated: core
+                .all("ha-policy")
+                .any(|it| it.child("replication").is_some()),
             links: Vec::new(),
         };
         for element in core.all("connectors").flat_map(|all| all.all("connector")) {
-            let name = named(element, findings);
-            let uri = uri::parse(element, findings)
-                .filter(|uri| scheme(uri, findings))
-                .inspect(|uri| parameters(uri, Side::Connector, vocabulary, codec, findings));
-            let Some(name) = name else { continue };
+            let uri = uri::read(element, Side::Connector, vocabulary, codec, findings);
+            let in_uri = uri.as_ref().and_then(|uri| uri.value("name"));
+            let Some(name) = named(element, in_uri, findings) else {
+                continue;
+            };
             if connectors.knows(&name) {
                 let problem = format!("a second connector {name}");
                 let fault = ConfigError::new(&element.position, "connector", problem);
                 findings.tolerate(&fault, "the first one applies");
                 continue;
             }
-            if let Some(uri) = &uri {
-                effective(
-                    "connectors",
-                    &name,
-                    uri,
-                    Side::Connector,
-                    vocabulary,
-                    findings,
-                );
-            }
-            let side = hind_tls::Options::connector();
-            let tls = uri.as_ref().and_then(|uri| tls(uri, side, codec, findings));
-            match uri.and_then(|uri| connector(&name, uri, findings)) {
-                Some(connector) => {
+            let Some(uri) = uri else {
+                connectors.unusable.push((name, None));
+                continue;
+            };
+            effective(
+                "connectors",
+                &name,
+                &uri,
+                Side::Connector,
+                vocabulary,
+                findings,
+            );
+            let tls = tls(&uri, hind_tls::Options::connector(), findings);
+            match connector(&name, uri) {
+                Ok(connector) => {
                     let address = topology::address(&connector.host, connector.port);
                     connectors.links.push(Link {
                         address,
@@ -80,7 +86,10 @@ impl Connectors {
                     });
                     connectors.all.push(connector);
                 }
-                None => connectors.unusable.push(name),
+                Err(fault) => {
+                    findings.tolerate(&fault, &format!("connector {name} is not used"));
+                    connectors.unusable.push((name, Some(*fault)));
+                }
             }
         }
         connectors
@@ -97,7 +106,7 @@ impl Connectors {
 
     fn names(&self) -> impl Iterator<Item = &str> {
         let usable = self.all.iter().map(|connector| connector.name.as_str());
-        usable.chain(self.unusable.iter().map(String::as_str))
+        usable.chain(self.unusable.iter().map(|(name, _)| name.as_str()))
     }
 
     /// The one that the text of `reference` names; if there is none, that is an error. `prefix` is where the reference
@@ -115,6 +124,10 @@ impl Connectors {
             origin: Origin::Written(reference.text_position.clone()),
         });
         let found = self.all.iter().find(|connector| connector.name == name);
+        let unusable = self.unusable.iter().find(|(unusable, _)| unusable == name);
+        if let Some((_, Some(fault))) = unusable.filter(|_| self.is_replicated) {
+            findings.error(fault.clone());
+        }
         let lost = findings.concern(&["connectors", "connector", "name"]);
         if found.is_none() && !self.knows(name) && !lost {
             let what = &reference.name;
@@ -134,31 +147,24 @@ impl Connectors {
     }
 }
 
-fn connector(name: &str, uri: Uri, findings: &mut Findings) -> Option<Connector> {
-    let text = |name: &str| parameter(&uri, name).map(|parameter| parameter.value.as_str());
-    let written = text("port").and_then(|port| port.parse().ok());
-    let port = written.or(uri.port).unwrap_or(61616);
-    let host = text("host").map(str::to_owned);
-    let [own] = uri.hosts.as_slice() else {
+fn connector(name: &str, uri: Uri) -> Result<Connector, Box<ConfigError>> {
+    let (hosts, port) = uri.address?;
+    let fault = |problem: String, expected| {
+        Box::new(ConfigError::new(&uri.position, "connector", problem).expected(expected))
+    };
+    let [host] = hosts.as_slice() else {
         let problem = format!("connector {name} names several hosts");
-        let error = ConfigError::new(&uri.position, "connector", problem);
-        findings.error(error.expected("one <connector> for each"));
-        return None;
+        return Err(fault(problem, "one <connector> for each"));
     };
     if port == 0 {
-        let problem = format!("nobody is reached by port 0 of connector {name}");
-        let error = ConfigError::new(&uri.position, "connector", problem);
-        findings.error(error.expected("a port from 1 to 65535"));
-        return None;
+        let problem = format!("connector {name} names port 0");
+        return Err(fault(problem, "a port from 1 to 65535"));
     }
-    Some(Connector {
+    let parameters = uri.parameters.into_iter();
+    Ok(Connector {
         name: name.to_owned(),
-        host: host.unwrap_or_else(|| own.clone()),
+        host: host.clone(),
         port,
-        parameters: uri
-            .parameters
-            .into_iter()
-            .map(|parameter| (parameter.name, parameter.value))
-            .collect(),
+        parameters: parameters.map(|it| (it.name, it.value)).collect(),
     })
 }

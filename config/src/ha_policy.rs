@@ -23,6 +23,10 @@ const RENAMED: [(&str, &str); 3] = [
     ("check-for-live-server", "check-for-active-server"),
 ];
 
+/// What to add to a pair that has the default cluster credentials.
+const CLUSTER_CREDENTIALS: &str = "these two lines in <core> of both brokers, with a secret of your own:\n    \
+    <cluster-user>pair</cluster-user>\n    <cluster-password>YOUR-SECRET</cluster-password>";
+
 /// Reads the policy; one that this version does not serve is an error, so that nobody counts on it.
 pub(crate) fn read(
     core: &Element,
@@ -284,10 +288,10 @@ fn can_meet(role: &Element, policy: &Replication, cluster: &Cluster, findings: &
     let wanted = policy.cluster_name.as_deref();
     if cluster.connection(wanted).is_some() {
         if cluster.user.is_none() {
-            let problem = "by the cluster user and password that everybody knows the two of a pair would not let each \
-                other in";
+            let problem = "a replicated pair cannot use Artemis's well-known cluster user and password, which would give \
+                any client access to the journal";
             let error = ConfigError::new(&role.position, &role.name, problem);
-            findings.error(error.expected("<cluster-user> and <cluster-password> of your own"));
+            findings.error(error.expected(CLUSTER_CREDENTIALS));
         }
         return;
     }

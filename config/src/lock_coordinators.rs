@@ -60,7 +60,7 @@ fn one(
     around: Surroundings<'_>,
     findings: &mut Findings,
 ) -> Option<LockCoordinator> {
-    let name = named(element, findings)?;
+    let name = named(element, None, findings)?;
     let prefix = format!("lock-coordinators/{name}/");
     let service = lock_service::read(element, &prefix, around, findings);
     let mut reader = Reader::new(Some(element), prefix, findings);

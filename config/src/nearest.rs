@@ -14,6 +14,25 @@ pub(crate) fn nearest<'a>(word: &str, known: impl IntoIterator<Item = &'a str>) 
         .map(|(_, candidate)| candidate)
 }
 
+/// The one of `known` that `word` differs from by at most two letters, apart from letter case and punctuation. Stricter
+/// than [`nearest`], for decisions where a wrong guess refuses a valid file.
+pub(crate) fn near_miss<'a>(
+    word: &str,
+    known: impl IntoIterator<Item = &'a str>,
+) -> Option<&'a str> {
+    let letters = |text: &str| {
+        text.replace(|c: char| !c.is_alphanumeric(), "")
+            .to_lowercase()
+    };
+    let word = letters(word);
+    let limit = (word.len() / 4).min(2);
+    let ranked = known
+        .into_iter()
+        .map(|candidate| (distance(&word, &letters(candidate)), candidate));
+    let near = ranked.filter(|(distance, _)| *distance <= limit).min();
+    near.map(|(_, candidate)| candidate)
+}
+
 /// Letters to insert, delete, replace or swap with their neighbour until one word is the other (optimal string
 /// alignment); a different letter case of the whole word costs one.
 fn distance(left: &str, right: &str) -> usize {

@@ -75,11 +75,20 @@ impl PropertiesFile {
         }
     }
 
-    /// Text of a file's bytes: UTF-8 where it is that, else ISO-8859-1, which is what Java reads.
+    /// The text of a file that declares no encoding: UTF-16 if a byte order mark or its first character says so, UTF-8 if
+    /// it is valid as that, else ISO-8859-1, which is what Java reads. A byte order mark is dropped.
     pub fn decode(bytes: &[u8]) -> String {
-        match std::str::from_utf8(bytes) {
-            Ok(text) => text.to_owned(),
-            Err(_) => bytes.iter().map(|byte| char::from(*byte)).collect(),
+        let utf16 = |bytes: &[u8], unit: fn([u8; 2]) -> u16| {
+            let units = bytes.as_chunks().0.iter().map(|pair| unit(*pair));
+            String::from_utf16_lossy(&units.collect::<Vec<u16>>())
+        };
+        match bytes {
+            [0xff, 0xfe, rest @ ..] | rest @ [1..=255, 0, ..] => utf16(rest, u16::from_le_bytes),
+            [0xfe, 0xff, rest @ ..] | rest @ [0, 1..=255, ..] => utf16(rest, u16::from_be_bytes),
+            [0xef, 0xbb, 0xbf, rest @ ..] | rest => match std::str::from_utf8(rest) {
+                Ok(text) => text.to_owned(),
+                Err(_) => rest.iter().map(|byte| char::from(*byte)).collect(),
+            },
         }
     }
 
@@ -169,6 +178,15 @@ impl fmt::Display for PropertiesFile {
 impl Piece {
     fn has_key(&self, wanted: &str) -> bool {
         matches!(self, Self::Entry { key, .. } if key == wanted)
+    }
+}
+
+/// A boolean as Artemis reads it where it sets a bean property (Commons BeanUtils), in any letter case.
+pub(crate) fn bean_boolean(text: &str) -> Option<bool> {
+    match text.to_ascii_lowercase().as_str() {
+        "true" | "yes" | "y" | "on" | "1" => Some(true),
+        "false" | "no" | "n" | "off" | "0" => Some(false),
+        _ => None,
     }
 }
 
@@ -398,6 +416,17 @@ mod tests {
             [2, 4, 5]
         );
         assert!(errors[0].message.contains("\\u00g1"), "{}", errors[0]);
+    }
+
+    #[test]
+    fn utf16_and_byte_order_marks_are_recognised() {
+        for text in ["k=é😀", "\u{feff}k=é😀"] {
+            let little: Vec<u8> = text.encode_utf16().flat_map(u16::to_le_bytes).collect();
+            let big: Vec<u8> = text.encode_utf16().flat_map(u16::to_be_bytes).collect();
+            for bytes in [text.as_bytes(), &little, &big] {
+                assert_eq!(PropertiesFile::decode(bytes), "k=é😀");
+            }
+        }
     }
 
     #[test]

@@ -8,7 +8,7 @@ use crate::value;
 use crate::xml::Element;
 
 /// The one codec that exists without Java classes.
-const CODECS: [&str; 2] = [
+pub(crate) const CODECS: [&str; 2] = [
     "org.apache.activemq.artemis.utils.DefaultSensitiveStringCodec",
     "DefaultSensitiveStringCodec",
 ];
@@ -20,7 +20,7 @@ const KEY_VARIABLES: [&str; 2] = [
 ];
 
 /// How masked passwords are read.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Codec {
     key: String,
     /// `mask-password`: also what does not stand in `ENC(…)` is masked.
@@ -36,8 +36,7 @@ impl Codec {
     ) -> Self {
         let mut key = KEY_VARIABLES.iter().find_map(|name| variables(name));
         if let Some(codec) = core.child("password-codec") {
-            let mut parts = codec.text.split(';');
-            let class = parts.next().unwrap_or_default().trim();
+            let class = codec.text.split(';').next().unwrap_or_default().trim();
             if !class.is_empty() && !CODECS.contains(&class) {
                 let problem = format!(
                     "the codec {} is a Java class of your own, which Hind cannot load",
@@ -46,10 +45,7 @@ impl Codec {
                 let error = ConfigError::new(&codec.text_position, "password-codec", problem);
                 findings.error(error.expected(CODECS[0]));
             }
-            let written = parts
-                .filter_map(|part| part.split_once('='))
-                .find(|(name, _)| name.trim() == "key");
-            key = written.map(|(_, key)| key.trim().to_owned()).or(key);
+            key = key_of(&codec.text).or(key);
         }
         let all_masked = core
             .child("mask-password")
@@ -68,6 +64,15 @@ impl Codec {
             );
         }
         codec
+    }
+
+    /// The codec of a URI with these values of `activemq.usemaskedpassword` and `activemq.passwordcodec`.
+    pub fn of_uri(&self, all_masked: Option<&str>, codec: Option<&str>) -> Self {
+        Self {
+            key: codec.and_then(key_of).unwrap_or_else(|| self.key.clone()),
+            all_masked: self.all_masked
+                || all_masked.is_some_and(|it| it.eq_ignore_ascii_case("true")),
+        }
     }
 
     fn is_masked(&self, text: &str) -> bool {
@@ -96,4 +101,11 @@ impl Codec {
             ));
         }
     }
+}
+
+/// The key in `class;key=…`.
+fn key_of(codec: &str) -> Option<String> {
+    let mut pairs = codec.split(';').filter_map(|part| part.split_once('='));
+    let written = pairs.find(|(name, _)| name.trim() == "key");
+    written.map(|(_, key)| key.trim().to_owned())
 }

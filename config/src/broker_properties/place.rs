@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! From a key to the element or attribute that says the same in broker.xml.
 
+use crate::check::shown;
 use crate::error::Position;
 use crate::nearest::nearest;
-use crate::value::Kind;
+use crate::properties_file::bean_boolean;
+use crate::value::{self, Kind};
 use crate::vocabulary::{Place, ROOT, Status, Vocabulary, Word};
 use crate::xml::Element;
 
@@ -21,6 +23,8 @@ pub(super) struct Setting<'a> {
     pub value: &'a str,
     /// What the key names is to be taken away.
     pub removes: bool,
+    /// An invalid value is an error; otherwise it is skipped.
+    pub is_critical: bool,
     pub position: &'a Position,
 }
 
@@ -31,6 +35,8 @@ pub(super) enum Misfit {
         nearest: Option<String>,
     },
     Wrong(Fault),
+    /// It needs a Java class that Hind cannot do without.
+    Refused(Fault),
     /// It says something of this element, which does not act yet.
     NotBuilt(Box<Word>),
 }
@@ -95,13 +101,30 @@ impl<'a> Setting<'a> {
 
     /// Whether it is switched on.
     pub fn is_on(self) -> Result<bool, Misfit> {
-        let is = |word| self.value.eq_ignore_ascii_case(word);
-        match (is("true"), is("false")) {
-            (false, false) => Err(Misfit::wrong(
+        let invalid = || {
+            Misfit::wrong(
                 format!("{:?} is no value of it", self.value),
                 "true or false",
+            )
+        };
+        bean_boolean(self.value).ok_or_else(invalid)
+    }
+
+    /// The value as broker.xml writes it. An invalid one that is critical is left for the check to report.
+    fn value_of(self, word: &Word) -> Result<String, Misfit> {
+        let converted = match word.value.kind {
+            Kind::Bool { .. } => bean_boolean(self.value).map(|value| value.to_string()),
+            // Artemis takes a unit, as in `25K`, for every `long`.
+            Kind::Number(_, i64::MAX) => value::bytes(self.value).map(|value| value.to_string()),
+            _ => None,
+        };
+        let value = converted.unwrap_or_else(|| self.value.to_owned());
+        match word.value.refuse(&value).filter(|_| !self.is_critical) {
+            Some(expected) => Err(Misfit::wrong(
+                format!("{} is no value of it", shown(&value)),
+                expected,
             )),
-            (on, _) => Ok(on),
+            None => Ok(value),
         }
     }
 }
@@ -135,7 +158,7 @@ impl Places<'_> {
         };
         match (of, name) {
             ("transportType", "params" | "extraParams") => return parameter(element, inner),
-            ("transportType", "factoryClassName") => return factory(inner),
+            ("transportType", "factoryClassName") => return factory(element, inner),
             ("addressType", "routingTypes") => return addresses::routing_types(element, inner),
             ("addressType", "queueConfigs" | "queueConfigurations") => {
                 return addresses::queue(self, element, inner);
@@ -219,7 +242,7 @@ impl Places<'_> {
         let position = setting.position;
         if word.place == Place::Attribute {
             setting.end()?;
-            element.set_attribute(word.name, setting.value, position);
+            element.set_attribute(word.name, &setting.value_of(word)?, position);
             return Ok(());
         }
         let Kind::Elements(inner) = word.value.kind else {
@@ -232,9 +255,8 @@ impl Places<'_> {
                 let all = setting.list();
                 all.for_each(|text| element.add(word.name, position).set_text(text, position));
             } else {
-                element
-                    .make(word.name, position)
-                    .set_text(setting.value, position);
+                let value = setting.value_of(word)?;
+                element.make(word.name, position).set_text(&value, position);
             }
             return Ok(());
         };
@@ -354,25 +376,30 @@ fn parameter(element: &mut Element, setting: Setting<'_>) -> Result<(), Misfit> 
             "the name of one after it",
         ));
     };
-    if let Some(more) = inner.rest.first() {
-        let problem = format!("{more} follows the name of a parameter");
-        return Err(Misfit::wrong(problem, "quotes around a name with dots"));
-    }
+    // A name with dots but without quotes: the check of the URI's parameters reports it if it is unknown.
+    let name = inner
+        .rest
+        .iter()
+        .fold(name.to_owned(), |name, more| format!("{name}.{more}"));
     if name != "scheme" {
         let value = if setting.removes { "" } else { setting.value };
-        element.set_parameter(name, value, setting.position);
+        element.set_parameter(&name, value, setting.position);
     }
     Ok(())
 }
 
-/// What the Java broker makes acceptors and connectors with. Those of TCP are all that there is.
-fn factory(setting: Setting<'_>) -> Result<(), Misfit> {
-    const NETTY: &str = "org.apache.activemq.artemis.core.remoting.impl.netty.Netty";
-    match setting.value.strip_prefix(NETTY) {
-        Some("AcceptorFactory" | "ConnectorFactory") => Ok(()),
-        _ => Err(Misfit::wrong(
+/// The class that Artemis makes an acceptor or connector with: that of `tcp://` or that of `vm://`.
+fn factory(element: &mut Element, setting: Setting<'_>) -> Result<(), Misfit> {
+    const PACKAGE: &str = "org.apache.activemq.artemis.core.remoting.impl.";
+    match setting.value.strip_prefix(PACKAGE) {
+        Some("netty.NettyAcceptorFactory" | "netty.NettyConnectorFactory") => Ok(()),
+        Some("invm.InVMAcceptorFactory" | "invm.InVMConnectorFactory") => {
+            element.set_text("vm://0", setting.position);
+            Ok(())
+        }
+        _ => Err(Misfit::Refused(Fault::new(
             format!("Hind cannot load {:?}", setting.value),
-            format!("{NETTY}AcceptorFactory or {NETTY}ConnectorFactory"),
-        )),
+            format!("{PACKAGE}netty.NettyAcceptorFactory or {PACKAGE}netty.NettyConnectorFactory"),
+        ))),
     }
 }

@@ -424,8 +424,9 @@ fn nobody_is_let_in_by_the_password_that_everybody_knows() {
     assert_eq!(
         problems(&format!("{CONNECTORS}{known}{pair}")),
         [
-            "by the cluster user and password that everybody knows the two of a pair would not let each other in; expected \
-            <cluster-user> and <cluster-password> of your own"
+            "a replicated pair cannot use Artemis's well-known cluster user and password, which would give any client access \
+            to the journal; expected these two lines in <core> of both brokers, with a secret of your own:\n    \
+            <cluster-user>pair</cluster-user>\n    <cluster-password>YOUR-SECRET</cluster-password>"
         ]
     );
 }
@@ -502,8 +503,11 @@ fn what_cannot_be_is_said_with_a_way_out() {
             "<connector-ref> names \"own\", which is no connector; expected the name of a <connector>",
         ),
         (
-            "<connectors><connector name=\"a\">tcp://h1,h2:1</connector></connectors>".to_owned(),
-            "connector a names several hosts; expected one <connector> for each",
+            in_pair("").replace(
+                "<connectors>",
+                "<connectors><connector name=\"other\">tcp://h1,h2:1</connector>",
+            ),
+            "connector other names several hosts; expected one <connector> for each",
         ),
         (
             "<discovery-groups><discovery-group name=\"d\"><group-address>10.0.0.1</group-address>\

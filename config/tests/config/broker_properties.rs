@@ -197,15 +197,11 @@ fn what_is_not_known_or_not_built_has_no_effect_and_is_said() {
 }
 
 #[test]
-fn wrong_values_and_keys_are_errors_with_their_place() {
+fn an_invalid_value_is_an_error_where_security_or_storage_depends_on_it() {
     let table = [
         (
             "\nsecurityEnabled=ture",
             "broker.properties:2:1: \"ture\" is no value of <security-enabled>; expected true or false: did you mean true?",
-        ),
-        (
-            "acceptorConfigurations.a.params.backlog=x",
-            "broker.properties:1:1: \"x\" is no value of backlog; expected a whole number of 32 bits not below 1",
         ),
         (
             "acceptorConfigurations.a.factoryClassName=invm.InVMAcceptorFactory",
@@ -214,27 +210,70 @@ fn wrong_values_and_keys_are_errors_with_their_place() {
              org.apache.activemq.artemis.core.remoting.impl.netty.NettyConnectorFactory",
         ),
         (
-            "name=-",
-            "broker.properties:1:1: name: \"-\" takes items of lists away, and this is none; \
-             expected a value, or another remove.value",
-        ),
-        (
             "HAPolicyConfiguration.groupName=g",
             "broker.properties:1:1: HAPolicyConfiguration.groupName: there is no policy that it belongs to; \
              expected HAPolicyConfiguration before it",
         ),
         (
-            "addressSettings.\"a.b=1",
-            "broker.properties:1:1: addressSettings.\"a.b: a part of it is left open; expected \"",
-        ),
-        (
-            "securityRoles.#.a.send=yes",
-            "broker.properties:1:1: securityRoles.#.a.send: \"yes\" is no value of it; expected true or false",
+            "securityRoles.#.a.send=si",
+            "broker.properties:1:1: securityRoles.#.a.send: \"si\" is no value of it; expected true or false",
         ),
     ];
     for (properties, expected) in table {
         assert_eq!(errors("", properties), [expected]);
     }
+}
+
+#[test]
+fn any_other_property_that_cannot_be_applied_is_skipped_with_a_warning() {
+    let lines = [
+        "name=-",
+        "idCacheSize=many",
+        "journalDatasync=ture",
+        "addressSettings.\"a.b=1",
+        "addressSettings.#.addressFullMessagePolicy=SPILL",
+        "acceptorConfigurations.a.params.backlog=x",
+        "acceptorConfigurations.a.params.wireFormat.tight=true",
+    ];
+    for line in lines {
+        let loaded = changed("<name>n</name><id-cache-size>7</id-cache-size>", line).expect(line);
+        let notes: Vec<String> = loaded.notes.iter().map(ToString::to_string).collect();
+        assert!(
+            matches!(&notes[..], [note] if note.starts_with("broker.properties:1: ") && note.contains("it is ignored")),
+            "{line}: {notes:?}"
+        );
+        assert_eq!(in_force(&loaded, "id-cache-size"), ["7"]);
+        assert!(loaded.settings.name == "n" && loaded.settings.journal.datasync);
+    }
+}
+
+#[test]
+fn booleans_and_longs_are_converted_as_in_artemis() {
+    for (word, value) in [
+        ("False", false),
+        ("TRUE", true),
+        ("no", false),
+        ("On", true),
+        ("0", false),
+    ] {
+        let loaded = changed("", &format!("persistenceEnabled={word}")).expect(word);
+        assert_eq!(
+            (loaded.settings.persistence_enabled, loaded.notes.len()),
+            (value, 0),
+            "{word}"
+        );
+    }
+    let loaded = changed("", "globalMaxMessages=2K").expect("a unit");
+    assert_eq!(in_force(&loaded, "global-max-messages"), ["2048"]);
+}
+
+#[test]
+fn an_in_vm_acceptor_of_properties_opens_no_port() {
+    let class = "org.apache.activemq.artemis.core.remoting.impl.invm.InVMAcceptorFactory";
+    let lines = format!(
+        "acceptorConfigurations.a.factoryClassName={class}\nacceptorConfigurations.a.params.serverId=0"
+    );
+    assert_eq!(changed("", &lines).expect("valid").settings.acceptors, []);
 }
 
 #[test]

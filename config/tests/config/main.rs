@@ -10,3 +10,4 @@ mod lock_coordinators;
 mod mutations;
 mod recorded;
 mod typed;
+mod uris;

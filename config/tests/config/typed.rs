@@ -355,7 +355,7 @@ fn nothing_written_means_the_defaults_of_the_code() {
 #[test]
 fn all_errors_come_at_once_and_read_as_one_line_each() {
     let inside = "<journal-typ>NIO</journal-typ>\n<journal-min-files>two</journal-min-files>\n<name>a</name>\n<name>b</name>\n\
-        <acceptors><acceptor name=\"a\">tcp://0.0.0.0:1?protocol=STMP;tcpNodelay=true</acceptor></acceptors>\n\
+        <acceptors><acceptor name=\"a\">tcp://0.0.0.0:1?sslEnabled=ture</acceptor></acceptors>\n\
         <journal-type>nio</journal-type>\n<max-disk-usage>101</max-disk-usage>";
     assert_eq!(
         errors(inside),
@@ -363,8 +363,7 @@ fn all_errors_come_at_once_and_read_as_one_line_each() {
             "broker.xml:3:1: unknown element <journal-typ>: did you mean <journal-type>?",
             "broker.xml:4:20: \"two\" is no value of <journal-min-files>; expected a whole number of 32 bits not below 1",
             "broker.xml:6:1: a second <name>; the first stands in line 5; expected at most one",
-            "broker.xml:7:47: \"STMP\" is no protocol; expected one of CORE, AMQP, STOMP, HORNETQ, MQTT, OPENWIRE: did you mean STOMP?",
-            "broker.xml:7:61: unknown parameter tcpNodelay: did you mean tcpNoDelay?",
+            "broker.xml:7:47: \"ture\" is no value of sslEnabled; expected true or false: did you mean true?",
             "broker.xml:8:15: \"nio\" is no value of <journal-type>; expected one of ASYNCIO, NIO, MAPPED: did you mean NIO?",
             "broker.xml:9:17: \"101\" is no value of <max-disk-usage>; expected a whole number of 32 bits from 0 to 100, or -1",
         ]
@@ -459,7 +458,7 @@ fn what_is_not_built_is_checked_all_the_same() {
 fn masked_passwords_must_unmask() {
     let acceptor = |password: &str| {
         format!(
-            "<acceptors><acceptor name=\"a\">tcp://h:1?keyStorePassword={password}</acceptor></acceptors>"
+            "<acceptors><acceptor name=\"a\">tcp://h:1?keyStorePassword={password};sslEnabled=true</acceptor></acceptors>"
         )
     };
     assert_eq!(
@@ -483,10 +482,6 @@ fn masked_passwords_must_unmask() {
 #[test]
 fn clashes_are_found() {
     let table = [
-        (
-            "<acceptors><acceptor name=\"a\">tcp://h:1?connectionTtlMin=9;connectionTtlMax=8</acceptor></acceptors>",
-            "expected at most connectionTtlMax",
-        ),
         (
             "<acceptors><acceptor name=\"a\">tcp://0.0.0.0:1</acceptor><acceptor name=\"a\">tcp://h:2</acceptor></acceptors>",
             "a second acceptor a",

@@ -114,6 +114,7 @@ impl Options {
             "stompEnableMessageId" | "stomp-enable-message-id" => {
                 self.message_id_enabled = truth(value)?;
             }
+            "connectionTtl" if value == "-1" => self.connection_ttl = None,
             "connectionTtl" => self.connection_ttl = Some(positive_millis(value)?),
             "connectionTtlMin" => self.connection_ttl_min = positive_millis(value)?,
             "connectionTtlMax" => self.connection_ttl_max = positive_millis(value)?,

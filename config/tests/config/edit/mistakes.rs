@@ -417,7 +417,7 @@ fn in_parameter(
             .replace(bare.start..equals, misspelt(name, random))
             .done(),
         Class::GarbageParameter => {
-            let new = *random.pick(&["garbage", "", "yes", "-9", "12x", "%zz"])?;
+            let new = *random.pick(&["garbage", "", "maybe", "-9", "12x", "%zz"])?;
             change.replace(equals + 1..bare.end, new).done()
         }
         Class::RemoveParameter => change.replace(with_separator, "").done(),

@@ -70,6 +70,11 @@ fn keys_of_the_transport_are_passed_over() {
 }
 
 #[test]
+fn a_connection_ttl_of_minus_one_is_unlimited() {
+    assert_eq!(parse("connectionTtl", "-1").connection_ttl, None);
+}
+
+#[test]
 fn every_key_that_is_listed_means_something() {
     for key in Options::KEYS {
         let changed = ["7", "5000", "true", "3.5"]
@@ -87,7 +92,7 @@ fn a_bad_value_is_an_error_that_names_its_key() {
         ("stompMinLargeMessageSize", "1k"),
         ("stompEnableMessageId", "yes"),
         ("connectionTtl", "0"),
-        ("connectionTtl", "-1"),
+        ("connectionTtl", "-2"),
         ("connectionTtlMin", "1s"),
         ("heartBeatToConnectionTtlModifier", "0.5"),
         ("heartBeatToConnectionTtlModifier", "NaN"),
