@@ -134,10 +134,7 @@ impl Configuration {
             let doors = loaded.iter().flat_map(security_domains);
             realms::load(instance, &properties, &bootstrap.security, doors, notes).map(Some)
         };
-        let log = log_settings(instance, &mut log_files);
-        if let Ok(log) = &log {
-            notes.extend(Remark::of_file_all(&log_path(instance), &log.notes));
-        }
+        let log = log_settings(instance, &mut log_files, notes);
         let (mut loaded, realms, log) = match (loaded, login, log) {
             (Ok(loaded), Ok(login), Ok(log)) => (loaded, login, log),
             (loaded, login, log) => {
@@ -237,7 +234,11 @@ fn log_path(instance: &Instance) -> PathBuf {
 }
 
 /// Without the file everything from INFO up goes to standard output.
-pub fn log_settings(instance: &Instance, files: &mut Files) -> Result<LogSettings, Vec<Remark>> {
+pub fn log_settings(
+    instance: &Instance,
+    files: &mut Files,
+    notes: &mut Vec<Remark>,
+) -> Result<LogSettings, Vec<Remark>> {
     const DEFAULT: &str = "rootLogger.level = INFO\nrootLogger.appenderRef.console.ref = console\n\
         appender.console.type = Console\nappender.console.layout.pattern = %d %-5level [%logger] %msg%n\n";
     let path = log_path(instance);
@@ -246,8 +247,19 @@ pub fn log_settings(instance: &Instance, files: &mut Files) -> Result<LogSetting
         Err(error) if error.kind() == std::io::ErrorKind::NotFound => DEFAULT.to_owned(),
         Err(error) => return Err(vec![Remark::unreadable(&path, &error)]),
     };
-    LogSettings::parse(&text, &|name| variables::variable(instance, name))
-        .map_err(|errors| Remark::of_file_all(&path, &errors))
+    let mut warnings = Vec::new();
+    let settings = LogSettings::examine(
+        &text,
+        &|name| variables::variable(instance, name),
+        &mut warnings,
+    );
+    notes.extend(Remark::warnings(&path, &warnings));
+    notes.extend(
+        settings
+            .iter()
+            .flat_map(|it| Remark::of_file_all(&path, &it.notes)),
+    );
+    settings.map_err(|errors| Remark::of_file_all(&path, &errors))
 }
 
 impl Remark {
@@ -269,6 +281,12 @@ impl Remark {
     pub fn of_file_all(path: &Path, errors: &[FileError]) -> Vec<Self> {
         let remarks = errors.iter().map(|error| Self::of_file(path, error));
         remarks.collect()
+    }
+
+    fn warnings(path: &Path, warnings: &[FileError]) -> Vec<Self> {
+        let mut remarks = Self::of_file_all(path, warnings);
+        remarks.iter_mut().for_each(|it| it.level = Level::Warn);
+        remarks
     }
 
     pub fn of_error(error: &ConfigError) -> Self {

@@ -1,12 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The `-Dname=value` words by which an instance's profile defines variables for its configuration files.
 
+mod assignments;
+
+use hind_config::properties_file::PropertiesFile;
 use std::fs;
 use std::path::Path;
 
-/// The variables that hold such words; of two definitions the later variable's counts. The first is read by the JVM itself,
-/// and is where operators for Kubernetes put theirs.
-const SOURCES: [&str; 5] = [
+/// The variables that hold such words; of two definitions the later variable's counts. The first two are read by the JVM
+/// itself, and are where operators for Kubernetes put theirs.
+const SOURCES: [&str; 6] = [
+    "JAVA_TOOL_OPTIONS",
     "JDK_JAVA_OPTIONS",
     "JAVA_ARGS",
     "ARTEMIS_CLUSTER_PROPS",
@@ -28,15 +32,21 @@ impl Definitions {
         definitions
     }
 
-    /// For a program that was started without the launcher: plain assignments of `etc/artemis.profile`, for nothing
-    /// is executed, and then what the environment says.
+    /// For a program that was started without the launcher: the assignments of `etc/artemis.profile`, of which nothing
+    /// is executed, and then the environment. Variables that the profile exports are defined too.
     pub fn from_profile(etc: &Path) -> Self {
-        let text = fs::read_to_string(etc.join("artemis.profile")).unwrap_or_default();
-        let mut definitions = Self::default();
+        let bytes = fs::read(etc.join("artemis.profile")).unwrap_or_default();
+        let environment = |name: &str| std::env::var(name).ok();
+        let from_launcher = |name: &str| match name {
+            "ARTEMIS_INSTANCE" => Some(etc.parent()?.to_string_lossy().into_owned()),
+            "ARTEMIS_INSTANCE_ETC" => Some(etc.to_string_lossy().into_owned()),
+            _ => environment(name),
+        };
+        let profile = assignments::read(&PropertiesFile::decode(&bytes), &from_launcher);
+        let mut definitions = Self(profile.exported().collect());
         for source in SOURCES {
-            let environment = std::env::var(source).ok().filter(|words| !words.is_empty());
-            let assigned = || assignments(&text, source).collect::<Vec<_>>().join(" ");
-            definitions.take(&environment.unwrap_or_else(assigned));
+            definitions.take(profile.get(source).unwrap_or_default());
+            definitions.take(&environment(source).unwrap_or_default());
         }
         definitions
     }
@@ -62,7 +72,10 @@ impl Definitions {
     }
 
     fn take(&mut self, words: &str) {
-        for word in words.split_whitespace() {
+        for word in words
+            .split_whitespace()
+            .filter(|word| !word.contains(assignments::UNKNOWN))
+        {
             if let Some((name, value)) = word
                 .strip_prefix("-D")
                 .and_then(|word| word.split_once('='))
@@ -71,24 +84,6 @@ impl Definitions {
             }
         }
     }
-}
-
-/// The words of every line `NAME='…'` or `NAME="…"`; words that need a shell are left out.
-fn assignments<'a>(text: &'a str, name: &'a str) -> impl Iterator<Item = &'a str> {
-    text.lines().flat_map(move |line| {
-        let value = line
-            .trim()
-            .strip_prefix(name)
-            .and_then(|rest| rest.strip_prefix('='));
-        let value = value.unwrap_or_default();
-        let inside = ['"', '\'']
-            .into_iter()
-            .find_map(|quote| value.strip_prefix(quote)?.strip_suffix(quote))
-            .unwrap_or(value);
-        inside
-            .split_whitespace()
-            .filter(|word| !word.contains(['$', '`', '\'', '"', '\\']))
-    })
 }
 
 #[cfg(test)]
@@ -104,12 +99,5 @@ mod tests {
             (Some("3=4"), Some("2"))
         );
         assert_eq!(definitions.get("b"), None);
-    }
-
-    #[test]
-    fn only_plain_assignments_of_a_profile_are_read() {
-        let text = "#JAVA_ARGS='-Da=0'\n  JAVA_ARGS=\"-Da=1 -Db=$HOME -Dc=3\"\nOTHER_JAVA_ARGS='-Dd=4'\nJAVA_ARGS=-De=5\n";
-        let words: Vec<&str> = assignments(text, "JAVA_ARGS").collect();
-        assert_eq!(words, ["-Da=1", "-Dc=3", "-De=5"]);
     }
 }

@@ -14,6 +14,7 @@ use hind_config::login_config::{
 use hind_config::properties_file::PropertiesFile;
 use hind_config::users::{UserFiles, UserTable};
 use std::fs;
+use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
@@ -53,8 +54,8 @@ pub fn load<'a>(
         return Ok(realms);
     };
     let path = instance.etc.join("login.config");
-    let text =
-        fs::read_to_string(&path).map_err(|error| vec![Remark::unreadable(&path, &error)])?;
+    let bytes = fs::read(&path).map_err(|error| vec![Remark::unreadable(&path, &error)])?;
+    let text = PropertiesFile::decode(&bytes);
     let config = LoginConfig::parse(&text, &|name| variables::variable(instance, name))
         .map_err(|errors| Remark::of_file_all(&path, &errors))?;
     let others =
@@ -71,29 +72,21 @@ pub fn load<'a>(
     let mut problems = Vec::new();
     let mut realm = |domain: &str| {
         let (path, config) = place(domain);
-        let realm = config.realm(domain);
-        let realm = realm.map_err(|errors| Remark::of_file_all(path, &errors));
-        let found = realm.and_then(|realm| Ok((odd_users(instance, &realm)?, realm)));
-        match found {
-            Ok((odd, realm)) => {
-                let notes = config.notes(domain).into_iter();
-                let notes = notes.map(|(level, note)| Remark {
-                    level,
-                    ..Remark::of_file(path, &note)
-                });
-                for remark in odd.into_iter().chain(notes) {
-                    // Acceptors may name the domain of bootstrap.xml again.
-                    if !remarks.contains(&remark) {
-                        remarks.push(remark);
-                    }
-                }
-                Some(realm)
-            }
-            Err(found) => {
-                problems.extend(found);
-                None
-            }
-        }
+        let notes = config.notes(domain).into_iter();
+        let notes = notes.map(|(level, note)| Remark {
+            level,
+            ..Remark::of_file(path, &note)
+        });
+        let mut notes: Vec<Remark> = notes.collect();
+        let realm = config
+            .realm(domain)
+            .map_err(|errors| Remark::of_file_all(path, &errors));
+        let realm =
+            realm.and_then(|realm| check_users(instance, &realm, &mut notes).map(|()| realm));
+        // Acceptors may name the domain of bootstrap.xml again.
+        notes.retain(|note| !remarks.contains(note));
+        remarks.append(&mut notes);
+        realm.map_err(|found| problems.extend(found)).ok()
     };
     let first = realm(domain);
     let certificates = certificate_domain.as_deref().and_then(&mut realm);
@@ -141,13 +134,23 @@ pub fn basic() -> Realm {
     }
 }
 
-/// Reads the two files of a login module.
-pub fn user_table(instance: &Instance, module: &PropertiesLogin) -> Result<UserTable, Vec<Remark>> {
+/// Reads the two files of a login module. A missing one counts as empty, as in Artemis.
+fn user_table(
+    instance: &Instance,
+    module: &PropertiesLogin,
+    notes: &mut Vec<Remark>,
+) -> Result<UserTable, Vec<Remark>> {
     let (users_path, roles_path) = user_files(instance, module);
-    let text = |path: &Path| {
-        fs::read(path)
-            .map(|bytes| PropertiesFile::decode(&bytes))
-            .map_err(|error| vec![Remark::unreadable(path, &error)])
+    let mut text = |path: &Path| match fs::read(path) {
+        Ok(bytes) => Ok(PropertiesFile::decode(&bytes)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            notes.push(Remark {
+                text: "the file is missing and counts as empty; create it, or correct its name in login.config".to_owned(),
+                ..Remark::unreadable(path, &error)
+            });
+            Ok(String::new())
+        }
+        Err(error) => Err(vec![Remark::unreadable(path, &error)]),
     };
     let (users, roles) = (text(&users_path), text(&roles_path));
     let (users, roles) = match (users, roles) {
@@ -176,20 +179,25 @@ pub fn user_files(instance: &Instance, module: &PropertiesLogin) -> (PathBuf, Pa
     (base.join(&module.users_file), base.join(&module.roles_file))
 }
 
-/// What is odd about the users of a realm.
-fn odd_users(instance: &Instance, realm: &Realm) -> Result<Vec<Remark>, Vec<Remark>> {
-    let (mut problems, mut remarks) = (Vec::new(), Vec::new());
-    for module in realm.properties_logins() {
-        match user_table(instance, module) {
-            Ok(table) => {
+/// Reads the users and roles files of a realm, and notes the passwords that cannot work.
+fn check_users(
+    instance: &Instance,
+    realm: &Realm,
+    notes: &mut Vec<Remark>,
+) -> Result<(), Vec<Remark>> {
+    let mut problems = Vec::new();
+    for module in realm.files().chain(realm.scram_logins()) {
+        match user_table(instance, module, notes) {
+            Ok(table) if realm.properties_logins().any(|it| it == module) => {
                 let (path, _) = user_files(instance, module);
-                remarks.extend(table.unusable().map(|user| Remark::unusable(&path, user)));
+                notes.extend(table.unusable().map(|user| Remark::unusable(&path, user)));
             }
+            Ok(_) => {}
             Err(found) => problems.extend(found),
         }
     }
     if problems.is_empty() {
-        Ok(remarks)
+        Ok(())
     } else {
         Err(problems)
     }

@@ -103,6 +103,10 @@ pub fn run(arguments: &Arguments) -> Outcome {
     let json = arguments.log_format == LogFormat::Json;
     log::install(&instance, &configuration.log, json)?;
     notes.iter().for_each(log_remark);
+    if configuration.log.root.appenders.is_empty() {
+        // The log goes nowhere, and a warning may explain why.
+        warning_lines(&notes).for_each(|line| eprintln!("{line}"));
+    }
     let mut options = broker_options(&instance, &configuration)?;
     options.kill_allowed = arguments.allow_kill;
     let doors = std::mem::take(&mut options.acceptors);

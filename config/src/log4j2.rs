@@ -2,9 +2,11 @@
 //! `log4j2.properties`: levels of loggers, and the appenders they write to, as far as they mean something without Log4j.
 
 mod file_pattern;
+mod lookups;
 mod rollover;
 
 use crate::file_error::FileError;
+use crate::login_grammar::hint;
 use crate::nearest::nearest;
 use crate::properties_file::{Entry, PropertiesFile};
 pub use file_pattern::{FilePattern, Part, Unit};
@@ -108,6 +110,30 @@ pub enum Target {
     },
 }
 
+/// The words that Log4j's keys begin with.
+const TOP_LEVEL: [&str; 20] = [
+    "advertiser",
+    "appender",
+    "appenders",
+    "customLevel",
+    "dest",
+    "filter",
+    "filters",
+    "logger",
+    "loggers",
+    "monitorInterval",
+    "name",
+    "packages",
+    "property",
+    "rootLogger",
+    "script",
+    "scripts",
+    "shutdownHook",
+    "shutdownTimeout",
+    "status",
+    "verbose",
+];
+
 /// The layout of an appender that writes none, as Log4j's own.
 const DEFAULT_PATTERN: &str = "%m%n";
 
@@ -145,16 +171,33 @@ impl LogSettings {
     /// between the braces, after the file's own `property.name` keys; `:-` introduces a default.
     ///
     /// # Errors
-    /// A level that is none, a broken reference, an appender that cannot be written to.
+    /// What Log4j does not start on either: a logger without a name, an invalid `monitorInterval`.
     pub fn parse(
         text: &str,
         variable: &dyn Fn(&str) -> Option<String>,
+    ) -> Result<Self, Vec<FileError>> {
+        let mut warnings = Vec::new();
+        let mut settings = Self::examine(text, variable, &mut warnings)?;
+        settings.notes.append(&mut warnings);
+        settings.notes.sort_by_key(|note| note.line);
+        Ok(settings)
+    }
+
+    /// Like [`Self::parse`], but appends the mistakes that Log4j tolerates to `warnings` instead of [`Self::notes`].
+    ///
+    /// # Errors
+    /// As [`Self::parse`].
+    pub fn examine(
+        text: &str,
+        variable: &dyn Fn(&str) -> Option<String>,
+        warnings: &mut Vec<FileError>,
     ) -> Result<Self, Vec<FileError>> {
         let file = PropertiesFile::parse(text)?;
         let mut reader = Reader {
             file: &file,
             variable,
             errors: Vec::new(),
+            warnings,
             notes: Vec::new(),
         };
         let mut groups = Groups::default();
@@ -179,10 +222,17 @@ impl LogSettings {
                         format!("monitorInterval: '{value}' is not a number of seconds"),
                     ),
                 },
+                (word, _) if !TOP_LEVEL.contains(&word) => {
+                    let meant = hint(word, TOP_LEVEL);
+                    reader.warn(
+                        entry.line,
+                        format!("unknown key {} is ignored{meant}", entry.key),
+                    );
+                }
                 _ => reader.no_effect(entry.key, entry.line),
             }
         }
-        let root = reader
+        let mut root = reader
             .logger("rootLogger", &groups.root)
             .unwrap_or_else(|| reader.no_logger());
         let loggers = groups
@@ -196,7 +246,10 @@ impl LogSettings {
             .iter()
             .filter_map(|(id, group)| reader.appender(id, group))
             .collect();
-        reader.check_references(&groups, &root, &loggers);
+        for logger in loggers.iter_mut().chain([&mut root]) {
+            reader.drop_undefined_appenders(&groups, logger);
+        }
+        reader.warnings.sort_by_key(|warning| warning.line);
         reader.notes.sort_by_key(|note| note.line);
         if reader.errors.is_empty() {
             Ok(Self {
@@ -245,6 +298,7 @@ struct Reader<'a> {
     file: &'a PropertiesFile,
     variable: &'a dyn Fn(&str) -> Option<String>,
     errors: Vec<FileError>,
+    warnings: &'a mut Vec<FileError>,
     notes: Vec<FileError>,
 }
 
@@ -295,10 +349,18 @@ impl Reader<'_> {
     }
 
     fn level(&mut self, key: &str, value: &str, line: u32) -> Option<Level> {
-        value
-            .parse()
-            .map_err(|message| self.fault(line, format!("{key}: {message}")))
-            .ok()
+        // Log4j takes ERROR for the root logger, which would hide this warning.
+        let (default, consequence) = match key.starts_with("rootLogger") {
+            true => (Some(Level::Info), "INFO applies"),
+            false => (None, "the parent's level applies"),
+        };
+        let warn = |problem| {
+            self.warn(
+                line,
+                format!("{key} is ignored and {consequence}: {problem}"),
+            )
+        };
+        value.parse().map_err(warn).ok().or(default)
     }
 
     fn appender(&mut self, id: &str, group: &[Setting<'_>]) -> Option<Appender> {
@@ -321,7 +383,10 @@ impl Reader<'_> {
                 kind @ ("file" | "rollingfile" | "rollingrandomaccessfile" | "randomaccessfile"),
             ) => {
                 let Some(path) = get("fileName").filter(|path| !path.is_empty()) else {
-                    self.fault(line, format!("appender.{id} needs fileName"));
+                    self.warn(
+                        line,
+                        format!("appender.{id} has no fileName; it is ignored"),
+                    );
                     return None;
                 };
                 let rolled = get("filePattern")
@@ -371,8 +436,7 @@ impl Reader<'_> {
         })
     }
 
-    /// A logger that writes to an appender nobody defines loses its lines.
-    fn check_references(&mut self, groups: &Groups<'_>, root: &Logger, loggers: &[Logger]) {
+    fn drop_undefined_appenders(&mut self, groups: &Groups<'_>, logger: &mut Logger) {
         let named = |id: &str, group: &[Setting<'_>]| {
             group
                 .iter()
@@ -391,59 +455,39 @@ impl Reader<'_> {
                 .find(|setting| setting.value.contains(name));
             found.map_or(1, |setting| setting.line)
         };
-        for name in root
+        for name in logger
             .appenders
-            .iter()
-            .chain(loggers.iter().flat_map(|logger| &logger.appenders))
+            .extract_if(.., |name| !defined.contains(name))
         {
-            if !defined.contains(name) {
-                self.fault(line_of(name), format!("appender '{name}' is not defined"));
-            }
+            let meant = hint(&name, defined.iter().map(String::as_str));
+            self.warn(
+                line_of(&name),
+                format!("appender '{name}' is not defined and receives no lines{meant}"),
+            );
         }
     }
 
     fn expand(&mut self, entry: Entry<'_>) -> String {
-        let mut out = String::new();
-        let mut rest = entry.value;
-        // `$${…}` is left to the moment of logging by Log4j; here it means nothing different.
-        while let Some((before, after)) = rest.split_once("${") {
-            let Some((name, after)) = after.split_once('}') else {
-                break;
-            };
-            out.push_str(before.strip_suffix('$').unwrap_or(before));
-            rest = after;
-            if let Some(format) = name.strip_prefix("date:")
-                && entry.key.ends_with(".filePattern")
-            {
-                out.push_str(&format!("%d{{{format}}}"));
-                continue;
-            }
-            let (name, default) = name
-                .split_once(":-")
-                .map_or((name, None), |(name, default)| (name, Some(default)));
-            let own = self
-                .file
-                .get(&format!("property.{name}"))
-                .filter(|own| !own.contains("${"))
-                .map(str::to_owned);
-            match own
-                .or_else(|| (self.variable)(name))
-                .or(default.map(str::to_owned))
-            {
-                Some(value) => out.push_str(&value),
-                None => self.fault(
-                    entry.line,
-                    format!("{}: '${{{name}}}' is not defined", entry.key),
+        let (value, undefined) = lookups::expand(entry, self.file, self.variable);
+        for name in undefined {
+            self.warn(
+                entry.line,
+                format!(
+                    "{}: '${{{name}}}' is not defined and stays as written",
+                    entry.key
                 ),
-            }
+            );
         }
-        out.push_str(rest);
-        out
+        value
     }
 
     fn no_effect(&mut self, key: &str, line: u32) {
         self.notes
             .push(FileError::at(line, 1, format!("{key} has no effect here")));
+    }
+
+    fn warn(&mut self, line: u32, message: String) {
+        self.warnings.push(FileError::at(line, 1, message));
     }
 
     fn fault(&mut self, line: u32, message: String) {
@@ -578,16 +622,23 @@ mod tests {
     }
 
     #[test]
-    fn faults_are_reported_together_in_the_order_of_the_file() {
+    fn only_what_log4j_refuses_is_an_error_and_other_mistakes_are_warnings() {
         let text = "rootLogger.level = INFOO\nmonitorInterval = often\nlogger.a.level = INFO\n\
-                    rootLogger.appenderRef.x.ref = nowhere\nappender.f.type = File\nappender.g.fileName = ${sys:nope}\n";
-        let errors = read(text).expect_err("faults");
-        let lines: Vec<u32> = errors.iter().map(|error| error.line).collect();
-        assert_eq!(lines, [1, 2, 3, 4, 5, 6], "{errors:?}");
-        assert!(
-            errors[0].message.ends_with("did you mean INFO?"),
-            "{}",
-            errors[0]
+                    rootLogger.appenderRef.x.ref = nowhere\nappender.f.type = File\nappender.g.fileName = ${sys:nope}\n\
+                    loger.b.name = b\n";
+        let mut warnings = Vec::new();
+        let errors = LogSettings::examine(text, &|_| None, &mut warnings).expect_err("faults");
+        let lines = |all: &[FileError]| all.iter().map(|it| it.line).collect::<Vec<_>>();
+        assert_eq!(
+            (lines(&errors), lines(&warnings)),
+            (vec![2, 3], vec![1, 4, 5, 6, 7])
         );
+        assert!(
+            warnings[0].message.ends_with("did you mean INFO?"),
+            "{}",
+            warnings[0]
+        );
+        let root = read("rootLogger = LOUD, nowhere").expect("tolerated").root;
+        assert_eq!((root.level, root.appenders.len()), (Some(Level::Info), 0));
     }
 }

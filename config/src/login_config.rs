@@ -9,12 +9,16 @@ use crate::broker_properties::{self, BrokerProperties};
 use crate::error::{ConfigError, Level};
 use crate::file_error::FileError;
 pub use crate::ldap_servers::LdapServer;
-use crate::login_grammar::{self, WrittenRealm};
-use crate::login_modules::understand;
+use crate::login_grammar::{self, WrittenModule, WrittenRealm};
 pub use crate::login_modules::{
     ExternalCertificateLogin, GuestLogin, LdapLogin, LoginModule, PropertiesLogin,
 };
+use crate::login_modules::{Unusable, understand};
 use crate::login_notes;
+use crate::nearest::nearest;
+
+/// The domain that JAAS uses in the place of one that is not defined.
+const FALLBACK: &str = "other";
 
 /// A whole `login.config`, read but not yet understood: a domain nobody names may use modules this broker lacks.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -80,17 +84,50 @@ impl LoginConfig {
         self.written.iter().map(|realm| realm.name.as_str())
     }
 
-    /// The options of a domain that are accepted but have no effect.
-    pub fn notes(&self, name: &str) -> Vec<(Level, FileError)> {
-        let domains = self.written.iter().filter(|realm| realm.name == name);
-        let modules = domains.flat_map(|realm| &realm.modules);
-        let notes = |written| Some(login_notes::notes(written, &understand(written).ok()?));
-        modules.filter_map(notes).flatten().collect()
+    /// The domain of that name, or else the fallback, unless the name looks like a misspelling of another.
+    fn domain(&self, name: &str) -> Option<&WrittenRealm> {
+        let find = |name: &str| self.written.iter().find(|realm| realm.name == name);
+        find(name)
+            .or_else(|| find(FALLBACK).filter(|_| nearest(name, self.realm_names()).is_none()))
     }
 
-    /// The domain that `bootstrap.xml` names, every module understood, or everything in it that could not be.
+    /// The modules and options of a domain that are accepted but have no effect.
+    pub fn notes(&self, name: &str) -> Vec<(Level, FileError)> {
+        let Some(domain) = self.domain(name) else {
+            return Vec::new();
+        };
+        let (mut warnings, mut notes) = (Vec::new(), Vec::new());
+        if domain.name != name {
+            let message =
+                format!("security domain '{name}' is not defined here; '{FALLBACK}' applies");
+            warnings.push(FileError::at(1, 1, message));
+        }
+        let is_usable = self.realm(name).is_ok();
+        for written in &domain.modules {
+            let fault = |message| FileError::at(written.line, written.column, message);
+            match understand(written, &mut warnings) {
+                Ok(module) => notes.extend(login_notes::notes(written, &module)),
+                Err(Unusable::Inert) => warnings.push(fault(
+                    "AuditLoginModule has no effect: the audit log records logins without it"
+                        .to_owned(),
+                )),
+                Err(Unusable::Missing(problem)) if is_usable => warnings.push(fault(format!(
+                    "{problem}; it is skipped, so it admits no client and grants no role"
+                ))),
+                Err(_) => {}
+            }
+        }
+        notes.extend(warnings.into_iter().map(|it| (Level::Warn, it)));
+        notes.sort_by_key(|(_, note)| (note.line, note.column));
+        notes
+    }
+
+    /// The modules of a domain, or all its faults.
+    ///
+    /// A module that Hind lacks is skipped if its failure would decide nothing (`sufficient`, `optional`) and another
+    /// module identifies users.
     pub fn realm(&self, name: &str) -> Result<Realm, Vec<FileError>> {
-        let Some(written) = self.written.iter().find(|realm| realm.name == name) else {
+        let Some(written) = self.domain(name) else {
             let known: Vec<&str> = self.realm_names().collect();
             let message = format!(
                 "security domain '{name}' is not defined here; defined: {}",
@@ -102,28 +139,50 @@ impl LoginConfig {
             );
             return Err(vec![FileError::at(1, 1, message)]);
         };
-        let mut errors = Vec::new();
-        let mut entries = Vec::new();
+        let (mut entries, mut errors, mut skipped) = (Vec::new(), Vec::new(), Vec::new());
         for module in &written.modules {
-            match understand(module) {
+            match understand(module, &mut Vec::new()) {
                 Ok(understood) => entries.push(RealmEntry {
                     module: understood,
                     flag: module.flag,
                     line: module.line,
                 }),
-                Err(faults) => errors.extend(faults),
+                Err(Unusable::Inert) => {}
+                Err(Unusable::Missing(problem)) => match module.flag {
+                    ControlFlag::Sufficient | ControlFlag::Optional => {
+                        skipped.push(refusal(module, &problem))
+                    }
+                    ControlFlag::Required | ControlFlag::Requisite => {
+                        errors.push(refusal(module, &problem))
+                    }
+                },
+                Err(Unusable::Faults(faults)) => errors.extend(faults),
             }
         }
-        if errors.is_empty() {
-            assert!(!entries.is_empty(), "the grammar wants at least one module");
-            Ok(Realm {
-                name: name.to_owned(),
-                entries,
-            })
-        } else {
-            Err(errors)
+        if errors.is_empty()
+            && entries
+                .iter()
+                .all(|entry| matches!(entry.module, LoginModule::Guest(_)))
+        {
+            errors = skipped;
         }
+        if errors.is_empty() && entries.is_empty() {
+            let message =
+                format!("security domain '{name}' has no module that could admit a client");
+            errors.push(FileError::at(1, 1, message));
+        }
+        if !errors.is_empty() {
+            return Err(errors);
+        }
+        let name = name.to_owned();
+        Ok(Realm { name, entries })
     }
+}
+
+fn refusal(module: &WrittenModule, problem: &str) -> FileError {
+    let message =
+        format!("{problem}; refusing to start because logins would not be checked as written");
+    FileError::at(module.line, module.column, message)
 }
 
 impl Realm {
@@ -257,30 +316,123 @@ activemq {
         );
     }
 
+    /// A domain with these lines, in which `@` stands for the package of Artemis's modules.
+    fn domain(lines: &str) -> String {
+        let lines = lines.replace('@', "org.apache.activemq.artemis.spi.core.security.jaas.");
+        format!("activemq {{\n{lines}\n}};")
+    }
+
+    fn warnings(text: &str) -> Vec<String> {
+        let notes = LoginConfig::parse(text, &nothing)
+            .expect("grammar")
+            .notes("activemq");
+        let warnings = notes.iter().filter(|(level, _)| *level == Level::Warn);
+        warnings.map(|(_, note)| note.to_string()).collect()
+    }
+
     #[test]
-    fn every_fault_of_a_domain_is_reported_with_its_place() {
-        let text = "activemq {\n  org.apache.activemq.artemis.spi.core.security.jaas.PropertiesLoginModul required;\n  \
-                    org.apache.activemq.artemis.spi.core.security.jaas.PropertiesLoginModule required\n    reload=yes\n    \
-                    org.apache.activemq.jaas.properties.users=\"u\"\n    org.apache.activemq.jaas.properties.role=\"r\";\n};";
-        let found = faults(text);
-        assert_eq!(found.len(), 4, "{found:#?}");
-        assert!(
-            found[0].starts_with("2:3: unknown login module"),
-            "{}",
-            found[0]
-        );
-        assert!(
-            found[0].ends_with("jaas.PropertiesLoginModule?"),
-            "{}",
-            found[0]
-        );
-        assert!(found[1].starts_with("4:5: reload: 'yes'"), "{}", found[1]);
-        assert!(found[2].contains("did you mean org.apache.activemq.jaas.properties.user?"));
-        assert!(
-            found[3].starts_with("3:3: PropertiesLoginModule needs"),
-            "{}",
-            found[3]
-        );
+    fn what_artemis_ignores_or_can_do_without_is_a_warning() {
+        let rows = [
+            (
+                "relaod=true;",
+                "3:1: unknown option relaod of PropertiesLoginModule is ignored; did you mean reload?",
+            ),
+            (
+                "reload=yes;",
+                "3:1: reload: 'yes' is neither true nor false; false applies",
+            ),
+            (
+                ";@AuditLoginModule required;",
+                "3:2: AuditLoginModule has no effect",
+            ),
+            (
+                ";@Krb5LoginModule optional;",
+                "3:2: login module Krb5LoginModule is not built yet; it is skipped",
+            ),
+            (
+                ";org.example.Sso sufficient a=b;",
+                "3:2: login module org.example.Sso is a Java class",
+            ),
+        ];
+        for (lines, expected) in rows {
+            let text = domain(&format!("@PropertiesLoginModule sufficient\n{lines}"));
+            assert_eq!(realm(&text).expect(lines).entries.len(), 1);
+            let found = warnings(&text);
+            assert!(
+                matches!(&found[..], [one] if one.starts_with(expected)),
+                "{found:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn what_would_admit_other_clients_than_written_is_refused() {
+        let ldap = "@LDAPLoginModule required connectionURL=\"ldap://a\" authentication=none";
+        let rows = [
+            (
+                "@PropertiesLoginModul sufficient; @GuestLoginModule optional;",
+                "jaas.PropertiesLoginModule?",
+            ),
+            (
+                "org.example.Otp required; @PropertiesLoginModule required;",
+                "refusing to start",
+            ),
+            (
+                "org.example.Sso sufficient; @GuestLoginModule sufficient;",
+                "refusing to start",
+            ),
+            (
+                "@GuestLoginModule required credentialInvalidate=true;",
+                "did you mean credentialsInvalidate?",
+            ),
+            (
+                "@GuestLoginModule required credentialsInvalidate=yes;",
+                "neither true nor false",
+            ),
+            (
+                &format!("{ldap} connectionProtocl=ssl;"),
+                "did you mean connectionProtocol?",
+            ),
+            (
+                &format!("{ldap} java.naming.security.protocol=ssl;"),
+                "would not be secured",
+            ),
+            (
+                "@AuditLoginModule optional;",
+                "has no module that could admit a client",
+            ),
+            ("", "has no module that could admit a client"),
+        ];
+        for (lines, expected) in rows {
+            let found = faults(&domain(lines));
+            assert!(
+                matches!(&found[..], [one] if one.contains(expected)),
+                "{found:?}"
+            );
+        }
+    }
+
+    #[test]
+    fn an_error_does_not_hide_a_warning() {
+        let text = domain("@GuestLoginModule required\ncolour=red\ncredentialsInvalidate=ture;");
+        assert!(faults(&text)[0].starts_with("4:1: "));
+        assert!(warnings(&text)[0].starts_with("3:1: "));
+    }
+
+    #[test]
+    fn any_line_end_and_an_adjoining_comment_read_the_same() {
+        let text = CREATED.replace("reload=true", "reload=true// each login") + "unused {};";
+        for end in ["\n", "\r\n", "\r"] {
+            assert_eq!(realm(&text.replace('\n', end)), realm(CREATED), "{end:?}");
+        }
+    }
+
+    #[test]
+    fn the_domain_other_stands_in_unless_the_name_is_misspelt() {
+        let other = CREATED.replace("activemq {", "other {");
+        assert_eq!(realm(&other), realm(CREATED));
+        assert!(warnings(&other)[0].ends_with("'other' applies"));
+        assert!(faults(&(other + "activemg {};"))[0].contains("is not defined here"));
     }
 
     #[test]
@@ -297,10 +449,6 @@ activemq {
             (
                 "activemq {\n  x.Y required a=;\n};",
                 "2:18: the option's value is expected, found ';'",
-            ),
-            (
-                "activemq { };",
-                "1:12: the class of a login module is expected, found '}'",
             ),
             (
                 "activemq { x.Y required; }",
@@ -331,8 +479,8 @@ activemq {
     #[test]
     fn a_missing_or_doubled_domain_is_named() {
         assert!(
-            faults("other { x.Y required; };")[0]
-                .contains("'activemq' is not defined here; defined: other")
+            faults("another { x.Y required; };")[0]
+                .contains("'activemq' is not defined here; defined: another")
         );
         assert!(
             faults("a { x.Y required; };\na { x.Y required; };")[0]

@@ -101,7 +101,7 @@ impl Reader<'_> {
         let mut modules = Vec::new();
         loop {
             let token = self.tokens.next()?;
-            if token.is('}') && !modules.is_empty() {
+            if token.is('}') {
                 break;
             }
             modules.push(self.module(&token)?);
@@ -179,10 +179,10 @@ impl Reader<'_> {
         let mut out = String::new();
         let mut rest = value;
         while let Some(start) = rest.find("${") {
-            out.push_str(&rest[..start]);
             let Some(length) = rest[start..].find('}') else {
                 break;
             };
+            out.push_str(&rest[..start]);
             let name = &rest[start + 2..start + length];
             match (name, (self.variable)(name)) {
                 ("/", _) => out.push('/'),
@@ -201,7 +201,7 @@ impl WrittenModule {
         self.options.iter().rfind(|option| option.name == name)
     }
 
-    /// Java reads anything but `true` as false; a word that is neither is refused by `unknown_options`.
+    /// Java reads anything but `true` as false.
     pub(crate) fn flag_option(&self, name: &str) -> bool {
         self.option(name)
             .is_some_and(|option| option.value.eq_ignore_ascii_case("true"))

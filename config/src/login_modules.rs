@@ -5,16 +5,18 @@ use std::time::Duration;
 
 use crate::file_error::FileError;
 use crate::ldap_servers::LdapServer;
-use crate::login_grammar::{WrittenModule, hint};
+use crate::login_grammar::{WrittenModule, WrittenOption, hint};
 use crate::masked;
-use crate::nearest::nearest;
+use crate::nearest::{near_miss, nearest};
+use crate::properties_file::bean_boolean;
+use crate::secrets::CODECS;
+use crate::value;
 
 const PACKAGE: &str = "org.apache.activemq.artemis.spi.core.security.jaas.";
 
 /// Login modules that Artemis ships and this broker does not have yet.
-const NOT_BUILT: [&str; 8] = [
+const NOT_BUILT: [&str; 7] = [
     "AbstractPrincipalLoginModule",
-    "AuditLoginModule",
     "CertificateLoginModule",
     "InVMLoginModule",
     "Krb5LoginModule",
@@ -24,7 +26,8 @@ const NOT_BUILT: [&str; 8] = [
 ];
 
 /// Those that it has.
-const BUILT: [&str; 7] = [
+const BUILT: [&str; 8] = [
+    "AuditLoginModule",
     "PropertiesLoginModule",
     "GuestLoginModule",
     "TextFileCertificateLoginModule",
@@ -43,6 +46,20 @@ const GUEST_USER: &str = "org.apache.activemq.jaas.guest.user";
 const GUEST_ROLE: &str = "org.apache.activemq.jaas.guest.role";
 const CREDENTIALS_INVALIDATE: &str = "credentialsInvalidate";
 const URI_PREFIX: &str = "sanUriRolePrefix";
+
+/// Options without which a module admits more clients than the operator meant, or exposes their passwords.
+const SECURITY: [&str; 7] = [
+    CREDENTIALS_INVALIDATE,
+    "authenticateUser",
+    "authentication",
+    "connectionProtocol",
+    "roleBase",
+    "userBase",
+    "userSearchMatching",
+];
+
+/// How the names begin that Artemis passes to JNDI and that secure the connection to a directory.
+const JNDI_SECURITY: [&str; 2] = ["java.naming.security.", "java.naming.ldap.factory.socket"];
 
 /// What judges a login.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -135,24 +152,37 @@ impl std::fmt::Debug for LdapLogin {
     }
 }
 
-/// Understands what is written of one module.
-pub(crate) fn understand(written: &WrittenModule) -> Result<LoginModule, Vec<FileError>> {
+/// Why an entry of a domain yields no module.
+pub(crate) enum Unusable {
+    /// It decides nothing.
+    Inert,
+    /// Hind lacks the module; the text names it.
+    Missing(String),
+    Faults(Vec<FileError>),
+}
+
+/// Reads one module and its options. What is ignored of them is appended to `warnings`.
+pub(crate) fn understand(
+    written: &WrittenModule,
+    warnings: &mut Vec<FileError>,
+) -> Result<LoginModule, Unusable> {
     let fault = |message: String| FileError::at(written.line, written.column, message);
     let short = written.class.strip_prefix(PACKAGE);
     let mut options = Options {
         written,
         errors: Vec::new(),
+        warnings,
     };
     let module = match short {
-        Some("PropertiesLoginModule") => options.properties().map(LoginModule::Properties),
-        Some("SCRAMPropertiesLoginModule") => options.properties().map(LoginModule::Scram),
+        Some("PropertiesLoginModule") => Some(LoginModule::Properties(options.properties())),
+        Some("SCRAMPropertiesLoginModule") => Some(LoginModule::Scram(options.properties())),
         Some("SCRAMLoginModule") => {
             options.only(&["debug"]);
             Some(LoginModule::ScramProven)
         }
         Some("GuestLoginModule") => Some(LoginModule::Guest(options.guest())),
         Some("TextFileCertificateLoginModule") => {
-            options.certificates().map(LoginModule::TextFileCertificate)
+            Some(LoginModule::TextFileCertificate(options.certificates()))
         }
         Some("ExternalCertificateLoginModule") => {
             options.only(&[URI_PREFIX, "debug"]);
@@ -161,26 +191,30 @@ pub(crate) fn understand(written: &WrittenModule) -> Result<LoginModule, Vec<Fil
             Some(LoginModule::ExternalCertificate(module))
         }
         Some("LDAPLoginModule") => options.ldap().map(|ldap| LoginModule::Ldap(Box::new(ldap))),
+        Some("AuditLoginModule") => return Err(Unusable::Inert),
         Some(known) if NOT_BUILT.contains(&known) => {
-            return Err(vec![fault(format!(
-                "login module {known} is not built yet; refusing to start because logins would not be checked as written"
-            ))]);
+            return Err(Unusable::Missing(format!(
+                "login module {known} is not built yet"
+            )));
         }
         _ => {
-            let known = NOT_BUILT.iter().chain(&BUILT);
-            let simple = written.class.rsplit('.').next().unwrap_or(&written.class);
-            let meant = nearest(simple, known.copied())
-                .map(|name| format!("; did you mean {PACKAGE}{name}?"))
-                .unwrap_or_default();
-            return Err(vec![fault(format!(
-                "unknown login module {}{meant}",
-                written.class
-            ))]);
+            let class = &written.class;
+            let known = || NOT_BUILT.into_iter().chain(BUILT);
+            let simple = class.rsplit('.').next().unwrap_or(class);
+            let meant = near_miss(simple, BUILT).or_else(|| nearest(short?, known()));
+            return Err(match meant {
+                Some(name) => Unusable::Faults(vec![fault(format!(
+                    "unknown login module {class}; did you mean {PACKAGE}{name}?"
+                ))]),
+                None => Unusable::Missing(format!(
+                    "login module {class} is a Java class that Hind cannot load"
+                )),
+            });
         }
     };
     match module {
         Some(module) if options.errors.is_empty() => Ok(module),
-        _ => Err(options.errors),
+        _ => Err(Unusable::Faults(options.errors)),
     }
 }
 
@@ -188,6 +222,7 @@ pub(crate) fn understand(written: &WrittenModule) -> Result<LoginModule, Vec<Fil
 struct Options<'a> {
     written: &'a WrittenModule,
     errors: Vec<FileError>,
+    warnings: &'a mut Vec<FileError>,
 }
 
 impl Options<'_> {
@@ -211,7 +246,7 @@ impl Options<'_> {
         value
     }
 
-    /// Options that the module does not have, and flags that are neither true nor false.
+    /// Reports options that the module does not have, and flags that are neither true nor false.
     fn only(&mut self, known: &[&str]) {
         const FLAGS: [&str; 9] = [
             "reload",
@@ -225,39 +260,58 @@ impl Options<'_> {
             "authenticateUser",
         ];
         for option in &self.written.options {
-            let mut fault = |message| {
-                self.errors
-                    .push(FileError::at(option.line, option.column, message))
-            };
-            if !known.contains(&option.name.as_str()) {
-                let meant = hint(&option.name, known.iter().copied());
-                fault(format!(
-                    "unknown option {} of {}{meant}",
-                    option.name, self.written.class
-                ));
-            } else if FLAGS.contains(&option.name.as_str())
-                && !["true", "false"].contains(&option.value.to_lowercase().as_str())
+            let (name, value) = (option.name.as_str(), option.value.as_str());
+            let fault = |message| FileError::at(option.line, option.column, message);
+            if !known.contains(&name) {
+                self.unknown(option, known);
+            } else if FLAGS.contains(&name)
+                && value::boolean(value, true).is_none()
+                && !value.is_empty()
             {
-                fault(format!(
-                    "{}: '{}' is neither true nor false",
-                    option.name, option.value
-                ));
+                let problem = format!("{name}: '{value}' is neither true nor false");
+                match SECURITY.contains(&name) && bean_boolean(value) != Some(false) {
+                    true => self.errors.push(fault(problem)),
+                    false => self.warnings.push(fault(problem + "; false applies")),
+                }
             }
         }
     }
 
-    fn files(&mut self, users: &str, roles: &str) -> Option<PropertiesLogin> {
-        let (users_file, roles_file) = (self.needed(users), self.needed(roles));
-        Some(PropertiesLogin {
-            users_file: users_file?,
-            roles_file: roles_file?,
+    /// Artemis ignores an unknown option. So does Hind, unless it is meant to secure logins.
+    fn unknown(&mut self, option: &WrittenOption, known: &[&str]) {
+        let name = option.name.as_str();
+        let fault = |message| FileError::at(option.line, option.column, message);
+        let module = self.written.class.trim_start_matches(PACKAGE);
+        let problem = format!("unknown option {name} of {module}");
+        let meant = near_miss(name, known.iter().copied());
+        if let Some(meant) = meant.filter(|it| SECURITY.contains(it) && self.text(it).is_none()) {
+            self.errors
+                .push(fault(format!("{problem}; did you mean {meant}?")));
+        } else if module == "LDAPLoginModule" && JNDI_SECURITY.iter().any(|it| name.starts_with(it))
+        {
+            self.errors.push(fault(format!(
+                "{name} is not supported, and the connection would not be secured as written; use an ldaps:// URL, \
+                 connectionUsername and connectionPassword"
+            )));
+        } else {
+            let meant = hint(name, known.iter().copied());
+            self.warnings
+                .push(fault(format!("{problem} is ignored{meant}")));
+        }
+    }
+
+    /// The two files that the options `users` and `roles` name; without them, those of Artemis's `defaults`.
+    fn files(&self, users: &str, roles: &str, defaults: [&str; 2]) -> PropertiesLogin {
+        PropertiesLogin {
+            users_file: self.text(users).unwrap_or_else(|| defaults[0].to_owned()),
+            roles_file: self.text(roles).unwrap_or_else(|| defaults[1].to_owned()),
             base_dir: self.text("baseDir"),
             reload: self.flag("reload"),
             debug: self.flag("debug"),
-        })
+        }
     }
 
-    fn properties(&mut self) -> Option<PropertiesLogin> {
+    fn properties(&mut self) -> PropertiesLogin {
         self.only(&[
             USERS_FILE,
             ROLES_FILE,
@@ -267,22 +321,16 @@ impl Options<'_> {
             "decrypt",
             PASSWORD_CODEC,
         ]);
-        for (option, why) in [
-            ("decrypt", "encrypted passwords"),
-            (PASSWORD_CODEC, "a password codec"),
-        ] {
-            if let Some(found) = self.written.option(option)
-                && !found.value.eq_ignore_ascii_case("false")
-            {
-                let message = format!("{option}: {why} in the users file is not built yet");
-                self.errors
-                    .push(FileError::at(found.line, found.column, message));
-            }
+        if self
+            .text(PASSWORD_CODEC)
+            .is_none_or(|it| !it.eq_ignore_ascii_case("false"))
+        {
+            self.fixed(PASSWORD_CODEC, &CODECS);
         }
-        self.files(USERS_FILE, ROLES_FILE)
+        self.files(USERS_FILE, ROLES_FILE, ["user", "role"])
     }
 
-    fn certificates(&mut self) -> Option<PropertiesLogin> {
+    fn certificates(&mut self) -> PropertiesLogin {
         // However names are written, they are compared as what they mean: `normalise` changes nothing.
         self.only(&[
             NAMES_FILE,
@@ -292,7 +340,9 @@ impl Options<'_> {
             "baseDir",
             "normalise",
         ]);
-        self.files(NAMES_FILE, NAMES_ROLES_FILE)
+        self.needed(NAMES_FILE);
+        self.needed(NAMES_ROLES_FILE);
+        self.files(NAMES_FILE, NAMES_ROLES_FILE, [""; 2])
     }
 
     fn guest(&mut self) -> GuestLogin {
@@ -323,22 +373,26 @@ impl Options<'_> {
                 .filter(|it| *it > 0)
                 .map(Duration::from_millis),
             Err(_) => {
-                let message = format!("{name}: '{}' is no number of milliseconds", found.value);
-                self.errors
+                let message = format!(
+                    "{name}: '{}' is no number of milliseconds; it is ignored",
+                    found.value
+                );
+                self.warnings
                     .push(FileError::at(found.line, found.column, message));
                 None
             }
         }
     }
 
-    /// One that is followed only in one way: any other would let in, or give rights to, others than those who are meant.
+    /// Refuses any other value than the `possible` ones: without what it asks for, the module cannot check a login.
     fn fixed(&mut self, name: &str, possible: &[&str]) {
         let Some(found) = self.written.option(name) else {
             return;
         };
-        if !possible
-            .iter()
-            .any(|it| it.eq_ignore_ascii_case(&found.value))
+        if !found.value.is_empty()
+            && !possible
+                .iter()
+                .any(|it| it.eq_ignore_ascii_case(&found.value))
         {
             let known = possible.join("', '");
             let message = format!(
@@ -351,7 +405,7 @@ impl Options<'_> {
     }
 
     fn ldap(&mut self) -> Option<LdapLogin> {
-        const KNOWN: [&str; 26] = [
+        const KNOWN: [&str; 27] = [
             "debug",
             "initialContextFactory",
             "connectionURL",
@@ -370,6 +424,7 @@ impl Options<'_> {
             "expandRoles",
             "expandRolesMatching",
             "authenticateUser",
+            "saslLoginConfigScope",
             "referral",
             "ignorePartialResultException",
             "passwordCodec",
@@ -382,8 +437,7 @@ impl Options<'_> {
         ];
         self.only(&KNOWN);
         self.fixed("authentication", &["simple", "none"]);
-        self.fixed("referral", &["ignore"]);
-        self.fixed("passwordCodec", &[]);
+        self.fixed("passwordCodec", &CODECS);
         let anonymous = self
             .text("authentication")
             .is_some_and(|it| it.eq_ignore_ascii_case("none"));

@@ -26,6 +26,10 @@ fn reason(option: &WrittenOption, module: &LoginModule) -> Option<(Level, &'stat
         ("reload", LoginModule::Guest(_)) if is_true => {
             (Level::Info, "GuestLoginModule reads no files")
         }
+        ("decrypt", _) if is_true => (
+            Level::Info,
+            "Artemis does not decrypt the users file either",
+        ),
         ("normalise", _) if !is_true => (
             Level::Warn,
             "subjects always match regardless of spaces around separators and the case of keywords",
@@ -64,6 +68,11 @@ fn ldap_reason(name: &str, value: &str, ldap: &LdapLogin) -> Option<(Level, &'st
             Level::Info,
             "the wait cannot be unlimited, and ends after 10 s. Set a positive number of milliseconds",
         ),
+        "referral" if !value.eq_ignore_ascii_case("ignore") => (
+            Level::Warn,
+            "referrals are not followed, so users and roles on other servers are not found",
+        ),
+        "saslLoginConfigScope" => (Level::Info, "it applies only to authentication=GSSAPI"),
         "noCacheExceptions" => (Level::Info, "failed logins are never cached"),
         "connectionPool" | "com.sun.jndi.ldap.connect.pool" if is_true => (
             Level::Info,
@@ -105,6 +114,7 @@ mod tests {
             (LDAP, "initialContextFactory=org.example.Tls", Level::Warn),
             (LDAP, "connectionProtocol=starttls", Level::Warn),
             (LDAP, "expandRoles=true", Level::Warn),
+            (LDAP, "referral=follow", Level::Warn),
             (LDAP, "ignorePartialResultException=false", Level::Warn),
             (LDAP, "readTimeout=\"0\"", Level::Info),
             (

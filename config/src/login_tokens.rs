@@ -86,16 +86,16 @@ impl<'a> Tokens<'a> {
             let blank = self.rest.len() - self.rest.trim_start().len();
             self.advance(blank);
             if self.rest.starts_with("//") {
-                self.advance(self.rest.find('\n').unwrap_or(self.rest.len()));
+                self.advance(self.rest.find(['\n', '\r']).unwrap_or(self.rest.len()));
             } else if self.rest.starts_with("/*") {
-                let Some(end) = self.rest.find("*/") else {
+                let Some(end) = self.rest[2..].find("*/") else {
                     return Err(FileError::at(
                         self.line,
                         self.column,
                         "a comment without its end",
                     ));
                 };
-                self.advance(end + 2);
+                self.advance(end + 4);
             } else {
                 return Ok(());
             }
@@ -111,9 +111,10 @@ impl<'a> Tokens<'a> {
                     self.advance(index + 1);
                     return Ok(out);
                 }
-                '\n' => break,
+                '\n' | '\r' => break,
                 '\\' => out.extend(chars.next().map(|(_, escaped)| match escaped {
                     'n' => '\n',
+                    'r' => '\r',
                     't' => '\t',
                     other => other,
                 })),
@@ -145,15 +146,21 @@ impl<'a> Tokens<'a> {
             before = c;
             ends
         });
-        let word = self.rest[..end.unwrap_or(self.rest.len())].to_owned();
+        let word = &self.rest[..end.unwrap_or(self.rest.len())];
+        // A comment may follow at once, but a URL or a path without quotes stays whole.
+        let slash = word
+            .find('/')
+            .filter(|at| *at > 0 && !word[..*at].ends_with([':', '}']));
+        let comment = slash.filter(|at| word[at + 1..].starts_with(['/', '*']));
+        let word = word[..comment.unwrap_or(word.len())].to_owned();
         self.advance(word.len());
         word
     }
 
     fn advance(&mut self, bytes: usize) {
         let (passed, rest) = self.rest.split_at(bytes);
-        for c in passed.chars() {
-            if c == '\n' {
+        for (at, c) in passed.char_indices() {
+            if c == '\n' || (c == '\r' && !self.rest[at..].starts_with("\r\n")) {
                 self.line += 1;
                 self.column = 1;
             } else {

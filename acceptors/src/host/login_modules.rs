@@ -10,6 +10,7 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 
 use hind_config::authentication::{self, Answer, Asked, Outcome, Reason, Subject, Tables};
 use hind_config::login_config::{LdapLogin, LoginModule, PropertiesLogin, Realm};
+use hind_config::properties_file::PropertiesFile;
 use hind_config::users::{UserFiles, UserTable};
 use hind_engine::security::exchange::Method;
 use hind_engine::security::user::{Credentials, Identity};
@@ -155,22 +156,22 @@ pub struct RealmAuthenticator {
 struct Read {
     /// Shared with the logins under way.
     tables: Arc<Tables>,
-    stamps: Vec<Option<Stamp>>,
+    stamps: Vec<Stamp>,
 }
 
-/// What shows that one of the two files of a module has changed.
-pub(super) type Stamp = [FileStamp; 2];
+/// What shows that one of the two files of a module has changed; `None` for a missing file.
+pub(super) type Stamp = [Option<FileStamp>; 2];
 
 impl RealmAuthenticator {
     /// Reads the files of every module of the realm.
     ///
     /// # Errors
-    /// A file is missing or cannot be understood; the text names it.
+    /// A file cannot be read or understood; the text names it. A missing file counts as empty, as in Artemis.
     pub fn open(realm: Realm, folder: &Path) -> io::Result<Self> {
         let mut read = Read::default();
         for module in realm.files() {
             let stamp = stamp(folder, module);
-            Arc::make_mut(&mut read.tables).put(module, table(folder, module)?);
+            Arc::make_mut(&mut read.tables).put(module, table(folder, module, stamp)?);
             read.stamps.push(stamp);
         }
         let mut methods = Vec::new();
@@ -206,8 +207,8 @@ impl RealmAuthenticator {
             if read.stamps[index] == now {
                 continue;
             }
-            read.stamps[index] = now;
-            match table(&self.folder, module) {
+            let before = std::mem::replace(&mut read.stamps[index], now);
+            match table(&self.folder, module, before) {
                 Ok(table) => {
                     Arc::make_mut(&mut read.tables).put(module, table);
                     self.generation.fetch_add(1, Ordering::Release);
@@ -320,26 +321,35 @@ fn files(folder: &Path, module: &PropertiesLogin) -> [PathBuf; 2] {
     ]
 }
 
-pub(super) fn stamp(folder: &Path, module: &PropertiesLogin) -> Option<Stamp> {
-    let [users, roles] = files(folder, module);
-    Some([FileStamp::of(&users)?, FileStamp::of(&roles)?])
+pub(super) fn stamp(folder: &Path, module: &PropertiesLogin) -> Stamp {
+    files(folder, module).map(|path| FileStamp::of(&path))
 }
 
-fn table(folder: &Path, module: &PropertiesLogin) -> io::Result<UserTable> {
-    Ok(UserTable::new(&user_files(folder, module)?))
+fn table(folder: &Path, module: &PropertiesLogin, before: Stamp) -> io::Result<UserTable> {
+    Ok(UserTable::new(&user_files(folder, module, before)?))
 }
 
-/// What the two files of a module say.
+/// The content of a module's two files. One that is missing, and was missing at `before`, counts as empty.
 ///
 /// # Errors
-/// One is missing or cannot be understood; the text names it.
-pub(super) fn user_files(folder: &Path, module: &PropertiesLogin) -> io::Result<UserFiles> {
+/// One has disappeared or cannot be understood; the text names it.
+pub(super) fn user_files(
+    folder: &Path,
+    module: &PropertiesLogin,
+    before: Stamp,
+) -> io::Result<UserFiles> {
     let [users, roles] = files(folder, module);
-    let read = |path: &Path| {
-        fs::read_to_string(path)
-            .map_err(|error| io::Error::new(error.kind(), format!("{}: {error}", path.display())))
+    let read = |path: &Path, before: Option<FileStamp>| match fs::read(path) {
+        Ok(bytes) => Ok(PropertiesFile::decode(&bytes)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound && before.is_none() => {
+            Ok(String::new())
+        }
+        Err(error) => Err(io::Error::new(
+            error.kind(),
+            format!("{}: {error}", path.display()),
+        )),
     };
-    let parsed = UserFiles::parse(&read(&users)?, &read(&roles)?);
+    let parsed = UserFiles::parse(&read(&users, before[0])?, &read(&roles, before[1])?);
     parsed.map_err(|(in_users, in_roles)| {
         let lines = |path: &Path, errors: Vec<hind_config::file_error::FileError>| {
             errors

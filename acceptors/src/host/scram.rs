@@ -21,7 +21,7 @@ use super::login_modules::{Stamp, stamp, user_files};
 struct Source {
     module: PropertiesLogin,
     folder: PathBuf,
-    read: Mutex<(Option<Stamp>, Arc<ScramUsers>)>,
+    read: Mutex<(Stamp, Arc<ScramUsers>)>,
     /// Of this process.
     secret: [u8; 16],
 }
@@ -32,8 +32,8 @@ impl Source {
         if self.module.reload {
             let now = stamp(&self.folder, &self.module);
             if read.0 != now {
-                read.0 = now;
-                match user_files(&self.folder, &self.module) {
+                let before = std::mem::replace(&mut read.0, now);
+                match user_files(&self.folder, &self.module, before) {
                     Ok(files) => read.1 = Arc::new(ScramUsers::new(&files)),
                     Err(error) => {
                         Line::server_warn(format!("users are not read again: {error}")).say();
@@ -54,7 +54,7 @@ pub(super) fn methods(
     module: &PropertiesLogin,
 ) -> io::Result<impl Iterator<Item = Arc<dyn Method>> + use<>> {
     let stamped = stamp(folder, module);
-    let users = ScramUsers::new(&user_files(folder, module)?);
+    let users = ScramUsers::new(&user_files(folder, module, stamped)?);
     let source = Arc::new(Source {
         module: module.clone(),
         folder: folder.to_owned(),

@@ -69,8 +69,7 @@ impl Watch for BrokerFiles {
         let loaded = read_anew(&self.files, |files| {
             configuration::broker_of(Some(&self.instance), &self.broker_xml, files, &mut notes)
         })?;
-        notes.retain(Remark::is_warning);
-        notes.iter().for_each(super::log_remark);
+        log_warnings(&notes);
         match loaded.and_then(|loaded| self.take(&loaded)) {
             Ok(news) => Some(news),
             Err(problems) => {
@@ -171,9 +170,11 @@ impl Watch for LogFiles {
     }
 
     fn look(&self) -> Option<News> {
+        let mut notes = Vec::new();
         let settings = read_anew(&self.files, |files| {
-            configuration::log_settings(&self.instance, files)
+            configuration::log_settings(&self.instance, files, &mut notes)
         })?;
+        log_warnings(&notes);
         let settings = match settings {
             Ok(settings) => settings,
             Err(problems) => {
@@ -203,6 +204,11 @@ fn read_anew<T>(files: &Mutex<Files>, read: impl FnOnce(&mut Files) -> T) -> Opt
         *files = anew;
         found
     })
+}
+
+fn log_warnings(notes: &[Remark]) {
+    let warnings = notes.iter().filter(|note| note.is_warning());
+    warnings.for_each(super::log_remark);
 }
 
 fn say_all(problems: &[Remark]) {

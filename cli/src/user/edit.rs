@@ -35,7 +35,8 @@ impl UserFilesOnDisk {
             return Self::basic(instance);
         };
         let login_config = instance.etc.join("login.config");
-        let text = fs::read_to_string(&login_config)
+        let text = fs::read(&login_config)
+            .map(|bytes| PropertiesFile::decode(&bytes))
             .map_err(|error| Failure::io("read", &login_config, &error))?;
         let realm = LoginConfig::parse(&text, &|name| variables::variable(instance, name))
             .and_then(|config| config.realm(&domain))
@@ -161,6 +162,20 @@ fn write_new(new: &Path, old: &Path, text: &str) -> io::Result<()> {
         // Only root may give a file away; anybody else keeps what he created.
         let _ = std::os::unix::fs::fchown(&file, Some(metadata.uid()), Some(metadata.gid()));
     }
-    file.write_all(text.as_bytes())?;
+    file.write_all(&encoded_like(&fs::read(old).unwrap_or_default(), text))?;
     file.sync_all()
+}
+
+/// `text` in ISO-8859-1 if `old` was, since Artemis reads no other encoding; else in UTF-8.
+fn encoded_like(old: &[u8], text: &str) -> Vec<u8> {
+    let latin1 = |text: &str| {
+        text.chars()
+            .map(u8::try_from)
+            .collect::<Result<Vec<u8>, _>>()
+            .ok()
+    };
+    let was_latin1 = latin1(&PropertiesFile::decode(old)).is_some_and(|bytes| bytes == old);
+    latin1(text)
+        .filter(|_| was_latin1)
+        .unwrap_or_else(|| text.into())
 }

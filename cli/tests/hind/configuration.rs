@@ -2,6 +2,7 @@
 //! `check config`: everything that is wrong, in all of an instance's files, with its place.
 
 use crate::program::Place;
+use crate::run::{self, Running};
 
 #[test]
 fn a_fresh_instance_is_valid_and_its_values_have_origins() {
@@ -83,7 +84,7 @@ fn all_errors_of_all_files_are_reported_with_their_lines() {
     place.write("i/etc/login.config", &login);
     let log = place
         .read("i/etc/log4j2.properties")
-        .replace("rootLogger.level = INFO", "rootLogger.level = LOUD");
+        .replace("monitorInterval = 5", "monitorInterval = often");
     place.write("i/etc/log4j2.properties", &log);
     let done = place.hind(&["check", "config", "i"]);
     assert_eq!(done.status, 1);
@@ -94,7 +95,7 @@ fn all_errors_of_all_files_are_reported_with_their_lines() {
         format!("login.config:{}:", line(&login, "OIDCLoginModule")),
         "is not built yet; refusing to start because logins would not be checked as written"
             .to_owned(),
-        format!("log4j2.properties:{}:", line(&log, "LOUD")),
+        format!("log4j2.properties:{}:", line(&log, "= often")),
         "i: 4 errors".to_owned(),
     ];
     for text in expected {
@@ -181,17 +182,63 @@ fn a_single_file_can_be_checked() {
 }
 
 #[test]
-fn a_missing_users_file_is_an_error() {
-    let place = Place::with_instance(&[]);
-    std::fs::remove_file(place.path("i/etc/artemis-users.properties")).expect("removed");
-    let done = place.hind(&["check", "config", "i"]);
-    assert_eq!(done.status, 1);
+fn a_missing_roles_file_is_a_warning_and_users_are_still_reloaded() {
+    let place = run::place(&["--require-login"]);
+    std::fs::remove_file(place.path("i/etc/artemis-roles.properties")).expect("removed");
+    let done = place.hind(&["check", "config", "i", "--strict"]);
     assert!(
-        done.err
-            .contains("artemis-users.properties: cannot be read"),
-        "{}",
-        done.err
+        done.status == 1
+            && done
+                .out
+                .contains("artemis-roles.properties: the file is missing"),
+        "{done:?}"
     );
+    let broker = Running::start(&place, &[]);
+    assert_eq!(broker.login("bob", "builder"), "ERROR");
+    place.write("i/etc/artemis-users.properties", "bob = builder\n");
+    assert_eq!(broker.login("bob", "builder"), "CONNECTED");
+}
+
+#[test]
+fn companions_in_utf16_or_latin1_and_with_any_line_end_are_read() {
+    let place = run::place(&["--require-login"]);
+    let write = |name: &str, bytes: &[u8]| std::fs::write(place.path(name), bytes).expect(name);
+    for name in [
+        "i/etc/login.config",
+        "i/etc/log4j2.properties",
+        "i/etc/artemis-roles.properties",
+    ] {
+        let text = format!("\u{feff}{}", place.read(name).replace('\n', "\r"));
+        write(
+            name,
+            &text
+                .encode_utf16()
+                .flat_map(u16::to_le_bytes)
+                .collect::<Vec<u8>>(),
+        );
+    }
+    write("i/etc/broker.properties", b"\xef\xbb\xbfname=marked\r\n");
+    let users = "i/etc/artemis-users.properties";
+    write(users, b"# caf\xe9\r\nbob = b\xe4r\r\n");
+    let done = place.hind(&["check", "config", "i", "--strict", "--print-effective"]);
+    assert!(
+        done.status == 0 && done.out.contains("name = marked"),
+        "{done:?}"
+    );
+    let add = [
+        "user",
+        "add",
+        "--user-command-user",
+        "ann",
+        "--user-command-password",
+        "x",
+        "--role",
+        "amq",
+    ];
+    assert_eq!(place.artemis(&add).status, 0);
+    let edited = std::fs::read(place.path(users)).expect(users);
+    assert!(edited.starts_with(b"# caf\xe9\r\nbob = b\xe4r\r\nann"));
+    assert_eq!(Running::start(&place, &[]).login("bob", "bär"), "CONNECTED");
 }
 
 #[test]
