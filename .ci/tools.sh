@@ -70,6 +70,7 @@ install_java() {
     local entry
     needs java mvn "$python"
     cached artemis "$artemis_version" unpack_artemis
+    # jms:jakarta is Artemis's client 2.57, which the HA suites use too.
     for entry in jms:old jms:jakarta jms:hornetq amqp_jms:jakarta; do
         maven --file "conformance/interop/${entry%:*}/pom.xml" --activate-profiles "${entry#*:}" dependency:resolve
     done

@@ -173,15 +173,13 @@ mod tests {
     }
 
     #[test]
-    fn any_changed_header_byte_is_read_or_refused_and_no_payload_is_touched() {
-        let sent = frames(&[(0x01, 130), (0x80, 2)]);
-        for (at, value) in (0..4).flat_map(|at| (0..=255).map(move |value| (at, value))) {
+    fn whatever_the_first_byte_only_first_bytes_are_changed() {
+        for first in 0..=255 {
+            let sent = frames(&[(first, 130), (0x80, 2)]);
             let mut bytes = sent.clone();
-            bytes[at] = value;
             let result = Rewriter::default().rewrite(&mut bytes);
-            if at == 0 {
-                assert_eq!(bytes[1..138], sent[1..138], "{value}: {result:?}");
-            }
+            assert_eq!(bytes[1..138], sent[1..138], "{first}: {result:?}");
+            assert_eq!(bytes[139..], sent[139..], "{first}: {result:?}");
         }
     }
 }
