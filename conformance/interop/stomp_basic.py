@@ -97,7 +97,7 @@ def acknowledging(broker):
         assert drained(broker, where) == left, mode
 
 
-@scenario("what is not acknowledged comes back in its order, and marked when the connection broke")
+@scenario("what is not acknowledged comes back in its order, marked as redelivered: the first after DISCONNECT, all after a break")
 def redelivery(broker):
     for where, broken in (("basic.closed", False), ("basic.broken", True)):
         with Client(broker.port("stomp")) as client:
@@ -113,6 +113,8 @@ def redelivery(broker):
             assert [text(frame) for frame in frames] == ["0", "1", "2", "3", "4"]
             if broken:
                 assert all(frame.headers.get("redelivered") == "true" for frame in frames), frames[0].headers
+            else:
+                assert [frame.headers.get("redelivered") for frame in frames] == ["true"] + ["false"] * 4
             for frame in frames:
                 client.settle(frame)
 

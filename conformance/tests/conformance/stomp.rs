@@ -231,6 +231,39 @@ fn nack_brings_a_message_again_and_then_to_the_dead_letter_queue() {
 }
 
 #[test]
+fn the_way_a_subscription_ends_decides_which_messages_are_marked_redelivered() {
+    for (end, marks) in [
+        (Some("DISCONNECT\n\n"), ["true", "false", "false"]),
+        (Some("UNSUBSCRIBE\nid:s\n\n"), ["false"; 3]),
+        (None, ["true"; 3]),
+    ] {
+        for ack in ["client", "client-individual"] {
+            let mut broker = Broker::with_dead_letters();
+            broker.connect(1, "1.2");
+            for body in ["acknowledged", "a", "b", "c"] {
+                broker.send(1, "q", body);
+            }
+            broker.subscribe(1, "s", "q", ack);
+            let frames = broker.hear(1);
+            broker.say(1, &format!("ACK\nid:{}\n\n", header(&frames[0], "ack")));
+            match end {
+                Some(frame) => broker.say(1, frame),
+                None => broker.lose(ConnectionId(1)),
+            }
+            broker.connect(2, "1.2");
+            broker.subscribe(2, "s", "q", ack);
+            let frames = broker.hear(2);
+            let seen: Vec<_> = frames
+                .iter()
+                .map(|it| (body(it), header(it, "redelivered")))
+                .collect();
+            let expected: Vec<_> = ["a", "b", "c"].into_iter().zip(marks).collect();
+            assert_eq!(seen, expected, "{end:?}, {ack}");
+        }
+    }
+}
+
+#[test]
 fn stomp_1_0_acknowledges_by_message_id_and_has_no_nack() {
     let mut broker = Broker::start(Settings::default());
     broker.connect(1, "1.0");

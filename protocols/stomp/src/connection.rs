@@ -22,7 +22,7 @@ use crate::fault::Fault;
 use crate::handshake::Hello;
 use crate::heart_beat::HeartBeat;
 use crate::options::Options;
-use crate::session::Session;
+use crate::session::{Session, UNREPORTED};
 
 /// The ticket of the login; the session's tickets are counted apart, because it begins after this one is answered.
 const LOGIN: Ticket = Ticket(0);
@@ -394,6 +394,11 @@ impl protocol::Connection for Connection {
     }
 
     fn event(&mut self, now: Now, event: Event, out: &mut Outbound) {
+        if let Event::Done(Ticket(ticket)) | Event::Refused(Some(Ticket(ticket)), _) = event
+            && ticket & UNREPORTED != 0
+        {
+            return;
+        }
         let (sent, judged) = (out.bytes.len(), self.judges_silence());
         if self.waits(&event) {
             self.waiting.push_back(event);

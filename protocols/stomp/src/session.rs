@@ -31,6 +31,9 @@ use crate::upload::Upload;
 /// The engine session of a connection: STOMP has exactly one.
 const SESSION: SessionId = SessionId(1);
 
+/// The bit that marks the ticket of a command whose result the client is not told, not even a refusal.
+pub(crate) const UNREPORTED: u64 = 1 << 63;
+
 /// The conversation with one client, from CONNECTED on.
 #[derive(Debug)]
 pub(crate) struct Session {
@@ -261,9 +264,20 @@ impl Session {
     /// ticket, so an empty transaction stands at the end of the queue: a session's answers come in order, and the
     /// answer to its commit is not given before everything the session caused is durable.
     ///
-    /// The session is closed rather than left to end with the socket, because what a client that says good-bye has not
-    /// acknowledged goes back without counting as an attempt. Open transactions end with it [1.2 §BEGIN].
+    /// As in Artemis, the oldest unacknowledged message of each subscription counts as a failed delivery attempt. Closing
+    /// the session returns the others unchanged: a client that takes one message per connection would otherwise send the
+    /// rest of its window to the dead-letter address. Open transactions end with the session [1.2 §BEGIN].
     fn disconnect(&mut self, frame: &Frame<'_>, out: &mut Outbound) {
+        for (consumer, delivery) in self.subscriptions.oldest_unacknowledged() {
+            let fail = ConsumerCommand::Settle(Settle {
+                deliveries: Deliveries::One(delivery),
+                outcome: Outcome::Failed,
+                transaction: None,
+                // It is refused if the queue has just been deleted, which must not fail the DISCONNECT.
+                ticket: Some(Ticket(UNREPORTED | consumer.0)),
+            });
+            out.commands.push(Command::Consumer(consumer, fail));
+        }
         let receipt = frame.header("receipt");
         if receipt.is_some() {
             let barrier = self.transactions.number();

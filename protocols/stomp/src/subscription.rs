@@ -231,6 +231,12 @@ impl Subscriptions {
         self.by_id.is_empty()
     }
 
+    /// The oldest unacknowledged delivery of each subscription that has one.
+    pub fn oldest_unacknowledged(&self) -> impl Iterator<Item = (ConsumerId, DeliveryId)> {
+        let all = self.by_consumer.iter();
+        all.filter_map(|(consumer, open)| Some((*consumer, open.unsettled.oldest()?)))
+    }
+
     /// The subscription of a consumer, if it is still open.
     pub fn of(&mut self, consumer: ConsumerId) -> Option<&mut Subscription> {
         self.by_consumer.get_mut(&consumer)

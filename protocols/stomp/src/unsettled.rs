@@ -56,6 +56,12 @@ impl Unsettled {
         }
     }
 
+    /// The oldest delivery that the client has not acknowledged.
+    pub fn oldest(&self) -> Option<DeliveryId> {
+        let open = self.slots.iter().find(|slot| slot.open);
+        open.map(|slot| slot.delivery)
+    }
+
     /// The client has answered for this one.
     pub fn settle(&mut self, delivery: DeliveryId) -> Settled {
         let mut settled = Settled::default();

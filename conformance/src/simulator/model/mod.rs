@@ -7,6 +7,7 @@
 
 mod copy;
 mod crash;
+mod leaving;
 mod message;
 mod place;
 mod subscription;
@@ -318,21 +319,6 @@ impl Model {
         let place = self.subscriptions[subscription.0].place;
         for uid in uids {
             self.fail(*uid, place);
-        }
-    }
-
-    /// DISCONNECT is about to be sent: what is not acknowledged goes back, what is not committed never happened.
-    pub fn leaving(&mut self, connection: ConnectionNumber) {
-        if !self.is_live(connection) {
-            return;
-        }
-        for number in self.connections[connection.0].transactions.clone() {
-            self.aborting(number);
-        }
-        for subscription in self.connections[connection.0].subscriptions.clone() {
-            if self.subscriptions[subscription.0].live {
-                self.unsubscribing(subscription, false);
-            }
         }
     }
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! DISCONNECT, ERROR, and a broker that stops.
 
-use hind_engine::command::{Command, SessionCommand, TransactionCommand};
+use hind_engine::command::{Command, ConsumerCommand, SessionCommand, TransactionCommand};
 use hind_engine::event::{Event, Refusal};
 use hind_engine::id::{SessionId, Ticket};
 use hind_engine::protocol::{Close, Connection as _};
@@ -80,6 +80,29 @@ fn stomp_1_2_frames_after_disconnect_are_not_done() {
     assert!(talk.asked().is_empty() && talk.said().is_empty());
     talk.done(ticket);
     assert!(talk.violation.is_none());
+}
+
+#[test]
+fn disconnect_succeeds_when_the_queue_of_an_unacknowledged_message_is_gone() {
+    let mut talk = Talk::connected("1.2");
+    let consumer = talk.subscribed("destination:q\nid:1\nack:client\n");
+    talk.deliver(consumer, text(1, "x"));
+    talk.said();
+    talk.types("DISCONNECT\nreceipt:77\n\n^@");
+    let commands = talk.asked();
+    let [
+        Command::Consumer(_, ConsumerCommand::Settle(fail)),
+        _,
+        Command::Transaction(_, TransactionCommand::Commit(barrier)),
+        _,
+    ] = &commands[..]
+    else {
+        panic!("expected a failed attempt before the barrier: {commands:?}");
+    };
+    talk.refuse(fail.ticket, Refusal::Unknown("consumer"));
+    talk.done(*barrier);
+    assert_eq!(talk.said(), "RECEIPT\nreceipt-id:77\n\n^@\n");
+    assert_eq!(talk.close, Some(Close::Orderly));
 }
 
 #[test]
