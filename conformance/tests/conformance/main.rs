@@ -6,3 +6,4 @@ mod crash;
 mod golden;
 mod simulation;
 mod stomp;
+mod stomp_frames;

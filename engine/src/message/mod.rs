@@ -184,6 +184,15 @@ impl selector::Fields for Message {
             },
         }
     }
+
+    fn is_opaque(&self, name: &str) -> bool {
+        matches!(self.carries(name), Some(Value::Bytes(_) | Value::Char(_)))
+    }
+
+    fn text_body(&self) -> Option<&[u8]> {
+        let body = self.body.inline().filter(|_| self.kind == Kind::Text);
+        body.map(|body| &body[..])
+    }
 }
 
 impl Message {

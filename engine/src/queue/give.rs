@@ -39,6 +39,14 @@ impl<'m, P: Fn() -> Option<&'m str>> Fields for Signed<'m, P> {
         // Who has no name is not the one whose messages are not wanted.
         Some(Value::Text((self.publisher)().unwrap_or_default()))
     }
+
+    fn is_opaque(&self, name: &str) -> bool {
+        self.message.is_opaque(name)
+    }
+
+    fn text_body(&self) -> Option<&[u8]> {
+        self.message.text_body()
+    }
 }
 
 impl Queue {

@@ -40,7 +40,10 @@ pub enum Reason {
     /// `LIKE` got a condition on its left
     LikeWithoutText,
     EscapeNotOneCharacter,
+    /// no longer returned
     XPathUnsupported,
+    /// the text after `XPATH` is not XPath 1.0, or exceeds a limit; what is wrong with it
+    InvalidXPath(String),
 }
 
 impl fmt::Display for SelectorError {
@@ -60,6 +63,9 @@ impl fmt::Display for Reason {
             }
             Reason::TooDeep => {
                 return write!(f, "the expression nests deeper than {MAX_DEPTH} levels");
+            }
+            Reason::InvalidXPath(problem) => {
+                return write!(f, "invalid XPath expression: {problem}");
             }
             Reason::Unterminated(what) => return write!(f, "this {what} is never closed"),
             Reason::Expected { expected, found } => {

@@ -3,6 +3,7 @@
 //!
 //! Where JMS leaves room, or Artemis differs from it, the outcome is Artemis's:
 //! - values of unlike types are never equal: `=` is FALSE and `<>` is TRUE; an order between them is FALSE;
+//! - two identifiers that are both text, or both boolean, are ordered as in Java;
 //! - an identifier used as a condition is FALSE when its value is not boolean; so is `LIKE` of a value that is not text;
 //! - `/` and `%` always yield an approximate number; `+` after a text joins texts;
 //! - integers wrap around at 64 bits.
@@ -12,6 +13,7 @@
 use super::expression::{Arithmetic, Comparison, Expression, Literal};
 use super::{Fields, Value};
 use std::borrow::Cow;
+use std::cell::Cell;
 use std::cmp::Ordering;
 use std::fmt::Write;
 
@@ -77,6 +79,8 @@ pub(super) struct Evaluation<'a> {
     pub fields: &'a dyn Fields,
     /// `convert_string_expressions:` — text meets numbers and booleans as one of them
     pub converts_text: bool,
+    /// Steps spent so far: all `XPATH` conditions of a selector share one budget.
+    pub xpath_steps: Cell<u64>,
 }
 
 impl<'a> Evaluation<'a> {
@@ -126,9 +130,16 @@ impl<'a> Evaluation<'a> {
                 _ => Truth::Unknown,
             },
             Expression::IsNull { operand, negated } => {
-                let null = matches!(self.operand(operand), Operand::Null);
+                let is_opaque =
+                    || matches!(&**operand, Expression::Field(name) if self.fields.is_opaque(name));
+                let null = matches!(self.operand(operand), Operand::Null) && !is_opaque();
                 Truth::from(null != *negated)
             }
+            Expression::XPath(xpath) => match self.fields.text_body() {
+                Some(body) => xpath.evaluate(body, &self.xpath_steps),
+                None => Truth::False,
+            },
+            Expression::XQuery => Truth::False,
             Expression::Literal(_)
             | Expression::Field(_)
             | Expression::Negate(_)
@@ -231,15 +242,26 @@ impl<'a> Evaluation<'a> {
         }
     }
 
+    /// The text as Java's `Boolean.valueOf` reads it, if conversion is on.
+    fn boolean(&self, text: &str) -> Option<bool> {
+        self.converts_text
+            .then(|| text.eq_ignore_ascii_case("true"))
+    }
+
     fn compare(&self, comparison: Comparison, left: &Operand<'_>, right: &Operand<'_>) -> Truth {
         let order = match (left, right) {
             (Operand::Null, _) | (_, Operand::Null) => return Truth::Unknown,
+            (Operand::Text(left), Operand::Text(right)) if comparison.is_ordering() => {
+                Some(left.encode_utf16().cmp(right.encode_utf16()))
+            }
             (Operand::Text(left), Operand::Text(right)) => equal_or_unordered(left == right),
-            (Operand::Boolean(left), Operand::Boolean(right)) => equal_or_unordered(left == right),
-            (Operand::Text(text), Operand::Boolean(value))
-            | (Operand::Boolean(value), Operand::Text(text)) => equal_or_unordered(
-                self.converts_text && text.eq_ignore_ascii_case("true") == *value,
-            ),
+            (Operand::Boolean(left), Operand::Boolean(right)) => Some(left.cmp(right)),
+            (Operand::Text(left), Operand::Boolean(right)) => {
+                self.boolean(left).map(|left| left.cmp(right))
+            }
+            (Operand::Boolean(left), Operand::Text(right)) => {
+                self.boolean(right).map(|right| left.cmp(&right))
+            }
             _ => match (self.number(left), self.number(right)) {
                 (Some(left), Some(right)) => Some(order(&left, &right)),
                 _ => None,
@@ -248,8 +270,6 @@ impl<'a> Evaluation<'a> {
         let holds = match comparison {
             Comparison::Equal => order == Some(Ordering::Equal),
             Comparison::NotEqual => order != Some(Ordering::Equal),
-            // §3.8.1.1: texts and booleans have no order
-            _ if !(is_numeric(left) || is_numeric(right)) => false,
             Comparison::Less => order == Some(Ordering::Less),
             Comparison::LessOrEqual => matches!(order, Some(Ordering::Less | Ordering::Equal)),
             Comparison::Greater => order == Some(Ordering::Greater),
@@ -259,10 +279,6 @@ impl<'a> Evaluation<'a> {
         };
         holds.into()
     }
-}
-
-fn is_numeric(operand: &Operand<'_>) -> bool {
-    matches!(operand, Operand::Integer(_) | Operand::Float(_))
 }
 
 fn equal_or_unordered(equal: bool) -> Option<Ordering> {

@@ -2,6 +2,7 @@
 //! The parsed form of a selector.
 
 use super::like::LikePattern;
+use super::xpath::XPath;
 
 /// A node of the expression tree.
 ///
@@ -33,6 +34,9 @@ pub(super) enum Expression {
         operand: Box<Expression>,
         negated: bool,
     },
+    XPath(Box<XPath>),
+    /// Artemis parses it and never selects by it
+    XQuery,
     Not(Box<Expression>),
     And(Vec<Expression>),
     Or(Vec<Expression>),
@@ -67,7 +71,7 @@ pub(super) enum Comparison {
 }
 
 impl Comparison {
-    /// Whether the operator needs an order, which only numbers have (JMS 2.0 §3.8.1.1).
+    /// Whether the operator needs an order, which among literals only numbers have (JMS 2.0 §3.8.1.1).
     pub fn is_ordering(self) -> bool {
         !matches!(self, Comparison::Equal | Comparison::NotEqual)
     }

@@ -27,6 +27,7 @@ mod lexer;
 mod like;
 pub mod no_local;
 mod parser;
+mod xpath;
 
 pub use error::{Reason, SelectorError};
 pub use evaluate::Truth;
@@ -35,6 +36,7 @@ use evaluate::Evaluation;
 use expression::Expression;
 use lexer::Lexer;
 use parser::Parser;
+use std::cell::Cell;
 use std::sync::Arc;
 
 /// The longest selector text accepted, in bytes. Generated `IN` lists of several thousand ids fit; a peer cannot make
@@ -65,12 +67,23 @@ pub trait Fields {
     /// `AMQPriority`, `AMQExpiration`, `AMQDurable` (`DURABLE` or `NON_DURABLE`), `AMQTimestamp` and `AMQSize`:
     /// [`core_identifier`] has already replaced the JMS header names.
     fn field<'a>(&'a self, name: &str) -> Option<Value<'a>>;
+
+    /// Whether `name` has a value of a type that [`field`](Self::field) cannot return; only `IS NULL` sees it.
+    fn is_opaque(&self, name: &str) -> bool {
+        let _ = name;
+        false
+    }
+
+    /// The body that `XPATH` reads: that of a text message, unless it is a large message.
+    fn text_body(&self) -> Option<&[u8]> {
+        None
+    }
 }
 
 /// A parsed selector, ready to be evaluated any number of times; cloning shares it.
 ///
-/// *Invariants*: nests at most [`MAX_DEPTH`] levels; evaluation never fails and never allocates, with one exception:
-/// `+` with a text operand joins texts, into at most 64 KiB.
+/// *Invariants*: nests at most [`MAX_DEPTH`] levels; evaluation never fails and never allocates, with two exceptions:
+/// `+` with a text operand joins texts, into at most 64 KiB, and `XPATH` parses the body.
 ///
 /// Two selectors are equal when their texts are.
 #[derive(Debug, Clone)]
@@ -90,7 +103,7 @@ impl Selector {
     ///
     /// The prefixes `convert_string_expressions:` (text is compared with numbers as a number) and
     /// `hyphenated_props:` (identifiers may contain `-`) are honoured, also repeated, combined, or revoked by their
-    /// `no_` forms. `XPATH` and `XQUERY` are refused.
+    /// `no_` forms. `XPATH 'expression'` tests an XML body; `XQUERY 'text'` is always FALSE, as in Artemis.
     pub fn parse(text: &str) -> Result<Option<Selector>, SelectorError> {
         let text = text.trim_matches(|c: char| c <= ' ');
         if text.is_empty() {
@@ -104,7 +117,7 @@ impl Selector {
         }
         let prefixes = Prefixes::of(text);
         let lexer = Lexer::new(text, prefixes.length, prefixes.hyphenated);
-        let condition = Parser::new(lexer)?.selector()?;
+        let condition = Parser::new(lexer, prefixes.converts_text)?.selector()?;
         let parsed = Parsed {
             text: text.into(),
             condition,
@@ -134,6 +147,7 @@ impl Selector {
         Evaluation {
             fields,
             converts_text: self.parsed.converts_text,
+            xpath_steps: Cell::new(0),
         }
     }
 }

@@ -4,6 +4,7 @@
 
 use std::borrow::Cow;
 
+use super::Prefixes;
 use crate::message::properties::CONNECTION_CLIENT_ID;
 
 /// A selector and, if `client_id` is named, the condition that somebody else has published.
@@ -18,7 +19,10 @@ pub fn add<'a>(selector: &'a str, client_id: Option<&str>) -> Cow<'a, str> {
     // Artemis never has parentheses, and means something else then.
     let has_or = selector.to_ascii_uppercase().contains(" OR ");
     Cow::Owned(match has_or {
-        true => format!("({selector}) AND {condition}"),
+        true => {
+            let (prefixes, expression) = selector.split_at(Prefixes::of(selector).length);
+            format!("{prefixes}({expression}) AND {condition}")
+        }
         false => format!("{selector} AND {condition}"),
     })
 }
@@ -53,6 +57,14 @@ fn condition(client_id: &str) -> String {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn prefixes_stay_in_front_of_the_parentheses() {
+        assert_eq!(
+            add("hyphenated_props:a-b=1 OR c=1", Some("c")),
+            "hyphenated_props:(a-b=1 OR c=1) AND __AMQ_CID<>'c'"
+        );
+    }
 
     #[test]
     fn selectors_come_back_as_they_went() {

@@ -8,6 +8,7 @@ use super::error::{Reason, SelectorError};
 use super::expression::{Arithmetic, Comparison, Expression, Kind, Literal};
 use super::lexer::{Lexer, Symbol, Token, Word};
 use super::like::LikePattern;
+use super::xpath::XPath;
 use super::{MAX_DEPTH, core_identifier};
 
 /// How tightly an operator binds; an operand ends at the first operator looser than asked for.
@@ -38,18 +39,21 @@ pub(super) struct Parser<'s> {
     start: usize,
     /// calls of `operand` under way
     nesting: usize,
+    /// `convert_string_expressions:` lets a text literal stand for a number
+    converts_text: bool,
 }
 
 const OPERAND: &str = "an identifier, a literal, a sign, NOT or '('";
 
 impl<'s> Parser<'s> {
-    pub fn new(mut lexer: Lexer<'s>) -> Result<Parser<'s>, SelectorError> {
+    pub fn new(mut lexer: Lexer<'s>, converts_text: bool) -> Result<Parser<'s>, SelectorError> {
         let (start, token) = lexer.next()?;
         Ok(Parser {
             lexer,
             token,
             start,
             nesting: 0,
+            converts_text,
         })
     }
 
@@ -113,9 +117,7 @@ impl<'s> Parser<'s> {
             Token::Word(Word::False) => Expression::Literal(Literal::Boolean(false)),
             Token::Word(Word::Null) => Expression::Literal(Literal::Null),
             Token::Word(Word::Not) => return self.negation(),
-            Token::Word(Word::XPath | Word::XQuery) => {
-                return Err(self.error(start, Reason::XPathUnsupported));
-            }
+            Token::Word(Word::XPath | Word::XQuery) => return self.body_test(),
             Token::Symbol(Symbol::Plus | Symbol::Minus) => return self.signed(),
             Token::Symbol(Symbol::Open) => return self.parenthesised(),
             _ => return Err(self.expected(OPERAND)),
@@ -126,6 +128,20 @@ impl<'s> Parser<'s> {
             start,
             height: 1,
         })
+    }
+
+    /// `XPATH '…'` or `XQUERY '…'`.
+    fn body_test(&mut self) -> Result<Operand, SelectorError> {
+        let (start, is_xpath) = (self.start, self.token == Token::Word(Word::XPath));
+        self.advance()?;
+        let literal = self.start;
+        let text = self.text("an expression in single quotes after XPATH or XQUERY")?;
+        if !is_xpath {
+            return self.node(start, 0, Expression::XQuery);
+        }
+        let xpath = XPath::compile(&text)
+            .map_err(|problem| self.error(literal, Reason::InvalidXPath(problem)))?;
+        self.node(start, 0, Expression::XPath(Box::new(xpath)))
     }
 
     fn negation(&mut self) -> Result<Operand, SelectorError> {
@@ -232,8 +248,9 @@ impl<'s> Parser<'s> {
         } else {
             Binding::Sign
         })?;
+        let takes_text = arithmetic == Arithmetic::Add || self.converts_text;
         for operand in [&left, &right] {
-            if arithmetic != Arithmetic::Add && operand.expression.kind() == Kind::Text {
+            if !takes_text && operand.expression.kind() == Kind::Text {
                 return Err(self.error(operand.start, Reason::NotNumeric));
             }
         }

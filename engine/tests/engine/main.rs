@@ -3,3 +3,4 @@
 
 mod journal;
 mod selector;
+mod xpath;
