@@ -109,7 +109,7 @@ impl Configuration {
         notes: &mut Vec<Remark>,
     ) -> Result<Self, Vec<Remark>> {
         let bootstrap_path = instance.bootstrap_path(overrides.bootstrap);
-        let bootstrap = bootstrap(instance, &bootstrap_path)?;
+        let bootstrap = bootstrap(instance, &bootstrap_path, notes)?;
         notes.extend(Remark::of_file_all(&bootstrap_path, &bootstrap.notes));
         let broker_xml = match overrides.broker_xml {
             Some(path) => path.to_path_buf(),
@@ -215,10 +215,20 @@ fn broker_with(
     Ok(loaded)
 }
 
-fn bootstrap(instance: &Instance, path: &Path) -> Result<Bootstrap, Vec<Remark>> {
+fn bootstrap(
+    instance: &Instance,
+    path: &Path,
+    notes: &mut Vec<Remark>,
+) -> Result<Bootstrap, Vec<Remark>> {
     let text = fs::read_to_string(path).map_err(|error| vec![Remark::unreadable(path, &error)])?;
-    Bootstrap::parse(&text, &|name| variables::variable(instance, name))
-        .map_err(|errors| Remark::of_file_all(path, &errors))
+    let mut warnings = Vec::new();
+    let bootstrap = Bootstrap::examine(
+        &text,
+        &|name| variables::variable(instance, name),
+        &mut warnings,
+    );
+    notes.extend(Remark::warnings(path, &warnings));
+    bootstrap.map_err(|errors| Remark::of_file_all(path, &errors))
 }
 
 /// The domains that acceptors name for themselves, each once.

@@ -2,7 +2,7 @@
 //! `bootstrap.xml`: which security domain judges logins, and where broker.xml is.
 
 use crate::file_error::FileError;
-use crate::nearest::nearest;
+use crate::login_grammar::hint;
 use roxmltree::{Document, Node};
 use std::fmt;
 
@@ -84,6 +84,22 @@ impl Bootstrap {
         text: &str,
         variable: &dyn Fn(&str) -> Option<String>,
     ) -> Result<Self, Vec<FileError>> {
+        let mut warnings = Vec::new();
+        let mut bootstrap = Self::examine(text, variable, &mut warnings)?;
+        bootstrap.notes.append(&mut warnings);
+        Ok(bootstrap)
+    }
+
+    /// Like [`Self::parse`], but appends what is ignored against the operator's intent to `warnings` instead of
+    /// [`Self::notes`].
+    ///
+    /// # Errors
+    /// As [`Self::parse`].
+    pub fn examine(
+        text: &str,
+        variable: &dyn Fn(&str) -> Option<String>,
+        warnings: &mut Vec<FileError>,
+    ) -> Result<Self, Vec<FileError>> {
         let document = Document::parse(text).map_err(|error| {
             let place = error.pos();
             vec![FileError::at(place.row, place.col, error.to_string())]
@@ -92,6 +108,7 @@ impl Bootstrap {
             document: &document,
             variable,
             errors: Vec::new(),
+            warnings: Vec::new(),
             notes: Vec::new(),
         };
         let root = document.root_element();
@@ -111,6 +128,10 @@ impl Bootstrap {
                         element,
                         "the web server is not built yet; <web> has no effect",
                     ),
+                    "component" => reader.warn(
+                        element,
+                        "<component> is ignored: Hind cannot load Java classes".to_owned(),
+                    ),
                     other => reader.unknown(
                         "element",
                         element,
@@ -122,6 +143,7 @@ impl Bootstrap {
             reader.wanted(root, "jaas-security");
             reader.wanted(root, "server");
         }
+        warnings.append(&mut reader.warnings);
         match (security, configuration) {
             (Some(security), Some(configuration)) if reader.errors.is_empty() => Ok(Self {
                 security,
@@ -137,6 +159,7 @@ struct Reader<'a> {
     document: &'a Document<'a>,
     variable: &'a dyn Fn(&str) -> Option<String>,
     errors: Vec<FileError>,
+    warnings: Vec<FileError>,
     notes: Vec<FileError>,
 }
 
@@ -181,7 +204,13 @@ impl Reader<'_> {
             let key = self.attribute(property, "key").unwrap_or_default();
             match KNOWN.iter().position(|known| *known == key) {
                 Some(place) => found[place] = self.attribute(property, "value"),
-                None => self.unknown("property", property, &key, &KNOWN),
+                None => {
+                    let meant = hint(&key, KNOWN);
+                    self.warn(
+                        property,
+                        format!("unknown property {key} is ignored{meant}"),
+                    );
+                }
             }
         }
         let [name, password, role, users, roles] = found;
@@ -279,16 +308,14 @@ impl Reader<'_> {
 
     fn only_attributes(&mut self, element: Node<'_, '_>, known: &[&str]) {
         for attribute in element.attributes() {
-            if !known.contains(&attribute.name()) {
+            if attribute.namespace().is_none() && !known.contains(&attribute.name()) {
                 self.unknown("attribute", element, attribute.name(), known);
             }
         }
     }
 
     fn unknown(&mut self, what: &str, element: Node<'_, '_>, name: &str, known: &[&str]) {
-        let meant = nearest(name, known.iter().copied())
-            .map(|word| format!("; did you mean {word}?"))
-            .unwrap_or_default();
+        let meant = hint(name, known.iter().copied());
         self.fault(element, format!("unknown {what} {name}{meant}"));
     }
 
@@ -301,6 +328,11 @@ impl Reader<'_> {
     fn fault(&mut self, element: Node<'_, '_>, message: String) {
         let error = self.at(element, message);
         self.errors.push(error);
+    }
+
+    fn warn(&mut self, element: Node<'_, '_>, message: String) {
+        let warning = self.at(element, message);
+        self.warnings.push(warning);
     }
 
     fn note(&mut self, element: Node<'_, '_>, message: &str) {
@@ -460,11 +492,22 @@ mod tests {
         let none = manager("").expect("valid");
         assert_eq!(none.security.users(), Some(BootstrapUsers::None));
         assert!(none.notes[0].message.starts_with("AMQ222299"));
-        let wrong = manager(&property("bootstrapUsr", "ann")).expect_err("misspelt");
+        let misspelt = manager(&property("bootstrapUsr", "ann")).expect("tolerated");
         assert!(
-            wrong[0].contains("did you mean bootstrapUser?"),
-            "{wrong:?}"
+            misspelt.notes[1]
+                .message
+                .ends_with("did you mean bootstrapUser?")
         );
+    }
+
+    #[test]
+    fn a_component_is_a_warning_even_beside_an_error() {
+        let text = written(&format!(
+            "{SECURITY}<component componentClassName=\"x.Y\"/>"
+        ));
+        let mut warnings = Vec::new();
+        let errors = Bootstrap::examine(&text, &|_| None, &mut warnings).expect_err("no server");
+        assert_eq!((errors.len(), warnings.len(), warnings[0].line), (1, 1, 4));
     }
 
     #[test]

@@ -413,6 +413,21 @@ activemq {
     }
 
     #[test]
+    fn the_password_of_a_directory_is_unmasked_with_the_key_of_its_codec() {
+        let masked = crate::masked::mask("secret", "own key").expect("masked");
+        let text = domain(&format!(
+            "@LDAPLoginModule required connectionURL=\"ldap://a\" connectionUsername=u connectionPassword=\"ENC({masked})\" \
+             passwordCodec=\"org.apache.activemq.artemis.utils.DefaultSensitiveStringCodec;key=own key\";"
+        ));
+        let entries = realm(&text).expect("valid").entries;
+        assert!(matches!(&entries[0].module, LoginModule::Ldap(ldap) if ldap.password == "secret"));
+        assert!(
+            faults(&text.replace("DefaultSensitive", "Own"))[0]
+                .contains("cannot be read with this codec")
+        );
+    }
+
+    #[test]
     fn an_error_does_not_hide_a_warning() {
         let text = domain("@GuestLoginModule required\ncolour=red\ncredentialsInvalidate=ture;");
         assert!(faults(&text)[0].starts_with("4:1: "));

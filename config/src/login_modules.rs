@@ -9,7 +9,7 @@ use crate::login_grammar::{WrittenModule, WrittenOption, hint};
 use crate::masked;
 use crate::nearest::{near_miss, nearest};
 use crate::properties_file::bean_boolean;
-use crate::secrets::CODECS;
+use crate::secrets::{is_default_codec, key_of};
 use crate::value;
 
 const PACKAGE: &str = "org.apache.activemq.artemis.spi.core.security.jaas.";
@@ -311,6 +311,22 @@ impl Options<'_> {
         }
     }
 
+    /// Refuses a password codec that is not supported, without showing its key.
+    fn codec(&mut self, name: &str, is_supported: impl Fn(&str) -> bool) {
+        if let Some(found) = self
+            .written
+            .option(name)
+            .filter(|it| !is_supported(&it.value))
+        {
+            let message = format!(
+                "{name}: passwords cannot be read with this codec; only DefaultSensitiveStringCodec is supported, and only \
+                 with hashes in a users file"
+            );
+            self.errors
+                .push(FileError::at(found.line, found.column, message));
+        }
+    }
+
     fn properties(&mut self) -> PropertiesLogin {
         self.only(&[
             USERS_FILE,
@@ -321,12 +337,11 @@ impl Options<'_> {
             "decrypt",
             PASSWORD_CODEC,
         ]);
-        if self
-            .text(PASSWORD_CODEC)
-            .is_none_or(|it| !it.eq_ignore_ascii_case("false"))
-        {
-            self.fixed(PASSWORD_CODEC, &CODECS);
-        }
+        // A hash in the users file does not depend on the codec's key.
+        self.codec(PASSWORD_CODEC, |codec| {
+            codec.eq_ignore_ascii_case("false")
+                || (is_default_codec(codec) && !codec.contains("two-way"))
+        });
         self.files(USERS_FILE, ROLES_FILE, ["user", "role"])
     }
 
@@ -437,7 +452,7 @@ impl Options<'_> {
         ];
         self.only(&KNOWN);
         self.fixed("authentication", &["simple", "none"]);
-        self.fixed("passwordCodec", &CODECS);
+        self.codec("passwordCodec", is_default_codec);
         let anonymous = self
             .text("authentication")
             .is_some_and(|it| it.eq_ignore_ascii_case("none"));
@@ -451,9 +466,10 @@ impl Options<'_> {
             true => String::new(),
             false => self.needed("connectionPassword")?,
         };
-        // A key of somebody's own would need a codec.
+        let key = self.text("passwordCodec").and_then(|codec| key_of(&codec));
+        let key = key.as_deref().unwrap_or(masked::DEFAULT_KEY);
         let password = match masked::enclosed(&password) {
-            Some(text) => match masked::unmask(text, masked::DEFAULT_KEY) {
+            Some(text) => match masked::unmask(text, key) {
                 Ok(password) => password,
                 Err(error) => {
                     let message = format!("connectionPassword cannot be unmasked: {error}");

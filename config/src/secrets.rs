@@ -8,7 +8,7 @@ use crate::value;
 use crate::xml::Element;
 
 /// The one codec that exists without Java classes.
-pub(crate) const CODECS: [&str; 2] = [
+const CODECS: [&str; 2] = [
     "org.apache.activemq.artemis.utils.DefaultSensitiveStringCodec",
     "DefaultSensitiveStringCodec",
 ];
@@ -103,8 +103,13 @@ impl Codec {
     }
 }
 
+/// Whether `codec`, written as `class;name=value…`, is Artemis's default codec.
+pub(crate) fn is_default_codec(codec: &str) -> bool {
+    CODECS.contains(&codec.split(';').next().unwrap_or_default().trim())
+}
+
 /// The key in `class;key=…`.
-fn key_of(codec: &str) -> Option<String> {
+pub(crate) fn key_of(codec: &str) -> Option<String> {
     let mut pairs = codec.split(';').filter_map(|part| part.split_once('='));
     let written = pairs.find(|(name, _)| name.trim() == "key");
     written.map(|(_, key)| key.trim().to_owned())

@@ -233,10 +233,10 @@ impl Check<'_> {
                     "it applies, but Artemis refuses this URI",
                 );
             }
-            Some(Deviation::Password) => {
-                let problem = format!("the value of {} holds #, &, + or %", given.name);
+            Some(Deviation::Literal) => {
+                let problem = format!("the value of {} holds a space, #, &, + or %", given.name);
                 let consequence =
-                    "it applies, but Artemis needs %23, %2526, %252B and %2525 for them";
+                    "it applies, but Artemis needs %20, %23, %2526, %252B and %2525 for them";
                 self.findings.tolerate(&fault(given, problem), consequence);
             }
             None => {}

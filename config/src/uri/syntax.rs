@@ -5,8 +5,8 @@
 //! result with `java.net.URI`. It decodes the query twice: once before it splits it at `&`, and once after.
 //!
 //! Hind also reads a scheme in upper case and a list of hosts. In two more cases it marks the parameter with a
-//! [`Deviation`]: a value may hold characters that a URI must escape, and a password is not cut short or changed by the
-//! second decoding.
+//! [`Deviation`]: a value may hold characters that a URI must escape, and a password or path keeps its spaces and is
+//! neither cut short nor changed by the second decoding.
 
 use std::net::Ipv6Addr;
 use std::ops::Range;
@@ -48,8 +48,8 @@ pub(super) struct Written {
 pub(crate) enum Deviation {
     /// Artemis refuses the URI because of a character that is not escaped.
     Unescaped,
-    /// Artemis reads another password.
-    Password,
+    /// Artemis reads another password or path.
+    Literal,
 }
 
 /// Why a text is not a URI.
@@ -71,6 +71,9 @@ impl Rewritten {
         let mut compact = Self::default();
         for (offset, c) in written.char_indices() {
             match c {
+                ' ' if compact.ends_in_literal() && is_in_line(written, offset) => {
+                    compact.push(c, offset)
+                }
                 ' ' | '\t'..='\r' => {}
                 ';' => compact.push('&', offset),
                 _ => compact.push(c, offset),
@@ -80,6 +83,12 @@ impl Rewritten {
             true => compact.without_parentheses(),
             false => compact,
         }
+    }
+
+    /// Whether the text ends within a password or a path.
+    fn ends_in_literal(&self) -> bool {
+        let piece = self.text.rsplit(['?', '&']).next().unwrap_or_default();
+        is_literal(piece) && !piece.ends_with('=')
     }
 
     /// `(a,b,c)?query` as `a?query#b,c`.
@@ -119,6 +128,14 @@ impl Rewritten {
         let offset = self.offsets.get(at).or(self.offsets.last());
         offset.copied().unwrap_or(0)
     }
+}
+
+/// Whether the space at `offset` stands between two parts of one value, rather than at its end or at a line break.
+fn is_in_line(written: &str, offset: usize) -> bool {
+    let before = written[..offset].trim_end_matches(' ').chars().next_back();
+    let after = written[offset..].trim_start_matches(' ').chars().next();
+    before.is_some_and(|c| !c.is_whitespace())
+        && after.is_some_and(|c| !c.is_whitespace() && !";&,)".contains(c))
 }
 
 /// Takes `written` apart.
@@ -233,18 +250,19 @@ fn is_host(text: &str) -> bool {
         && (port.is_empty() || port.strip_prefix(':').is_some_and(is_port))
 }
 
-/// The start of `rest`, up to the next parameter or the fragment. A `#` in a password belongs to the password, unless a
-/// URI follows it.
+/// The start of `rest`, up to the next parameter or the fragment. A `#` in a password or path belongs to it, unless a
+/// URI follows.
 fn piece(rest: &str) -> &str {
     let piece = rest.split('&').next().unwrap_or_default();
     let mut hashes = piece.match_indices('#').map(|(at, _)| at);
-    let end = hashes.find(|at| !is_password(&piece[..*at]) || piece[*at..].starts_with("#tcp://"));
+    let end = hashes.find(|at| !is_literal(&piece[..*at]) || piece[*at..].starts_with("#tcp://"));
     &piece[..end.unwrap_or(piece.len())]
 }
 
-fn is_password(piece: &str) -> bool {
+/// Whether `piece` gives a password or a path, which is of use only if it is read exactly as meant.
+fn is_literal(piece: &str) -> bool {
     let name = piece.split_once('=').map(|(name, _)| name);
-    name.is_some_and(|name| name.ends_with("Password"))
+    name.is_some_and(|name| name.ends_with("Password") || name.ends_with("Path"))
 }
 
 /// The parameters in one piece of the query: more than one if it holds `%26`.
@@ -256,10 +274,10 @@ fn parameters_of(piece: &str, offset: usize) -> Result<Vec<Written>, Fault> {
     }
     let unescaped = escaped(piece, offset, QUERY).is_err();
     let once = decoded(piece);
-    if is_password(piece) && !is_encoded_twice(&once) {
+    if is_literal(piece) && !is_encoded_twice(&once) {
         let value = form_decoded(&piece[name.len() + 1..]);
-        let differs = piece.contains('#') || value.contains(['&', '+', '%']);
-        let deviation = differs.then_some(Deviation::Password);
+        let differs = piece.contains(['#', ' ']) || value.contains(['&', '+', '%']);
+        let deviation = differs.then_some(Deviation::Literal);
         return Ok(vec![Written {
             name: form_decoded(name),
             value: Some(value),
@@ -350,6 +368,9 @@ mod tests {
     /// What Artemis would answer if it read `uri` as Hind does, without Hind's extensions.
     fn answer(uri: &str) -> Option<Answer> {
         let parts = parse(uri).ok()?;
+        if parts.address.contains(',') && parts.address.contains('[') {
+            return None;
+        }
         let is_vm = parts.scheme == "vm";
         let deviates = |it: &Written| it.deviation.is_some();
         let is_upper_case = uri.split(':').next()?.contains(char::is_uppercase);
@@ -364,9 +385,6 @@ mod tests {
             return Some(answer);
         }
         let (host, port) = split_at_port(&parts.address);
-        if host.contains(',') && host.contains('[') {
-            return None;
-        }
         let port = port.parse::<i32>().unwrap_or(-1);
         answer.insert("host".to_owned(), Some(host.to_owned()));
         answer.insert("port".to_owned(), Some(port.to_string()));
@@ -417,9 +435,11 @@ mod tests {
         let table = [
             ("a%3Bb", "a;b", None),
             ("a%252Bb", "a+b", None),
-            ("a%2Bb%26c", "a+b&c", Some(Deviation::Password)),
-            ("100%25", "100%", Some(Deviation::Password)),
-            ("a#b", "a#b", Some(Deviation::Password)),
+            ("a%2Bb%26c", "a+b&c", Some(Deviation::Literal)),
+            ("100%25", "100%", Some(Deviation::Literal)),
+            ("a#b", "a#b", Some(Deviation::Literal)),
+            (" a  b ", "a  b", Some(Deviation::Literal)),
+            ("a \n  b", "ab", None),
             ("a^b", "a^b", Some(Deviation::Unescaped)),
         ];
         for (written, value, deviation) in table {
