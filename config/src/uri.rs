@@ -5,6 +5,8 @@
 mod parameters;
 mod syntax;
 
+use std::net::Ipv6Addr;
+
 use crate::check::shown;
 use crate::error::{ConfigError, Findings, Level, Position};
 use crate::secrets::Codec;
@@ -176,7 +178,12 @@ fn split_at_port(address: &str) -> (&str, &str) {
 
 /// Parses `a,[::1]` and a port, which may be empty.
 fn hosts_and_port(hosts: &str, port: &str) -> Result<(Vec<String>, Option<u16>), String> {
-    let is_plain = |c: char| c.is_alphanumeric() || "._-:%".contains(c);
+    let is_host = |name: &String| {
+        let without_scope = name.split('%').next().unwrap_or_default();
+        name.chars()
+            .all(|c| c.is_alphanumeric() || "._-".contains(c))
+            || without_scope.parse::<Ipv6Addr>().is_ok()
+    };
     let names = hosts
         .split(',')
         .map(|host| host.trim().trim_matches(['[', ']']));
@@ -184,7 +191,7 @@ fn hosts_and_port(hosts: &str, port: &str) -> Result<(Vec<String>, Option<u16>),
         .filter(|name| !name.is_empty())
         .map(str::to_owned)
         .collect();
-    if names.is_empty() || !names.iter().all(|name| name.chars().all(is_plain)) {
+    if names.is_empty() || !names.iter().all(is_host) {
         return Err(format!("{} is no host", shown(hosts)));
     }
     let number = (!port.is_empty()).then(|| port.parse()).transpose();

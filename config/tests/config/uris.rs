@@ -196,6 +196,7 @@ fn what_artemis_refuses_is_refused_at_its_column() {
             "2:31: invalid URI of <acceptor>: the scheme ssl",
         ),
         ("tcp://:1", "2:37: \"\" is no host"),
+        ("tcp://h:1:2", "2:37: \"h:1\" is no host"),
         ("tcp://h:65536", "2:37: \"65536\" is no port"),
         (
             "tcp://h:1?a=%4",
