@@ -20,6 +20,7 @@ pub mod cluster;
 pub mod connection;
 pub mod dialer;
 mod disks;
+pub mod escape;
 pub mod global_max_size;
 pub mod host;
 pub mod network_check;

@@ -105,7 +105,12 @@ fn show(arguments: &ShowArguments) -> Outcome {
         Some(name) if arguments.bindings => ("listBindingsForAddress", name.as_str()),
         Some(name) => ("getAddressInfo", name.as_str()),
     };
-    arguments.address.managed.perform(
+    let print = match name {
+        None => crate::terminal::lines,
+        Some(_) => crate::terminal::line,
+    };
+    arguments.address.managed.perform_printing(
+        print,
         &format!("show address {}", name.as_deref().unwrap_or("null")),
         |management| management.call::<String>("broker", operation, &[json!(parameter)]),
         |shown| shown,

@@ -83,7 +83,7 @@ impl Worker {
             let shown = if self.arguments.json {
                 terminal::try_line(format_args!("{}", json_line(&delivery)))
             } else {
-                terminal::try_line(format_args!("{} browsing {}", self.name, title(&delivery)))
+                terminal::try_lines(format_args!("{} browsing {}", self.name, title(&delivery)))
             };
             if !shown {
                 return Err(Failure::silent());
@@ -96,6 +96,13 @@ impl Worker {
                 session.flush()?;
                 thread::sleep(pause);
             }
+        }
+        let is_at_limit = browsed == self.arguments.messages.message_count;
+        if is_at_limit && consumer.receive_now(session)?.is_some() {
+            terminal::warn(format_args!(
+                "WARNING: {} has more than the {browsed} messages shown; raise --message-count to browse more.",
+                self.destination
+            ));
         }
         Ok(browsed)
     }

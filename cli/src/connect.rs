@@ -159,7 +159,7 @@ impl Broker {
     pub fn open(&mut self, mode: Mode) -> Result<Session, Failure> {
         let opened = match Session::open(&self.url, &self.login, mode) {
             Err(error) if error.is_about_login() && self.may_ask() => {
-                eprintln!("Connection failed::{error}");
+                terminal::warn(format_args!("Connection failed::{error}"));
                 self.ask()?;
                 Session::open(&self.url, &self.login, mode)
             }

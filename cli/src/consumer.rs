@@ -187,7 +187,7 @@ impl Worker {
         if let Some(size) = text_size(delivery) {
             text += &format!("\nReceived text sized at {size}");
         }
-        terminal::try_line(format_args!("{text}"))
+        terminal::try_lines(format_args!("{text}"))
     }
 
     fn say(&self, text: std::fmt::Arguments<'_>) {

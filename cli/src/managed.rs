@@ -4,7 +4,7 @@
 use crate::client::{Error, Management, Mode, Session};
 use crate::failure::{Failure, Outcome};
 use crate::messages::say_json;
-use crate::{connect, json, say, terminal};
+use crate::{connect, json, terminal};
 
 /// The options of a command that asks the management.
 #[derive(Debug, Clone, clap::Args)]
@@ -26,6 +26,17 @@ impl Arguments {
         ask: impl FnOnce(&mut Management<'_>) -> Result<T, Error>,
         said: impl FnOnce(T) -> String,
     ) -> Outcome {
+        self.perform_printing(terminal::line, attempt, ask, said)
+    }
+
+    /// The same with `print` for the text, which may have several lines.
+    pub fn perform_printing<T>(
+        &self,
+        print: fn(std::fmt::Arguments<'_>),
+        attempt: &str,
+        ask: impl FnOnce(&mut Management<'_>) -> Result<T, Error>,
+        said: impl FnOnce(T) -> String,
+    ) -> Outcome {
         let mut session = self.open()?;
         let result = ask(&mut Management::open(&mut session)?);
         let result = result
@@ -35,7 +46,7 @@ impl Arguments {
         if self.json {
             return say_json(&[("result", json::string(&line))]);
         }
-        say!("{line}");
+        print(format_args!("{line}"));
         Ok(())
     }
 

@@ -103,7 +103,9 @@ impl Worker {
     fn run(&self, mut session: Session) -> Result<u64, Failure> {
         let address = self.destination.prepare(&mut session)?;
         let mut producer = Producer::open(&mut session, &address)?;
-        self.say(format_args!("Started to calculate elapsed time ...\n"));
+        if !self.arguments.json {
+            say!("{} Started to calculate elapsed time ...\n", self.name);
+        }
         let start = Instant::now();
         let sent = self.send_all(&mut session, &mut producer, &address);
         let sent = sent.and_then(|()| Ok(producer.confirm(&mut session, self.unconfirmed(0))?));

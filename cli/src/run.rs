@@ -95,7 +95,7 @@ pub fn run(arguments: &Arguments) -> Outcome {
     if arguments.check {
         let opened = configuration.try_key_stores();
         opened.map_err(|errors| refusal(&errors, &notes))?;
-        warning_lines(&notes).for_each(|line| eprintln!("{line}"));
+        warning_lines(&notes).for_each(crate::terminal::warn);
         say!("{}: valid", configuration.broker_xml.display());
         return Ok(());
     }

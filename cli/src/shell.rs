@@ -187,7 +187,7 @@ fn report(outcome: &Outcome) -> bool {
     if let Err(failure) = outcome
         && !failure.is_silent()
     {
-        eprintln!("{failure}");
+        terminal::warn(failure);
     }
     outcome.is_ok()
 }

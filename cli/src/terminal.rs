@@ -1,28 +1,50 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What is said to the operator, and asked.
+//! Output for the operator, with control characters escaped, and questions to the operator.
 
 use crate::failure::Failure;
+use hind_acceptors::escape;
 use std::fmt;
 use std::io::{BufRead, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};
 
-/// Prints a line on standard output, formatted as by `format!`.
+/// Prints a line on standard output, formatted as by `format!`. Unless the format itself has a line break, the output is
+/// one line whatever the arguments hold.
 #[macro_export]
 macro_rules! say {
-    ($($text:tt)*) => { $crate::terminal::line(format_args!($($text)*)) };
+    ($format:literal $($arguments:tt)*) => {
+        match $format.contains('\n') {
+            true => $crate::terminal::lines(format_args!($format $($arguments)*)),
+            false => $crate::terminal::line(format_args!($format $($arguments)*)),
+        }
+    };
 }
 
-/// Prints a line on standard output. A reader that closed early, as `head` does, is not a failure.
+/// Prints one line on standard output. A reader that closed early, as `head` does, is not a failure.
 pub fn line(text: fmt::Arguments<'_>) {
-    let _ = writeln!(std::io::stdout(), "{text}");
+    try_line(text);
 }
 
-/// Prints a line for somebody who must not miss it; false: nobody reads any more.
+/// Prints one line on standard output; false if that is closed.
 pub fn try_line(text: fmt::Arguments<'_>) -> bool {
-    writeln!(std::io::stdout(), "{text}").is_ok()
+    writeln!(std::io::stdout(), "{}", escape::line(&text.to_string())).is_ok()
 }
 
-/// Prints a text that ends its lines itself.
+/// As [`line`], for a text of several lines.
+pub fn lines(text: fmt::Arguments<'_>) {
+    try_lines(text);
+}
+
+/// As [`try_line`], for a text of several lines.
+pub fn try_lines(text: fmt::Arguments<'_>) -> bool {
+    writeln!(std::io::stdout(), "{}", escape::lines(&text.to_string())).is_ok()
+}
+
+/// Prints an error or a warning, which may have several lines, on standard error.
+pub fn warn(text: impl fmt::Display) {
+    let _ = writeln!(std::io::stderr(), "{}", escape::lines(&text.to_string()));
+}
+
+/// Prints the program's own text, such as its help, unescaped and without adding a line end.
 pub fn print(text: &[u8]) {
     let mut out = std::io::stdout().lock();
     let _ = out.write_all(text).and_then(|()| out.flush());

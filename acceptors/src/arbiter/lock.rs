@@ -128,7 +128,7 @@ impl Manager {
                 if self.failures.is_new(Instant::now(), &cause) {
                     Line::server_warn(format!(
                         "Request to {service} failed: {}. The lock {:?} cannot be taken or renewed until a retry succeeds.",
-                        escape_controls(&cause),
+                        crate::escape::line(&cause),
                         request.name
                     ))
                     .say();
@@ -159,18 +159,6 @@ impl RecentFailures {
     }
 }
 
-/// Keeps a server's text on one line of the log.
-fn escape_controls(text: &str) -> String {
-    let mut escaped = String::new();
-    for character in text.chars() {
-        match character.is_control() {
-            true => escaped.extend(character.escape_default()),
-            false => escaped.push(character),
-        }
-    }
-    escaped
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -181,10 +169,5 @@ mod tests {
         let logged = ["a", "b", "a", "c", "d", "e", "f"].map(|it| failures.is_new(start, it));
         assert_eq!(logged, [true, true, false, true, true, true, false]);
         assert!(failures.is_new(start + Duration::from_secs(60), "a"));
-    }
-
-    #[test]
-    fn a_servers_text_stays_on_one_line() {
-        assert_eq!(escape_controls("\"é\"\n\x1b"), "\"é\"\\n\\u{1b}");
     }
 }

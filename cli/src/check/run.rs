@@ -128,7 +128,8 @@ fn try_all(
     for assertion in assertions {
         report.skipped -= 1;
         if !quiet {
-            terminal::print(format!("Checking that {} ... ", assertion.text).as_bytes());
+            let text = hind_acceptors::escape::line(&assertion.text);
+            terminal::print(format!("Checking that {text} ... ").as_bytes());
         }
         let result = (assertion.trial)(&mut session);
         if !quiet {

@@ -89,7 +89,8 @@ impl fmt::Display for Error {
             Self::Refused { code, message } if message.is_empty() => {
                 write!(f, "{} (code {code})", name(*code))
             }
-            Self::Refused { message, .. } => f.write_str(message),
+            // The broker's reason repeats names that clients chose.
+            Self::Refused { message, .. } => f.write_str(&hind_acceptors::escape::line(message)),
             Self::Silent(time) => write!(
                 f,
                 "AMQ219014: Timed out after waiting {} ms for response",

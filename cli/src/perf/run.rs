@@ -9,7 +9,6 @@ use super::{Arguments, ClientArguments, ConsumerArguments, ProducerArguments, Re
 use crate::client::{BrokerUrl, Destination, Error};
 use crate::connect::{Broker, Protocol};
 use crate::failure::{Failure, Outcome};
-use crate::say;
 use indicatif::{ProgressBar, ProgressStyle};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -234,7 +233,8 @@ impl<'a> Run<'a> {
             .statistics
             .second(warming_up, self.arguments.show_latency)?;
         if !self.arguments.connect.silent {
-            self.bar.suspend(|| say!("{table}"));
+            self.bar
+                .suspend(|| crate::terminal::lines(format_args!("{table}")));
         }
         let done = match self.arguments.duration {
             0 => self.statistics.messages(),
@@ -277,7 +277,7 @@ impl<'a> Run<'a> {
         self.statistics.sample(warming_up)?;
         let summary = self.statistics.summary(failure.is_some())?;
         if !self.arguments.connect.silent {
-            say!("{summary}");
+            crate::terminal::lines(format_args!("{summary}"));
         }
         failure.map_or(Ok(()), |failure| Err(failure.into()))
     }

@@ -6,8 +6,10 @@ use crate::connect::{self, Broker};
 use crate::failure::{Failure, Outcome};
 use crate::table::Table;
 use crate::{say, terminal};
+use hind_acceptors::escape;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
+use std::borrow::Cow;
 use std::time::Duration;
 
 /// The columns: the title, the name in the broker's answer, whether it is centred.
@@ -88,16 +90,26 @@ struct Listing {
     count: u64,
 }
 
+impl Listing {
+    fn parse(text: &str) -> Result<Self, Failure> {
+        serde_json::from_str(text).map_err(|error| Error::Misunderstood(error.to_string()).into())
+    }
+
+    /// Artemis's warning, if `--maxRows` or the broker's own limit left queues out.
+    fn truncation_warning(&self) -> Option<String> {
+        let (shown, count) = (self.data.len() as u64, self.count);
+        (count > shown).then(|| {
+            format!("WARNING: the displayed queues are {shown}/{count}, set maxRows to display more queues.")
+        })
+    }
+}
+
 pub fn stat(arguments: &Arguments) -> Outcome {
     let filter = arguments.filter()?;
     let mut broker = arguments.connect.broker(arguments.json)?;
     if arguments.json {
         let text = arguments.ask(&mut broker, &filter)?;
-        say!(
-            "{}",
-            text.replace("{\"id\"", "\n   {\"id\"").replace(']', "\n]")
-        );
-        return Ok(());
+        return print_json(&text);
     }
     arguments.report(&mut broker, &filter)?;
     if !arguments.again && arguments.sleep.is_none() {
@@ -112,7 +124,7 @@ pub fn stat(arguments: &Arguments) -> Outcome {
         }
         // A broker that is away for a moment is looked at again later.
         if let Err(failure) = arguments.report(&mut broker, &filter) {
-            eprintln!("{failure}");
+            terminal::warn(failure);
         }
     }
 }
@@ -198,8 +210,7 @@ impl Arguments {
     }
 
     fn lines(&self, listing: &str) -> Result<Vec<String>, Failure> {
-        let listing: Listing = serde_json::from_str(listing)
-            .map_err(|error| Failure::from(Error::Misunderstood(error.to_string())))?;
+        let listing = Listing::parse(listing)?;
         let shown = |queue: &&Map<String, Value>| {
             self.include_management || !cell(queue, "name").contains(MANAGEMENT)
         };
@@ -208,14 +219,9 @@ impl Arguments {
         let mut lines = self.head(&table);
         for queue in queues {
             let cells = FIELDS.map(|(_, name, _)| cell(queue, name));
-            lines.extend(table.row(&cells));
+            lines.extend(table.row(&cells.each_ref().map(|cell| &**cell)));
         }
-        if listing.count > u64::from(self.max_rows) {
-            lines.push(format!(
-                "WARNING: the displayed queues are {}/{}, set maxRows to display more queues.",
-                self.max_rows, listing.count
-            ));
-        }
+        lines.extend(listing.truncation_warning());
         Ok(lines)
     }
 
@@ -260,8 +266,24 @@ fn title(node_id: &str, url: &str) {
     );
 }
 
-fn cell<'a>(queue: &'a Map<String, Value>, name: &str) -> &'a str {
-    queue.get(name).and_then(Value::as_str).unwrap_or_default()
+/// Escaped here, so that the column is as wide as what is printed.
+fn cell<'a>(queue: &'a Map<String, Value>, name: &str) -> Cow<'a, str> {
+    escape::line(queue.get(name).and_then(Value::as_str).unwrap_or_default())
+}
+
+/// Prints the broker's JSON with a line for each queue, as Artemis does.
+fn print_json(listing: &str) -> Outcome {
+    terminal::lines(format_args!("{}", json_lines(listing)));
+    if let Some(warning) = Listing::parse(listing)?.truncation_warning() {
+        terminal::warn(warning);
+    }
+    Ok(())
+}
+
+/// Inside a JSON string quotes are escaped, so `{"id":` and `],"count":` occur only as structure.
+fn json_lines(listing: &str) -> String {
+    let rows = listing.replace("{\"id\":", "\n   {\"id\":");
+    rows.replace("],\"count\":", "\n],\"count\":")
 }
 
 /// By its title, or by the name in the broker's answer.
@@ -338,5 +360,25 @@ mod tests {
             let lines = arguments.lines(&listing).expect("valid");
             assert_eq!(lines.join("\n"), expected);
         }
+    }
+
+    #[test]
+    fn control_characters_are_escaped_and_a_truncated_table_ends_with_a_warning() {
+        let forged = queue("\x1b[2J\n|forged", "a", "0", "false");
+        let listing = json!({"count": 7, "data": [forged]}).to_string();
+        let arguments = Line::parse_from(["stat", "--single-line-header"]).arguments;
+        let lines = arguments.lines(&listing).expect("valid");
+        assert!(lines[1].starts_with(r"|\u001b[2J\n|forged|a "), "{lines:?}");
+        assert_eq!(lines[0].len(), lines[1].len());
+        assert!(lines[2].starts_with("WARNING: the displayed queues are 1/7"));
+    }
+
+    #[test]
+    fn json_stays_valid_whatever_a_name_holds() {
+        let listing = "{\"data\":[{\"id\":\"1\",\"name\":\"a[0]\u{9b}{\\\"id\\\":\"}],\"count\":1}";
+        let printed = escape::lines(&json_lines(listing));
+        assert_eq!(printed.lines().count(), 3);
+        let parse = |text| serde_json::from_str::<Value>(text).expect("JSON");
+        assert_eq!(parse(&printed), parse(listing));
     }
 }

@@ -127,15 +127,7 @@ impl Said<'_> {
             }
             Word::Level => line.push_str(self.level.as_str()),
             Word::Logger => line.push_str(self.logger),
-            Word::Message => {
-                for c in self.message.chars() {
-                    if c.is_control() && c != '\t' {
-                        line.extend(c.escape_default());
-                    } else {
-                        line.push(c);
-                    }
-                }
-            }
+            Word::Message => line.push_str(&crate::escape::line(self.message)),
             Word::Thread => line.push_str(std::thread::current().name().unwrap_or("main")),
             Word::Newline => line.push('\n'),
         }
@@ -189,10 +181,10 @@ mod tests {
     }
 
     #[test]
-    fn nobody_begins_a_line_of_his_own() {
+    fn a_message_cannot_forge_a_line() {
         assert_eq!(
             written("%m%n", "user \"x\n2026 INFO\u{7}\""),
-            "user \"x\\n2026 INFO\\u{7}\"\n"
+            "user \"x\\n2026 INFO\\u0007\"\n"
         );
     }
 }
