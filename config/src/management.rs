@@ -115,22 +115,22 @@ impl Settings {
 }
 
 /// As Artemis calls the policy.
-fn words(policy: &HaPolicy) -> Option<&'static str> {
+fn words(policy: &HaPolicy) -> &'static str {
     match policy {
-        HaPolicy::PrimaryOnly => None,
+        HaPolicy::PrimaryOnly => "Primary Only",
         HaPolicy::Replication(it) => {
             let voting = matches!(it.arbiter, Arbiter::Members(_));
-            Some(match (&it.role, voting) {
+            match (&it.role, voting) {
                 (ReplicationRole::Primary { .. }, true) => "Replication Primary w/quorum voting",
                 (ReplicationRole::Primary { .. }, false) => "Replication Primary w/lock manager",
                 (ReplicationRole::Backup(_), true) => "Replication Backup w/quorum voting",
                 (ReplicationRole::Backup(_), false) => "Replication Backup w/lock manager",
-            })
+            }
         }
-        HaPolicy::SharedStore(it) => Some(match it.role {
+        HaPolicy::SharedStore(it) => match it.role {
             SharedStoreRole::Primary { .. } => "Shared Store Primary",
             SharedStoreRole::Backup(_) => "Shared Store Backup",
-        }),
+        },
     }
 }
 
@@ -149,6 +149,7 @@ fn acceptor(acceptor: &Acceptor) -> AcceptorFacts {
         (it.name.clone(), value.to_owned())
     });
     let mut parameters: BTreeMap<String, String> = written.collect();
+    parameters.insert("scheme".to_owned(), "tcp".to_owned());
     parameters.insert("host".to_owned(), acceptor.hosts.join(","));
     parameters.insert("port".to_owned(), acceptor.port.to_string());
     AcceptorFacts {

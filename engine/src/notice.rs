@@ -67,6 +67,15 @@ pub enum Notice {
         /// The expiry address, at which nothing takes messages (AMQ222146); `None`: there is none (AMQ222147).
         expiry_address: Option<Arc<str>>,
     },
+    /// A management operation left selected messages on their queue, because no other queue took them.
+    MessagesNotMoved {
+        /// The queue that they stay on.
+        queue: Arc<str>,
+        /// Their number.
+        count: u64,
+        /// Why no queue took them.
+        reason: &'static str,
+    },
     /// A consumer settles fewer messages than it is to (AMQ221048). Rates are messages in a thousand seconds.
     SlowConsumer {
         /// Its queue.

@@ -621,9 +621,12 @@ impl State {
     /// After replay: everything held may be delivered now, or at its time.
     pub(crate) fn release_all(&mut self, wall: u64) {
         for id in self.queues.ids() {
+            let count = self.message_count(id);
             let Some(queue) = self.queues.get_mut(id) else {
                 continue;
             };
+            // Replay does not count paged messages.
+            queue.counters.added = queue.counters.added.max(count);
             // What came after messages that went to pages waits for them.
             let pages = self.pages.after(queue.address_id(), PageId(0));
             let mut pages = pages.filter(|(_, page)| page.left(id) > 0);

@@ -261,6 +261,14 @@ impl Announcer {
                 "messages sent to address {address} reach no queue: they are acknowledged and dropped (said once per \
                  address)"
             )),
+            Notice::MessagesNotMoved {
+                queue,
+                count,
+                reason,
+            } => Line::server_warn(format!(
+                "A management operation left {count} messages on queue {queue}: {reason}. Correct that and repeat the operation, \
+                 or move the messages elsewhere."
+            )),
             other => self.fate(other),
         }
     }

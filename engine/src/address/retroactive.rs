@@ -32,6 +32,11 @@ pub(crate) struct Kept {
     messages: VecDeque<Arc<Message>>,
 }
 
+/// Whether an address, queue or divert of this name serves a retroactive address.
+pub(crate) fn is_retroactive(name: &str) -> bool {
+    name.starts_with(PREFIX) && name.ends_with("retro")
+}
+
 /// The names of what one address needs.
 struct Names {
     divert: Arc<str>,

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Operations that Artemis has and this broker has not: whoever calls one is told why, or what to do instead.
+//! Operations of Artemis that Hind lacks: the error gives the reason, or what to do instead.
 
 use super::operation::Failure;
 
 const USERS: &str = "users are changed in the files of the instance, which `artemis user` does there, and not by management";
 const COUNTERS: &str =
     "there are no message counters; each queue counts for itself, as in MessagesAdded";
-const CLUSTER: &str = "this broker neither sends to others nor takes over their messages yet";
+const CLUSTER: &str = "this broker does not exchange messages with other brokers";
 const REPLICATION: &str =
     "a pair hands over in order when the active broker is stopped, or by forceFailover";
 const WEB: &str = "there is no embedded web server";
@@ -63,12 +63,12 @@ const ABSENT: &[(&str, &str)] = &[
     ),
     (
         "listPreparedTransactionDetailsAsHTML",
-        "listPreparedTransactionDetailsAsJSON says it",
+        "use listPreparedTransactionDetailsAsJSON",
     ),
-    ("listProducersInfoAsJSON", "listProducers says it"),
+    ("listProducersInfoAsJSON", "use listProducers"),
     (
         "rebuildPageCounters",
-        "what stands in pages is always counted",
+        "the counts of paged messages are always exact",
     ),
     // Of an acceptor.
     (

@@ -289,6 +289,9 @@ pub(crate) fn read<'a>(
     let mut settings = AddressSettingsOverrides::default();
     for (name, value) in members.filter(|(_, value)| **value != Json::Null) {
         let meant = match (name, value) {
+            ("maxSizeBytes", Json::Number(..-1)) => {
+                return Err(Failure::new("Invalid argument on maxSizeBytes"));
+            }
             (IN_SECONDS, Json::Number(seconds)) => seconds.saturating_mul(1_000).into(),
             // It means the same as −1: a message never dies.
             ("maxDeliveryAttempts", Json::Number(0)) => Json::Number(-1),

@@ -5,6 +5,7 @@
 use super::json::Json;
 use super::operation::{Attribute, Failure, Look};
 use crate::address::divert::{ADD_HEADERS, Divert, DivertDeployment, DivertRouting};
+use crate::address::retroactive::is_retroactive;
 use crate::address::routing_type::RoutingType;
 
 /// What can be read.
@@ -24,6 +25,13 @@ pub(super) const ATTRIBUTES: &[Attribute<Divert>] = &[
         name.unwrap_or(&deployment.name).into()
     }),
     get("getRoutingType", |of| word(of.at.deployment.routing).into()),
+    get("isRetroactiveResource", |of| {
+        is_retroactive(&of.at.deployment.name).into()
+    }),
+    get("getTransformerClassName", |of| {
+        let has_transformer = !of.at.deployment.headers.is_empty();
+        has_transformer.then_some(ADD_HEADERS).into()
+    }),
     get("getTransformerProperties", headers),
     get("getTransformerPropertiesAsJSON", |of| {
         headers(of).to_string().into()

@@ -3,7 +3,6 @@
 
 use super::json::Json;
 use crate::message::{Body, Kind, Message, Value};
-use crate::queue::Entry;
 
 /// A message as `listMessages` has it: its properties, and its head under their names. Long texts are cut after `limit`
 /// characters.
@@ -19,16 +18,25 @@ pub(super) fn to_map(message: &Message, limit: Option<u32>) -> Json {
         ("expiration", message.expiration.into()),
         ("timestamp", message.timestamp.into()),
         ("priority", message.priority.into()),
+        ("type", (message.kind as u8).into()),
+        // Where Artemis keeps the address of an AMQP message.
+        (
+            "_AMQ_AD",
+            message.original.as_ref().map(|_| &message.address).into(),
+        ),
     ];
     let head = head.into_iter().filter(|(_, value)| *value != Json::Null);
-    members.extend(head.map(|(name, value)| (name.to_owned(), value)));
+    for (name, value) in head {
+        // As in Artemis, a header hides a property of the same name.
+        members.retain(|(property, _)| property != name);
+        members.push((name.to_owned(), value));
+    }
     Json::Object(members)
 }
 
 /// A message as `browse` has it: what consoles show, with its body. Artemis sends such a thing as serialised Java objects;
 /// this is what its console gets over HTTP.
-pub(super) fn to_composite(entry: &Entry, limit: Option<u32>) -> Json {
-    let message = &entry.message;
+pub(super) fn to_composite(message: &Message, attempts: u32, limit: Option<u32>) -> Json {
     let body = match (&message.body, message.kind) {
         (Body::Large(_), Kind::Text) => ("text", "[large message]".into()),
         (Body::Large(_), _) => ("body", Json::List(Vec::new())),
@@ -39,6 +47,10 @@ pub(super) fn to_composite(entry: &Entry, limit: Option<u32>) -> Json {
         (Body::Inline(bytes), _) => ("body", shown(Value::Bytes(bytes), limit)),
     };
     let user_id = user_id(message);
+    let protocol = message.original.as_ref().map_or("CORE", |_| "AMQP");
+    let properties = message.all_properties();
+    let properties = properties.map(|(name, it)| format!("{name}={}", shown(it, limit).to_word()));
+    let properties = format!("{{{}}}", properties.collect::<Vec<_>>().join(", "));
     let mut members = vec![
         ("messageID", message.id.to_string().into()),
         ("userID", user_id.to_word().into()),
@@ -48,9 +60,11 @@ pub(super) fn to_composite(entry: &Entry, limit: Option<u32>) -> Json {
         ("expiration", message.expiration.into()),
         ("timestamp", message.timestamp.into()),
         ("priority", message.priority.into()),
-        ("redelivered", (entry.attempts > 0).into()),
+        ("redelivered", (attempts > 0).into()),
         ("largeMessage", message.body.large().is_some().into()),
         ("persistentSize", message.whole_size().into()),
+        ("protocol", protocol.into()),
+        ("PropertiesText", shown(Value::Text(&properties), limit)),
         body,
     ];
     for (name, is_of) in TYPES {

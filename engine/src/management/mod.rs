@@ -133,20 +133,20 @@ impl Engine {
             self.commit(Some(from), &unit, true, turn);
         }
         let reply = Reply::to(&send.message, &self.settings.wildcard);
-        let (end, later) = match Request::read(&send.message) {
+        let (end, later, is_truncated) = match Request::read(&send.message) {
             Some(Ok(request)) => self.ask(from, session, &request, turn),
-            Some(Err(why)) => (Err(Failure::new(why)), None),
-            None => (Err(Failure(None)), None),
+            Some(Err(why)) => (Err(Failure::new(why)), None, false),
+            None => (Err(Failure(None)), None, false),
         };
         if let Some(sweep) = later {
             self.management.sweeps.push_back(Pending {
-                from,
                 session,
                 reply,
                 sweep,
             });
             return Ok(());
         }
+        let reply = reply.map(|reply| reply.truncated(is_truncated));
         self.reply(from, session, reply, end, turn)
     }
 
@@ -177,14 +177,14 @@ impl Engine {
         Ok(())
     }
 
-    /// Carries out a request that may be carried out; what takes more than this turn is handed back.
+    /// Carries out an authorised request. Returns its outcome, what takes more than this turn, and whether the result is truncated.
     fn ask(
         &mut self,
         from: ConnectionId,
         session: SessionId,
         request: &Request,
         turn: &mut Turn<'_>,
-    ) -> (Outcome, Option<Sweep>) {
+    ) -> (Outcome, Option<Sweep>, bool) {
         let is_heard = self.settings.audit.base || self.settings.audit.resource;
         if is_heard {
             self.audit_request(from, request, turn);
@@ -195,9 +195,10 @@ impl Engine {
             from,
             session,
             later: None,
+            is_truncated: false,
         };
         let end = call.answer(request);
-        let later = call.later;
+        let (later, is_truncated) = (call.later, call.is_truncated);
         if is_heard {
             let end = if end.is_ok() { End::Done } else { End::Failed };
             self.audit_end(from, request, end, turn);
@@ -206,7 +207,7 @@ impl Engine {
             // Whatever the operation has changed, in whoever's name.
             self.wait_for_everything(from, turn);
         }
-        (end, later)
+        (end, later, is_truncated)
     }
 }
 

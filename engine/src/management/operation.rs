@@ -117,6 +117,8 @@ pub struct Call<'a, 't> {
     pub(crate) session: SessionId,
     /// What goes on after this turn; the outcome is to wait for it.
     pub(super) later: Option<Sweep>,
+    /// A limit has cut the result short.
+    pub(super) is_truncated: bool,
 }
 
 /// Something to look at, and the time at which.

@@ -17,6 +17,8 @@ const OPERATION: &str = "_AMQ_OperationName";
 const ATTRIBUTE: &str = "_AMQ_Attribute";
 /// In an answer: whether what was asked has been done.
 const SUCCEEDED: &str = "_AMQ_OperationSucceeded";
+/// In a reply, and only if true: a limit has cut the result short. Artemis has no such property.
+const TRUNCATED: &str = "_AMQ_ResultTruncated";
 const REPLY_TO: &str = "JMSReplyTo";
 const CORRELATION_ID: &str = "JMSCorrelationID";
 
@@ -124,6 +126,7 @@ pub(crate) struct Reply {
     message: Message,
     /// A client of MQTT has asked.
     to_mqtt: bool,
+    is_truncated: bool,
 }
 
 impl Reply {
@@ -160,7 +163,16 @@ impl Reply {
         Some(Self {
             message,
             to_mqtt: request.published.is_some(),
+            is_truncated: false,
         })
+    }
+
+    /// The same, for a result that a limit may have cut short.
+    pub fn truncated(self, is_truncated: bool) -> Self {
+        Self {
+            is_truncated,
+            ..self
+        }
     }
 
     /// The message that says how it went.
@@ -168,6 +180,7 @@ impl Reply {
         let Self {
             mut message,
             to_mqtt,
+            is_truncated,
         } = self;
         let succeeded = end.is_ok();
         let result = end.unwrap_or_else(|failure| failure.0.into());
@@ -179,11 +192,15 @@ impl Reply {
             let body = Json::List(vec![result]).to_string();
             message.body = Bytes::from(body).into();
         }
-        properties.push(SUCCEEDED, Value::Boolean(succeeded));
-        if to_mqtt {
-            // What brokers write for themselves is not shown to clients of MQTT: this is written for them.
-            let name = format!("{USER_PROPERTY}0.{SUCCEEDED}");
-            properties.push(&name, Value::Text(if succeeded { "true" } else { "false" }));
+        let truncated = is_truncated.then_some((TRUNCATED, true));
+        let flags = [(SUCCEEDED, succeeded)].into_iter().chain(truncated);
+        for (place, (name, flag)) in flags.enumerate() {
+            properties.push(name, Value::Boolean(flag));
+            if to_mqtt {
+                // MQTT clients see user properties only.
+                let name = format!("{USER_PROPERTY}{place}.{name}");
+                properties.push(&name, Value::Text(if flag { "true" } else { "false" }));
+            }
         }
         message.properties = properties.finish();
         message

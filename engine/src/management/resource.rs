@@ -60,6 +60,13 @@ impl Call<'_, '_> {
                 self.invoke(resource, operation, parameters)
             }
             Ask::Attribute(attribute) => {
+                let mut getters = queue::GETTERS.iter();
+                if let Some(Resource::Queue(id)) = resource
+                    && let Some(getter) = getters.find(|it| Asked::Name(attribute).is(it.name))
+                    && self.may_call(name, getter.name).is_ok()
+                {
+                    return (getter.does)(self, id, Arguments(&[]));
+                }
                 let read = resource.and_then(|it| self.read(it, Asked::Name(attribute)));
                 let read = read.filter(|(getter, _)| self.may_call(name, getter).is_ok());
                 let value = read.map(|(_, value)| value);

@@ -36,6 +36,8 @@ impl Call<'_, '_> {
         };
         let mut message = Message::new(address.into(), kind, bytes::Bytes::from(body));
         message.durable = with.flag(3).unwrap_or(false);
+        // Artemis sets no priority here.
+        message.priority = 0;
         message.timestamp = self.turn.now.wall;
         message.user_id = (with.flag(6) == Some(true)).then(|| {
             let id = self.engine.random.uuid();

@@ -1,10 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Something done to every message of a queue that a filter takes: a portion a turn, so that nobody waits for a million of
-//! them. First come those in memory, then (`sweep/pages.rs`) those that stand in pages.
+//! Bulk queue operations: a pass over a queue's messages, a portion per turn, that changes or lists them.
+//!
+//! The messages in memory come first, then those in pages (`sweep/pages.rs`). Messages that a consumer holds are left alone.
 
+mod change;
+mod listing;
 mod pages;
 
-use super::json::Json;
+use std::collections::BTreeSet;
+
+pub(super) use change::{Action, Change};
+pub(super) use listing::{Form, Listing};
+
 use super::operation::{Call, Failure, Outcome};
 use super::request::Reply;
 use crate::engine::{Engine, Turn};
@@ -12,217 +19,209 @@ use crate::id::{ConnectionId, MessageId, QueueId, SessionId};
 use crate::message::Message;
 use crate::queue::overview::Seen;
 use crate::queue::page_cursor::Place;
-use crate::queue::settle::Departure;
-use crate::selector::Selector;
 
-/// Messages looked at in one turn.
+/// Messages examined in one turn.
 const PORTION: usize = 1_024;
 /// Sweeps that may be under way at the same time.
 const SWEEPS_MAX: usize = 64;
 
-/// What is done to a message.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Deed {
-    /// It goes.
-    Remove,
-    /// It expires.
-    Expire,
-    /// It goes to the dead-letter address.
-    DeadLetter,
-    /// It goes to that queue.
-    Move(QueueId),
-    /// It goes back to where it came from.
-    Retry,
-    /// It has that priority from now on.
-    Prioritize(u8),
-    /// It may be delivered at once, if it waits for its time.
-    Deliver,
+/// What a sweep does with the messages.
+#[derive(Debug)]
+pub(super) enum Task {
+    Change(Change),
+    List(Listing),
 }
 
-/// A deed on its way through a queue.
+/// A task on its way through a queue.
 #[derive(Debug)]
 pub(crate) struct Sweep {
+    from: ConnectionId,
     queue: QueueId,
-    filter: Option<Selector>,
-    deed: Deed,
+    task: Task,
     step: Step,
     /// Younger messages are left alone.
     last: MessageId,
-    /// How many more may be touched.
-    left: u64,
-    /// How many have been.
-    done: u64,
+    /// Paged messages that were met in memory and are still on the queue; their pages show them a second time.
+    met: BTreeSet<MessageId>,
 }
 
-/// What a sweep looks at next.
+/// What a sweep examines next.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Step {
-    /// What waits for a consumer or for its time; ends when all of that has been seen.
+    /// Ready and scheduled messages; ends when all have been seen.
     Memory(Seen),
-    /// What stands in pages, from that place on; the next read has to be so long to show a whole message. Ends with the last
-    /// page.
+    /// Pages, from this place on; the next read needs this length to hold a whole message. Ends with the last page.
     Pages(Place, u64),
-    /// What came after messages in pages without going to one, behind that message; ends with the last of them.
+    /// Messages after this one that are in memory but wait behind paged ones; ends with the last of them.
     Behind(MessageId),
     /// Nothing.
     Over,
 }
 
 impl Sweep {
-    fn takes(&self, message: &Message) -> bool {
-        let filter = self.filter.as_ref();
-        filter.is_none_or(|filter| filter.matches(message))
+    /// False for a message that the task would ignore.
+    fn concerns(&self, message: &Message) -> bool {
+        let is_selected = match &self.task {
+            Task::Change(change) => change.selects(message),
+            Task::List(_) => true,
+        };
+        is_selected && message.id <= self.last && !self.met.contains(&message.id)
     }
 
-    fn count(&mut self, touched: u64) {
-        self.done += touched;
-        self.left = self.left.saturating_sub(touched);
-        if self.left == 0 {
-            self.step = Step::Over;
-        }
+    fn is_over(&self) -> bool {
+        self.step == Step::Over
+            || match &self.task {
+                Task::Change(change) => change.is_over(),
+                Task::List(listing) => listing.is_over(),
+            }
     }
 }
 
-/// A sweep whose end somebody waits for.
+/// A sweep and the client that waits for its result.
 #[derive(Debug)]
 pub(crate) struct Pending {
-    pub from: ConnectionId,
     pub session: SessionId,
     pub reply: Option<Reply>,
     pub sweep: Sweep,
 }
 
 impl Call<'_, '_> {
-    /// Begins a sweep; small queues are done with at once. The answer is how many messages were touched.
-    pub(super) fn sweep(
-        &mut self,
-        queue: QueueId,
-        filter: Option<&str>,
-        deed: Deed,
-        most: Option<u64>,
-    ) -> Outcome {
-        if self.engine.management.sweeps_under_way() >= SWEEPS_MAX {
-            return Err(Failure::new(
-                "AMQ229245: Management controller is busy with another task. Please try again",
-            ));
+    /// Begins a sweep. A short one ends at once; otherwise the reply waits, and the value returned here is not used.
+    pub(super) fn sweep(&mut self, queue: QueueId, task: Task) -> Outcome {
+        let (engine, turn) = (&mut *self.engine, &mut *self.turn);
+        let is_busy = engine.management.sweeps_under_way() >= SWEEPS_MAX;
+        let (id, is_change, start) = match &task {
+            Task::Change(change) => (change.id(), true, Seen::default()),
+            Task::List(it) if it.of_scheduled => (None, false, Seen::Scheduled(0, MessageId(0))),
+            Task::List(_) => (None, false, Seen::default()),
+        };
+        // A change must not stop halfway for this reason.
+        if is_busy && is_change && id.is_none() {
+            return Err(busy());
         }
         let mut sweep = Sweep {
+            from: self.from,
             queue,
-            filter: super::filter(filter)?,
-            deed,
-            step: Step::Memory(Seen::default()),
-            last: self.engine.last_id(),
-            left: most.unwrap_or(u64::MAX),
-            done: 0,
+            task,
+            step: Step::Memory(start),
+            last: engine.last_id(),
+            met: BTreeSet::new(),
         };
-        self.engine.sweep_memory(self.from, &mut sweep, self.turn);
-        if !matches!(sweep.step, Step::Memory(_)) && !self.engine.has_more_behind(queue) {
-            sweep.step = Step::Over;
+        let of = engine.state.queues.get(queue);
+        match id {
+            Some(id) if of.is_some_and(|queue| queue.entry(id).is_some()) => {
+                engine.visit(&mut sweep, id, turn);
+                sweep.step = Step::Over;
+            }
+            Some(_) => sweep.step = Step::Pages(Place::default(), 0),
+            None => engine.sweep_memory(&mut sweep, turn),
         }
-        let done = sweep.done;
-        self.later = (sweep.step != Step::Over).then_some(sweep);
-        Ok(done.into())
+        let has_seen_memory = !matches!(sweep.step, Step::Memory(_));
+        if sweep.is_over() || has_seen_memory && !engine.has_more_behind(queue) {
+            let (outcome, is_truncated) = engine.end_sweep(sweep, turn);
+            self.is_truncated = is_truncated;
+            return outcome;
+        }
+        if is_busy {
+            return Err(busy());
+        }
+        self.later = Some(sweep);
+        Ok(super::json::Json::Null)
     }
 }
 
+fn busy() -> Failure {
+    Failure::new("AMQ229245: Management controller is busy with another task. Please try again")
+}
+
 impl Engine {
-    /// Goes on with what is under way, and answers for what is over.
+    /// Continues the oldest sweep by one portion, and replies if it has ended.
     pub(crate) fn go_on_sweeping(&mut self, turn: &mut Turn<'_>) {
         let Some(mut pending) = self.management.sweeps.pop_front() else {
             return;
         };
-        let (from, sweep) = (pending.from, &mut pending.sweep);
+        let sweep = &mut pending.sweep;
         match sweep.step {
-            Step::Memory(_) => self.sweep_memory(from, sweep, turn),
+            _ if sweep.is_over() => {}
+            Step::Memory(_) => self.sweep_memory(sweep, turn),
             Step::Pages(place, at_least) => {
-                if let Some(part) = self.sweep_pages(from, sweep, (place, at_least), turn) {
+                if let Some(part) = self.sweep_pages(sweep, (place, at_least), turn) {
                     let reading = &mut self.management.reading;
                     return reading.entry(part).or_default().push(pending);
                 }
             }
-            Step::Behind(after) => self.sweep_behind(from, sweep, after, turn),
+            Step::Behind(after) => self.sweep_behind(sweep, after, turn),
             Step::Over => {}
         }
-        if pending.sweep.step != Step::Over {
+        if !pending.sweep.is_over() {
             self.management.sweeps.push_back(pending);
             return;
         }
-        let end = Ok(match pending.sweep.deed {
-            // It is not said how many those were.
-            Deed::Deliver => Json::Null,
-            _ => pending.sweep.done.into(),
-        });
-        // Whoever asked may have gone, or may not send to where the answer is to go: there is nobody left to tell.
-        let _ = self.reply(pending.from, pending.session, pending.reply, end, turn);
+        let from = pending.sweep.from;
+        let (outcome, is_truncated) = self.end_sweep(pending.sweep, turn);
+        self.wait_for_everything(from, turn);
+        let reply = pending.reply.map(|reply| reply.truncated(is_truncated));
+        // The client may have gone, or may not send to the reply address: then it cannot be told.
+        let _ = self.reply(from, pending.session, reply, outcome, turn);
+    }
+
+    /// The result, and whether it is truncated.
+    fn end_sweep(&self, sweep: Sweep, turn: &mut Turn<'_>) -> (Outcome, bool) {
+        match sweep.task {
+            Task::Change(change) => (self.end_change(sweep.queue, change, turn), false),
+            Task::List(listing) => {
+                let is_truncated = listing.is_truncated();
+                (Ok(listing.result(turn.now.wall)), is_truncated)
+            }
+        }
     }
 
     /// The next portion of what is in memory.
-    fn sweep_memory(&mut self, from: ConnectionId, sweep: &mut Sweep, turn: &mut Turn<'_>) {
-        let mut looked = 0;
-        while looked < PORTION
+    fn sweep_memory(&mut self, sweep: &mut Sweep, turn: &mut Turn<'_>) {
+        let mut examined = 0;
+        while examined < PORTION
+            && !sweep.is_over()
             && let Step::Memory(seen) = sweep.step
         {
             let Some(queue) = self.state.queues.get(sweep.queue) else {
                 sweep.step = Step::Over;
                 return;
             };
-            let (found, seen) = queue.look_further(seen, sweep.last, PORTION - looked);
+            let (found, seen) = queue.look_further(seen, sweep.last, PORTION - examined);
             sweep.step = seen.map_or(Step::Pages(Place::default(), 0), Step::Memory);
-            looked += found.len().max(1);
-            let takes = |id: &MessageId| {
-                let entry = queue.entry(*id);
-                entry.is_some_and(|entry| sweep.takes(&entry.message))
-            };
-            let most = usize::try_from(sweep.left).unwrap_or(usize::MAX);
-            let chosen: Vec<MessageId> = found.into_iter().filter(takes).take(most).collect();
-            let touched = self.do_to(from, sweep.queue, &chosen, sweep.deed, turn);
-            sweep.count(touched);
+            examined += found.len().max(1);
+            for id in found {
+                self.visit(sweep, id, turn);
+                let queue = self.state.queues.get(sweep.queue);
+                let entry = queue.and_then(|queue| queue.entry(id));
+                if entry.is_some_and(|entry| entry.paged.is_some()) {
+                    sweep.met.insert(id);
+                }
+            }
         }
     }
 
-    /// Does it; to how many it could be done.
-    pub(super) fn do_to(
-        &mut self,
-        from: ConnectionId,
-        queue: QueueId,
-        messages: &[MessageId],
-        deed: Deed,
-        turn: &mut Turn<'_>,
-    ) -> u64 {
-        let by = Some(from);
-        let done = |messages: &[MessageId]| messages.len() as u64;
-        match deed {
-            Deed::Remove => {
-                self.remove(by, queue, messages, Departure::Killed, true, turn);
-                return done(messages);
-            }
-            Deed::Deliver => {
-                messages
-                    .iter()
-                    .for_each(|id| self.deliver_now(queue, *id, turn));
-                return done(messages);
-            }
-            _ => {}
+    /// Applies the task to a message that is in memory.
+    fn visit(&mut self, sweep: &mut Sweep, id: MessageId, turn: &mut Turn<'_>) {
+        let queue = self.state.queues.get(sweep.queue);
+        let Some(entry) = queue.and_then(|queue| queue.entry(id)) else {
+            return;
+        };
+        let is_held = entry.place == crate::queue::Place::Delivering;
+        if is_held || sweep.is_over() || !sweep.concerns(&entry.message) {
+            return;
         }
-        let mut touched = 0;
-        for id in messages {
-            touched += u64::from(match deed {
-                Deed::Expire => {
-                    self.expire_message(queue, *id, turn);
-                    true
-                }
-                Deed::DeadLetter => {
-                    self.dead_letter(by, queue, *id, turn);
-                    true
-                }
-                Deed::Move(to) => self.move_message(from, (queue, *id), to, false, turn),
-                Deed::Retry => self.retry_message(from, (queue, *id), turn),
-                Deed::Prioritize(priority) => {
-                    self.change_priority(from, (queue, *id), priority, turn)
-                }
-                Deed::Remove | Deed::Deliver => false,
-            });
+        let is_scheduled = entry.scheduled > turn.now.wall;
+        match &mut sweep.task {
+            Task::List(listing) => listing.add(&entry.message, entry.attempts, is_scheduled),
+            Task::Change(change) => {
+                let subject = crate::queue::relocate::Subject {
+                    from: sweep.from,
+                    queue: sweep.queue,
+                    message: id,
+                };
+                self.apply_change(change, subject, is_scheduled, turn);
+            }
         }
-        touched
     }
 }

@@ -56,6 +56,10 @@ pub struct Consumer {
     pub delivered: Ledger,
     /// How many messages of that it has accepted, in open transactions, too.
     pub acknowledged: u64,
+    /// When it was last given a message, ms since 1970; 0 = never.
+    pub(crate) last_delivered: u64,
+    /// When it last accepted one, likewise.
+    pub(crate) last_acknowledged: u64,
     /// What it had settled when its pace was looked at last.
     pub(super) judged: Option<u64>,
     /// Per priority level: everything up to this id has been looked at and not taken, or is in `returned`.
@@ -95,6 +99,8 @@ impl Consumer {
             since: 0,
             delivered: Ledger::default(),
             acknowledged: 0,
+            last_delivered: 0,
+            last_acknowledged: 0,
             judged: None,
             scanned: Default::default(),
             returned: BTreeSet::new(),

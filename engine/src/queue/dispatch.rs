@@ -93,7 +93,7 @@ impl Queue {
                 dispatched.expired.push(id);
                 continue;
             }
-            self.give(key, id, sessions, events, dispatched);
+            self.give(key, id, wall, sessions, events, dispatched);
         }
         dispatched.unfinished = true;
     }

@@ -89,6 +89,7 @@ impl Queue {
         &mut self,
         key: ConsumerKey,
         id: MessageId,
+        wall: u64,
         sessions: &mut ClientSessions,
         events: &mut Vec<(ConnectionId, Event)>,
         dispatched: &mut Dispatched,
@@ -126,6 +127,7 @@ impl Queue {
             }
         }
         consumer.charge(&entry.message);
+        consumer.last_delivered = wall;
         let (delivery, packet, record) = match terms {
             Terms::ByDelivery => (consumer.unsettled.push(id), None, None),
             // Its client has to say when it has read the body.

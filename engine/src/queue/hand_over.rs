@@ -40,7 +40,7 @@ impl Engine {
         let is_ready = message.body.large().is_none() && !message.is_expired(turn.now.wall);
         let is_ready = is_ready && has_room;
         let given = is_ready
-            .then(|| queue.pass(message, client_sessions))
+            .then(|| queue.pass(message, turn.now.wall, client_sessions))
             .flatten();
         let is_given = given.is_some();
         turn.events.extend(given);
@@ -52,6 +52,7 @@ impl Queue {
     fn pass(
         &mut self,
         message: &Arc<Message>,
+        wall: u64,
         sessions: &mut ClientSessions,
     ) -> Option<(ConnectionId, Event)> {
         let is_busy = !self.entries.is_empty() || self.consumers.len() != 1 || self.is_still();
@@ -89,6 +90,7 @@ impl Queue {
             packet = Some(Packet { id, qos, again });
         }
         consumer.charge(message);
+        consumer.last_delivered = wall;
         let sated = !consumer.is_hungry();
         self.counters.added += 1;
         self.counters.acknowledged += 1;

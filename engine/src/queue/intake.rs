@@ -100,7 +100,7 @@ impl Engine {
     }
 
     /// What is remembered of a message that is left for the queue and not in its memory.
-    pub(super) fn mark_of_absent(
+    pub(crate) fn mark_of_absent(
         &self,
         id: QueueId,
         place: PagePlace,

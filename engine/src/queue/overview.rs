@@ -23,18 +23,6 @@ impl Default for Seen {
 }
 
 impl Queue {
-    /// The messages that wait to be delivered, the next one first. What still stands in pages is not among them.
-    pub(crate) fn in_order(&self) -> impl Iterator<Item = (MessageId, &Entry)> {
-        let ids = self.ready.iter();
-        ids.filter_map(|id| Some((id, self.entries.get(&id)?)))
-    }
-
-    /// The messages that wait for their time, the next one first.
-    pub(crate) fn in_time(&self) -> impl Iterator<Item = (MessageId, &Entry)> {
-        let ids = self.scheduled.iter().map(|(_, id)| *id);
-        ids.filter_map(|id| Some((id, self.entries.get(&id)?)))
-    }
-
     /// The messages that are with consumers, in no order.
     pub(crate) fn with_consumers(&self) -> impl Iterator<Item = (MessageId, &Entry)> {
         let entries = self.entries();

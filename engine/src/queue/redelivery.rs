@@ -19,7 +19,7 @@ use crate::storage::record::{Mark, Record};
 
 /// Why a message is copied to another address.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Cause {
+pub(crate) enum Cause {
     Dead,
     Expired,
 }
@@ -273,7 +273,7 @@ impl Engine {
 
     /// The settings that name the dead-letter or expiry address. For a message that came through a wildcard, Artemis takes the
     /// expiry address from the address that it was sent to; if that has none, the queue's still saves the message.
-    fn undelivered_settings(
+    pub(super) fn undelivered_settings(
         &self,
         queue: &Queue,
         message: &Message,
@@ -308,7 +308,7 @@ impl Engine {
     ///
     /// If the settings say so, its queue is created: the one that the FQQN names, else one for each address that messages
     /// were sent to. (Artemis filters by the address of their queue, and so loses what came through a wildcard or an FQQN.)
-    fn undelivered_target(
+    pub(super) fn undelivered_target(
         &mut self,
         settings: &AddressSettings,
         message: &Message,

@@ -78,6 +78,7 @@ impl Engine {
         }
         if settle.outcome == Outcome::Accepted {
             consumer.acknowledged += messages.len() as u64;
+            consumer.last_acknowledged = turn.now.wall;
         }
         let messages = queue.taken_of(messages, settle.outcome);
         match settle.transaction {

@@ -164,6 +164,11 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) {
         let (place, address) = (paged.place, paged.address);
+        for queue in paged.logged.iter().chain(&paged.volatile) {
+            if let Some(queue) = self.state.queues.get_mut(*queue) {
+                queue.counters.added += 1;
+            }
+        }
         if !paged.volatile.is_empty() {
             let routes = routed.routes(&paged.volatile);
             self.state

@@ -2,6 +2,7 @@
 //! What there is to know about an address.
 
 use crate::address::registry::Address;
+use crate::address::retroactive::is_retroactive;
 use crate::management::json::Json;
 use crate::management::operation::{Attribute, Look};
 
@@ -16,7 +17,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Address>] = &[
     get("getAddressSize", |of| of.at.size().into()),
     get("getAllQueueNames", queue_names),
     get("isAutoCreated", |of| of.at.record.auto_created.into()),
-    get("getBindingNames", queue_names),
+    get("getBindingNames", binding_names),
     get("getCurrentDuplicateIdCacheSize", |of| {
         of.engine.state.duplicates.len(&of.at.record.name).into()
     }),
@@ -48,7 +49,9 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Address>] = &[
     get("getQueueCount", |of| of.at.queues.len().into()),
     get("getQueueNames", queue_names),
     get("getRemoteQueueNames", |_| Json::List(Vec::new())),
-    get("isRetroactiveResource", |_| false.into()),
+    get("isRetroactiveResource", |of| {
+        is_retroactive(&of.at.record.name).into()
+    }),
     get("getRoles", |of| of.engine.roles_on(&of.at.record.name)),
     get("getRolesAsJSON", |of| {
         let roles = of.engine.roles_as_json(&of.at.record.name);
@@ -83,6 +86,15 @@ fn queue_names(of: Look<'_, Address>) -> Json {
     let queues = of.at.queues.iter();
     let queues = queues.filter_map(|id| of.engine.state.queues.get(*id));
     queues.map(|queue| queue.name()).collect::<Vec<_>>().into()
+}
+
+fn binding_names(of: Look<'_, Address>) -> Json {
+    let queues = of.at.queues.iter();
+    let queues = queues.filter_map(|id| Some(of.engine.state.queues.get(*id)?.name()));
+    let diverts = of.engine.diverts().iter().map(|divert| &divert.deployment);
+    let diverts = diverts.filter(|divert| divert.address == of.at.record.name);
+    let names = queues.chain(diverts.map(|divert| &divert.name));
+    names.collect::<Vec<_>>().into()
 }
 
 fn message_count(of: Look<'_, Address>) -> Json {

@@ -43,7 +43,18 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         names.collect::<Vec<_>>().into()
     }),
     get("isBackup", |_| false.into()),
+    // Hind has no bridges, mirrors, web server or Java extensions.
     get("getBridgeNames", |_| Json::List(Vec::new())),
+    get("getBrokerPluginClassNames", |_| Json::List(Vec::new())),
+    get("getConnectorServices", |_| Json::List(Vec::new())),
+    get("getIncomingInterceptorClassNames", |_| {
+        Json::List(Vec::new())
+    }),
+    get("getOutgoingInterceptorClassNames", |_| {
+        Json::List(Vec::new())
+    }),
+    get("isEmbeddedWebServerStarted", |_| false.into()),
+    get("getPendingMirrorAcks", |_| 0.into()),
     get("getConnectionCount", |of| of.engine.client_count().into()),
     get("getCurrentTimeMillis", |of| of.now.wall.into()),
     get("getDiskStoreUsage", |of| {

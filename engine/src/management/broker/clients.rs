@@ -118,19 +118,23 @@ fn connection(of: &ConnectionRow) -> Json {
         ("connectionID", of.id.to_string().into()),
         ("clientAddress", of.facts.remote().into()),
         ("creationTime", of.since.into()),
-        ("implementation", "RemotingConnection".into()),
+        ("implementation", of.implementation().into()),
         ("sessionCount", of.sessions.into()),
     ])
 }
 
 fn session(of: &SessionRow) -> Json {
-    Json::object([
+    let members = [
         ("sessionID", of.name().into()),
         ("creationTime", of.since.into()),
         ("consumerCount", of.consumers.into()),
         ("validatedUser", (&of.user).into()),
         ("principal", (&of.user).into()),
-    ])
+    ];
+    let metadata = of.metadata.iter();
+    let metadata = Json::object(metadata.map(|(key, value)| (&**key, value.into())));
+    let metadata = (!of.metadata.is_empty()).then_some(("metadata", metadata));
+    Json::object(members.into_iter().chain(metadata))
 }
 
 impl Call<'_, '_> {

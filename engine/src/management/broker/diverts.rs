@@ -136,7 +136,8 @@ impl Call<'_, '_> {
         let name = changes.iter().find(|(name, _)| name == "name");
         let name = name.and_then(|(_, name)| name.as_text()).unwrap_or("null");
         let known = self.engine.diverts().named(name);
-        let mut divert = known.ok_or_else(|| missing(name))?.deployment.clone();
+        let missing = || Failure::new(format!("AMQ229231: Divert Does Not Exist: {name}"));
+        let mut divert = known.ok_or_else(missing)?.deployment.clone();
         for (name, value) in changes.iter().filter(|(_, value)| *value != Json::Null) {
             set(&mut divert, name, value)
                 .ok_or_else(|| Failure::new(format!("a divert's {name} cannot be {value}")))?;

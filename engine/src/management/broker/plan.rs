@@ -4,6 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use crate::address::name::split_fqqn;
 use crate::address::routing_type::RoutingType;
 use crate::address::settings::AddressSettings;
 use crate::management::json::Json;
@@ -14,6 +15,8 @@ use crate::queue::{Queue, QueueOptionsOverrides};
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct Plan {
     pub name: String,
+    /// Name and address were given as one FQQN.
+    pub is_fqqn: bool,
     pub address: Option<String>,
     pub routing: Option<RoutingType>,
     pub filter: Option<String>,
@@ -31,7 +34,10 @@ impl Plan {
     pub fn of(fields: &[&str], arguments: Arguments<'_>) -> Result<Self, Failure> {
         let mut plan = Self::default();
         for (place, field) in fields.iter().enumerate() {
-            plan.set(field, arguments.get(place))?;
+            match (*field, arguments.text(place)) {
+                ("routing-type", Some(word)) => plan.set(field, &word.to_uppercase().into())?,
+                _ => plan.set(field, arguments.get(place))?,
+            }
         }
         Ok(plan)
     }
@@ -66,7 +72,9 @@ impl Plan {
         let value = Value(field, value);
         let options = &mut self.options;
         match field {
-            "name" => self.name = value.text()?.to_owned(),
+            "name" => self.set_name(value.text()?),
+            "address" if split_fqqn(value.text()?).1.is_some() => self.set_name(value.text()?),
+            "address" if self.is_fqqn => {}
             "address" => self.address = Some(value.text()?.to_owned()),
             "routing-type" => self.routing = Some(routing_type(value.text()?)?),
             "filter-string" => self.filter = Some(value.text()?.trim().to_owned()),
@@ -100,6 +108,15 @@ impl Plan {
             _ => {}
         }
         Ok(())
+    }
+
+    /// An FQQN gives the address as well.
+    fn set_name(&mut self, name: &str) {
+        let (address, queue) = split_fqqn(name);
+        self.name = queue.unwrap_or(name).to_owned();
+        if queue.is_some() {
+            (self.address, self.is_fqqn) = (Some(address.to_owned()), true);
+        }
     }
 
     /// Where the queue is to be bound: its own name says it, unless something else does.
@@ -216,8 +233,8 @@ pub(super) fn describe(queue: &Queue) -> String {
     text
 }
 
-/// A queue as a JSON object, in the order of Artemis's `QueueConfiguration`.
-pub(super) fn to_json(queue: &Queue) -> Json {
+/// A queue as a JSON object, in the order of Artemis's `QueueConfiguration`. Two members repeat the request.
+pub(super) fn to_json(queue: &Queue, creates_address: bool, is_fqqn: bool) -> Json {
     let options = &queue.options;
     let or_none = |number: Option<u64>| number.map_or(Json::Number(-1), Into::into);
     let millis = |delay: Option<Duration>| {
@@ -282,10 +299,11 @@ pub(super) fn to_json(queue: &Queue) -> Json {
         ("ring-size", or_none(options.ring_size)),
         ("configuration-managed", queue.configured.into()),
         ("temporary", queue.temporary.into()),
-        ("auto-create-address", queue.record.auto_created.into()),
+        ("auto-create-address", creates_address.into()),
         ("internal", false.into()),
         ("transient", false.into()),
         ("auto-created", queue.record.auto_created.into()),
+        ("fqqn", is_fqqn.into()),
     ];
     // What is not there is not said.
     Json::object(

@@ -6,6 +6,7 @@ use std::sync::Arc;
 use super::operation;
 use super::plan::{Plan, describe, to_json};
 use crate::address::lifecycle::NewQueue;
+use crate::address::name::split_fqqn;
 use crate::address::routing_type::RoutingType;
 use crate::event::Refusal;
 use crate::id::{AddressId, QueueId};
@@ -166,8 +167,9 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
     ),
     operation("updateQueue", &[Text], |call, (), with| {
         let plan = Plan::parse(with.text(0).unwrap_or_default())?;
-        let queue = call.update(plan)?;
-        Ok(to_json(queue).to_string().into())
+        let creates_address = plan.makes_address(&call.engine.settings_for(&plan.address()));
+        let shown = to_json(call.update(plan)?, creates_address, false);
+        Ok(shown.to_string().into())
     }),
     operation(
         "updateQueue",
@@ -241,7 +243,9 @@ impl Call<'_, '_> {
         let plan = Plan::parse(with.text(0).unwrap_or_default())?;
         let id = self.create(&plan, with.flag(1) == Some(true))?;
         let queue = self.engine.state.queues.get(id);
-        Ok(queue.map(|queue| to_json(queue).to_string()).into())
+        let creates_address = plan.makes_address(&self.engine.settings_for(&plan.address()));
+        let shown = queue.map(|queue| to_json(queue, creates_address, plan.is_fqqn));
+        Ok(shown.map(|it| it.to_string()).into())
     }
 
     /// Makes a queue. Who may ask management for it needs no permission of the address, as in Artemis.
@@ -291,8 +295,29 @@ impl Call<'_, '_> {
             user: plan.user.as_deref().map(Into::into),
             options: plan.options,
         };
-        self.engine.update_queue(id, update, self.turn)?;
-        Ok(self.engine.state.queues.get(id).ok_or_else(missing)?)
+        let count = update.options.max_consumers.flatten().unwrap_or(0);
+        let updated = self.engine.update_queue(id, update, self.turn);
+        let queue = self.engine.state.queues.get(id).ok_or_else(missing)?;
+        match (updated, plan.routing) {
+            (Ok(()), _) => Ok(queue),
+            (Err(Refusal::MaxConsumers(_)), _) => Err(Failure::new(format!(
+                "AMQ229210: Can't update queue {name} with maxConsumers: {count}. Current consumers are {}.",
+                queue.consumers.len()
+            ))),
+            (Err(Refusal::RoutingTypeMismatch(address)), Some(routing)) => {
+                let types = self.routing_types_of(&address);
+                Err(Failure::new(format!(
+                    "AMQ229211: Can't update queue {name} with routing type: {routing}, Supported routing types for address: {address} are [{types}]"
+                )))
+            }
+            (Err(refusal), _) => Err(refusal.into()),
+        }
+    }
+
+    fn routing_types_of(&self, address: &str) -> String {
+        let address = self.engine.state.addresses.named(address);
+        let types = address.into_iter().flat_map(|it| it.routing_types());
+        types.map(RoutingType::word).collect::<Vec<_>>().join(", ")
     }
 
     fn address_for(
@@ -313,12 +338,10 @@ impl Call<'_, '_> {
                 .engine
                 .give_routing(from, &name, &[routing], true, self.turn));
         }
-        let Some(existing) = existing else {
+        if existing.is_none() {
             return Err(Refusal::AddressMissing(name).into());
-        };
-        let types = existing.routing_types().into_iter();
-        let types: Vec<&str> = types.map(|routing| routing.word()).collect();
-        let types = types.join(", ");
+        }
+        let types = self.routing_types_of(&name);
         Err(Failure::new(format!(
             "AMQ229207: Can not create queue with routing type: {routing}, Supported routing types for address: {name} are [{types}]"
         )))
@@ -327,7 +350,9 @@ impl Call<'_, '_> {
     /// `destroyQueue(name, removeConsumers, autoDeleteAddress)`.
     fn destroy(&mut self, with: Arguments<'_>) -> Outcome {
         let name = with.name(0)?;
-        let queue = self.engine.state.queues.named(&name);
+        let queues = &self.engine.state.queues;
+        let queue = queues.named(&name);
+        let queue = queue.or_else(|| queues.named(split_fqqn(&name).1?));
         let queue = queue.ok_or_else(|| Refusal::QueueMissing(name.clone()))?;
         if with.flag(1) != Some(true) && !queue.consumers.is_empty() {
             return Err(Refusal::QueueInUse(name).into());

@@ -2,7 +2,7 @@
 //! Address settings and security settings, asked for and set while the broker runs.
 
 use super::operation;
-use crate::address::settings::AddressSettingsOverrides;
+use crate::address::settings::{AddressSettings, AddressSettingsOverrides};
 use crate::management::json::Json;
 use crate::management::operation::Type::{self, Flag, Number, Text};
 use crate::management::operation::{Arguments, Call, Failure, Operation, Outcome};
@@ -71,6 +71,20 @@ const SETTINGS: [(&str, Type); 57] = [
     ("enableMetrics", Flag),
 ];
 
+/// What Artemis's shorter forms set for the parameters that they lack, so that a wider match does not supply them.
+const DEFAULTS: &str = r#"{
+    "autoCreateQueues": true, "autoDeleteQueues": true, "autoCreateAddresses": true, "autoDeleteAddresses": true,
+    "configDeleteQueues": "OFF", "configDeleteAddresses": "OFF", "maxSizeBytesRejectThreshold": -1,
+    "defaultNonDestructive": false, "defaultExclusiveQueue": false, "defaultGroupRebalance": false, "defaultGroupBuckets": -1,
+    "defaultMaxConsumers": -1, "defaultPurgeOnNoConsumers": false, "defaultConsumersBeforeDispatch": 0,
+    "defaultDelayBeforeDispatch": -1, "defaultQueueRoutingType": "MULTICAST", "defaultAddressRoutingType": "MULTICAST",
+    "defaultConsumerWindowSize": 1048576, "defaultRingSize": -1, "autoDeleteCreatedQueues": false, "autoDeleteQueuesDelay": 0,
+    "autoDeleteQueuesMessageCount": 0, "autoDeleteAddressesDelay": 0, "redeliveryCollisionAvoidanceFactor": 0,
+    "retroactiveMessageCount": 0, "autoCreateDeadLetterResources": false, "deadLetterQueuePrefix": "DLQ.",
+    "autoCreateExpiryResources": false, "expiryQueuePrefix": "EXP.", "minExpiryDelay": -1, "maxExpiryDelay": -1,
+    "enableMetrics": true
+}"#;
+
 /// The match and what is behind it.
 const TYPES: [Type; 58] = {
     let mut types = [Text; 58];
@@ -100,7 +114,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         for written in matches.all(with.text(0).unwrap_or_default()) {
             merged.merge(written);
         }
-        Ok(address_settings::to_json(&merged).to_string().into())
+        Ok(shown(merged))
     }),
     operation("addAddressSettings", &[Text, Text], |call, (), with| {
         let text = with.text(1).unwrap_or_default();
@@ -164,8 +178,10 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
 
 impl Call<'_, '_> {
     fn set_in_order(&mut self, with: Arguments<'_>) -> Outcome {
+        let defaults = Json::parse(DEFAULTS).map_err(Failure::new)?;
         let values = SETTINGS.iter().zip(1..).map(|((name, _), place)| {
-            let value = with.get(place);
+            let value = with.0.get(place).or_else(|| defaults.get(name));
+            let value = value.unwrap_or(&Json::Null);
             // An empty text stands for the default.
             let is_empty = value.as_text() == Some("");
             (*name, if is_empty { &Json::Null } else { value })
@@ -181,8 +197,8 @@ impl Call<'_, '_> {
         let text = address_settings::to_json(settings).to_string();
         let setting = (SettingKind::Address, pattern);
         self.engine
-            .make_setting(self.from, setting, text.clone(), self.turn)?;
-        Ok(text.into())
+            .make_setting(self.from, setting, text, self.turn)?;
+        Ok(shown(settings.clone()))
     }
 
     fn permit_lists(&mut self, with: Arguments<'_>) -> Outcome {
@@ -215,6 +231,16 @@ impl Call<'_, '_> {
         }
         Ok(Json::Null)
     }
+}
+
+/// Settings as JSON text, with the two defaults that Artemis always shows.
+fn shown(mut settings: AddressSettingsOverrides) -> Json {
+    let defaults = AddressSettings::default();
+    let page_size = &mut settings.management_browse_page_size;
+    page_size.get_or_insert(defaults.management_browse_page_size);
+    let unit = &mut settings.slow_consumer_threshold_measurement_unit;
+    unit.get_or_insert(defaults.slow_consumer_threshold_measurement_unit);
+    address_settings::to_json(&settings).to_string().into()
 }
 
 fn check(admitted: Result<(), crate::address::matches::MisplacedAnyWords>) -> Result<(), Failure> {

@@ -7,8 +7,10 @@ use base64::engine::general_purpose::URL_SAFE;
 use super::operation;
 use crate::id::Xid;
 use crate::management::json::Json;
+use crate::management::message::to_map;
 use crate::management::operation::Type::Text;
 use crate::management::operation::{Call, Operation, Outcome};
+use crate::message::{Kind, Message};
 use crate::storage::record::Heuristic;
 use crate::time::date;
 
@@ -53,6 +55,23 @@ fn name(xid: &Xid) -> String {
     URL_SAFE.encode(&bytes)
 }
 
+/// A message that a prepared branch takes or sends, in the words of Artemis's `CoreTransactionDetail`.
+fn detail(operation: &str, message: &Message) -> Json {
+    let kind = match message.kind {
+        Kind::Default => "Default",
+        Kind::Object => "ObjectMessage",
+        Kind::Text => "TextMessage",
+        Kind::Bytes => "ByteMessage",
+        Kind::Map => "MapMessage",
+        Kind::Stream => "StreamMessage",
+    };
+    Json::object([
+        ("message_operation_type", operation.into()),
+        ("message_type", kind.into()),
+        ("message_properties", to_map(message, Some(256))),
+    ])
+}
+
 impl Call<'_, '_> {
     /// Branches that wait, or that an operator has ended so, with the time at which they were prepared.
     fn branches(&self, ended: Option<Heuristic>) -> Vec<(Xid, u64)> {
@@ -75,20 +94,18 @@ impl Call<'_, '_> {
         let branches = self.engine.state.prepared.iter();
         let waiting = branches.filter(|(record, _)| record.heuristic.is_none());
         let details = waiting.map(|(record, branch)| {
-            let messages = branch.messages().map(|message| {
-                Json::object([
-                    ("message_operation_type", "(+) send".into()),
-                    ("message_type", (message.kind as u8).into()),
-                    (
-                        "message_properties",
-                        crate::management::message::to_map(message, None),
-                    ),
-                ])
+            let taken = record.acknowledged.iter().filter_map(|(queue, id)| {
+                let entry = self.engine.state.queues.get(*queue)?.entry(*id)?;
+                Some(detail("(-) receive", &entry.message))
             });
+            let messages = taken.chain(branch.messages().map(|it| detail("(+) send", it)));
+            let text = |bytes: &[u8]| Json::from(&*String::from_utf8_lossy(bytes));
             Json::object([
                 ("creation_time", date(record.at).into()),
                 ("xid_as_base64", name(&record.xid).into()),
                 ("xid_format_id", record.xid.format.into()),
+                ("xid_global_txid", text(&record.xid.global)),
+                ("xid_branch_qual", text(&record.xid.branch)),
                 ("tx_related_messages", Json::List(messages.collect())),
             ])
         });

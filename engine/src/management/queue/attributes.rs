@@ -3,13 +3,12 @@
 
 use std::time::Duration;
 
+use crate::address::retroactive::is_retroactive;
 use crate::management::json::Json;
-use crate::management::message::to_map;
 use crate::management::operation::{Attribute, Look};
-use crate::message::Message;
 use crate::queue::Queue;
 
-/// Every attribute of Artemis's `QueueControl`.
+/// The attributes of Artemis's `QueueControl`, except [`super::GETTERS`].
 pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
     get("getAddress", |of| (&of.at.address).into()),
     get("isAutoDelete", |of| {
@@ -63,19 +62,6 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
     get("getExpiryAddress", |of| {
         settings(of, |settings| settings.expiry_address.clone())
     }),
-    get("getFirstMessageAge", |of| {
-        let sent = first(of).map(|message| message.timestamp);
-        sent.map(|sent| of.now.wall.saturating_sub(sent)).into()
-    }),
-    get("getFirstMessageAsJSON", |of| {
-        let settings = of.engine.settings_for(&of.at.address);
-        let cut = settings.management_message_attribute_size_limit;
-        let map = first(of).map(|message| to_map(message, cut));
-        Json::List(vec![map.into()]).to_string().into()
-    }),
-    get("getFirstMessageTimestamp", |of| {
-        first(of).map(|message| message.timestamp).into()
-    }),
     get("getFilter", |of| or_null(&of.at.record.filter)),
     get("getGroupBuckets", |of| or_none(of.at.options.group_buckets)),
     get("getGroupCount", |of| {
@@ -124,7 +110,9 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
     get("isPurgeOnNoConsumers", |of| {
         of.at.options.purge_on_no_consumers.into()
     }),
-    get("isRetroactiveResource", |_| false.into()),
+    get("isRetroactiveResource", |of| {
+        is_retroactive(of.at.name()).into()
+    }),
     get("getRingSize", |of| or_none(of.at.options.ring_size)),
     get("getRoutingType", |of| of.at.routing().word().into()),
     get("getScheduledCount", |of| of.at.waiting.all.messages.into()),
@@ -142,11 +130,6 @@ const fn get(getter: &'static str, read: fn(Look<'_, Queue>) -> Json) -> Attribu
 /// -1 where there is no number.
 fn or_none<T: Into<Json>>(number: Option<T>) -> Json {
     number.map_or(Json::Number(-1), Into::into)
-}
-
-fn first<'a>(of: Look<'a, Queue>) -> Option<&'a Message> {
-    let first = of.at.in_order().next();
-    first.map(|(_, entry)| &*entry.message)
 }
 
 fn or_null(text: &str) -> Json {

@@ -2,12 +2,14 @@
 //! What is done to a queue and to its messages.
 
 use super::operation;
+use crate::address::name::split_fqqn;
 use crate::id::{MessageId, QueueId};
+use crate::management::filter;
 use crate::management::json::Json;
 use crate::management::operation::Type::{Flag, Map, Number, Text};
 use crate::management::operation::{Arguments, Call, Failure, Operation, Outcome};
-use crate::management::sweep::Deed;
-use crate::queue::{Place, QueueOptionsOverrides, QueueUpdate};
+use crate::management::sweep::{Action, Change, Task};
+use crate::queue::{QueueOptionsOverrides, QueueUpdate};
 
 pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
     operation("pause", &[], |call, id, _| {
@@ -32,39 +34,39 @@ pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
         call.remove(id, with.text(1))
     }),
     operation("removeMessage", &[Number], |call, id, with| {
-        call.one(id, with, Deed::Remove)
+        call.one(id, with, Action::Remove)
     }),
     operation("expireMessages", &[Text], |call, id, with| {
-        call.sweep(id, with.text(0), Deed::Expire, None)
+        call.all(id, with.text(0), Action::Expire)
     }),
     operation("expireMessage", &[Number], |call, id, with| {
-        call.one(id, with, Deed::Expire)
+        call.one(id, with, Action::Expire)
     }),
     operation(
         "sendMessagesToDeadLetterAddress",
         &[Text],
-        |call, id, with| call.sweep(id, with.text(0), Deed::DeadLetter, None),
+        |call, id, with| call.all(id, with.text(0), Action::DeadLetter),
     ),
     operation(
         "sendMessageToDeadLetterAddress",
         &[Number],
-        |call, id, with| call.one(id, with, Deed::DeadLetter),
+        |call, id, with| call.one(id, with, Action::DeadLetter),
     ),
     operation("moveMessages", &[Text, Text], |call, id, with| {
-        call.move_all(id, with.text(0), with.text(1), None)
+        call.move_all(id, with)
     }),
     operation("moveMessages", &[Text, Text, Flag], |call, id, with| {
-        call.move_all(id, with.text(0), with.text(1), None)
+        call.move_all(id, with)
     }),
     operation(
         "moveMessages",
         &[Number, Text, Text, Flag],
-        |call, id, with| call.move_all(id, with.text(1), with.text(2), None),
+        |call, id, with| call.move_all(id, Arguments(&with.0[1..])),
     ),
     operation(
         "moveMessages",
         &[Number, Text, Text, Flag, Number],
-        |call, id, with| call.move_all(id, with.text(1), with.text(2), with.number(4)),
+        |call, id, with| call.move_all(id, Arguments(&with.0[1..])),
     ),
     operation("moveMessage", &[Number, Text], |call, id, with| {
         call.move_one(id, with)
@@ -73,42 +75,32 @@ pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
         call.move_one(id, with)
     }),
     operation("copyMessage", &[Number, Text], |call, id, with| {
-        let (to, message) = (call.other_queue(with.text(1))?, message_id(with)?);
-        let (from, turn) = (call.from, &mut *call.turn);
-        Ok(call
-            .engine
-            .move_message(from, (id, message), to, true, turn)
-            .into())
+        call.one(id, with, Action::Copy(call.other_queue(with.text(1))?))
     }),
     operation("retryMessages", &[], |call, id, _| {
-        call.sweep(id, None, Deed::Retry, None)
+        call.all(id, None, Action::Retry)
     }),
     operation("retryMessages", &[Text], |call, id, with| {
-        call.sweep(id, with.text(0), Deed::Retry, None)
+        call.all(id, with.text(0), Action::Retry)
     }),
     operation("retryMessage", &[Number], |call, id, with| {
-        call.one(id, with, Deed::Retry)
+        call.one(id, with, Action::Retry)
     }),
     operation(
         "changeMessagesPriority",
         &[Text, Number],
-        |call, id, with| {
-            let deed = Deed::Prioritize(priority(with)?);
-            call.sweep(id, with.text(0), deed, None)
-        },
+        |call, id, with| call.all(id, with.text(0), Action::Prioritize(priority(with)?)),
     ),
     operation(
         "changeMessagePriority",
         &[Number, Number],
-        |call, id, with| call.one(id, with, Deed::Prioritize(priority(with)?)),
+        |call, id, with| call.one(id, with, Action::Prioritize(priority(with)?)),
     ),
     operation("deliverScheduledMessages", &[Text], |call, id, with| {
-        call.sweep(id, with.text(0), Deed::Deliver, None)?;
-        Ok(Json::Null)
+        call.all(id, with.text(0), Action::Deliver)
     }),
     operation("deliverScheduledMessage", &[Number], |call, id, with| {
-        call.one(id, with, Deed::Deliver)?;
-        Ok(Json::Null)
+        call.one(id, with, Action::Deliver)
     }),
     operation(
         "sendMessage",
@@ -143,11 +135,6 @@ pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
     }),
 ];
 
-fn message_id(with: Arguments<'_>) -> Result<MessageId, Failure> {
-    let id = u64::try_from(with.count(0)?);
-    id.map(MessageId).map_err(|_| Failure(None))
-}
-
 fn priority(with: Arguments<'_>) -> Result<u8, Failure> {
     let priority = with.count(1)?;
     let valid = u8::try_from(priority)
@@ -181,47 +168,68 @@ impl Call<'_, '_> {
     fn remove(&mut self, id: QueueId, by: Option<&str>) -> Outcome {
         match by.unwrap_or_default().trim() {
             "" => self.purge(id),
-            filter => self.sweep(id, Some(filter), Deed::Remove, None),
+            filter => self.all(id, Some(filter), Action::Remove),
         }
     }
 
-    /// Does something to one message; false if it is not there, or with a consumer.
-    fn one(&mut self, id: QueueId, with: Arguments<'_>, deed: Deed) -> Outcome {
-        let message = message_id(with)?;
-        let queue = self.engine.state.queues.get(id);
-        let entry = queue.and_then(|queue| queue.entry(message));
-        if entry.is_none_or(|entry| entry.place == Place::Delivering) {
+    /// Changes the message whose id is the first parameter; false if it is not there, or with a consumer.
+    fn one(&mut self, id: QueueId, with: Arguments<'_>, action: Action) -> Outcome {
+        // No message has the id 0, or a negative one.
+        let message = MessageId(u64::try_from(with.count(0)?).unwrap_or(0));
+        if action == Action::Expire && self.expires_to_itself(id) {
             return Ok(false.into());
         }
-        let done = self
-            .engine
-            .do_to(self.from, id, &[message], deed, self.turn);
-        Ok((done > 0).into())
+        self.sweep(id, Task::Change(Change::by_id(action, message)))
     }
 
-    fn move_all(
-        &mut self,
-        id: QueueId,
-        by: Option<&str>,
-        to: Option<&str>,
-        most: Option<i64>,
-    ) -> Outcome {
-        let to = self.other_queue(to)?;
-        if to == id {
+    /// Changes every message that the filter matches; the result is their number.
+    fn all(&mut self, id: QueueId, by: Option<&str>, action: Action) -> Outcome {
+        let change = Change::by_filter(action, filter(by)?, u64::MAX);
+        if action == Action::Expire && self.expires_to_itself(id) {
+            return Ok(0.into());
+        }
+        self.sweep(id, Task::Change(change))
+    }
+
+    /// Artemis expires nothing on a queue whose address is its own expiry address.
+    fn expires_to_itself(&self, id: QueueId) -> bool {
+        self.engine.state.queues.get(id).is_some_and(|queue| {
+            let settings = self.engine.settings_for(&queue.address);
+            settings.expiry_address.as_deref() == Some(&*queue.address)
+        })
+    }
+
+    /// The parameters are `filter, otherQueueName, rejectDuplicates, messageCount`. The flush limit that may precede them has
+    /// no meaning here: each message moves in a unit of its own.
+    fn move_all(&mut self, id: QueueId, with: Arguments<'_>) -> Outcome {
+        let own = self.engine.state.queues.get(id).map(|it| &**it.name());
+        if own == with.text(1) {
             return Err(Failure::new("Cannot move messages onto itself"));
         }
-        let most = most.and_then(|most| u64::try_from(most).ok());
-        self.sweep(id, by, Deed::Move(to), most)
+        let filter = filter(with.text(0))?;
+        let count = with.number(3).and_then(|count| u64::try_from(count).ok());
+        let count = count.filter(|count| *count > 0).unwrap_or(u64::MAX);
+        let change = Change::by_filter(self.move_action(with)?, filter, count);
+        self.sweep(id, Task::Change(change))
     }
 
     fn move_one(&mut self, id: QueueId, with: Arguments<'_>) -> Outcome {
-        let to = self.other_queue(with.text(1))?;
-        self.one(id, with, Deed::Move(to))
+        self.one(id, with, self.move_action(with)?)
     }
 
+    fn move_action(&self, with: Arguments<'_>) -> Result<Action, Failure> {
+        Ok(Action::Move {
+            to: self.other_queue(with.text(1))?,
+            reject_duplicates: with.flag(2) == Some(true),
+        })
+    }
+
+    /// As in Artemis, the address of an FQQN is ignored.
     fn other_queue(&self, name: Option<&str>) -> Result<QueueId, Failure> {
         let name = name.unwrap_or("null");
-        let queue = self.engine.state.queues.named(name);
+        let queues = &self.engine.state.queues;
+        let queue = queues.named(name);
+        let queue = queue.or_else(|| queues.named(split_fqqn(name).1?));
         let missing = || Failure::new(format!("AMQ229049: No queue found for {name}"));
         queue.map(|queue| queue.id()).ok_or_else(missing)
     }

@@ -1,44 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What is asked of a queue about its messages. As many are looked at as `management-browse-page-size` says, as in Artemis:
-//! a filter counts what it takes of the first so many.
-
-use std::collections::BTreeMap;
+//! Listing and counting a queue's messages, including paged ones.
+//!
+//! As in Artemis, a filter is applied to the first `management-browse-page-size` messages only. The reply to a listing that
+//! stopped at a limit is marked as truncated.
 
 use super::operation;
 use crate::address::settings::AddressSettings;
 use crate::id::QueueId;
 use crate::management::filter;
 use crate::management::json::Json;
-use crate::management::message::{shown, to_composite, to_map};
+use crate::management::message::to_map;
 use crate::management::operation::Type::{Number, Text};
 use crate::management::operation::{Arguments, Call, Failure, Operation, Outcome};
-use crate::queue::{Entry, Queue};
-
-/// Which messages of a queue.
-#[derive(Clone, Copy, PartialEq, Eq)]
-enum Part {
-    /// Those that wait to be delivered.
-    Waiting,
-    /// Those that wait for their time.
-    Scheduled,
-    /// Those with consumers.
-    Delivering,
-}
-
-use Part::{Delivering, Scheduled, Waiting};
+use crate::management::sweep::{Form, Listing, Task};
+use crate::management::view::ROWS_MAX;
+use crate::queue::Queue;
 
 pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
     operation("listMessages", &[Text], |call, id, with| {
-        Ok(Json::List(call.maps(id, Waiting, with.text(0))?))
+        call.list_ready(id, Form::Maps, with.text(0))
     }),
     operation("listMessagesAsJSON", &[Text], |call, id, with| {
-        Ok(text_of(call.maps(id, Waiting, with.text(0))?))
+        call.list_ready(id, Form::MapsAsText, with.text(0))
     }),
     operation("listScheduledMessages", &[], |call, id, _| {
-        Ok(Json::List(call.maps(id, Scheduled, None)?))
+        call.list_scheduled(id, Form::Maps)
     }),
     operation("listScheduledMessagesAsJSON", &[], |call, id, _| {
-        Ok(text_of(call.maps(id, Scheduled, None)?))
+        call.list_scheduled(id, Form::MapsAsText)
     }),
     operation("listDeliveringMessages", &[], |call, id, _| {
         let held = call.held(id)?.into_iter();
@@ -53,36 +42,38 @@ pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
                 ("elements", Json::List(held)),
             ])
         });
-        Ok(text_of(held.collect()))
+        Ok(Json::List(held.collect()).to_string().into())
     }),
     operation("peekFirstMessageAsJSON", &[], |call, id, _| {
-        call.first(id, Waiting)
+        call.first(id, Listing::new(Form::First, None))
     }),
     operation("peekFirstScheduledMessageAsJSON", &[], |call, id, _| {
-        call.first(id, Scheduled)
+        let mut listing = Listing::new(Form::First, None);
+        (listing.of_scheduled, listing.examined_max) = (true, EXAMINED_MAX);
+        call.first(id, listing)
     }),
     operation("countMessages", &[], |call, id, with| {
-        call.count(id, Waiting, with)
+        call.count(id, Form::Count, with)
     }),
     operation("countMessages", &[Text], |call, id, with| {
-        call.count(id, Waiting, with)
+        call.count(id, Form::Count, with)
     }),
     operation("countMessages", &[Text, Text], |call, id, with| {
-        call.count_by(id, Waiting, with)
+        call.count(id, count_by(with), with)
     }),
     operation("countDeliveringMessages", &[Text], |call, id, with| {
-        call.count(id, Delivering, with)
+        call.count_delivering(id, Form::Count, with)
     }),
     operation(
         "countDeliveringMessages",
         &[Text, Text],
-        |call, id, with| call.count_by(id, Delivering, with),
+        |call, id, with| call.count_delivering(id, count_by(with), with),
     ),
-    operation("browse", &[], |call, id, with| {
-        call.browse(id, with.text(0))
+    operation("browse", &[], |call, id, _| {
+        call.list_ready(id, Form::Composites, None)
     }),
     operation("browse", &[Text], |call, id, with| {
-        call.browse(id, with.text(0))
+        call.list_ready(id, Form::Composites, with.text(0))
     }),
     operation("browse", &[Number, Number], |call, id, with| {
         call.page(id, with)
@@ -92,11 +83,34 @@ pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
     }),
 ];
 
-/// Messages looked at for a page at most: a filter that takes little is not to hold up the broker.
-const LOOKED_AT_MAX: usize = 100_000;
+/// The getters of the attributes that may have to read a page.
+pub(in crate::management) const GETTERS: &[Operation<QueueId>] = &[
+    operation("getFirstMessageAge", &[], |call, id, _| {
+        call.first(id, Listing::new(Form::FirstAge, None))
+    }),
+    operation("getFirstMessageTimestamp", &[], |call, id, _| {
+        call.first(id, Listing::new(Form::FirstTimestamp, None))
+    }),
+    operation("getFirstMessageAsJSON", &[], |call, id, _| {
+        call.first(id, call.listing(id, Form::FirstInList, None)?)
+    }),
+];
 
-fn text_of(items: Vec<Json>) -> Json {
-    Json::List(items).to_string().into()
+/// Messages examined at most where Artemis has no limit: a filter that matches little must not occupy the broker.
+const EXAMINED_MAX: usize = 100_000;
+
+fn count_by(with: Arguments<'_>) -> Form {
+    Form::CountBy(with.text(1).map(str::to_owned))
+}
+
+/// The result of a count that needs to examine no message.
+fn total(form: &Form, filter_text: Option<&str>, count: u64) -> Option<Json> {
+    match form {
+        _ if !filter_text.unwrap_or_default().trim().is_empty() => None,
+        Form::Count => Some(count.into()),
+        Form::CountBy(None) => Some(Json::object([("null", count.into())]).to_string().into()),
+        _ => None,
+    }
 }
 
 impl Call<'_, '_> {
@@ -107,116 +121,79 @@ impl Call<'_, '_> {
         Ok((queue, &address.ok_or(Failure(None))?.settings))
     }
 
-    /// The first messages, at most `management-browse-page-size`, less those that the filter does not take.
-    fn entries(&self, id: QueueId, part: Part, by: Option<&str>) -> Result<Vec<&Entry>, Failure> {
-        let selector = filter(by)?;
-        let (queue, settings) = self.queue(id)?;
-        let most = settings.management_browse_page_size as usize;
-        let mut entries: Vec<&Entry> = match part {
-            Waiting => queue
-                .in_order()
-                .take(most)
-                .map(|(_, entry)| entry)
-                .collect(),
-            Scheduled => queue.in_time().take(most).map(|(_, entry)| entry).collect(),
-            Delivering => queue
-                .with_consumers()
-                .take(most)
-                .map(|(_, entry)| entry)
-                .collect(),
-        };
-        entries.retain(|entry| {
-            selector
-                .as_ref()
-                .is_none_or(|it| it.matches(&*entry.message))
-        });
-        Ok(entries)
+    /// A listing within Hind's own limits.
+    fn listing(&self, id: QueueId, form: Form, by: Option<&str>) -> Result<Listing, Failure> {
+        let mut listing = Listing::new(form, filter(by)?);
+        listing.value_size_max = self.queue(id)?.1.management_message_attribute_size_limit;
+        listing.examined_max = EXAMINED_MAX;
+        listing.rows_max = ROWS_MAX;
+        Ok(listing)
     }
 
-    fn maps(&self, id: QueueId, part: Part, by: Option<&str>) -> Result<Vec<Json>, Failure> {
-        let cut = self.queue(id)?.1.management_message_attribute_size_limit;
-        let entries = self.entries(id, part, by)?.into_iter();
-        Ok(entries.map(|entry| to_map(&entry.message, cut)).collect())
+    fn list_ready(&mut self, id: QueueId, form: Form, by: Option<&str>) -> Outcome {
+        let mut listing = self.listing(id, form, by)?;
+        listing.examined_max = self.queue(id)?.1.management_browse_page_size as usize;
+        listing.rows_max = listing.examined_max;
+        self.sweep(id, Task::List(listing))
     }
 
-    /// What each consumer has and has not settled, by the consumer.
-    fn held(&self, id: QueueId) -> Result<Vec<(String, Vec<Json>)>, Failure> {
+    fn list_scheduled(&mut self, id: QueueId, form: Form) -> Outcome {
+        let mut listing = self.listing(id, form, None)?;
+        listing.of_scheduled = true;
+        self.sweep(id, Task::List(listing))
+    }
+
+    fn first(&mut self, id: QueueId, mut listing: Listing) -> Outcome {
+        listing.rows_wanted = 1;
+        self.sweep(id, Task::List(listing))
+    }
+
+    fn count(&mut self, id: QueueId, form: Form, with: Arguments<'_>) -> Outcome {
+        match total(&form, with.text(0), self.engine.state.message_count(id)) {
+            Some(total) => Ok(total),
+            None => self.list_ready(id, form, with.text(0)),
+        }
+    }
+
+    /// `browse(page, pageSize, filter)`; pages count from 1.
+    fn page(&mut self, id: QueueId, with: Arguments<'_>) -> Outcome {
+        let mut listing = self.listing(id, Form::Composites, with.text(2))?;
+        let place = |number: i64| usize::try_from(number).unwrap_or(0);
+        let (page, size) = (place(with.count(0)?), place(with.count(1)?));
+        listing.skipped = page.saturating_sub(1).saturating_mul(size);
+        listing.rows_wanted = if page == 0 { 0 } else { size };
+        self.sweep(id, Task::List(listing))
+    }
+
+    fn count_delivering(&mut self, id: QueueId, form: Form, with: Arguments<'_>) -> Outcome {
+        let queue = self.queue(id)?.0;
+        if let Some(total) = total(&form, with.text(0), queue.delivering.all.messages) {
+            return Ok(total);
+        }
+        let mut listing = self.listing(id, form, with.text(0))?;
+        for (_, entry) in queue.with_consumers().take(EXAMINED_MAX + 1) {
+            listing.add(&entry.message, entry.attempts, false);
+        }
+        self.is_truncated = listing.is_truncated();
+        Ok(listing.result(self.turn.now.wall))
+    }
+
+    /// The unsettled messages of each consumer, by the consumer's name.
+    fn held(&mut self, id: QueueId) -> Result<Vec<(String, Vec<Json>)>, Failure> {
         let (queue, settings) = self.queue(id)?;
-        let cut = settings.management_message_attribute_size_limit;
-        let mut left = settings.management_browse_page_size as usize;
-        let mut held = Vec::new();
+        let limit = settings.management_message_attribute_size_limit;
+        let (mut held, mut left, mut is_truncated) = (Vec::new(), ROWS_MAX, false);
         for ((client, consumer), of) in &queue.consumers {
-            let entries = of.unsettled.iter().filter_map(|id| queue.entry(id));
-            let maps = entries.take(left).map(|entry| to_map(&entry.message, cut));
-            let maps: Vec<Json> = maps.collect();
+            let mut entries = of.unsettled.iter().filter_map(|id| queue.entry(id));
+            let shown = entries.by_ref().take(left);
+            let maps: Vec<Json> = shown.map(|entry| to_map(&entry.message, limit)).collect();
             left -= maps.len();
+            is_truncated |= entries.next().is_some();
             if !maps.is_empty() {
                 held.push((format!("consumer {consumer} of connection {client}"), maps));
             }
         }
+        self.is_truncated = is_truncated;
         Ok(held)
-    }
-
-    fn first(&self, id: QueueId, part: Part) -> Outcome {
-        let cut = self.queue(id)?.1.management_message_attribute_size_limit;
-        let entries = self.entries(id, part, None)?;
-        let first = entries.first().map(|entry| to_map(&entry.message, cut));
-        Ok(Json::from(first).to_string().into())
-    }
-
-    fn count(&self, id: QueueId, part: Part, with: Arguments<'_>) -> Outcome {
-        if filter(with.text(0))?.is_some() {
-            return Ok(self.entries(id, part, with.text(0))?.len().into());
-        }
-        Ok(match part {
-            Delivering => self.queue(id)?.0.delivering.all.messages.into(),
-            Waiting | Scheduled => self.engine.state.message_count(id).into(),
-        })
-    }
-
-    /// How many there are of each value of a property, as a JSON object.
-    fn count_by(&self, id: QueueId, part: Part, with: Arguments<'_>) -> Outcome {
-        let Some(property) = with.text(1) else {
-            let count = self.count(id, part, with)?;
-            return Ok(Json::object([("null", count)]).to_string().into());
-        };
-        let mut counts: BTreeMap<String, u64> = BTreeMap::new();
-        for entry in self.entries(id, part, with.text(0))? {
-            let mut all = entry.message.all_properties();
-            let value = all.find(|(name, _)| *name == property);
-            let word = value.map_or("null".to_owned(), |(_, value)| shown(value, None).to_word());
-            *counts.entry(word).or_default() += 1;
-        }
-        let counts = counts
-            .iter()
-            .map(|(word, count)| (word.as_str(), (*count).into()));
-        Ok(Json::object(counts).to_string().into())
-    }
-
-    fn browse(&self, id: QueueId, by: Option<&str>) -> Outcome {
-        let cut = self.queue(id)?.1.management_message_attribute_size_limit;
-        let entries = self.entries(id, Waiting, by)?.into_iter();
-        Ok(Json::List(
-            entries.map(|entry| to_composite(entry, cut)).collect(),
-        ))
-    }
-
-    /// `browse(page, pageSize, filter)`; pages count from 1.
-    fn page(&self, id: QueueId, with: Arguments<'_>) -> Outcome {
-        let selector = filter(with.text(2))?;
-        let (queue, settings) = self.queue(id)?;
-        let cut = settings.management_message_attribute_size_limit;
-        let place = |n: i64| usize::try_from(n).unwrap_or(0).min(LOOKED_AT_MAX);
-        let (page, size) = (place(with.count(0)? - 1), place(with.count(1)?));
-        let entries = queue.in_order().take(LOOKED_AT_MAX).map(|(_, entry)| entry);
-        let taken = entries.filter(|entry| {
-            selector
-                .as_ref()
-                .is_none_or(|it| it.matches(&*entry.message))
-        });
-        let shown = taken.skip(page * size).take(size.min(1_000));
-        Ok(Json::List(
-            shown.map(|entry| to_composite(entry, cut)).collect(),
-        ))
     }
 }

@@ -10,10 +10,12 @@ use super::operation::{Arguments, Call, Operation, Outcome, Type};
 use crate::id::QueueId;
 
 pub(super) use attributes::ATTRIBUTES;
+pub(super) use messages::GETTERS;
 
 /// What can be done.
 pub(super) const OPERATIONS: &[&[Operation<QueueId>]] = &[
     messages::OPERATIONS,
+    GETTERS,
     control::OPERATIONS,
     groups::OPERATIONS,
 ];

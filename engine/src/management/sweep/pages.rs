@@ -4,11 +4,10 @@
 
 use bytes::Bytes;
 
-use super::{Deed, PORTION, Step, Sweep};
+use super::{PORTION, Step, Sweep, Task};
 use crate::engine::{Engine, Turn};
-use crate::id::{ConnectionId, MessageId, PageId, QueueId};
+use crate::id::{MessageId, PageId, QueueId};
 use crate::message::Message;
-use crate::queue::Place as Stands;
 use crate::queue::page_cursor::Place;
 use crate::storage::page::Entries;
 use crate::storage::record::{LastAddress, PagePlace};
@@ -28,7 +27,6 @@ impl Engine {
     /// The next portion of what stands in pages. Which part of a page has to be read first, if one has.
     pub(super) fn sweep_pages(
         &mut self,
-        from: ConnectionId,
         sweep: &mut Sweep,
         (place, at_least): (Place, u64),
         turn: &mut Turn<'_>,
@@ -53,7 +51,7 @@ impl Engine {
             .collect();
         let index = kept.last().map_or(visible, |(last, _)| last + 1);
         sweep.step = Step::Pages(Place { index, ..place }, 0);
-        self.sweep_found(from, sweep, place.page, &kept, turn);
+        self.sweep_found(sweep, place.page, &kept, turn);
         None
     }
 
@@ -66,10 +64,10 @@ impl Engine {
     ) {
         let waiting = self.management.reading.remove(&(page, offset));
         for mut pending in waiting.unwrap_or_default() {
-            let (from, sweep) = (pending.from, &mut pending.sweep);
+            let sweep = &mut pending.sweep;
             if let Step::Pages(place, _) = sweep.step {
                 let found = self.look_through_chunk(sweep, place, (offset, cut_short), bytes);
-                self.sweep_found(from, sweep, page, &found, turn);
+                self.sweep_found(sweep, page, &found, turn);
             }
             self.management.sweeps.push_back(pending);
         }
@@ -113,7 +111,7 @@ impl Engine {
                 continue;
             }
             index = entry.index + 1;
-            if record.is_some_and(|record| sweep.takes(&record.message)) {
+            if record.is_some_and(|record| sweep.concerns(&record.message)) {
                 let record = entry.decode(&mut addresses);
                 found.extend(record.map(|record| (entry.index, record.message)));
             }
@@ -131,62 +129,55 @@ impl Engine {
     /// Does it to messages of a page, wherever they are by now: those that the sweep takes and no consumer has.
     fn sweep_found(
         &mut self,
-        from: ConnectionId,
         sweep: &mut Sweep,
         page: PageId,
         found: &[(u32, Arc<Message>)],
         turn: &mut Turn<'_>,
     ) {
         for (index, message) in found {
-            if sweep.step == Step::Over || message.id > sweep.last || !sweep.takes(message) {
+            if sweep.is_over() || !sweep.concerns(message) {
                 continue;
             }
-            let (queue, deed, id) = (sweep.queue, sweep.deed, message.id);
-            let entry = self.state.queues.get(queue).and_then(|of| of.entry(id));
-            let place = PagePlace {
-                page,
-                index: *index,
-            };
-            let touched = match entry.map(|entry| entry.place) {
-                Some(Stands::Delivering) => 0,
-                Some(_) => self.do_to(from, queue, &[id], deed, turn),
-                None if deed == Deed::Deliver => {
-                    u64::from(self.deliver_from_page(queue, place, id, turn))
+            let (queue, id, index) = (sweep.queue, message.id, *index);
+            let place = PagePlace { page, index };
+            let Some(mark) = self.mark_of_absent(queue, place, id) else {
+                // It is in memory by now, or not on this queue.
+                let of = self.state.queues.get(queue);
+                let entry = of.and_then(|queue| queue.entry(id));
+                if entry.is_some_and(|entry| entry.paged.is_some()) {
+                    self.visit(sweep, id, turn);
                 }
-                None => {
-                    let act = |engine: &mut Self| engine.do_to(from, queue, &[id], deed, turn);
-                    self.take_in_hand(queue, place, message, act).unwrap_or(0)
-                }
+                continue;
             };
-            sweep.count(touched);
+            match &mut sweep.task {
+                Task::List(listing) => {
+                    listing.add(message, mark.count, mark.scheduled > turn.now.wall);
+                }
+                Task::Change(change) if change.delivers() => {
+                    self.deliver_from_page(queue, place, id, turn);
+                }
+                Task::Change(_) => {
+                    self.take_in_hand(queue, place, message, |it| it.visit(sweep, id, turn));
+                }
+            }
         }
     }
 
     /// The next portion of what came after messages in pages.
     pub(super) fn sweep_behind(
         &mut self,
-        from: ConnectionId,
         sweep: &mut Sweep,
         after: MessageId,
         turn: &mut Turn<'_>,
     ) {
         let queue = self.state.queues.get(sweep.queue);
-        let behind = queue.into_iter().flat_map(|queue| {
-            let later = queue.cursor.after.range(MessageId(after.0 + 1)..);
-            later.filter_map(|id| Some((*id, queue.entry(*id)?)))
-        });
-        let behind = behind.take_while(|(id, _)| *id <= sweep.last).take(PORTION);
-        let (mut looked, mut chosen) = (None, Vec::new());
-        for (id, entry) in behind {
-            looked = Some(id);
-            if entry.place != Stands::Delivering && sweep.takes(&entry.message) {
-                chosen.push(id);
-            }
+        let behind = queue.into_iter();
+        let behind = behind.flat_map(|queue| queue.cursor.after.range(MessageId(after.0 + 1)..));
+        let behind = behind.copied().take_while(|id| *id <= sweep.last);
+        let behind: Vec<MessageId> = behind.take(PORTION).collect();
+        sweep.step = behind.last().copied().map_or(Step::Over, Step::Behind);
+        for id in behind {
+            self.visit(sweep, id, turn);
         }
-        sweep.step = looked.map_or(Step::Over, Step::Behind);
-        let most = usize::try_from(sweep.left).unwrap_or(usize::MAX);
-        chosen.truncate(most);
-        let touched = self.do_to(from, sweep.queue, &chosen, sweep.deed, turn);
-        sweep.count(touched);
     }
 }

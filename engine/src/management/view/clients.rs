@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The columns of `listConnections`, `listSessions`, `listConsumers` and `listProducers`, in the order of Artemis 2.44. What
-//! is not kept here is left out: when a consumer was last given something, and how much a producer has sent.
+//! is not kept here is left out: what a consumer has accepted in open transactions, and how much a producer has sent.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use super::Shown::{Plain, Text};
@@ -36,6 +36,7 @@ pub(in crate::management) struct SessionRow {
     pub user: Arc<str>,
     pub since: u64,
     pub consumers: usize,
+    pub metadata: BTreeMap<Arc<str>, Arc<str>>,
 }
 
 /// A consumer.
@@ -49,9 +50,24 @@ pub(in crate::management) struct ConsumerRow {
     pub filter: String,
     pub since: u64,
     pub in_transit: usize,
+    pub in_transit_bytes: u64,
     pub delivered: u64,
     pub delivered_bytes: u64,
     pub acknowledged: u64,
+    pub last_delivered: u64,
+    pub last_acknowledged: u64,
+}
+
+impl ConnectionRow {
+    /// The class that Artemis names for a connection of this protocol.
+    pub fn implementation(&self) -> &'static str {
+        match self.facts.protocol {
+            "AMQP" => "ActiveMQProtonRemotingConnection",
+            "MQTT" => "MQTTConnection",
+            "STOMP" => "StompConnection",
+            _ => "RemotingConnectionImpl",
+        }
+    }
 }
 
 impl SessionRow {
@@ -64,7 +80,8 @@ impl SessionRow {
 impl ConsumerRow {
     /// As lists in JSON show it.
     pub fn to_json(&self) -> Json {
-        Json::object([
+        let filter = (!self.filter.is_empty()).then(|| ("filter", self.filter.as_str().into()));
+        let members = [
             ("consumerID", self.id.0.into()),
             ("sequentialId", self.id.0.into()),
             (
@@ -77,11 +94,15 @@ impl ConsumerRow {
             ("creationTime", self.since.into()),
             ("deliveringCount", self.in_transit.into()),
             ("messagesInTransit", self.in_transit.into()),
+            ("messagesInTransitSize", self.in_transit_bytes.into()),
             ("messagesDelivered", self.delivered.into()),
             ("messagesDeliveredSize", self.delivered_bytes.into()),
             ("messagesAcknowledged", self.acknowledged.into()),
+            ("lastDeliveredTime", self.last_delivered.into()),
+            ("lastAcknowledgedTime", self.last_acknowledged.into()),
             ("status", "OK".into()),
-        ])
+        ];
+        Json::object(members.into_iter().chain(filter))
     }
 }
 
@@ -115,6 +136,7 @@ impl Engine {
                 id: *id,
                 user: session.identity.user.clone(),
                 since: session.since,
+                metadata: session.metadata.clone(),
                 consumers: self.consumers_of(connection.id, *id).count(),
             })
         })
@@ -137,9 +159,14 @@ impl Engine {
                     .map_or_else(String::new, |selector| selector.text().to_owned()),
                 since: consumer.since,
                 in_transit: consumer.unsettled.len(),
+                in_transit_bytes: (consumer.unsettled.iter())
+                    .filter_map(|id| Some(queue.entry(id)?.message.whole_size()))
+                    .sum(),
                 delivered: consumer.delivered.messages,
                 delivered_bytes: consumer.delivered.bytes,
                 acknowledged: consumer.acknowledged,
+                last_delivered: consumer.last_delivered,
+                last_acknowledged: consumer.last_acknowledged,
             })
         })
     }
@@ -151,7 +178,7 @@ pub(in crate::management) const CONNECTIONS: List<ConnectionRow> = List {
         column("remoteAddress", Text, |of| of.at.facts.remote().into()),
         column("users", Text, |of| of.at.users.as_str().into()),
         column("creationTime", Text, |of| date(of.at.since).into()),
-        column("implementation", Text, |_| "RemotingConnection".into()),
+        column("implementation", Text, |of| of.at.implementation().into()),
         column("protocol", Text, |of| of.at.facts.protocol.into()),
         column("clientID", Text, |of| of.at.client_id.as_ref().into()),
         column("localAddress", Text, |of| of.at.facts.local().into()),
@@ -218,11 +245,18 @@ pub(in crate::management) const CONSUMERS: List<ConsumerRow> = List {
         }),
         column("creationTime", Text, |of| date(of.at.since).into()),
         column("messagesInTransit", Text, |of| of.at.in_transit.into()),
+        column("messagesInTransitSize", Text, |of| {
+            of.at.in_transit_bytes.into()
+        }),
         column("messagesDelivered", Text, |of| of.at.delivered.into()),
         column("messagesDeliveredSize", Text, |of| {
             of.at.delivered_bytes.into()
         }),
         column("messagesAcknowledged", Text, |of| of.at.acknowledged.into()),
+        column("lastDeliveredTime", Plain, |of| of.at.last_delivered.into()),
+        column("lastAcknowledgedTime", Plain, |of| {
+            of.at.last_acknowledged.into()
+        }),
         column("status", Plain, |_| "OK".into()),
     ],
     sorted_by: "id",

@@ -20,7 +20,7 @@ use super::json::Json;
 use super::operation::{Arguments, Failure, Look, Outcome};
 
 /// Rows in one answer at most, whatever is asked for.
-const ROWS_MAX: usize = 10_000;
+pub(super) const ROWS_MAX: usize = 10_000;
 
 /// One column of a list.
 #[derive(Debug)]

@@ -226,3 +226,48 @@ fn a_paused_queue_gives_nothing_until_it_is_resumed() {
     );
     assert_eq!(broker.attribute("queue.orders", "DeliveringCount"), "[1]");
 }
+
+#[test]
+fn a_retry_whose_subscription_is_gone_stays_and_reaches_no_other_subscription() {
+    let mut broker = with_orders(0);
+    for queue in ["billing", "mail"] {
+        let create = format!(r#"["events","{queue}",true,"MULTICAST"]"#);
+        broker.result("broker", "createQueue", &create);
+    }
+    broker.send(1, message("events", "paid"), None);
+    broker.result("queue.mail", "sendMessagesToDeadLetterAddress", "[null]");
+    broker.result("broker", "destroyQueue", r#"["mail"]"#);
+    assert_eq!(broker.result("queue.DLQ", "retryMessages", ""), "1");
+    assert_eq!((broker.count("billing"), broker.count("DLQ")), (1, 1));
+}
+
+#[test]
+fn messages_stay_if_their_target_is_missing_disabled_or_full() {
+    let mut broker = with_orders(3);
+    broker.result("broker", "deleteAddress", r#"["DLQ",true]"#);
+    broker.on_orders("sendMessagesToDeadLetterAddress", "[null]");
+    assert_eq!(broker.count("orders"), 3);
+    broker.result("queue.other", "disable", "");
+    assert_eq!(broker.on_orders("moveMessages", r#"["","other"]"#), "0");
+    broker.result("queue.other", "enable", "");
+    let limit = r#"["other","{\"maxSizeMessages\":1,\"addressFullMessagePolicy\":\"FAIL\"}"]"#;
+    broker.result("broker", "addAddressSettings", limit);
+    let refused = broker.on_orders("moveMessages", r#"["","other"]"#);
+    assert!(refused.starts_with(r#"!["AMQ229102"#), "{refused}");
+    broker.crash_and_restart();
+    assert_eq!((broker.count("orders"), broker.count("other")), (2, 1));
+}
+
+#[test]
+fn only_a_listing_that_stops_at_the_browse_page_size_is_marked_as_truncated() {
+    for (count, mark) in [(200, None), (201, Some(Value::Boolean(true)))] {
+        let mut broker = with_orders(count);
+        for operation in ["listMessagesAsJSON", "countMessages", "browse"] {
+            let ask = Operation(operation, r#"["colour = 'blue'"]"#);
+            broker.send(1, super::request("queue.orders", &ask), None);
+            let reply = broker.reply().expect("a reply");
+            let marked = reply.properties.get("_AMQ_ResultTruncated");
+            assert_eq!(marked, mark, "{operation} of {count}");
+        }
+    }
+}

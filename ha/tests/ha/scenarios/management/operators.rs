@@ -25,7 +25,8 @@ fn a_prepared_transaction_whose_manager_is_gone_is_listed_and_committed() {
     let details: serde_json::Value = serde_json::from_str(&details).expect("JSON");
     let name = details[0]["xid_as_base64"].clone();
     let messages = &details[0]["tx_related_messages"];
-    assert_eq!(messages.as_array().map(Vec::len), Some(1));
+    let operations = [0, 1].map(|place| &messages[place]["message_operation_type"]);
+    assert_eq!(operations, ["(-) receive", "(+) send"]);
     let lines = broker.result("broker", "listPreparedTransactions", "");
     assert!(lines.contains(name.as_str().expect("a text")), "{lines}");
     let one = format!("[{name}]");

@@ -120,3 +120,50 @@ fn what_waits_for_its_time_in_a_page_need_not_wait_any_longer() {
     let late: Vec<String> = (0..5).map(|n| format!("late{n}")).collect();
     assert_eq!(broker.all_of("q"), late);
 }
+
+/// The ids of all messages on `q`, in order.
+fn listed_ids(broker: &mut Broker) -> Vec<u64> {
+    let listed = broker.in_time("listMessages", "[null]");
+    let listed: serde_json::Value = serde_json::from_str(&listed).expect("JSON");
+    let rows = listed[0].as_array().expect("an array").iter();
+    rows.map(|it| it["messageID"].as_u64().expect("an id"))
+        .collect()
+}
+
+#[test]
+fn paged_messages_are_listed_and_counted_once_each() {
+    let mut broker = broker();
+    assert_eq!(broker.attribute("queue.q", "MessagesAdded"), "[60]");
+    assert_eq!(
+        broker.in_time("countMessages", r#"["colour = 'red'"]"#),
+        "[30]"
+    );
+    broker.connect(2, "a");
+    let one_by_one = crate::scenarios::paging::one_by_one;
+    broker.consume_with(2, 1, "q", Some(Anycast), one_by_one);
+    let ids = listed_ids(&mut broker);
+    assert_eq!(ids.len(), COUNT as usize - 1, "one is with the consumer");
+    assert!(ids.is_sorted_by(|one, next| one < next), "{ids:?}");
+}
+
+#[test]
+fn a_paged_message_is_found_by_its_id() {
+    let mut broker = broker();
+    let ids = listed_ids(&mut broker);
+    for (operation, with) in [
+        ("moveMessage", format!(r#"[{},"other"]"#, ids[30])),
+        ("removeMessage", format!("[{}]", ids[31])),
+        ("changeMessagePriority", format!("[{},9]", ids[59])),
+    ] {
+        assert_eq!(broker.in_time(operation, &with), "[true]", "{operation}");
+        assert_eq!(broker.in_time(operation, &with), "[false]", "{operation}");
+    }
+    let first = broker.in_time("browse", "[1,1]");
+    assert!(first.contains(r#""text":"m59""#), "{first}");
+    let digest = broker.node.engine().state().durable_digest();
+    broker.crash_and_restart();
+    assert_eq!(broker.node.engine().state().durable_digest(), digest);
+    assert_eq!(broker.all_of("other"), ["m30"]);
+    assert_eq!(broker.all_of("q").len(), 58);
+    assert_eq!(broker.pages_left(), 0);
+}

@@ -35,17 +35,19 @@ fn address_settings_are_made_shown_kept_and_taken_back() {
     let _ = settings.engine.address_settings.insert("orders", written);
     let mut broker = Broker::managed(settings);
     let shown = |broker: &mut Broker| broker.of_broker("getAddressSettingsAsJSON", r#"["orders"]"#);
-    let first = r#"["{\"maxSizeBytes\":1073741824,\"deadLetterAddress\":\"DLQ\"}"]"#;
+    let always = r#"\"slowConsumerThresholdMeasurementUnit\":\"MESSAGES_PER_SECOND\",\"managementBrowsePageSize\":200"#;
+    let result = |members: &str| format!(r#"["{{{members},{always}}}"]"#);
+    let first = result(r#"\"maxSizeBytes\":1073741824,\"deadLetterAddress\":\"DLQ\""#);
     assert_eq!(shown(&mut broker), first);
-    let fail = r#"{\"addressFullMessagePolicy\":\"FAIL\",\"maxSizeMessages\":2}"#;
-    let with = format!(r#"["orders","{fail}"]"#);
+    let fail = r#"\"addressFullMessagePolicy\":\"FAIL\",\"maxSizeMessages\":2"#;
+    let with = format!(r#"["orders","{{{fail}}}"]"#);
     let made = broker.of_broker("addAddressSettings", &with);
-    assert_eq!(made, format!(r#"["{fail}"]"#));
+    assert_eq!(made, result(fail));
     for restarted in [false, true] {
         if restarted {
             broker.again();
         }
-        assert_eq!(shown(&mut broker), format!(r#"["{fail}"]"#), "{restarted}");
+        assert_eq!(shown(&mut broker), result(fail), "{restarted}");
         let address = broker.node.engine().state().addresses.named("replies");
         let other = &address.expect("there").settings;
         assert_eq!(other.address_full_policy, AddressFullPolicy::Page);

@@ -1,0 +1,146 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The result of an operation that lists or counts messages, built as the messages are examined.
+
+use std::collections::BTreeMap;
+
+use crate::management::json::Json;
+use crate::management::message::{shown, to_composite, to_map};
+use crate::message::Message;
+use crate::selector::Selector;
+
+/// The shape of the result.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub(in crate::management) enum Form {
+    /// A list of maps.
+    Maps,
+    /// The same as JSON text.
+    MapsAsText,
+    /// A list as consoles show it, with bodies.
+    Composites,
+    /// The first map as JSON text.
+    First,
+    /// The same inside a list, which holds an empty map if there is no message.
+    FirstInList,
+    /// The first message's timestamp.
+    FirstTimestamp,
+    /// The milliseconds since then.
+    FirstAge,
+    /// The number of messages.
+    Count,
+    /// As JSON text, the number of messages for each value of a property.
+    CountBy(Option<String>),
+}
+
+/// What is wanted, and what has been found so far.
+#[derive(Debug)]
+pub(in crate::management) struct Listing {
+    /// Lists scheduled messages, not the ready ones.
+    pub of_scheduled: bool,
+    /// So many more messages are examined, matching or not; if there are further ones, the result is truncated.
+    pub examined_max: usize,
+    /// So many more matches are skipped.
+    pub skipped: usize,
+    /// It is complete with so many rows.
+    pub rows_wanted: usize,
+    /// If there are more rows than this, the result is truncated.
+    pub rows_max: usize,
+    /// Characters of a property's value that are shown.
+    pub value_size_max: Option<u32>,
+    form: Form,
+    filter: Option<Selector>,
+    rows: Vec<Json>,
+    counts: BTreeMap<String, u64>,
+    is_truncated: bool,
+}
+
+impl Listing {
+    /// A listing of the ready messages that match, without limits.
+    pub fn new(form: Form, filter: Option<Selector>) -> Self {
+        Self {
+            of_scheduled: false,
+            examined_max: usize::MAX,
+            skipped: 0,
+            rows_wanted: usize::MAX,
+            rows_max: usize::MAX,
+            value_size_max: None,
+            form,
+            filter,
+            rows: Vec::new(),
+            counts: BTreeMap::new(),
+            is_truncated: false,
+        }
+    }
+
+    /// No further message can change the result.
+    pub fn is_over(&self) -> bool {
+        self.is_truncated || self.rows.len() >= self.rows_wanted
+    }
+
+    /// A limit has kept messages from being examined or shown.
+    pub fn is_truncated(&self) -> bool {
+        self.is_truncated
+    }
+
+    /// Examines the next message.
+    pub fn add(&mut self, message: &Message, attempts: u32, is_scheduled: bool) {
+        // Artemis's limit counts ready messages only. A search for scheduled ones counts all, so that it ends in a long backlog.
+        if is_scheduled && !self.of_scheduled || self.is_over() {
+            return;
+        }
+        let Some(left) = self.examined_max.checked_sub(1) else {
+            self.is_truncated = true;
+            return;
+        };
+        self.examined_max = left;
+        let matches = |filter: &Selector| filter.matches(message);
+        if is_scheduled != self.of_scheduled || !self.filter.as_ref().is_none_or(matches) {
+            return;
+        }
+        if self.skipped > 0 {
+            self.skipped -= 1;
+        } else if self.rows.len() >= self.rows_max {
+            self.is_truncated = true;
+        } else {
+            self.include(message, attempts);
+        }
+    }
+
+    fn include(&mut self, message: &Message, attempts: u32) {
+        let limit = self.value_size_max;
+        match &self.form {
+            Form::Count | Form::CountBy(None) => {
+                *self.counts.entry("null".into()).or_default() += 1
+            }
+            Form::CountBy(Some(property)) => {
+                let found = message.all_properties().find(|(name, _)| name == property);
+                let value = found.map_or("null".into(), |(_, it)| shown(it, None).to_word());
+                *self.counts.entry(value).or_default() += 1;
+            }
+            Form::Composites => self.rows.push(to_composite(message, attempts, limit)),
+            Form::FirstTimestamp | Form::FirstAge => self.rows.push(message.timestamp.into()),
+            _ => self.rows.push(to_map(message, limit)),
+        }
+    }
+
+    /// The result; `wall` is the time in ms since 1970.
+    pub fn result(mut self, wall: u64) -> Json {
+        let text = |json: Json| Json::from(json.to_string());
+        match self.form {
+            Form::Maps | Form::Composites => Json::List(self.rows),
+            Form::MapsAsText => text(Json::List(self.rows)),
+            Form::First => text(self.rows.pop().into()),
+            Form::FirstInList => text(vec![self.rows.pop().unwrap_or(Json::object([]))].into()),
+            Form::FirstTimestamp => self.rows.pop().into(),
+            Form::FirstAge => {
+                let sent = self.rows.pop().and_then(|it| it.as_number());
+                sent.map(|it| wall.saturating_sub(it.unsigned_abs())).into()
+            }
+            Form::Count => self.counts.values().sum::<u64>().into(),
+            Form::CountBy(_) => {
+                let counts = self.counts.into_iter();
+                let counts = counts.map(|(value, count)| (value, count.into()));
+                text(Json::Object(counts.collect()))
+            }
+        }
+    }
+}
