@@ -9,10 +9,10 @@ from collections.abc import Callable, Mapping
 from pathlib import Path
 
 from broker import Broker, arguments, limit_time
-from differential import messages, recording
+from differential import management, messages, recording
 from differential.part import Answer, Observed, Part, Run, matches
 
-PARTS = [messages.PART]
+PARTS = [messages.PART, management.PART]
 PAGE = Path(__file__).parents[2] / "docs" / "differences.md"
 ARTEMIS_FLAGS = ["--no-autotune", "--no-web", "--nio", "--no-fsync", "--java-memory", "1G"]
 
