@@ -105,7 +105,7 @@ pub fn run(arguments: &Arguments) -> Outcome {
     notes.iter().for_each(log_remark);
     if configuration.log.root.appenders.is_empty() {
         // The log goes nowhere, and a warning may explain why.
-        warning_lines(&notes).for_each(|line| eprintln!("{line}"));
+        warning_lines(&notes).for_each(crate::terminal::warn);
     }
     let mut options = broker_options(&instance, &configuration)?;
     options.kill_allowed = arguments.allow_kill;

@@ -54,10 +54,17 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) -> Result<bool, Refusal> {
         let dropped = [properties::ROUTING_TYPE, properties::SCHEDULED_DELIVERY];
-        let copy = self.entry_of(subject).map(|(_, entry)| Message {
-            expiration: 0,
-            properties: entry.message.properties.without(&dropped).finish(),
-            ..Message::clone(&entry.message)
+        let copy = self.entry_of(subject).and_then(|(_, entry)| {
+            let message = &*entry.message;
+            if message.original.is_some() && message.expiration != 0 {
+                // AMQP removes the sender's expiry time only from a message that names its origin.
+                return self.copy_with_origin(subject, turn.now.wall);
+            }
+            Some(Message {
+                expiration: 0,
+                properties: message.properties.without(&dropped).finish(),
+                ..message.clone()
+            })
         });
         let routed = self.route_to_queue(copy, to, None, turn)?;
         Ok(self.put_copy(subject, routed, None, turn))
