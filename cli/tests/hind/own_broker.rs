@@ -53,7 +53,12 @@ fn messages_are_sent_browsed_and_consumed() {
         sent.contains("Producer ActiveMQQueue[q], thread=0 Produced: 2500 messages\n"),
         "{sent}"
     );
-    let browsed = served.do_it("browser --destination q --message-count 3 --filter count>1");
+    let done = served.try_it("browser --destination q --message-count 3 --filter count>1");
+    assert!(
+        done.status == 0 && done.err.contains("has more than the 3 messages shown"),
+        "{done:?}"
+    );
+    let browsed = done.out;
     assert!(
         browsed.contains("thread=0 browsing test message: 2\n"),
         "{browsed}"
