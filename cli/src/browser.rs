@@ -80,6 +80,7 @@ impl Worker {
                 break;
             };
             consumer.complete(session, &mut delivery, SHOWN_MAX)?;
+            let delivery = delivery.inflated(SHOWN_MAX);
             let shown = if self.arguments.json {
                 terminal::try_line(format_args!("{}", json_line(&delivery)))
             } else {

@@ -141,10 +141,13 @@ impl Worker {
                 }
                 continue;
             };
-            if self.shows() {
+            let is_shown = if self.shows() {
                 consumer.complete(session, &mut delivery, SHOWN_MAX)?;
-            }
-            if !self.show(&delivery) {
+                self.show(&delivery.inflated(SHOWN_MAX))
+            } else {
+                self.show(&delivery)
+            };
+            if !is_shown {
                 // Nobody reads any more: this message and those behind it stay on the queue.
                 return Err(Failure::silent());
             }

@@ -4,10 +4,13 @@
 use super::Error;
 use super::session::Session;
 use bytes::{Bytes, BytesMut};
+use flate2::read::ZlibDecoder;
 use hind_core::codec::packet::consumer::{
     CloseConsumer, ConsumerCredits, CreateConsumer, ForceDelivery,
 };
 use hind_core::codec::{Head, Packet, Since, Value};
+use std::borrow::Cow;
+use std::io::Read;
 use std::time::{Duration, Instant};
 
 /// What marks the end of what there is at the moment.
@@ -34,6 +37,25 @@ pub struct Delivery {
     pub body: Bytes,
     /// How long a body in parts is, in bytes.
     pub large: Option<i64>,
+}
+
+impl Delivery {
+    /// The message for display: a compressed body is inflated, unless it is damaged or exceeds `size_max` bytes.
+    pub fn inflated(&self, size_max: i64) -> Cow<'_, Self> {
+        if self.head.properties().get("_AMQ_LARGE_COMPRESSED") != Some(Value::Boolean(true)) {
+            return Cow::Borrowed(self);
+        }
+        let size_max = size_max.cast_unsigned();
+        let mut body = Vec::new();
+        let mut decoder = ZlibDecoder::new(&self.body[..]).take(size_max + 1);
+        match decoder.read_to_end(&mut body) {
+            Ok(size) if size as u64 <= size_max => Cow::Owned(Self {
+                body: body.into(),
+                ..self.clone()
+            }),
+            _ => Cow::Borrowed(self),
+        }
+    }
 }
 
 /// Receives from one queue.
@@ -264,5 +286,28 @@ impl Consumer {
             consumer_id: self.id,
         };
         session.ask(&Packet::CloseConsumer(close)).map(drop)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use hind_core::codec::{HeadBuilder, text_body};
+
+    use super::*;
+
+    #[test]
+    fn a_compressed_body_is_shown_inflated_up_to_the_limit() {
+        let mut head = HeadBuilder::default();
+        head.properties
+            .push("_AMQ_LARGE_COMPRESSED", &Value::Boolean(true));
+        let deflated = b"\x78\x9c\x63\x64\x60\x60\x60\xc9\x60\xc8\x64\0\0\x02\x98\0\xd7";
+        let delivery = Delivery {
+            id: 1,
+            head: head.finish(),
+            body: Bytes::from_static(deflated),
+            large: None,
+        };
+        assert_eq!(delivery.inflated(9).body, text_body(Some("hi")));
+        assert_eq!(delivery.inflated(8).body, delivery.body);
     }
 }

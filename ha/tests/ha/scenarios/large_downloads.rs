@@ -37,3 +37,23 @@ fn one_connection_reads_a_bounded_number_of_bodies_at_a_time_and_the_next_one_th
         "both that it asked for"
     );
 }
+
+#[test]
+fn a_conversion_is_resumed_by_an_empty_window_and_its_failure_is_logged_once() {
+    let mut broker = Broker::with(&[]);
+    broker.connect(1, "a");
+    broker.consume(1, 1, "q", Some(Anycast));
+    broker.told(1);
+    let failed = DownloadCommand::NotInflated {
+        consumer: ConsumerId(1),
+        message: MessageId(7),
+        why: InflationFailure::Corrupt,
+    };
+    for command in [failed, DownloadCommand::Resume, failed] {
+        broker.ask(1, Command::Download(DownloadId(3), command));
+    }
+    assert_eq!(broker.told(1), ["window 3 0"]);
+    let is_logged =
+        |notice: &&Notice| matches!(notice, Notice::NotInflated { queue, .. } if &**queue == "q");
+    assert_eq!(broker.notices.iter().filter(is_logged).count(), 1);
+}

@@ -20,6 +20,7 @@ mod expiry;
 mod groups;
 mod large_downloads;
 mod large_files;
+mod large_limits;
 mod large_messages;
 mod last_value;
 mod limits;

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Exchanges with the machine alone, one file per topic. Titles begin with the clause they show.
 
+mod bodies;
 mod codec;
 mod connecting;
 mod flow;

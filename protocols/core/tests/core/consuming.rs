@@ -10,7 +10,9 @@ use hind_engine::command::{
 };
 use hind_engine::event::{Event, Refusal};
 use hind_engine::id::{DeliveryId, DownloadId, LargeId};
-use hind_engine::message::{Kind, LargeBody, Message};
+use hind_engine::message::content::{COMPRESSED, LARGE_SIZE};
+use hind_engine::message::properties::CONTENT_TYPE;
+use hind_engine::message::{self, Kind, LargeBody, Message};
 
 use crate::talk::{CONSUMER, Mode, SESSION, Talk, create_consumer, text};
 
@@ -280,4 +282,60 @@ fn a_large_message_waits_for_credit_between_its_parts() {
         talk.credits(110_000);
     }
     assert_eq!(parts, 1 + 4, "its head, and two parts of each window");
+}
+
+/// The type, the `_AMQ_LARGE_SIZE` and the body that a client receives of a message whose body is in a file.
+fn received_large(mut message: Message, file: &'static [u8]) -> (i8, i64, Vec<u8>) {
+    message.body = large(file.len() as u64).0.body;
+    let mut talk = Talk::consuming(Mode::Auto, -1);
+    talk.deliver(message);
+    let mut said = Vec::new();
+    while said.is_empty() {
+        let id = opened(&mut talk);
+        talk.tell(Event::Window(id, Bytes::from_static(file)));
+        said = talk.said();
+    }
+    let [
+        (_, Packet::ReceiveLarge(large)),
+        (_, Packet::ReceiveContinuation(part)),
+    ] = &said[..]
+    else {
+        panic!("unexpected: {said:?}");
+    };
+    let properties = large.head.properties();
+    let sizes: Vec<_> = properties
+        .iter()
+        .filter(|(name, _)| *name == *LARGE_SIZE)
+        .collect();
+    let [(_, Value::Long(size))] = sizes[..] else {
+        panic!("not one size: {sizes:?}");
+    };
+    (large.head.kind(), size, part.body.to_vec())
+}
+
+#[test]
+fn a_large_message_states_the_length_of_the_body_that_the_client_reads() {
+    let with = |properties: &[(&str, message::Value<'_>)]| {
+        let (mut message, mut builder) = (large(1).0, message::PropertiesBuilder::default());
+        for (name, value) in properties {
+            builder.push(name, *value);
+        }
+        message.properties = builder.finish();
+        message
+    };
+    assert_eq!(received_large(with(&[]), b"abc"), (4, 3, b"abc".into()));
+    let forwarded = with(&[(LARGE_SIZE, message::Value::Text("999"))]);
+    assert_eq!(received_large(forwarded, b"abc").1, 3);
+    let compressed = with(&[
+        (COMPRESSED, message::Value::Boolean(true)),
+        (LARGE_SIZE, message::Value::Long(999)),
+    ]);
+    assert_eq!(received_large(compressed, b"abc").1, 999);
+    let json = Message {
+        original: Some(message::Original::new(&[], b"\0\x53\x75\xa0\x02", &[])),
+        ..with(&[(CONTENT_TYPE, message::Value::Text("application/json"))])
+    };
+    let as_text = codec::text_body(Some("{}")).to_vec();
+    assert_eq!(received_large(json.clone(), b"{}"), (3, 9, as_text));
+    assert_eq!(received_large(json, b"{\xff"), (4, 2, b"{\xff".into()));
 }

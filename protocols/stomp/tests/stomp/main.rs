@@ -3,6 +3,7 @@
 
 mod acknowledge;
 mod blocked;
+mod bodies;
 mod clauses;
 mod connecting;
 mod failing_over;
