@@ -38,6 +38,7 @@ pub(super) fn to_map(message: &Message, limit: Option<u32>) -> Json {
 /// this is what its console gets over HTTP.
 pub(super) fn to_composite(message: &Message, attempts: u32, limit: Option<u32>) -> Json {
     let body = match (&message.body, message.kind) {
+        (Body::Inline(_), Kind::Text) if message.is_compressed() => ("text", "[compressed]".into()),
         (Body::Large(_), Kind::Text) => ("text", "[large message]".into()),
         (Body::Large(_), _) => ("body", Json::List(Vec::new())),
         (Body::Inline(bytes), Kind::Text) => {

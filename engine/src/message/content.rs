@@ -46,17 +46,10 @@ pub enum Encoding {
     List = 8,
 }
 
-/// The body section of an AMQP message.
-enum Section<'a> {
-    /// JMS has a message type for it.
-    Known(Encoding),
-    /// An `amqp-value` of another type, such as a number or an array: the encoded section.
-    Other(&'a [u8]),
-}
-
-impl<'a> Section<'a> {
-    /// Finds it behind the properties [AMQP 3.2]. `None`: the sections cannot be read.
-    fn of(original: &'a Original) -> Option<Self> {
+impl Encoding {
+    /// Finds the body section behind the properties [AMQP 3.2]. `None`: it is a value for which JMS has no message type,
+    /// such as a number or an array.
+    fn of(original: &Original) -> Option<Self> {
         let mut rest = original.head();
         while !rest.is_empty() {
             let (descriptor, value) = split(rest.strip_prefix(&[0])?)?;
@@ -67,24 +60,22 @@ impl<'a> Section<'a> {
                 (_, Some(b"amqp:amqp-value:*")) => 0x77,
                 _ => 0,
             };
-            return Some(Self::Known(match (code, value.first()?) {
-                (0x75, _) => Encoding::Data,
-                (0x76, _) => Encoding::Sequence,
-                (0x77, 0x40) => Encoding::Null,
-                (0x77, 0xa1 | 0xb1) => Encoding::String,
-                (0x77, 0xa0 | 0xb0) => Encoding::Binary,
-                (0x77, 0xc1 | 0xd1) => Encoding::Map,
-                (0x77, 0x45 | 0xc0 | 0xd0) => Encoding::List,
-                (0x77, _) => return Some(Self::Other(split(rest)?.0)),
+            return Some(match (code, value.first()?) {
+                (0x75, _) => Self::Data,
+                (0x76, _) => Self::Sequence,
+                (0x77, 0x40) => Self::Null,
+                (0x77, 0xa1 | 0xb1) => Self::String,
+                (0x77, 0xa0 | 0xb0) => Self::Binary,
+                (0x77, 0xc1 | 0xd1) => Self::Map,
+                (0x77, 0x45 | 0xc0 | 0xd0) => Self::List,
+                (0x77, _) => return None,
                 _ => {
                     rest = split(value)?.1;
                     continue;
                 }
-            }));
+            });
         }
-        original
-            .is_whole()
-            .then_some(Self::Known(Encoding::Missing))
+        original.is_whole().then_some(Self::Missing)
     }
 }
 
@@ -100,9 +91,7 @@ impl Message {
 
     /// The property [`ORIGINAL_ENCODING`] for Core and STOMP consumers of an AMQP message, unless its sender has set one.
     pub fn original_encoding(&self) -> Option<(&'static str, Value<'static>)> {
-        let Section::Known(encoding) = self.section()? else {
-            return None;
-        };
+        let encoding = self.encoding()?;
         let is_set = self.properties.get(ORIGINAL_ENCODING).is_some();
         (!is_set).then_some((ORIGINAL_ENCODING, Value::Short(encoding as i16)))
     }
@@ -111,45 +100,39 @@ impl Message {
     ///
     /// A large AMQP body has not been validated: [`Kind::Text`] then holds only if the body turns out to be UTF-8.
     pub fn jms_kind(&self) -> Kind {
-        let Some(section) = self.section() else {
+        let Some(encoding) = self.encoding() else {
             return self.kind;
         };
         let content_type = self.properties.text(CONTENT_TYPE);
         let is_utf8 = |body: &Bytes| str::from_utf8(body).is_ok();
-        match section {
-            Section::Known(Encoding::Missing) => match content_type {
+        match encoding {
+            Encoding::Missing => match content_type {
                 Some(JAVA_OBJECT) => Kind::Object,
                 None | Some("application/octet-stream") => Kind::Bytes,
                 Some(other) if charset(other).is_some() => Kind::Text,
                 Some(_) => Kind::Default,
             },
-            Section::Known(Encoding::Data | Encoding::Binary)
+            Encoding::Data | Encoding::Binary
                 if self.kind == Kind::Object || self.is_object_in_parts() =>
             {
                 Kind::Object
             }
-            Section::Known(Encoding::Data)
+            Encoding::Data
                 if content_type.is_some_and(is_utf8_text)
                     && self.body.inline().is_none_or(is_utf8) =>
             {
                 Kind::Text
             }
-            Section::Known(Encoding::Data | Encoding::Binary) | Section::Other(_) => Kind::Bytes,
-            Section::Known(Encoding::Null) => Kind::Text,
-            Section::Known(_) => self.kind,
+            Encoding::Data | Encoding::Binary => Kind::Bytes,
+            Encoding::Null => Kind::Text,
+            _ => self.kind,
         }
     }
 
     /// The body that belongs to [`Message::jms_kind`].
     pub fn jms_body(&self) -> Cow<'_, Body> {
-        if !self.original.as_ref().is_some_and(Original::is_whole) {
-            return Cow::Borrowed(&self.body);
-        }
-        match (self.section(), self.body.inline()) {
-            (Some(Section::Other(section)), _) => {
-                Cow::Owned(Bytes::copy_from_slice(section).into())
-            }
-            (Some(Section::Known(Encoding::Data)), Some(object)) if self.is_object_in_parts() => {
+        match self.body.inline() {
+            Some(object) if self.is_object_in_parts() => {
                 let mut body = Vec::with_capacity(4 + object.len());
                 body.put_u32(u32::try_from(object.len()).unwrap_or(u32::MAX));
                 body.put_slice(object);
@@ -161,24 +144,20 @@ impl Message {
 
     /// Whether a text message has no text, which differs from an empty text.
     pub fn is_null_text(&self) -> bool {
-        let has_no_value = || {
-            matches!(
-                self.section(),
-                Some(Section::Known(Encoding::Missing | Encoding::Null))
-            )
-        };
+        let has_no_value = || matches!(self.encoding(), Some(Encoding::Missing | Encoding::Null));
         self.body.is_empty() && (self.properties.get(TEXT_IS_NULL).is_some() || has_no_value())
     }
 
-    fn section(&self) -> Option<Section<'_>> {
-        Section::of(self.original.as_ref()?)
+    fn encoding(&self) -> Option<Encoding> {
+        Encoding::of(self.original.as_ref()?)
     }
 
     /// A Java object in several data sections is stored as plain bytes, without the length that Core puts before it.
     fn is_object_in_parts(&self) -> bool {
         self.kind == Kind::Bytes
-            && self.body.inline().is_some()
+            && self.original.as_ref().is_some_and(Original::is_whole)
             && self.properties.text(CONTENT_TYPE) == Some(JAVA_OBJECT)
+            && self.encoding() == Some(Encoding::Data)
     }
 }
 
@@ -271,12 +250,10 @@ mod tests {
     }
 
     #[test]
-    fn a_value_without_a_jms_type_is_its_encoded_section() {
-        let section = b"\0\x53\x77\x54\x07";
-        let with_footer = [&section[..], b"\0\x53\x78\xc1\x01\0"].concat();
-        let message = stored(Kind::Text, &with_footer, b"7", None);
-        assert_eq!(message.jms_kind(), Kind::Bytes);
-        assert_eq!(*message.jms_body(), section);
+    fn a_number_is_its_text_and_has_no_encoding() {
+        let message = stored(Kind::Text, b"\0\x53\x77\x54\x07", b"7", None);
+        assert_eq!(message.jms_kind(), Kind::Text);
+        assert_eq!(*message.jms_body(), b"7");
         assert_eq!(message.original_encoding(), None);
     }
 

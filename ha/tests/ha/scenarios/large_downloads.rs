@@ -4,6 +4,8 @@
 use hind_engine::address::routing_type::RoutingType::Anycast;
 use hind_engine::command::*;
 use hind_engine::id::*;
+use hind_engine::notice::Notice;
+use hind_engine::protocol::InflationFailure;
 
 use crate::scenarios::broker::*;
 use crate::scenarios::large_messages::{SIZE, delivered, next, open, send_large, windows};
