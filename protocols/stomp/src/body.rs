@@ -22,7 +22,7 @@ impl<'a> Content<'a> {
     /// The content of a message that has been converted if it [`needs_conversion`].
     ///
     /// A length eases parsing [1.2 §Header content-length], but clients of 1.0 take it as the sign of bytes, so their text
-    /// has none unless it contains a NUL. As in Artemis, an empty body never has one.
+    /// has none unless it contains a NUL. An empty body has one only if it was sent as bytes.
     pub fn of(message: &'a Message, version: Version) -> Self {
         // As in Artemis, a string in a Core message without a type counts as text.
         let untyped = message.body.inline();
@@ -37,7 +37,10 @@ impl<'a> Content<'a> {
             }
             None => message.kind == Kind::Text,
         };
-        let has_length = !body.is_empty() && (version >= Version::V1_1 || !is_plain_text());
+        let has_length = match body.is_empty() {
+            true => message.kind == Kind::Bytes,
+            false => version >= Version::V1_1 || !is_plain_text(),
+        };
         Self { body, has_length }
     }
 }
