@@ -8,6 +8,7 @@ use crate::variables;
 use hind_acceptors::assembly::{self, BadParameter};
 use hind_acceptors::host::login_modules::Open;
 use hind_config::bootstrap::{Bootstrap, BootstrapUsers};
+use hind_config::encoding::decode_xml;
 use hind_config::file_error::FileError;
 use hind_config::log4j2::LogSettings;
 use hind_config::properties_file::PropertiesFile;
@@ -191,13 +192,14 @@ fn broker_with(
     notes: &mut Vec<Remark>,
 ) -> Result<Loaded, Vec<Remark>> {
     let mut read = |name: &str| {
-        let text = files.read(Path::new(name));
-        let text = text.and_then(|bytes| String::from_utf8(bytes).map_err(io::Error::other));
-        text.map_err(|error| error.to_string())
+        let bytes = files
+            .read(Path::new(name))
+            .map_err(|error| error.to_string())?;
+        Ok(xml_text(Path::new(name), &bytes, notes))
     };
     let variable = |name: &str| match instance {
         Some(instance) => variables::variable(instance, name),
-        None => std::env::var(name).ok(),
+        None => variables::without_instance(name),
     };
     let loaded = hind_config::examine(&path.to_string_lossy(), properties, &mut read, &variable)
         .map_err(|rejected| {
@@ -215,12 +217,20 @@ fn broker_with(
     Ok(loaded)
 }
 
+/// Decodes an XML file, with a warning if its encoding had to be guessed.
+fn xml_text(path: &Path, bytes: &[u8], notes: &mut Vec<Remark>) -> String {
+    let decoded = decode_xml(bytes);
+    notes.extend(Remark::warnings(path, decoded.warning.as_slice()));
+    decoded.text
+}
+
 fn bootstrap(
     instance: &Instance,
     path: &Path,
     notes: &mut Vec<Remark>,
 ) -> Result<Bootstrap, Vec<Remark>> {
-    let text = fs::read_to_string(path).map_err(|error| vec![Remark::unreadable(path, &error)])?;
+    let bytes = fs::read(path).map_err(|error| vec![Remark::unreadable(path, &error)])?;
+    let text = xml_text(path, &bytes, notes);
     let mut warnings = Vec::new();
     let bootstrap = Bootstrap::examine(
         &text,

@@ -82,8 +82,8 @@ impl Instance {
 
     pub fn bootstrap(&self, configuration: Option<&Path>) -> Result<Bootstrap, Failure> {
         let path = self.bootstrap_path(configuration);
-        let text =
-            std::fs::read_to_string(&path).map_err(|error| Failure::io("read", &path, &error))?;
+        let bytes = std::fs::read(&path).map_err(|error| Failure::io("read", &path, &error))?;
+        let text = hind_config::encoding::decode_xml(&bytes).text;
         Bootstrap::parse(&text, &|name| variables::variable(self, name))
             .map_err(|errors| Failure::file(&path, &errors))
     }

@@ -19,6 +19,7 @@ mod default_instance;
 mod directory_tls;
 mod failure;
 mod instance;
+mod java_properties;
 mod json;
 mod kill;
 mod lock;

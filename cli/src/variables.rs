@@ -2,10 +2,11 @@
 //! What `${name}` stands for in an instance's files: the JVM's system properties, without a JVM.
 
 use crate::instance::{self, Instance};
+use crate::java_properties;
 use std::path::Path;
 
-/// A name's value: a `-D` word of the profile, what the launcher would define, or an environment variable. Log4j's
-/// prefixes `sys:` and `env:` are understood.
+/// A name's value: a `-D` word of the profile, what the launcher or the JVM would define, or an environment variable.
+/// Log4j's prefixes `sys:` and `env:` are understood.
 pub fn variable(instance: &Instance, name: &str) -> Option<String> {
     if let Some(name) = name.strip_prefix("env:") {
         return std::env::var(name).ok();
@@ -25,8 +26,13 @@ pub fn variable(instance: &Instance, name: &str) -> Option<String> {
                 Some(std::env::var("ARTEMIS_DATA_DIR").unwrap_or_else(|_| directory() + "/data"))
             }
             "java.io.tmpdir" => Some(directory() + "/tmp"),
-            _ => std::env::var(name).ok(),
+            _ => without_instance(name),
         })
+}
+
+/// A name's value for a file that belongs to no instance.
+pub fn without_instance(name: &str) -> Option<String> {
+    java_properties::standard(name).or_else(|| std::env::var(name).ok())
 }
 
 /// A path as a `file:` address.

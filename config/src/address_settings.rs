@@ -14,8 +14,8 @@ use crate::reader::{limited, milliseconds};
 use crate::value;
 use crate::xml::Element;
 
-/// Every match with what was written for it, in the order of the file. A match that is written twice counts as last
-/// written, with a WARN.
+/// Every match with what was written for it, in the order of the file. Of two equal matches the first applies, as in
+/// Artemis.
 pub(crate) fn read(
     core: &Element,
     findings: &mut Findings,
@@ -28,6 +28,14 @@ pub(crate) fn read(
         let Some(pattern) = setting.attribute("match") else {
             continue;
         };
+        if settings.iter().any(|(other, _)| *other == pattern.value) {
+            let text = format!(
+                "a second <address-setting match=\"{}\"> is ignored; move its settings into the first",
+                pattern.value
+            );
+            findings.note(Level::Warn, &pattern.position, "address-setting", text);
+            continue;
+        }
         let mut overrides = AddressSettingsOverrides::default();
         for child in &setting.children {
             written(child, &mut overrides);
@@ -37,19 +45,7 @@ pub(crate) fn read(
                 origin: Origin::Written(child.text_position.clone()),
             });
         }
-        if let Some((_, first)) = settings
-            .iter_mut()
-            .find(|(other, _)| *other == pattern.value)
-        {
-            let text = format!(
-                "a second <address-setting match=\"{}\"> replaces the first",
-                pattern.value
-            );
-            findings.note(Level::Warn, &pattern.position, "address-setting", text);
-            *first = overrides;
-        } else {
-            settings.push((pattern.value.clone(), overrides));
-        }
+        settings.push((pattern.value.clone(), overrides));
     }
     page_limits(core, &settings, findings);
     settings
@@ -200,6 +196,8 @@ macro_rules! written {
         fn written(child: &Element, settings: &mut AddressSettingsOverrides) {
             let name = child.name.replace('-', "_");
             match name.as_str() {
+                // −1 is "not set" here, so that `max-read-page-*` applies.
+                "prefetch_page_bytes" | "prefetch_page_messages" if child.text == "-1" => {}
                 $(stringify!($field) => settings.$field = FromXml::from_xml(&child.text),)+
                 "last_value_queue" => settings.default_last_value_queue = FromXml::from_xml(&child.text),
                 "slow_consumer_check_period" => {

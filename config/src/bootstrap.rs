@@ -1,8 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `bootstrap.xml`: which security domain judges logins, and where broker.xml is.
 
+use crate::encoding::with_line_feeds;
 use crate::file_error::FileError;
 use crate::login_grammar::hint;
+use crate::xml::doctype;
 use roxmltree::{Document, Node};
 use std::fmt;
 
@@ -100,9 +102,15 @@ impl Bootstrap {
         variable: &dyn Fn(&str) -> Option<String>,
         warnings: &mut Vec<FileError>,
     ) -> Result<Self, Vec<FileError>> {
-        let document = Document::parse(text).map_err(|error| {
-            let place = error.pos();
-            vec![FileError::at(place.row, place.col, error.to_string())]
+        let text = with_line_feeds(text);
+        let document = doctype::parse(&"".into(), &text).map_err(|error| {
+            let (place, expected) = (error.position, error.expected);
+            let expected = expected.map_or(String::new(), |it| format!("; expected {it}"));
+            vec![FileError::at(
+                place.line,
+                place.column,
+                error.problem + &expected,
+            )]
         })?;
         let mut reader = Reader {
             document: &document,
@@ -409,6 +417,18 @@ mod tests {
     }
 
     #[test]
+    fn a_doctype_carriage_returns_and_a_component_are_accepted() {
+        let text = format!(
+            "<!DOCTYPE broker [<!ENTITY etc 'file:/etc'>]>\r<broker xmlns='{}'>\r{SECURITY}\
+             <server configuration='&etc;/broker.xml'/>\r<component componentClassName='a.B'/></broker>",
+            NAMESPACES[0]
+        );
+        let bootstrap = Bootstrap::parse(&text, &|_| None).expect("valid");
+        assert_eq!(bootstrap.configuration, "/etc/broker.xml");
+        assert_eq!(bootstrap.notes[0].line, 5);
+    }
+
+    #[test]
     fn the_instance_variable_is_replaced() {
         let bootstrap = read(&format!(
             "{SECURITY}<server configuration=\"${{artemis.URI.instance}}/etc/broker.xml\"/>"
@@ -514,7 +534,7 @@ mod tests {
     fn malformed_xml_and_a_foreign_root_are_placed() {
         let errors =
             Bootstrap::parse("<broker>\n<server\n</broker>", &|_| None).expect_err("malformed");
-        assert_eq!(errors[0].line, 3);
+        assert_eq!(errors[0].line, 2);
         let errors = Bootstrap::parse("<configuration/>", &|_| None).expect_err("foreign");
         assert!(errors[0].message.starts_with("<broker xmlns="));
     }

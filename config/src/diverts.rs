@@ -6,7 +6,7 @@ use std::sync::Arc;
 use hind_engine::address::divert::{ADD_HEADERS, DivertDeployment, DivertRouting};
 use hind_engine::address::routing_type::RoutingType;
 
-use crate::addresses::filter;
+use crate::addresses::{Address, filter};
 use crate::check::shown;
 use crate::error::{ConfigError, Findings};
 use crate::reader::Reader;
@@ -19,8 +19,12 @@ const ROUTINGS: [(&str, DivertRouting); 4] = [
     ("MULTICAST", DivertRouting::Set(RoutingType::Multicast)),
 ];
 
-/// Reads all of them; a name that is given twice is an error.
-pub(crate) fn read(core: &Element, findings: &mut Findings) -> Vec<DivertDeployment> {
+/// Reads all of them; a name that is given twice is an error. Queues and diverts share their names, and the queue wins.
+pub(crate) fn read(
+    core: &Element,
+    deployed: &[Address],
+    findings: &mut Findings,
+) -> Vec<DivertDeployment> {
     let mut diverts: Vec<DivertDeployment> = Vec::new();
     for element in core.all("diverts").flat_map(|all| all.all("divert")) {
         let Some(name) = element.attribute("name") else {
@@ -31,14 +35,25 @@ pub(crate) fn read(core: &Element, findings: &mut Findings) -> Vec<DivertDeploym
             findings.error(ConfigError::new(&name.position, "divert", problem));
             continue;
         }
-        diverts.push(divert(element, &name.value, findings));
+        let divert = divert(element, &name.value, findings);
+        let mut queues = deployed.iter().flat_map(|address| &address.queues);
+        if queues.any(|queue| queue.name == name.value) {
+            let problem = format!("divert {} has the name of a queue", name.value);
+            let fault = ConfigError::new(&name.position, "divert", problem);
+            findings.tolerate(&fault, "it is not deployed, as in Artemis; rename it");
+            continue;
+        }
+        diverts.push(divert);
     }
     diverts
 }
 
 fn divert(element: &Element, name: &str, findings: &mut Findings) -> DivertDeployment {
     let prefix = format!("diverts[{name}]/");
-    let filter = filter(element, &prefix, findings).unwrap_or_default();
+    let filter = filter(element, &prefix, findings).unwrap_or_else(|error| {
+        findings.error(error);
+        None
+    });
     let headers = headers(element, findings);
     let mut reader = Reader::new(Some(element), prefix, findings);
     let forwarding = reader.text("forwarding-address", "");
@@ -55,7 +70,7 @@ fn divert(element: &Element, name: &str, findings: &mut Findings) -> DivertDeplo
         name: name.into(),
         address: reader.text("address", "").into(),
         forwarding: addresses(&forwarding),
-        filter,
+        filter: filter.unwrap_or_default(),
         exclusive: reader.bool("exclusive", false),
         routing: reader.value("routing-type", DivertRouting::Strip, parse, word),
         headers,

@@ -19,9 +19,11 @@ mod connectors;
 pub mod core;
 mod distinguished_name;
 mod diverts;
+pub mod encoding;
 pub mod error;
 pub mod file_error;
 mod ha_policy;
+mod jms;
 pub mod journal;
 mod ldap_servers;
 pub mod lock_coordinators;
@@ -38,6 +40,7 @@ pub mod masked;
 mod nearest;
 pub mod network_check;
 mod node;
+mod normalize;
 pub mod paging;
 mod plugins;
 pub mod properties_file;
@@ -46,6 +49,7 @@ pub mod reload;
 pub mod resource_limits;
 pub mod scram;
 mod secrets;
+mod sections;
 pub mod security_settings;
 mod settings;
 mod syntax;
@@ -64,7 +68,7 @@ pub use uri::Parameter;
 
 use error::Findings;
 use vocabulary::Vocabulary;
-use xml::{Element, Source};
+use xml::Source;
 
 /// A configuration that may start.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -87,8 +91,9 @@ pub struct Rejected {
 
 /// Reads `file` and what it includes.
 ///
-/// `read` is given file names: `file` itself, and for an `xi:include` its `href` seen from the folder of the
-/// including file. `variables` looks up the names in `${…}`: first Java system properties, then the environment.
+/// `read` is given file names: `file` itself, and each place where the `href` of an `xi:include` may be. It can decode
+/// the bytes with [`encoding::decode_xml`]. `variables` looks up the names in `${…}`: first Java system properties, then
+/// the environment. The variable `user.dir` is the working directory, where includes are sought first.
 ///
 /// # Errors
 /// Everything that is wrong, in the order of the file; never only the first. Nothing may be started then.
@@ -151,72 +156,14 @@ fn settings_and_findings(
 ) -> (Option<Settings>, Findings) {
     let mut findings = Findings::default();
     let root = xml::read(file, &mut Source { read, variables }, &mut findings);
-    let core = root.as_ref().and_then(|root| core_of(root, &mut findings));
-    let settings = core.cloned().map(|mut core| {
-        let vocabulary = Vocabulary::new();
-        broker_properties::apply(&mut core, properties, &vocabulary, variables, &mut findings);
-        check::core(&core, &vocabulary, &mut findings);
-        settings::read(&core, &vocabulary, variables, &mut findings)
+    let core = root.and_then(|root| sections::core(root, &mut findings));
+    let settings = core.map(|mut core| {
+        let vocabulary = Vocabulary::shared();
+        normalize::booleans(&mut core, vocabulary, &mut findings);
+        broker_properties::apply(&mut core, properties, vocabulary, variables, &mut findings);
+        normalize::values(&mut core, vocabulary, &mut findings);
+        check::core(&core, vocabulary, &mut findings);
+        settings::read(&core, vocabulary, variables, &mut findings)
     });
     (settings, findings)
-}
-
-/// `<core>` of `<configuration>`. Other sections beside it are errors, but for `<jms>` of old files.
-fn core_of<'a>(root: &'a Element, findings: &mut Findings) -> Option<&'a Element> {
-    if root.name == "core" {
-        return Some(root);
-    }
-    if root.name != "configuration" {
-        let problem = format!("the file starts with <{}>", root.name);
-        findings.error(
-            ConfigError::new(&root.position, &root.name, problem).expected("<configuration>"),
-        );
-        return None;
-    }
-    for attribute in &root.attributes {
-        let problem = format!("unknown attribute {} of <configuration>", attribute.name);
-        findings.error(ConfigError::new(
-            &attribute.position,
-            &attribute.name,
-            problem,
-        ));
-    }
-    let mut core = None;
-    for child in &root.children {
-        match child.name.as_str() {
-            "core" if core.is_none() => core = Some(child),
-            "jms" => {
-                let text = "<jms> is not built yet and has no effect".to_owned();
-                findings.note(Level::Warn, &child.position, "jms", text);
-            }
-            "core" => {
-                findings.error(
-                    ConfigError::new(&child.position, "core", "a second <core>")
-                        .expected("at most one"),
-                );
-            }
-            name => {
-                let near = nearest::nearest(name, ["core", "jms"]).map(|name| format!("<{name}>"));
-                let problem = format!("unknown element <{name}> in <configuration>");
-                findings.error(ConfigError::new(&child.position, name, problem).nearest(near));
-            }
-        }
-    }
-    if !root.text.is_empty() {
-        let problem = format!("text {} inside <configuration>", check::shown(&root.text));
-        findings.error(
-            ConfigError::new(&root.text_position, "configuration", problem)
-                .expected("only elements here"),
-        );
-    }
-    let misspelt = root
-        .children
-        .iter()
-        .any(|child| nearest::nearest(&child.name, ["core"]).is_some());
-    if core.is_none() && !misspelt {
-        let problem = "<configuration> has no <core>";
-        findings
-            .error(ConfigError::new(&root.position, "configuration", problem).expected("<core>"));
-    }
-    core
 }

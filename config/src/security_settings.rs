@@ -68,6 +68,11 @@ fn role_mappings(core: &Element, findings: &mut Findings) -> BTreeMap<String, BT
         .flat_map(|settings| settings.all("role-mapping"))
     {
         if let (Some(from), Some(to)) = (mapping.attribute("from"), mapping.attribute("to")) {
+            if from.value.is_empty() {
+                let text = "a <role-mapping> with an empty from is ignored".to_owned();
+                findings.note(Level::Warn, &from.position, "from", text);
+                continue;
+            }
             mappings
                 .entry(from.value.clone())
                 .or_default()
@@ -143,9 +148,9 @@ fn kind_of(attribute: &Attribute, findings: &mut Findings) -> Option<Permission>
         let known = || Permission::ALL.iter().map(|permission| permission.xml());
         let near = nearest(&attribute.value, known()).map(str::to_owned);
         let problem = format!("{} is no permission", shown(&attribute.value));
-        let error = ConfigError::new(&attribute.position, "type", problem).nearest(near);
-        findings
-            .error(error.expected(format!("one of {}", known().collect::<Vec<_>>().join(", "))));
+        let fault = ConfigError::new(&attribute.position, "type", problem).nearest(near);
+        let expected = format!("one of {}", known().collect::<Vec<_>>().join(", "));
+        findings.tolerate(&fault.expected(expected), "it grants nothing");
     }
     kind
 }

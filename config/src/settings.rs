@@ -127,7 +127,7 @@ pub(crate) fn read(
     let literal_match_markers = literal_match_markers(core, findings);
     patterns(core, wildcards, literal_match_markers, findings);
     let connectors = Connectors::read(core, vocabulary, &codec, findings);
-    let cluster = cluster_connections::read(core, &connectors, &codec, findings);
+    let cluster = cluster(core, &connectors, &codec, findings);
     let around = Surroundings {
         codec: &codec,
         variables,
@@ -142,6 +142,7 @@ pub(crate) fn read(
     let network_check = network_check::read(core, &ha_policy, findings);
     lone_pair::note(core, &ha_policy, &cluster, network_check.as_ref(), findings);
     let acceptors = acceptors::read(core, vocabulary, &codec, findings);
+    let addresses = addresses::read(core, findings);
     Settings {
         position: core.position.clone(),
         name,
@@ -152,8 +153,8 @@ pub(crate) fn read(
         cluster,
         connectors: connectors.into_links(),
         ha_policy,
-        addresses: addresses::read(core, findings),
-        diverts: diverts::read(core, findings),
+        diverts: diverts::read(core, &addresses, findings),
+        addresses,
         address_settings: address_settings::read(core, findings),
         security: security_settings::read(core, findings),
         wildcards,
@@ -172,6 +173,33 @@ pub(crate) fn read(
         message_rbac: core::message_rbac(core, findings),
         effective: Vec::new(),
     }
+}
+
+/// Artemis starts without a cluster connection or group that it cannot use. A replicated broker must not: it would serve
+/// without its peer.
+fn cluster(
+    core: &Element,
+    connectors: &Connectors,
+    codec: &Codec,
+    findings: &mut Findings,
+) -> Cluster {
+    let earlier = findings.errors.len();
+    let cluster = cluster_connections::read(core, connectors, codec, findings);
+    if core
+        .all("ha-policy")
+        .all(|it| it.child("replication").is_none())
+    {
+        for fault in findings.errors.split_off(earlier) {
+            match fault.element.as_str() {
+                "connector-ref" => findings.tolerate(&fault, "the cluster is formed without it"),
+                "group-address" | "group-port" => {
+                    findings.tolerate(&fault, "the group is not used")
+                }
+                _ => findings.error(fault),
+            }
+        }
+    }
+    cluster
 }
 
 fn literal_match_markers(core: &Element, findings: &mut Findings) -> Option<(char, char)> {

@@ -97,7 +97,7 @@ fn offset(text: &str, place: TextPos) -> Option<usize> {
 }
 
 /// Both from 1, columns in characters.
-fn line_and_column(text: &str, at: usize) -> (u32, u32) {
+pub(crate) fn line_and_column(text: &str, at: usize) -> (u32, u32) {
     let before = &text[..at];
     let count = |number: usize| u32::try_from(number).unwrap_or(u32::MAX);
     let column = before

@@ -11,6 +11,7 @@ use crate::connectors::Connectors;
 use crate::error::{ConfigError, Findings};
 use crate::nearest::nearest;
 use crate::reader::Reader;
+use crate::value;
 use crate::xml::Element;
 
 /// The broadcast groups, in the order of the file.
@@ -104,6 +105,13 @@ fn udp(element: &Element, prefix: &str, findings: &mut Findings) -> Option<UdpGr
         let problem = format!("{} is no group of hosts", shown(&address.text));
         let error = ConfigError::new(&address.text_position, &address.name, problem);
         findings.error(error.expected("a multicast address such as 231.7.7.7"));
+    }
+    let port = element.child("group-port")?;
+    if value::integer(&port.text).is_some_and(|port| u16::try_from(port).is_err()) {
+        let problem = format!("{} is no port", shown(&port.text));
+        let error = ConfigError::new(&port.text_position, &port.name, problem);
+        findings.error(error.expected("a number from 1 to 65535"));
+        return None;
     }
     let mut reader = Reader::new(Some(element), prefix, findings);
     let parse = |text: &str| multicast(text).map(Some);

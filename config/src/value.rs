@@ -6,10 +6,13 @@ use hind_engine::address::settings::Factor;
 /// What a value must be: a kind, and for numbers a range.
 ///
 /// Written as `int`, `long >0,-1`, `bytes 1..2147483647`, `double 0..1`, `enum:A|B`, `chars 2`, `text`, `type:NAME`.
+/// A range that Artemis does not check ends in `else N`: see [`Value::substitute`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Value {
     pub kind: Kind,
     range: Range,
+    /// What a number outside the range is read as; `None` if it is an error.
+    substitute: Option<i64>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -53,6 +56,10 @@ impl Value {
         if let Some(name) = text.strip_prefix("type:") {
             return Some(Self::of(Kind::Elements(name)));
         }
+        let (text, substitute) = match text.split_once(" else ") {
+            Some((text, number)) => (text, Some(number.parse().ok()?)),
+            None => (text, None),
+        };
         let (kind, range) = text.split_once(' ').unwrap_or((text, ""));
         let kind = match kind {
             "string" => Kind::Any,
@@ -70,6 +77,7 @@ impl Value {
         Some(Self {
             kind,
             range: Range::parse(range)?,
+            substitute,
         })
     }
 
@@ -77,6 +85,7 @@ impl Value {
         Self {
             kind,
             range: Range::default(),
+            substitute: None,
         }
     }
 
@@ -98,6 +107,22 @@ impl Value {
             Kind::Elements(_) => text.is_empty(),
         };
         (!right).then(|| self.expected())
+    }
+
+    /// The value that stands in for one that Artemis starts on although it is out of range: the first character of a
+    /// longer text, or the number after `else`. That number covers the side above the range if it is the upper bound,
+    /// and otherwise the side below.
+    pub fn substitute(&self, text: &str) -> Option<String> {
+        self.refuse(text)?;
+        let is_above = match self.kind {
+            Kind::Characters(1) => return text.chars().next().map(String::from),
+            Kind::Number(low, high) => integer(text).filter(|it| (low..=high).contains(it))? > 0,
+            Kind::Bytes => bytes(text)? > 0,
+            Kind::Decimal => text.parse::<f64>().ok().filter(|it| it.is_finite())? > 0.0,
+            _ => return None,
+        };
+        let number = self.substitute?;
+        (is_above == (self.range.high == Some(number))).then(|| number.to_string())
     }
 
     /// The words an unknown word may have been meant as.

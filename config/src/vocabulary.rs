@@ -6,6 +6,7 @@
 //! URI of an acceptor or connector.
 
 use std::collections::BTreeMap;
+use std::sync::LazyLock;
 
 use crate::value::Value;
 
@@ -67,6 +68,8 @@ pub(crate) struct Word {
     /// May stand more than once.
     pub many: bool,
     pub required: bool,
+    /// The schema's default; empty if it has none.
+    pub default: &'static str,
     pub status: Status,
     harmless: &'static str,
     /// Why it is refused or has no effect; `-` for nothing to add.
@@ -99,6 +102,12 @@ pub(crate) struct Vocabulary {
 }
 
 impl Vocabulary {
+    /// The vocabulary, read once: that takes longer than reading a typical configuration.
+    pub fn shared() -> &'static Self {
+        static SHARED: LazyLock<Vocabulary> = LazyLock::new(Vocabulary::new);
+        &SHARED
+    }
+
     /// Reads the files that were compiled in.
     ///
     /// # Panics
@@ -163,6 +172,7 @@ fn word(row: &[&'static str], status: Option<&[&'static str]>) -> Word {
             .expect("a value of the vocabulary files"),
         many: row[4].starts_with("many"),
         required: row[4].ends_with("required"),
+        default: row[5],
         status: status.map_or(Status::Inherited, |row| {
             Status::parse(row[2]).expect("a status of the vocabulary files")
         }),
@@ -179,6 +189,7 @@ fn parameter(row: &[&'static str]) -> Word {
         value: Value::parse(row[2]).expect("a value of the vocabulary files"),
         many: false,
         required: false,
+        default: "",
         status: Status::parse(row[4]).expect("a status of the vocabulary files"),
         harmless: row[5],
         reason: row[6],

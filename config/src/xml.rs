@@ -1,24 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
 //! XML text into a tree that keeps positions: `${…}` replaced, local XIncludes put in their places.
 //!
-//! The syntax is a library's work (roxmltree); it knows no external entities, so a configuration cannot make the
+//! The syntax is a library's work (roxmltree). It reads no external entities, so a configuration cannot make the
 //! broker read or fetch anything but what an `xi:include` names, and that only through the caller's `read`.
+
+pub(crate) mod doctype;
+mod include;
+mod variables;
 
 use std::sync::Arc;
 
-use roxmltree::{Document, Node, ParsingOptions};
+use roxmltree::{Document, Node};
 
+use crate::check::shown;
+use crate::encoding::with_line_feeds;
 use crate::error::{ConfigError, Findings, Level, Position};
-use crate::syntax;
+use include::{Budget, XINCLUDE};
+use variables::Expanded;
+pub(crate) use variables::replaced;
 
-const XINCLUDE: &str = "http://www.w3.org/2001/XInclude";
 const XML: &str = "http://www.w3.org/XML/1998/namespace";
 const SCHEMA_INSTANCE: &str = "http://www.w3.org/2001/XMLSchema-instance";
 
-/// How deep includes may include, and how often a variable's value may name further variables.
-const DEPTH_MAX: usize = 16;
-
-/// How deep elements may stand in each other; the vocabulary needs ten.
+/// How deep elements may stand in each other, includes counted; the vocabulary needs ten.
 const NESTING_MAX: usize = 64;
 
 /// One element. Text and attribute values are trimmed and have their variables replaced.
@@ -35,6 +39,8 @@ pub(crate) struct Element {
     pub text_position: Position,
     /// What broker properties put in the place of the parameters of the URI that the text is; nothing for none.
     pub parameters: Vec<Attribute>,
+    /// False for `<a/>` and `<a></a>`; whitespace and comments count as content.
+    pub has_content: bool,
 }
 
 /// One attribute; those of `xml:` and `xsi:` are left out.
@@ -46,6 +52,21 @@ pub(crate) struct Attribute {
 }
 
 impl Element {
+    /// An element with nothing in it.
+    pub fn new(name: &str, namespace: Option<&str>, position: &Position) -> Self {
+        Self {
+            name: name.to_owned(),
+            namespace: namespace.map(str::to_owned),
+            position: position.clone(),
+            attributes: Vec::new(),
+            children: Vec::new(),
+            text: String::new(),
+            text_position: position.clone(),
+            parameters: Vec::new(),
+            has_content: false,
+        }
+    }
+
     pub fn child(&self, name: &str) -> Option<&Self> {
         self.children.iter().find(|child| child.name == name)
     }
@@ -79,163 +100,138 @@ pub(crate) fn read(
         line: 1,
         column: 1,
     };
-    Tree {
+    let text = (source.read)(file).map_err(|reason| {
+        let problem = format!("cannot read {file}: {reason}");
+        findings.error(ConfigError::new(&start, "", problem));
+    });
+    let mut tree = Tree {
         source,
         findings,
         open: Vec::new(),
+        budget: Budget::default(),
+    };
+    let mut document = Element::new("", None, &start);
+    tree.document(file, &text.ok()?, None, &mut document, 0);
+    if document.children.is_empty() && findings.errors.is_empty() {
+        findings.error(ConfigError::new(&start, "", "the file has no root element"));
     }
-    .file(file, &start)
+    document.children.into_iter().next()
 }
 
 struct Tree<'a, 's> {
     source: &'a mut Source<'s>,
     findings: &'a mut Findings,
     /// The files that are being read, outermost first.
-    open: Vec<Arc<str>>,
+    open: Vec<String>,
+    budget: Budget,
 }
 
 impl Tree<'_, '_> {
-    fn file(&mut self, file: &str, asked_at: &Position) -> Option<Element> {
-        if self.open.len() >= DEPTH_MAX || self.open.iter().any(|open| **open == *file) {
-            let problem = format!("{file} includes itself or is included too deep");
-            self.findings
-                .error(ConfigError::new(asked_at, "include", problem));
-            return None;
-        }
-        let text = match (self.source.read)(file) {
-            Ok(text) => text,
-            Err(reason) => {
-                self.findings.error(ConfigError::new(
-                    asked_at,
-                    "",
-                    format!("cannot read {file}: {reason}"),
-                ));
-                return None;
-            }
-        };
-        let text = text.strip_prefix('\u{feff}').unwrap_or(&text);
-        let file: Arc<str> = file.into();
-        let options = ParsingOptions {
-            allow_dtd: false,
-            nodes_limit: 1 << 20,
-            ..ParsingOptions::default()
-        };
-        let document = match Document::parse_with_options(text, options) {
-            Ok(document) => document,
+    /// Appends to `parent` the root element of a file, or the one that `pointer` selects. False if it selects none.
+    fn document(
+        &mut self,
+        name: &str,
+        text: &str,
+        pointer: Option<&str>,
+        parent: &mut Element,
+        nesting: usize,
+    ) -> bool {
+        let file: Arc<str> = name.into();
+        let text = with_line_feeds(text.strip_prefix('\u{feff}').unwrap_or(text));
+        let is_main = self.open.is_empty() && text.contains("${");
+        let expanded = is_main.then(|| Expanded::new(&text, self.source.variables));
+        let expanded = expanded.flatten();
+        let (document, unset) = match parse(&file, &text, expanded.as_ref()) {
+            Ok(parsed) => parsed,
             Err(error) => {
-                self.findings.error(syntax::error(&file, text, &error));
-                return None;
+                self.findings.error(error);
+                return true;
             }
         };
-        self.open.push(Arc::clone(&file));
-        let root = self.element(&Scan::new(&document, file), document.root_element(), 0);
-        self.open.pop();
-        Some(root)
+        let scan = Scan::new(&document, file);
+        for (offset, name) in unset {
+            variables::warn_unset(name, &scan.at(*offset), self.findings);
+        }
+        let prolog = scan.text.get(..document.root_element().range().start);
+        if let Some(offset) = prolog.and_then(|prolog| prolog.find("<!ATTLIST")) {
+            let text = "<!ATTLIST> has no effect; write default values in the elements".to_owned();
+            self.findings.note(Level::Warn, &scan.at(offset), "", text);
+        }
+        let selected = match pointer {
+            Some(pointer) => include::select(document.root(), pointer),
+            None => Some(document.root_element()),
+        };
+        if let Some(node) = selected {
+            self.open.push(name.to_owned());
+            self.node(&scan, node, parent, nesting);
+            self.open.pop();
+        }
+        selected.is_some()
+    }
+
+    /// Appends one node to `parent`.
+    fn node(&mut self, scan: &Scan<'_>, node: Node<'_, '_>, parent: &mut Element, nesting: usize) {
+        if node.is_text() {
+            let raw = scan.text.get(node.range()).unwrap_or_default();
+            let position = scan.at(node.range().end - raw.trim_start().len());
+            self.push_text(node.text().unwrap_or_default(), position, parent);
+        } else if node.is_element() && nesting > NESTING_MAX {
+            let name = node.tag_name().name();
+            let problem = format!("<{name}> stands in more than {NESTING_MAX} elements");
+            let error = ConfigError::new(&scan.at(node.range().start), name, problem);
+            self.findings.error(error);
+        } else if node.tag_name().namespace() == Some(XINCLUDE) {
+            self.include(scan, node, parent, nesting);
+        } else if node.is_element() {
+            parent.children.push(self.element(scan, node, nesting));
+        }
     }
 
     fn element(&mut self, scan: &Scan<'_>, node: Node<'_, '_>, nesting: usize) -> Element {
-        let position = scan.at(node.range().start);
-        let mut element = Element {
-            name: node.tag_name().name().to_owned(),
-            namespace: node.tag_name().namespace().map(str::to_owned),
-            text_position: position.clone(),
-            position,
-            attributes: Vec::new(),
-            children: Vec::new(),
-            text: String::new(),
-            parameters: Vec::new(),
-        };
+        let (tag, position) = (node.tag_name(), scan.at(node.range().start));
+        let mut element = Element::new(tag.name(), tag.namespace(), &position);
+        element.has_content = node.has_children();
         for attribute in node.attributes() {
-            if matches!(attribute.namespace(), Some(XML | SCHEMA_INSTANCE)) {
-                continue;
+            if !matches!(attribute.namespace(), Some(XML | SCHEMA_INSTANCE)) {
+                element.attributes.push(self.attribute(scan, &attribute));
             }
-            let position = scan.at(attribute.range().start);
-            let value = self
-                .replaced(attribute.value(), &position)
-                .trim()
-                .to_owned();
-            element.attributes.push(Attribute {
-                name: attribute.name().to_owned(),
-                value,
-                position,
-            });
-        }
-        if nesting > NESTING_MAX {
-            let problem = format!(
-                "<{}> stands in more than {NESTING_MAX} elements",
-                element.name
-            );
-            self.findings
-                .error(ConfigError::new(&element.position, &element.name, problem));
-            return element;
         }
         for child in node.children() {
-            if child.is_text() {
-                self.text(scan, child, &mut element);
-            } else if child.is_element() && child.tag_name().namespace() == Some(XINCLUDE) {
-                self.include(scan, child, &mut element);
-            } else if child.is_element() {
-                let child = self.element(scan, child, nesting + 1);
-                element.children.push(child);
-            }
+            self.node(scan, child, &mut element, nesting + 1);
         }
         element.text.truncate(element.text.trim_end().len());
         element
     }
 
-    fn text(&mut self, scan: &Scan<'_>, node: Node<'_, '_>, element: &mut Element) {
-        let text = node.text().unwrap_or_default();
-        if text.trim().is_empty() {
-            return;
+    fn attribute(
+        &mut self,
+        scan: &Scan<'_>,
+        attribute: &roxmltree::Attribute<'_, '_>,
+    ) -> Attribute {
+        let (name, position) = (attribute.name(), scan.at(attribute.range().start));
+        let value = self.replaced(attribute.value(), &position);
+        if ["name", "match"].contains(&name) && value.trim() != value {
+            let text = format!(
+                "the spaces around {name} {} are ignored, while Artemis keeps them; remove them",
+                shown(&value)
+            );
+            self.findings.note(Level::Warn, &position, name, text);
         }
-        let raw = &scan.text[node.range()];
-        let position = scan.at(node.range().end - raw.trim_start().len());
-        let text = self.replaced(text, &position);
-        if element.text.is_empty() {
-            element.text_position = position;
-            element.text.push_str(text.trim_start());
-        } else {
-            element.text.push_str(&text);
+        Attribute {
+            name: name.to_owned(),
+            value: value.trim().to_owned(),
+            position,
         }
     }
 
-    fn include(&mut self, scan: &Scan<'_>, node: Node<'_, '_>, parent: &mut Element) {
-        let position = scan.at(node.range().start);
-        if node.tag_name().name() != "include" {
-            let problem = format!("unknown element <{}> of XInclude", node.tag_name().name());
-            let error = ConfigError::new(&position, node.tag_name().name(), problem);
-            self.findings
-                .error(error.nearest(Some("<xi:include>".to_owned())));
-            return;
-        }
-        for attribute in node.attributes() {
-            let plain = attribute.name() == "href"
-                || (attribute.name() == "parse" && attribute.value() == "xml");
-            if !plain && attribute.namespace() != Some(XML) {
-                let problem = format!(
-                    "{}=\"{}\" of <xi:include> is not supported",
-                    attribute.name(),
-                    attribute.value()
-                );
-                self.findings.error(
-                    ConfigError::new(&position, "include", problem).expected("href=\"FILE\""),
-                );
-            }
-        }
-        let Some(href) = node.attribute("href") else {
-            let error = ConfigError::new(&position, "include", "<xi:include> has no href");
-            self.findings.error(error.expected("href=\"FILE\""));
-            return;
-        };
-        let href = self.replaced(href, &position);
-        match resolve(&scan.file, href.trim()) {
-            Some(path) => parent.children.extend(self.file(&path, &position)),
-            None => {
-                let problem = format!("<xi:include> of {href}");
-                self.findings.error(
-                    ConfigError::new(&position, "include", problem).expected("a local file"),
-                );
-            }
+    fn push_text(&mut self, text: &str, position: Position, element: &mut Element) {
+        if !element.text.is_empty() {
+            element.text.push_str(&self.replaced(text, &position));
+        } else if !text.trim().is_empty() {
+            element
+                .text
+                .push_str(self.replaced(text, &position).trim_start());
+            element.text_position = position;
         }
     }
 
@@ -244,60 +240,24 @@ impl Tree<'_, '_> {
     }
 }
 
-/// `text` with every `${name}` and `${name:default}` replaced. A variable without value and default becomes
-/// nothing, as in the Java broker, but not silently.
-pub(crate) fn replaced(
-    text: &str,
-    position: &Position,
-    variables: &dyn Fn(&str) -> Option<String>,
-    findings: &mut Findings,
-) -> String {
-    let mut text = text.to_owned();
-    for _ in 0..DEPTH_MAX {
-        let Some((next, missing)) = replace_once(&text, variables) else {
-            return text;
-        };
-        for name in missing {
-            let text =
-                format!("${{{name}}} has neither a value nor a default and is taken as empty");
-            findings.note(Level::Warn, position, &name, text);
-        }
-        text = next;
-    }
-    findings.error(ConfigError::new(
-        position,
-        "",
-        "the variables in this text name each other in a circle",
-    ));
-    text
-}
+/// A parsed file, and the unset variables that were removed from it before.
+type Parsed<'t> = (Document<'t>, &'t [(usize, String)]);
 
-/// All the variables of `text` replaced once, and the names of those without a value; `None` when it has none.
-fn replace_once(
-    text: &str,
-    variables: &dyn Fn(&str) -> Option<String>,
-) -> Option<(String, Vec<String>)> {
-    let (mut rest, mut replaced, mut missing, mut found) = (text, String::new(), Vec::new(), false);
-    while let Some((before, after)) = rest.split_once("${") {
-        let Some((inside, after)) = after.split_once('}') else {
-            break;
-        };
-        found = true;
-        let (name, default) = inside
-            .split_once(':')
-            .map_or((inside, None), |(name, default)| {
-                (name, Some(default.trim()))
-            });
-        let value = variables(name.trim()).or(default.map(str::to_owned));
-        if value.is_none() {
-            missing.push(name.trim().to_owned());
-        }
-        replaced.push_str(before);
-        replaced.push_str(&value.unwrap_or_default());
-        rest = after;
+/// Parses the expanded text only where that makes a difference, because columns shift in it. If a value is not
+/// well-formed there, such as a password with `&`, values count as plain text.
+fn parse<'t>(
+    file: &Arc<str>,
+    text: &'t str,
+    expanded: Option<&'t Expanded>,
+) -> Result<Parsed<'t>, ConfigError> {
+    let plain = doctype::parse(file, text).map(|document| (document, &[][..]));
+    let Some(expanded) = expanded.filter(|it| it.has_markup || plain.is_err()) else {
+        return plain;
+    };
+    match doctype::parse(file, &expanded.text) {
+        Ok(document) => Ok((document, &expanded.unset)),
+        Err(error) => plain.map_err(|_| error),
     }
-    replaced.push_str(rest);
-    found.then_some((replaced, missing))
 }
 
 struct Scan<'d> {
@@ -333,165 +293,5 @@ impl<'d> Scan<'d> {
     }
 }
 
-/// `href` seen from the folder of `file`; `None` when it names another host or protocol.
-fn resolve(file: &str, href: &str) -> Option<String> {
-    let path = href.strip_prefix("file:").unwrap_or(href);
-    let path = path
-        .strip_prefix("//")
-        .map_or(Some(path), |path| path.starts_with('/').then_some(path))?;
-    if path.is_empty() || path.contains("://") {
-        return None;
-    }
-    match file.rfind('/') {
-        Some(end) if !path.starts_with('/') => Some(format!("{}/{path}", &file[..end])),
-        _ => Some(path.to_owned()),
-    }
-}
-
 #[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn load(files: &[(&str, &str)], variables: &[(&str, &str)]) -> (Option<Element>, Findings) {
-        let mut findings = Findings::default();
-        let lookup = |name: &str| {
-            variables
-                .iter()
-                .find(|(key, _)| *key == name)
-                .map(|(_, value)| (*value).to_owned())
-        };
-        let mut read_file = |file: &str| {
-            files
-                .iter()
-                .find(|(name, _)| *name == file)
-                .map(|(_, text)| (*text).to_owned())
-                .ok_or("no such file".to_owned())
-        };
-        let mut source = Source {
-            read: &mut read_file,
-            variables: &lookup,
-        };
-        let root = read(files[0].0, &mut source, &mut findings);
-        (root, findings)
-    }
-
-    #[test]
-    fn positions_are_those_of_the_text() {
-        let text = "<a>\n  <b x='1'\n     y=' ${v:2} '>\n    some\n  </b>\n</a>";
-        let (root, findings) = load(&[("f.xml", text)], &[]);
-        let root = root.expect("well-formed");
-        let b = &root.children[0];
-        assert_eq!((b.position.line, b.position.column), (2, 3));
-        assert_eq!(
-            (
-                b.attributes[1].position.line,
-                b.attributes[1].position.column
-            ),
-            (3, 6)
-        );
-        assert_eq!(b.attributes[1].value, "2");
-        assert_eq!(
-            (
-                b.text.as_str(),
-                b.text_position.line,
-                b.text_position.column
-            ),
-            ("some", 4, 5)
-        );
-        assert!(findings.errors.is_empty() && findings.notes.is_empty());
-    }
-
-    #[test]
-    fn variables_have_values_defaults_or_a_warning() {
-        let text = "<a>${one}-${ two : d:2 }-${three}-${four:}</a>";
-        let (root, findings) = load(&[("f.xml", text)], &[("one", "${five}"), ("five", "1")]);
-        assert_eq!(root.expect("well-formed").text, "1-d:2--");
-        let notes: Vec<String> = findings.notes.iter().map(ToString::to_string).collect();
-        assert_eq!(
-            notes,
-            ["f.xml:1: ${three} has neither a value nor a default and is taken as empty"]
-        );
-        let (_, findings) = load(&[("f.xml", "<a>${one}</a>")], &[("one", "x${one}")]);
-        assert_eq!(findings.errors.len(), 1);
-    }
-
-    #[test]
-    fn includes_are_read_beside_the_including_file() {
-        let outer = "<a xmlns:xi='http://www.w3.org/2001/XInclude'><xi:include href='${part:b.xml}'/><c/></a>";
-        let (root, findings) = load(&[("etc/f.xml", outer), ("etc/b.xml", "\n<b>text</b>")], &[]);
-        let root = root.expect("well-formed");
-        assert_eq!(
-            root.children
-                .iter()
-                .map(|child| child.name.as_str())
-                .collect::<Vec<_>>(),
-            ["b", "c"]
-        );
-        assert_eq!(root.children[0].position.to_string(), "etc/b.xml:2:1");
-        assert!(findings.errors.is_empty());
-    }
-
-    #[test]
-    fn includes_that_cannot_be_are_errors() {
-        let include = |href: &str| {
-            format!("<a xmlns:xi='http://www.w3.org/2001/XInclude'>\n<xi:include {href}/></a>")
-        };
-        let table = [
-            (
-                "href='f.xml'",
-                "f.xml:2:1: f.xml includes itself or is included too deep",
-            ),
-            ("href='g.xml'", "f.xml:2:1: cannot read g.xml: no such file"),
-            (
-                "href='http://h/g.xml'",
-                "f.xml:2:1: <xi:include> of http://h/g.xml; expected a local file",
-            ),
-            (
-                "",
-                "f.xml:2:1: <xi:include> has no href; expected href=\"FILE\"",
-            ),
-        ];
-        for (href, expected) in table {
-            let (_, findings) = load(&[("f.xml", &include(href))], &[]);
-            assert_eq!(
-                findings
-                    .errors
-                    .iter()
-                    .map(ToString::to_string)
-                    .collect::<Vec<_>>(),
-                [expected]
-            );
-        }
-    }
-
-    #[test]
-    fn a_tag_left_open_is_reported_with_the_line_that_opened_it() {
-        let (root, findings) = load(&[("f.xml", "<a>\n<b>\n<b/>\n</a>")], &[]);
-        assert!(root.is_none());
-        let error = findings.errors[0].to_string();
-        assert_eq!(
-            error,
-            "f.xml:4:1: </a> closes nothing: <b> opened in line 2 is still open; expected </b>"
-        );
-    }
-
-    #[test]
-    fn elements_in_elements_without_end_are_refused() {
-        let deep = format!("{}{}", "<a>".repeat(100_000), "</a>".repeat(100_000));
-        let (_, findings) = load(&[("f.xml", &deep)], &[]);
-        assert_eq!(findings.errors.len(), 1, "{:?}", findings.errors);
-    }
-
-    #[test]
-    fn a_document_type_is_refused() {
-        let (root, findings) = load(
-            &[(
-                "f.xml",
-                "<!DOCTYPE a [<!ENTITY x SYSTEM 'file:///etc/passwd'>]><a>&x;</a>",
-            )],
-            &[],
-        );
-        assert!(root.is_none());
-        assert_eq!(findings.errors.len(), 1);
-    }
-}
+mod tests;

@@ -276,3 +276,35 @@ fn the_profile_counts_with_the_launcher_and_without() {
         assert!(done.out.contains("name = one  ("), "{}", done.out);
     }
 }
+
+#[test]
+fn an_instance_in_legacy_encodings_with_java_properties_and_a_relative_include_is_read() {
+    let place = Place::with_instance(&[]);
+    let write =
+        |name: &str, bytes: Vec<u8>| std::fs::write(place.path(name), bytes).expect("written");
+    let bootstrap = format!("\u{feff}{}", place.read("i/etc/bootstrap.xml"));
+    write(
+        "i/etc/bootstrap.xml",
+        bootstrap
+            .encode_utf16()
+            .flat_map(u16::to_le_bytes)
+            .collect(),
+    );
+    place.write(
+        "i/etc/part.xml",
+        "<journal-directory xmlns='urn:activemq:core'>a${file.separator}b</journal-directory>",
+    );
+    let broker = b"<configuration xmlns:xi='http://www.w3.org/2001/XInclude'>\r<core xmlns='urn:activemq:core'>\r\
+        <name>gr\xfcn</name><xi:include href='i/etc/part.xml'/></core></configuration>";
+    write("i/etc/broker.xml", broker.to_vec());
+    let done = place.hind(&["check", "config", "i", "--print-effective"]);
+    assert_eq!(done.status, 0, "{done:?}");
+    let output = done.out + &done.err;
+    for expected in [
+        "name = grün ",
+        "journal-directory = a/b ",
+        "broker.xml:3:9: bytes that are not valid UTF-8",
+    ] {
+        assert!(output.contains(expected), "{expected}: {output}");
+    }
+}

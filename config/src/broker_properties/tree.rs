@@ -5,23 +5,9 @@ use crate::error::Position;
 use crate::xml::{Attribute, Element};
 
 impl Element {
-    /// One that is written as a property, in the namespace of what it will stand in.
-    fn of_property(name: &str, namespace: Option<String>, position: &Position) -> Self {
-        Self {
-            name: name.to_owned(),
-            namespace,
-            position: position.clone(),
-            attributes: Vec::new(),
-            children: Vec::new(),
-            text: String::new(),
-            text_position: position.clone(),
-            parameters: Vec::new(),
-        }
-    }
-
     /// A further child.
     pub(super) fn add(&mut self, name: &str, position: &Position) -> &mut Self {
-        let child = Self::of_property(name, self.namespace.clone(), position);
+        let child = Self::new(name, self.namespace.as_deref(), position);
         self.children.push(child);
         self.children.last_mut().expect("just pushed")
     }

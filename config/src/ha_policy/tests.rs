@@ -454,10 +454,6 @@ fn what_cannot_be_is_said_with_a_way_out() {
             "<colocated> is not built yet, and without it others would count on a backup here that does not exist",
         ),
         (
-            kind("<shared-store><slave><scale-down/></slave></shared-store>"),
-            "<scale-down> is not built yet, and without it the broker would serve what it was to hand to others",
-        ),
-        (
             "<ha-policy><replication><slave/></replication></ha-policy>".to_owned(),
             "a replicated pair finds itself by a cluster connection, and there is none; expected a <cluster-connection>",
         ),
@@ -499,7 +495,7 @@ fn what_cannot_be_is_said_with_a_way_out() {
             "a replicated pair has nothing to replicate without a journal; expected true",
         ),
         (
-            CLUSTER.to_owned(),
+            format!("{CLUSTER}<ha-policy><replication><primary/></replication></ha-policy>"),
             "<connector-ref> names \"own\", which is no connector; expected the name of a <connector>",
         ),
         (
@@ -510,9 +506,9 @@ fn what_cannot_be_is_said_with_a_way_out() {
             "connector other names several hosts; expected one <connector> for each",
         ),
         (
-            "<discovery-groups><discovery-group name=\"d\"><group-address>10.0.0.1</group-address>\
-                <group-port>1</group-port></discovery-group></discovery-groups>"
-                .to_owned(),
+            in_pair("")
+                + "<discovery-groups><discovery-group name=\"d\"><group-address>10.0.0.1</group-address>\
+                <group-port>1</group-port></discovery-group></discovery-groups>",
             "\"10.0.0.1\" is no group of hosts; expected a multicast address such as 231.7.7.7",
         ),
     ];

@@ -3,11 +3,13 @@
 
 mod broker_properties;
 mod damaged_small_files;
+mod differential;
 mod diverts;
 mod edit;
 mod limits;
 mod lock_coordinators;
 mod mutations;
 mod recorded;
+mod tolerated;
 mod typed;
 mod uris;

@@ -103,6 +103,13 @@ fn judge(name: &str, base: &Loaded, class: Class, edit: &Edit) -> Result<Outcome
         Err(errors) => return reported(&errors, class, edit),
         Ok(loaded) => loaded,
     };
+    // A cluster connection or group that has become unusable is left out as a whole.
+    let leaves_out = |note: &Note| {
+        ["connector-ref", "group-address", "group-port"].contains(&note.element.as_str())
+    };
+    if loaded.notes.iter().any(leaves_out) {
+        return Ok(Outcome::Noted);
+    }
     let differing = differing(base.settings.effective(), loaded.settings.effective());
     if let Some(elsewhere) = differing.iter().find(|value| !there(value, edit)) {
         return Err(format!(

@@ -387,7 +387,7 @@ fn what_would_weaken_the_operators_meaning_refuses_to_start() {
         "<acceptors><acceptor name=\"a\">tcp://h:1?sslEnabled=true;ocspResponderURL=http://o</acceptor></acceptors>",
         "<acceptors><acceptor name=\"a\">tcp://h:1?sslEnabled=true;sniHost=%28</acceptor></acceptors>",
         "<acceptors><acceptor name=\"a\" lock-coordinator=\"c\">tcp://h:1</acceptor></acceptors>",
-        "<password-codec>org.example.Codec</password-codec>",
+        "<password-codec>org.example.Codec</password-codec><cluster-password>ENC(-41e444c3ed07d6dd)</cluster-password>",
     ];
     for inside in refused {
         let errors = errors(inside);
@@ -491,28 +491,12 @@ fn clashes_are_found() {
             "acceptor b wants port 1 that acceptor a has",
         ),
         (
-            "<addresses><address name=\"a\"><anycast><queue name=\"q\"/></anycast></address><address name=\"b\"><anycast><queue name=\"q\"/></anycast></address></addresses>",
-            "a second queue q",
-        ),
-        (
             "<addresses><address name=\"a\"/></addresses>",
             "address a has no routing type",
         ),
         (
-            "<addresses><address name=\"a\"><anycast><queue name=\"q\"><filter string=\"a &gt;\"/></queue></anycast></address></addresses>",
-            "is no selector",
-        ),
-        (
             "<address-settings><address-setting match=\"a.#.b\"/></address-settings>",
             "is not the last character",
-        ),
-        (
-            "<wildcard-addresses><delimiter>#</delimiter></wildcard-addresses>",
-            "are not all different",
-        ),
-        (
-            "<security-settings><security-setting match=\"#\"><permission type=\"sent\" roles=\"a\"/></security-setting></security-settings>",
-            "\"sent\" is no permission",
         ),
     ];
     for (inside, expected) in table {

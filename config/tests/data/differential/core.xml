@@ -1,0 +1,57 @@
+<?xml version="1.0" encoding="UTF-8"?>
+<configuration xmlns="urn:activemq" xmlns:xi="http://www.w3.org/2001/XInclude">
+  <core xmlns="urn:activemq:core">
+    <name>broker</name>
+    <persistence-enabled>true</persistence-enabled>
+    <security-enabled>true</security-enabled>
+    <security-invalidation-interval>20000</security-invalidation-interval>
+    <authentication-cache-size>50</authentication-cache-size>
+    <authorization-cache-size>60</authorization-cache-size>
+    <populate-validated-user>true</populate-validated-user>
+    <reject-empty-validated-user>true</reject-empty-validated-user>
+    <graceful-shutdown-enabled>true</graceful-shutdown-enabled>
+    <graceful-shutdown-timeout>15000</graceful-shutdown-timeout>
+    <amqp-use-core-subscription-naming>true</amqp-use-core-subscription-naming>
+    <max-redelivery-records>7</max-redelivery-records>
+    <persist-delivery-count-before-delivery>true</persist-delivery-count-before-delivery>
+    <id-cache-size>3000</id-cache-size>
+    <persist-id-cache>true</persist-id-cache>
+    <management-address>requests</management-address>
+    <management-notification-address>notifications</management-notification-address>
+    <management-message-rbac>true</management-message-rbac>
+    <management-rbac-prefix>ops</management-rbac-prefix>
+    <temporary-queue-namespace>temp</temporary-queue-namespace>
+    <uuid-namespace>uuids</uuid-namespace>
+    <wild-card-routing-enabled>true</wild-card-routing-enabled>
+    <literal-match-markers>()</literal-match-markers>
+    <message-expiry-scan-period>4000</message-expiry-scan-period>
+    <address-queue-scan-period>1000</address-queue-scan-period>
+    <transaction-timeout>60000</transaction-timeout>
+    <transaction-timeout-scan-period>500</transaction-timeout-scan-period>
+    <connection-ttl-override>30000</connection-ttl-override>
+    <connection-ttl-check-interval>1500</connection-ttl-check-interval>
+    <configuration-file-refresh-period>700</configuration-file-refresh-period>
+    <critical-analyzer>true</critical-analyzer>
+    <critical-analyzer-timeout>9000</critical-analyzer-timeout>
+    <critical-analyzer-check-period>3000</critical-analyzer-check-period>
+    <critical-analyzer-policy>SHUTDOWN</critical-analyzer-policy>
+    <thread-pool-max-size>20</thread-pool-max-size>
+    <scheduled-thread-pool-max-size>4</scheduled-thread-pool-max-size>
+    <message-expiry-thread-priority>3</message-expiry-thread-priority>
+    <jmx-management-enabled>true</jmx-management-enabled>
+    <jmx-domain>domain</jmx-domain>
+    <message-counter-enabled>true</message-counter-enabled>
+    <message-counter-sample-period>9000</message-counter-sample-period>
+    <message-counter-max-day-history>3</message-counter-max-day-history>
+    <server-dump-interval>9000</server-dump-interval>
+    <memory-warning-threshold>20</memory-warning-threshold>
+    <memory-measure-interval>9000</memory-measure-interval>
+    <mqtt-session-scan-interval>600</mqtt-session-scan-interval>
+    <suppress-session-notifications>true</suppress-session-notifications>
+    <network-check-period>7000</network-check-period>
+    <network-check-timeout>800</network-check-timeout>
+    <mirror-ack-manager-retry-delay>50</mirror-ack-manager-retry-delay>
+    <internal-naming-prefix>internal.</internal-naming-prefix>
+    <system-property-prefix>config.</system-property-prefix>
+  </core>
+</configuration>

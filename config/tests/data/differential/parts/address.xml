@@ -1,0 +1,1 @@
+<address xmlns="urn:activemq:core" name="nested"><multicast/></address>

@@ -1,0 +1,1 @@
+<core xmlns="urn:activemq:core"><name>included</name></core>

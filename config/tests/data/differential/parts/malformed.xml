@@ -1,0 +1,1 @@
+<id-cache-size xmlns="urn:activemq:core">7

@@ -1,0 +1,1 @@
+<id-cache-size>7</id-cache-size>

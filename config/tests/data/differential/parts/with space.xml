@@ -1,0 +1,1 @@
+<addresses xmlns="urn:activemq:core"><address name="spaced"><anycast/></address></addresses>
