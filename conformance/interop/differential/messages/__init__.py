@@ -8,7 +8,7 @@ from collections.abc import Iterator
 from contextlib import ExitStack, closing
 from typing import Any
 
-from broker import core_settings
+from broker import acceptor_parameters, core_settings
 from differential.messages import amqp, core, mqtt, stomp
 from differential.messages.cell import HOUR_MS, WAIT_SECONDS, Cell, Client, stable
 from differential.messages.intended_bodies import BODY_DIFFERENCES
@@ -68,6 +68,8 @@ def configure(xml: str) -> str:
             settings += f'<address-setting match="{cell.source}">{setting}</address-setting>\n'
     xml = xml.replace("</addresses>", f"{addresses}</addresses><diverts>{diverts}</diverts>")
     xml = xml.replace("</address-settings>", f"{settings}</address-settings>")
+    # With smaller frames, each large AMQP body arrives in several transfers.
+    xml = acceptor_parameters("amqp", maxFrameSize=65536)(xml)
     return str(core_settings(message_expiry_scan_period=200, max_disk_usage=100)(xml))
 
 
