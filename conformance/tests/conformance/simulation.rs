@@ -266,8 +266,6 @@ fn five_hundred_seeds_break_no_promise_and_meet_everything() {
     let mut counters = outcome.counters;
     for (first, budget) in [
         (Limits::FIRST_SEED, LIMITED_BUDGET),
-        // A body is damaged while it is being sent in one of a hundred.
-        (Limits::FIRST_SEED + 179, 1),
         (mqtt::FIRST_SEED, MQTT_BUDGET),
         (Limits::FIRST_OF_KINDS, KINDS_BUDGET),
         (core::FIRST_SEED, CORE_BUDGET),
@@ -275,6 +273,13 @@ fn five_hundred_seeds_break_no_promise_and_meet_everything() {
         (amqp::FIRST_MIXED, AMQP_BUDGET),
     ] {
         counters.merge(&pass(first, budget).counters);
+    }
+    // A body is damaged while it is being sent in one seed of a hundred. Which one it is changes with the broker's behaviour.
+    for seed in (Limits::FIRST_SEED + 157..).take(1000) {
+        if counters.get("event.broken_off") > 0 {
+            break;
+        }
+        counters.merge(&pass(seed, 1).counters);
     }
     assert_all_met(&counters);
 }

@@ -171,7 +171,9 @@ fn a_good_bye_waits_for_the_sends_before_it() {
     assert!(talk.machine.paused() && talk.is_open());
     assert!(asked(&mut talk).is_empty());
     talk.tell(Event::Unblocked);
-    assert_eq!(asked(&mut talk), ["send a", "begin", "commit", "session"]);
+    // The unacknowledged delivery is settled as failed.
+    let expected = ["send a", "settle", "begin", "commit", "session"];
+    assert_eq!(asked(&mut talk), expected);
 }
 
 #[test]
