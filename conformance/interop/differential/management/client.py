@@ -73,7 +73,8 @@ class Client:
                 return value
             if value.getClass().isArray():
                 return [int(byte) for byte in value]
-            return json.loads(value.toString()) if isinstance(value, int | float) else value.toString()
+            text = value.toString()
+            return json.loads(text) if isinstance(value, int | float) else text
 
         (rows,) = self.helper.getResults(reply)[0].values()
         return {"CompositeData": [{str(key): plain(row.get(key)) for key in row.getCompositeType().keySet()} for row in rows]}

@@ -139,7 +139,7 @@ def find_id(scene: Scene) -> int:
 def perform(scene: Scene, request: list[Any]) -> Answer:
     scene.given("queue.@.q", "flushExecutor")
     message_id = find_id(scene) if ID in request else None
-    reply = scene.call("queue.@.q", *[message_id if it == ID else it for it in request])
+    reply = scene.call("queue.@.q", request[0], *[message_id if it == ID else it for it in request[1:]])
     if request[0].startswith(("list", "count", "peek", "get", "browse")):
         return listing(request[0], reply)
     answer = outcome(reply)
