@@ -53,6 +53,7 @@ def credit(count, handle=1):
 
 
 LOGIN = SASL + plain("a", "a") + AMQP
+UNTIL_LOGIN = LOGIN.removesuffix(AMQP)  # the handshake timeout ends with its last byte
 HELLO = LOGIN + encoded(OPEN, text("abuse"))
 CONVERSATION = (
     HELLO + begin() + producer() + consumer() + credit(10) + transfer(b"\0\x53\x77\xa1\3one") + transfer(b"\0\x53\x75\xa0\3two", number=1)
@@ -77,7 +78,7 @@ def half_finished(broker, randomness):
             # Loopback has 28,000 ports for one pair of addresses; several addresses leave no port in TIME_WAIT behind us.
             one = socket.create_connection(("127.0.0.1", broker.port("amqp")), 10, (f"127.0.0.{2 + number % 8}", 0))
             held.append(one)
-            one.sendall(HELLO[:1 + number % (len(HELLO) - 1)])
+            one.sendall(UNTIL_LOGIN[:1 + number % (len(UNTIL_LOGIN) - 1)])
         per_connection = (broker.memory_kib() - before) / count
         assert per_connection <= SILENT_KIB_MAX, f"{per_connection:.1f} KiB resident per half login"
         end = time.monotonic() + 3 * HANDSHAKE_SECONDS
@@ -102,11 +103,11 @@ def slow(broker, randomness):
         while loris and time.monotonic() < began + 3 * HANDSHAKE_SECONDS:
             for client in list(loris):
                 try:
-                    client.send(HELLO[step:step + 1])
+                    client.send(UNTIL_LOGIN[step:step + 1])
                 except OSError:
                     loris.remove(client)
-            step = min(step + 1, len(HELLO) - 2)
-            time.sleep(0.2)  # the pace is the attack
+            step = min(step + 1, len(UNTIL_LOGIN) - 2)
+            time.sleep(0.5)  # the pace is the attack
         assert not loris, f"{len(loris)} may take as long as they want"
         return f"200 connections, closed after {time.monotonic() - began:.0f} s"
     finally:
