@@ -15,11 +15,11 @@ use bytes::Bytes;
 use hind_acceptors::host::disk::Disk;
 use hind_acceptors::host::disk::bulk::Bulk;
 use hind_acceptors::options::{Directories, JournalOptions};
-use hind_engine::id::{LargeId, PageId};
 use hind_engine::storage::Position;
 use hind_engine::storage::request::{
     Batch, Completion, LargeRequest, PageCompletion, PageRequest, Request, Segment, Write,
 };
+use hind_model::id::{LargeId, PageId};
 use tempfile::TempDir;
 
 /// What stands beside the journal while its syncs are timed.

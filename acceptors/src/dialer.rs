@@ -5,7 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 use std::sync::Arc;
 
-use hind_engine::topology::host_and_port;
+use hind_model::topology::host_and_port;
 use hind_tls::Client;
 use parking_lot::Mutex;
 use tokio_rustls::TlsConnector;

@@ -11,13 +11,13 @@ use std::time::Duration;
 
 use hind_config::core::CriticalAnalyzer;
 use hind_config::network_check::NetworkCheck;
-use hind_engine::id::ConnectionId;
-use hind_engine::protocol;
-use hind_engine::security::exchange::Method;
-use hind_engine::time::Now;
 use hind_ha::cluster::{BroadcastGroup, DiscoveryGroup};
 use hind_ha::peer::codec::Greeting;
 use hind_ha::shared_store::StoreSettings;
+use hind_model::id::ConnectionId;
+use hind_model::protocol;
+use hind_model::security::exchange::Method;
+use hind_model::time::Now;
 
 use crate::arbiter::{ArbiterOptions, CoordinatorOptions};
 use crate::cluster::ClusterOptions;

@@ -6,7 +6,6 @@ use std::path::Path;
 use std::sync::Arc;
 
 use hind_config::Settings;
-use hind_engine::topology;
 use hind_ha::cluster::{ClusterConnection, Peers};
 use hind_ha::connector::Connector;
 use hind_ha::identity::NodeId;
@@ -17,6 +16,7 @@ use hind_ha::policy::{
     Standby, Vote,
 };
 use hind_ha::shared_store::StoreSettings;
+use hind_model::topology;
 use hind_tls::Client;
 
 use crate::arbiter::{ArbiterOptions, CoordinatorOptions, Electors, LockOptions};

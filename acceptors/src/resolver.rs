@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::{Duration, Instant};
 use std::{fmt, fs, io, thread};
 
-use hind_engine::topology::host_and_port;
+use hind_model::topology::host_and_port;
 use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio::sync::watch;

@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::address::settings::{
+use hind_model::address::routing_type::RoutingType;
+use hind_model::address::settings::{
     AddressFullPolicy, AddressSettingsOverrides, DeletionPolicy, DiskFullPolicy, Factor,
     PageFullPolicy, SlowConsumerPolicy, SlowConsumerThresholdMeasurementUnit,
 };

@@ -4,9 +4,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use hind_engine::address::name::{QUALIFIER, WildcardSyntax};
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::selector::Selector;
+use hind_model::address::name::{QUALIFIER, WildcardSyntax};
+use hind_model::address::routing_type::RoutingType;
+use hind_model::selector::Selector;
 
 use crate::check::shown;
 use crate::error::{ConfigError, Effective, Findings, Level, Origin, Position};

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `<cluster-connections>` and what belongs to them: who else is there, and how a member proves that it belongs here.
 
-use hind_engine::address::settings::Factor;
 use hind_ha::cluster::{
     Cluster, ClusterConnection, ClusterUser, DiscoveryGroup, MessageLoadBalancing, Peers,
 };
+use hind_model::address::settings::Factor;
 
 use crate::check::shown;
 use crate::connectors::Connectors;

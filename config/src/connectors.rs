@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `<connectors>`: how brokers are reached, and who refers to them by name.
 
-use hind_engine::topology;
 use hind_ha::connector::Connector;
+use hind_model::topology;
 
 use crate::acceptors::{effective, named, tls};
 use crate::check::shown;

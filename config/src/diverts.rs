@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use hind_engine::address::divert::{ADD_HEADERS, DivertDeployment, DivertRouting};
-use hind_engine::address::routing_type::RoutingType;
+use hind_model::address::routing_type::RoutingType;
 
 use crate::addresses::{Address, filter};
 use crate::check::shown;

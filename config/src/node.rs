@@ -5,10 +5,10 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_engine::address::matches::Matches;
-use hind_engine::address::settings::{AddressSettings, AddressSettingsOverrides};
-use hind_engine::queue::{QueueOptions, QueueOptionsOverrides};
 use hind_engine::settings::{AddressDeployment, QueueDeployment};
 use hind_engine::storage::JournalSettings;
+use hind_model::address::queue_options::{QueueOptions, QueueOptionsOverrides};
+use hind_model::address::settings::{AddressSettings, AddressSettingsOverrides};
 
 use crate::addresses::{Address, Queue};
 use crate::paging::GlobalMaxSize;

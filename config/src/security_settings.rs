@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use hind_engine::security::permissions::{Permission, Permissions};
+use hind_model::security::permissions::{Permission, Permissions};
 
 use crate::check::shown;
 use crate::error::{ConfigError, Effective, Findings, Level, Origin};

@@ -3,10 +3,10 @@
 
 use hind_engine::address::divert::DivertDeployment;
 use hind_engine::address::matches::Matches;
-use hind_engine::address::name::WildcardSyntax;
-use hind_engine::address::settings::AddressSettingsOverrides;
 use hind_engine::audit::Audit;
 use hind_engine::management::facts::MessageRbac;
+use hind_model::address::name::WildcardSyntax;
+use hind_model::address::settings::AddressSettingsOverrides;
 
 use hind_ha::cluster::Cluster;
 use hind_ha::policy::HaPolicy;

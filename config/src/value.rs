@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The values that elements, attributes and URI parameters may take, as the vocabulary files write them.
 
-use hind_engine::address::settings::Factor;
+use hind_model::address::settings::Factor;
 
 /// What a value must be: a kind, and for numbers a range.
 ///

@@ -12,11 +12,11 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
-use hind_engine::id::{MessageId, QueueId};
-use hind_engine::message::{Kind, Message};
 use hind_engine::storage::record::{Key, MessageRecord, Record, Route};
 use hind_engine::storage::request::{Request, Segment};
 use hind_engine::storage::{Branch, Content, JournalSettings, Replay, Storage};
+use hind_model::id::{MessageId, QueueId};
+use hind_model::message::{Kind, Message};
 use smallvec::smallvec;
 
 const MESSAGES: u64 = 1_000_000;

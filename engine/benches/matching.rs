@@ -5,9 +5,9 @@
 #![allow(clippy::disallowed_methods, clippy::print_stdout)]
 
 use hind_engine::address::matches::Matches;
-use hind_engine::address::name::WildcardSyntax;
 use hind_engine::routing::wildcard::AddressTree;
-use hind_engine::selector::{Fields, Selector, Value};
+use hind_model::address::name::WildcardSyntax;
+use hind_model::selector::{Fields, Selector, Value};
 use std::hint::black_box;
 use std::time::Instant;
 

@@ -4,9 +4,10 @@
 
 use std::time::Duration;
 
+use hind_model::id::QueueId;
+use hind_model::time::{Instant, Now};
+
 use crate::engine::{Engine, Turn};
-use crate::id::QueueId;
-use crate::time::{Instant, Now};
 
 /// How many expired messages of one queue are dealt with in one go.
 const EXPIRY_PORTION: usize = 256;

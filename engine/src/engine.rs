@@ -4,6 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use hind_model::command::{Command, ConsumerCommand, SessionCommand, TransactionCommand};
+use hind_model::event::{Event, Refusal};
+use hind_model::id::{
+    AddressId, ConnectionId, ConsumerId, MessageId, QueueId, Ticket, TransactionId,
+};
+use hind_model::random::Random;
+use hind_model::time::{Instant, Now};
 use smallvec::SmallVec;
 
 use crate::address::disk_budget::DiskBudget;
@@ -12,10 +19,7 @@ use crate::address::divert::Diverts;
 use crate::address::paging::PageWork;
 use crate::address::retroactive::Kept;
 use crate::client_session::Claims;
-use crate::command::{Command, ConsumerCommand, SessionCommand, TransactionCommand};
-use crate::event::{Event, Refusal};
 use crate::gate::{Gate, Held};
-use crate::id::{AddressId, ConnectionId, ConsumerId, MessageId, QueueId, Ticket, TransactionId};
 use crate::large_message::LargeMessages;
 use crate::management::Management;
 use crate::management::facts::Errand;
@@ -24,7 +28,6 @@ use crate::queue::browse::Browsing;
 use crate::queue::consumer::ConsumerKey;
 use crate::queue::settle::Departure;
 use crate::queue::slow_consumer::SlowChecks;
-use crate::random::Random;
 use crate::recent_map::RecentMap;
 use crate::retained::Copies;
 use crate::session::blocks::Blocks;
@@ -36,7 +39,6 @@ use crate::state::State;
 use crate::storage::record::{Key, Record};
 use crate::storage::{Liveness, Position, Storage};
 use crate::terminus::Termini;
-use crate::time::{Instant, Now};
 use crate::transaction::Branches;
 
 /// What a step of the engine may touch besides itself: the time, the storage (owned by the node, so that live operation,

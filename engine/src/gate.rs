@@ -3,8 +3,9 @@
 
 use std::collections::VecDeque;
 
-use crate::event::Event;
-use crate::id::{ConnectionId, LargeId, MessageId, QueueId, Ticket};
+use hind_model::event::Event;
+use hind_model::id::{ConnectionId, LargeId, MessageId, QueueId, Ticket};
+
 use crate::queue::consumer::ConsumerKey;
 use crate::storage::Position;
 use crate::storage::record::PagePlace;

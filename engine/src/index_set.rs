@@ -165,7 +165,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::random::Random;
+    use hind_model::random::Random;
 
     #[test]
     fn it_is_a_set_however_it_came_about_and_survives_being_written() {

@@ -4,10 +4,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::address::routing_type::RoutingType;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::id::{ConnectionId, ConsumerId, LargeId, MessageId, PageId, TransactionId, Xid};
+use hind_model::time::Instant;
+
 use crate::audit::AuditLogger;
-use crate::id::{ConnectionId, ConsumerId, LargeId, MessageId, PageId, TransactionId, Xid};
-use crate::time::Instant;
 
 /// One thing worth a log line.
 #[derive(Clone, PartialEq, Debug)]
@@ -135,7 +136,7 @@ pub enum Notice {
         /// The message.
         message: MessageId,
         /// The reason.
-        why: crate::protocol::InflationFailure,
+        why: hind_model::protocol::InflationFailure,
     },
     /// The disk has reached a limit: addresses follow their `disk-full-policy` (AMQ222210, AMQ224128).
     DiskFull(DiskLimit),

@@ -9,15 +9,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_model::address::name::WildcardSyntax;
+use hind_model::address::queue_options::QueueOptions;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::security::permissions::Permissions;
+
 use crate::address::divert::DivertDeployment;
 use crate::address::matches::Matches;
-use crate::address::name::WildcardSyntax;
-use crate::address::routing_type::RoutingType;
-use crate::address::settings::AddressSettingsOverrides;
 use crate::audit::Audit;
 use crate::management::facts::BrokerFacts;
-use crate::queue::QueueOptions;
-use crate::security::permissions::Permissions;
 
 /// Everything the engine is told at start.
 #[derive(Clone, Debug)]

@@ -10,16 +10,16 @@ use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use hind_model::address::settings::AddressSettings;
+use hind_model::id::{AddressId, LargeId, MessageId, MessageMap, PageId, QueueId};
+use hind_model::message::Message;
 use smallvec::SmallVec;
 
 use crate::address::ledger::Ledger;
 use crate::address::pages::Pages;
 use crate::address::registry::Addresses;
-use crate::address::settings::AddressSettings;
 use crate::client_session::ClientSessions;
-use crate::id::{AddressId, LargeId, MessageId, MessageMap, PageId, QueueId};
 use crate::large_message::References;
-use crate::message::Message;
 use crate::queue::Queue;
 use crate::recent_map::RecentMap;
 use crate::retained::Retained;

@@ -16,20 +16,20 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::Bytes;
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::client_session::SessionExpiry;
-use hind_engine::command::{
-    Attach, ClientSessionCommand, Command, ConsumerCommand, ConsumerOpen, Credit, Send,
-    SessionCommand, Settling, Subscription,
-};
-use hind_engine::event::Event;
-use hind_engine::id::{ConnectionId, ConsumerId, SessionId, Ticket};
-use hind_engine::message::{Kind, Message, Published, Qos};
-use hind_engine::security::user::Identity;
-use hind_engine::time::Now;
 use hind_ha::effect::Effects;
 use hind_ha::input::Input;
 use hind_ha::{Node, Seed, Settings};
+use hind_model::address::routing_type::RoutingType;
+use hind_model::client_session::SessionExpiry;
+use hind_model::command::{
+    Attach, ClientSessionCommand, Command, ConsumerCommand, ConsumerOpen, Credit, Send,
+    SessionCommand, Settling, Subscription,
+};
+use hind_model::event::Event;
+use hind_model::id::{ConnectionId, ConsumerId, SessionId, Ticket};
+use hind_model::message::{Kind, Message, Published, Qos};
+use hind_model::security::user::Identity;
+use hind_model::time::Now;
 
 const PUBLISHER: ConnectionId = ConnectionId(1_000_000);
 const SESSION: SessionId = SessionId(1);

@@ -8,8 +8,8 @@ use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use hind_engine::address::settings::Factor;
-use hind_engine::words;
+use hind_model::address::settings::Factor;
+use hind_model::words;
 
 use crate::connector::Connector;
 

@@ -3,11 +3,11 @@
 
 use std::sync::Arc;
 
-use hind_engine::event::Event;
-use hind_engine::id::ConnectionId;
 use hind_engine::notice::Notice;
 use hind_engine::storage::request::Request;
-use hind_engine::topology::Topology;
+use hind_model::event::Event;
+use hind_model::id::ConnectionId;
+use hind_model::topology::Topology;
 
 use crate::arbiter::Asked;
 use crate::pair::Turning;

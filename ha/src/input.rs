@@ -4,13 +4,13 @@
 use std::sync::Arc;
 
 pub use hind_engine::address::disk_budget::DiskSpace;
-use hind_engine::command::Command;
-use hind_engine::id::ConnectionId;
 use hind_engine::management::facts::{ConnectionFacts, LockState};
 use hind_engine::settings::reload::Reloadable;
 use hind_engine::storage::request::Completion;
-use hind_engine::time::Instant;
-use hind_engine::topology::Member;
+use hind_model::command::Command;
+use hind_model::id::ConnectionId;
+use hind_model::time::Instant;
+use hind_model::topology::Member;
 
 use crate::arbiter::Answer;
 use crate::peer::{LinkId, PeerEvent};

@@ -4,7 +4,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use hind_engine::topology::{Member, Topology};
+use hind_model::topology::{Member, Topology};
 
 use crate::effect::Effects;
 use crate::node::Node;

@@ -5,14 +5,14 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use hind_engine::engine::{Engine, Turn};
-use hind_engine::event::Event;
 use hind_engine::management::facts::Errand;
 use hind_engine::notice::Notice;
 use hind_engine::settings::Settings as EngineSettings;
 use hind_engine::storage::record::BranchStart;
 use hind_engine::storage::request::{Completion, Request};
 use hind_engine::storage::{Branch, JournalSettings, LateTail, Manifest, Position, Storage};
-use hind_engine::time::{Instant, Now};
+use hind_model::event::Event;
+use hind_model::time::{Instant, Now};
 
 use crate::activation::stage::Stage;
 use crate::effect::{Door, Effects};

@@ -7,7 +7,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use hind_engine::words;
+use hind_model::words;
 
 use crate::connector::Connector;
 

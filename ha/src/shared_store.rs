@@ -17,8 +17,8 @@ use std::time::Duration;
 use hind_engine::management::facts::Backup;
 use hind_engine::notice::Notice;
 use hind_engine::storage::request::Request;
-use hind_engine::time::{Instant, Now};
-use hind_engine::topology::Topology;
+use hind_model::time::{Instant, Now};
+use hind_model::topology::Topology;
 
 use crate::activation::stage::Stage;
 use crate::effect::{Door, Effects};

@@ -4,7 +4,7 @@
 use std::fmt;
 use std::time::Duration;
 
-use hind_engine::protocol::options::{self, BadOption, truth};
+use hind_model::protocol::options::{self, BadOption, truth};
 use regex::Regex;
 
 /// A password in the clear. It is never shown.

@@ -22,10 +22,10 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::BytesMut;
-use hind_engine::event::Event;
-use hind_engine::id::ConnectionId;
 use hind_engine::management::facts::ConnectionFacts;
-use hind_engine::protocol::{self, Outbound};
+use hind_model::event::Event;
+use hind_model::id::ConnectionId;
+use hind_model::protocol::{self, Outbound};
 use parking_lot::Mutex;
 use tokio::net::{TcpListener, TcpStream};
 use tokio_util::io::poll_read_buf;

@@ -7,9 +7,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use hind_engine::event::Event;
-use hind_engine::protocol::Outbound;
-use hind_engine::topology::Topology;
+use hind_model::event::Event;
+use hind_model::protocol::Outbound;
+use hind_model::topology::Topology;
 use tokio_util::sync::CancellationToken;
 
 use super::{Acceptor, Speaker};

@@ -8,9 +8,9 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hind_engine::management::facts::LockState;
-use hind_engine::time::Instant;
 use hind_ha::arbiter::{Answer, Question, Register};
 use hind_ha::identity::BrokerId;
+use hind_model::time::Instant;
 use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
 

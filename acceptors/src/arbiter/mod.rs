@@ -14,11 +14,11 @@ use std::io;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use hind_engine::time::Instant;
 pub use hind_ha::arbiter::{Answer, Asked, Question, Register};
 use hind_ha::identity::{BrokerId, Electorate, NodeId};
 use hind_ha::input::Input;
 use hind_ha::peer::codec::Greeting;
+use hind_model::time::Instant;
 use tokio::runtime::Builder;
 use tokio::sync::mpsc;
 

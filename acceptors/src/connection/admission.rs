@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use hind_engine::event::Event;
-use hind_engine::protocol::Login;
 use hind_ha::input::Input;
+use hind_model::event::Event;
+use hind_model::protocol::Login;
 
 use super::{Connection, End, gone};
 

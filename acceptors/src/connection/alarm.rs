@@ -5,7 +5,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use hind_engine::time::Instant;
+use hind_model::time::Instant;
 use tokio::time::Sleep;
 
 use crate::host::clock::Clock;

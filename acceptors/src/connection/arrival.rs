@@ -9,7 +9,7 @@ use std::cell::Cell;
 use std::sync::Arc;
 use std::task::{Context, Wake, Waker};
 
-use hind_engine::id::ConnectionId;
+use hind_model::id::ConnectionId;
 use parking_lot::Mutex;
 
 thread_local! {

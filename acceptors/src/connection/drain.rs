@@ -9,8 +9,8 @@ use std::io;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
-use hind_engine::event::Event;
-use hind_engine::time::{Instant, Now};
+use hind_model::event::Event;
+use hind_model::time::{Instant, Now};
 
 use super::admission::Admission;
 use super::outbox::Outbox;

@@ -7,7 +7,7 @@ use std::io;
 use std::task::{Context, Poll, ready};
 
 use bytes::BytesMut;
-use hind_engine::time::Now;
+use hind_model::time::Now;
 
 use super::outbox::Outbox;
 use super::wire::Wire;

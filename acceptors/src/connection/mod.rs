@@ -27,13 +27,13 @@ use std::task::{Context, Poll};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::command::{Command, SessionCommand};
-use hind_engine::event::Event;
-use hind_engine::id::ConnectionId;
 use hind_engine::management::facts::ConnectionFacts;
-use hind_engine::protocol::{self, Close, Outbound, PeerViolation, Segments};
-use hind_engine::time::{Instant, Now};
 use hind_ha::input::Input;
+use hind_model::command::{Command, SessionCommand};
+use hind_model::event::Event;
+use hind_model::id::ConnectionId;
+use hind_model::protocol::{self, Close, Outbound, PeerViolation, Segments};
+use hind_model::time::{Instant, Now};
 use hind_tls::Certificate;
 
 use crate::host::House;

@@ -7,7 +7,7 @@ use std::pin::Pin;
 use std::task::{Context, Poll, ready};
 
 use bytes::{Buf, Bytes, BytesMut};
-use hind_engine::protocol::Segments;
+use hind_model::protocol::Segments;
 use tokio::io::AsyncWrite;
 
 /// Segments in order, written together.

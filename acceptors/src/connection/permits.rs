@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! How many unanswered commands a connection may have.
 
-use hind_engine::command::{
+use hind_model::command::{
     ClientSessionCommand, Command, ConsumerCommand, SessionCommand, TransactionCommand,
     UploadCommand,
 };
-use hind_engine::event::Event;
-use hind_engine::terminus::TerminusCommand;
+use hind_model::event::Event;
+use hind_model::terminus::TerminusCommand;
 
 /// Counts commands whose answer is outstanding.
 #[derive(Debug, Default)]
@@ -96,8 +96,8 @@ fn is_answered(command: &Command) -> bool {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hind_engine::event::Refusal;
-    use hind_engine::id::{SessionId, Ticket, TransactionId};
+    use hind_model::event::Refusal;
+    use hind_model::id::{SessionId, Ticket, TransactionId};
 
     #[test]
     fn permits_run_out_and_come_back_with_answers() {

@@ -6,9 +6,9 @@ use std::sync::{Arc, Mutex, PoisonError};
 use std::task::{Context, Poll};
 
 use bytes::BytesMut;
-use hind_engine::id::ConnectionId;
-use hind_engine::protocol::Succession;
-use hind_engine::time::Now;
+use hind_model::id::ConnectionId;
+use hind_model::protocol::Succession;
+use hind_model::time::Now;
 use tokio::sync::mpsc;
 
 use super::outbox::Outbox;

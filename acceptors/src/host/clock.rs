@@ -3,7 +3,7 @@
 
 use std::time::{Duration, SystemTime};
 
-use hind_engine::time::{self, Now};
+use hind_model::time::{self, Now};
 use rustix::time::{ClockId, clock_gettime};
 
 /// A lease runs out at its grantor while the holder's host is suspended, and Linux's `CLOCK_MONOTONIC` stops meanwhile.

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use hind_config::authentication::{Answer, Asked, Reason};
 use hind_config::login_config::{LdapLogin, LdapServer};
-use hind_engine::security::user::Credentials;
+use hind_model::security::user::Credentials;
 use hind_tls::Client;
 use ldap3::result::{LdapError, Result};
 use ldap3::{LdapConn, LdapConnSettings, Scope, SearchEntry, SearchResult, ldap_escape};

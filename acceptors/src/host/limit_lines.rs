@@ -242,7 +242,7 @@ impl fmt::Display for Global<'_> {
 mod tests {
     use super::*;
     use crate::host::lines::Level;
-    use hind_engine::id::PageId;
+    use hind_model::id::PageId;
 
     const DISK: Option<DiskUsage> = Some(DiskUsage {
         total: 500_000_000_000,

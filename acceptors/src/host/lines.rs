@@ -5,11 +5,11 @@
 use std::fmt;
 use std::time::Duration;
 
-use hind_engine::address::routing_type::RoutingType;
 use hind_engine::audit::AuditLogger;
 use hind_engine::notice::Notice;
 use hind_engine::storage::LateTail;
 use hind_ha::input::DiskUsage;
+use hind_model::address::routing_type::RoutingType;
 
 use super::limit_lines;
 use crate::options::BrokerOptions;
@@ -188,7 +188,7 @@ pub fn not_listening(name: &str, host: &str, port: u16, error: &dyn fmt::Display
 pub fn stopped(version: &str, node_id: &str, uptime: Duration) -> Line {
     Line::server_info(format!(
         "AMQ221002: Hind Message Broker version {version} [{node_id}] stopped, uptime {}",
-        hind_engine::time::spoken(uptime)
+        hind_model::time::spoken(uptime)
     ))
 }
 
@@ -450,7 +450,7 @@ fn routing_list(routing: &[RoutingType]) -> String {
 
 #[cfg(test)]
 mod tests {
-    use hind_engine::id::{ConnectionId, MessageId, TransactionId};
+    use hind_model::id::{ConnectionId, MessageId, TransactionId};
 
     use super::*;
 

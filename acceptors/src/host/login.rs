@@ -7,11 +7,11 @@ use std::hash::{BuildHasher, RandomState};
 use std::sync::{Arc, Weak};
 use std::time::{Duration, Instant};
 
-use hind_engine::event::{Event, Refusal};
-use hind_engine::id::Ticket;
-use hind_engine::protocol::Login;
-use hind_engine::security::exchange::{End, Method};
-use hind_engine::security::user::{Credentials, Identity};
+use hind_model::event::{Event, Refusal};
+use hind_model::id::Ticket;
+use hind_model::protocol::Login;
+use hind_model::security::exchange::{End, Method};
+use hind_model::security::user::{Credentials, Identity};
 use hind_tls::Certificate;
 use parking_lot::Mutex;
 use rustc_hash::FxHashMap;

@@ -12,9 +12,9 @@ use hind_config::authentication::{self, Answer, Asked, Outcome, Reason, Subject,
 use hind_config::login_config::{LdapLogin, LoginModule, PropertiesLogin, Realm};
 use hind_config::properties_file::PropertiesFile;
 use hind_config::users::{UserFiles, UserTable};
-use hind_engine::security::exchange::Method;
-use hind_engine::security::user::{Credentials, Identity};
 use hind_ha::cluster::ClusterUser;
+use hind_model::security::exchange::Method;
+use hind_model::security::user::{Credentials, Identity};
 use hind_tls::{Client, FileStamp};
 use parking_lot::Mutex;
 

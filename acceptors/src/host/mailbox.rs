@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::task::{Context, Poll, Waker};
 
-use hind_engine::event::Event;
+use hind_model::event::Event;
 use parking_lot::Mutex;
 
 /// Events for one connection, and who to wake for them.

@@ -38,7 +38,7 @@ pub mod watchdog;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 
-use hind_engine::id::ConnectionId;
+use hind_model::id::ConnectionId;
 use tokio::sync::watch;
 
 use crate::booth::Booth;

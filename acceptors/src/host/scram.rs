@@ -8,8 +8,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use hind_config::login_config::PropertiesLogin;
 use hind_config::scram::{Challenge, Hash, ScramUsers};
-use hind_engine::security::exchange::{Exchange, Method, Step};
-use hind_engine::security::user::Identity;
+use hind_model::security::exchange::{Exchange, Method, Step};
+use hind_model::security::user::Identity;
 use parking_lot::Mutex;
 
 use super::entropy;

@@ -4,8 +4,8 @@
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
-use hind_engine::event::Refusal;
-use hind_engine::security::user::{Identity, Seat};
+use hind_model::event::Refusal;
+use hind_model::security::user::{Identity, Seat};
 use parking_lot::Mutex;
 
 /// The seats of all users who have only so many, taken by their sessions.

@@ -12,9 +12,9 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use hind_engine::time::Instant;
 use hind_ha::input::Input;
 use hind_ha::shared_store::{Legacy, Other, Signature, StoreEvent};
+use hind_model::time::Instant;
 use parking_lot::{Condvar, Mutex};
 
 use super::clock::Clock;

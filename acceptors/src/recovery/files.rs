@@ -9,12 +9,12 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_engine::id::{LargeId, PageId};
 use hind_engine::index_set::IndexSet;
 use hind_engine::state::State;
 use hind_engine::storage::file::File;
 use hind_engine::storage::page::Entries;
 use hind_engine::storage::part::Part;
+use hind_model::id::{LargeId, PageId};
 
 use super::{LostMessages, Report};
 use crate::host::data_directory;

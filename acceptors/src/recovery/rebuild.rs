@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use hind_engine::id::{PageId, QueueId};
 use hind_engine::index_set::IndexSet;
 use hind_engine::state::State;
 use hind_engine::storage::page::Entries;
@@ -13,6 +12,7 @@ use hind_engine::storage::request::{Completion, Request, Segment};
 use hind_engine::storage::{Liveness, Manifest, Position, Salvage, Storage};
 use hind_ha::Settings;
 use hind_ha::identity::{Mark, NodeState};
+use hind_model::id::{PageId, QueueId};
 
 use super::{Gap, Journal, Report, files};
 use crate::options::Directories;

@@ -13,10 +13,10 @@ use hind_acceptors::host::disk::folder::Folder;
 use hind_acceptors::host::disk::group_commit::DiskQueue;
 use hind_acceptors::host::disk::volatile::VolatileDisk;
 use hind_acceptors::options::Directories;
-use hind_engine::id::{LargeId, PageId};
 use hind_engine::storage::request::{
     Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
 };
+use hind_model::id::{LargeId, PageId};
 use tempfile::TempDir;
 
 fn directories(path: &Path) -> Directories {

@@ -10,7 +10,7 @@ use crate::toy::{Client, Doorman, Seen, ToyNode, acceptor, address};
 use hind_acceptors::broker::BrokerHandle;
 use hind_acceptors::host::login::{Applicant, Authenticator, Rejected};
 use hind_acceptors::options::BrokerOptions;
-use hind_engine::security::user::Identity;
+use hind_model::security::user::Identity;
 
 /// Lets nobody in before the gate is opened; whoever waits for that is not read.
 #[derive(Debug)]

@@ -12,10 +12,10 @@ use hind_acceptors::host::disk::bulk::{Bulk, is_bulk};
 use hind_acceptors::host::disk::contract::{self, Subject};
 use hind_acceptors::host::disk::file_pool::FilePool;
 use hind_acceptors::options::{Directories, JournalOptions};
-use hind_engine::id::PageId;
 use hind_engine::storage::Position;
 use hind_engine::storage::file::File;
 use hind_engine::storage::request::{Batch, Completion, Request, Segment, Write};
+use hind_model::id::PageId;
 use tempfile::TempDir;
 
 fn options() -> JournalOptions {

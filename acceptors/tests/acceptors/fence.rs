@@ -15,12 +15,12 @@ use hind_acceptors::host::disk::group_commit::Executor;
 use hind_acceptors::host::fence::Fence;
 use hind_acceptors::host::store_lock::StoreLock;
 use hind_acceptors::options::{Directories, JournalOptions};
-use hind_engine::id::{LargeId, PageId};
 use hind_engine::storage::Position;
 use hind_engine::storage::request::{
     Batch, Completion, LargeRequest, PageRequest, Request, Segment, Write,
 };
 use hind_ha::shared_store::{Signature, StoreEvent};
+use hind_model::id::{LargeId, PageId};
 use tempfile::TempDir;
 
 struct Store {

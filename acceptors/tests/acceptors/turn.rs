@@ -14,14 +14,14 @@ use hind_acceptors::host::login::{Applicant, Authenticator, Rejected};
 use hind_acceptors::host::turn::{Brain, DiskPort, Turn};
 use hind_acceptors::host::watchdog::Watchdog;
 use hind_acceptors::options::BrokerOptions;
-use hind_engine::command::{Command, TransactionCommand};
-use hind_engine::id::{ConnectionId, Ticket, TransactionId};
-use hind_engine::security::user::Identity;
 use hind_engine::storage::Position;
 use hind_engine::storage::request::{Batch, Completion, Request};
-use hind_engine::time::{Instant, Now};
 use hind_ha::effect::{Door, Effects};
 use hind_ha::input::Input;
+use hind_model::command::{Command, TransactionCommand};
+use hind_model::id::{ConnectionId, Ticket, TransactionId};
+use hind_model::security::user::Identity;
+use hind_model::time::{Instant, Now};
 use parking_lot::Mutex;
 
 /// A node that calls a closure for every turn.

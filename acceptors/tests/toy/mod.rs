@@ -20,20 +20,20 @@ use hind_acceptors::host::turn::Brain;
 use hind_acceptors::options::{
     AcceptorOptions, BrokerOptions, Directories, JournalOptions, Machine, Opening, Protocol, Served,
 };
-use hind_engine::command::{
-    Command, ConsumerCommand, ConsumerOpen, Credit, Send, SessionCommand, Settling, Subscription,
-};
-use hind_engine::event::{Delivery, Event};
-use hind_engine::id::{ConnectionId, ConsumerId, DeliveryId, SessionId, Ticket};
-use hind_engine::message::{Kind, Message};
 use hind_engine::notice::Notice;
-use hind_engine::protocol::{Close, Connection, Login, Outbound, PeerViolation};
-use hind_engine::security::user::{Credentials, Identity};
 use hind_engine::storage::Position;
 use hind_engine::storage::request::{Batch, Completion, Request, Segment, Write};
-use hind_engine::time::{Instant, Now};
 use hind_ha::effect::{Door, Effects};
 use hind_ha::input::{Input, Operation};
+use hind_model::command::{
+    Command, ConsumerCommand, ConsumerOpen, Credit, Send, SessionCommand, Settling, Subscription,
+};
+use hind_model::event::{Delivery, Event};
+use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, SessionId, Ticket};
+use hind_model::message::{Kind, Message};
+use hind_model::protocol::{Close, Connection, Login, Outbound, PeerViolation};
+use hind_model::security::user::{Credentials, Identity};
+use hind_model::time::{Instant, Now};
 
 /// What the toys have seen.
 #[derive(Debug, Default)]
@@ -325,7 +325,7 @@ impl ToyMachine {
             }
             "timer" => {
                 let delete =
-                    hind_engine::command::ResourceCommand::DeleteQueue { queue: "q".into() };
+                    hind_model::command::ResourceCommand::DeleteQueue { queue: "q".into() };
                 out.commands
                     .push(Command::Resource(session, delete, Ticket(0)));
             }

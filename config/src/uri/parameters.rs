@@ -4,7 +4,7 @@
 //! Artemis ignores a parameter that it does not know and takes a default for a value that it cannot read. Hind does the
 //! same and warns, unless the mistake would switch off a security setting unnoticed.
 
-use hind_engine::protocol::options::BadOption;
+use hind_model::protocol::options::BadOption;
 
 use super::syntax::Deviation;
 use super::{Given, Parameter};

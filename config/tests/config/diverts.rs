@@ -3,7 +3,7 @@
 
 use hind_config::load;
 use hind_engine::address::divert::{DivertDeployment, DivertRouting};
-use hind_engine::address::routing_type::RoutingType;
+use hind_model::address::routing_type::RoutingType;
 
 fn read(diverts: &str) -> Result<Vec<DivertDeployment>, Vec<String>> {
     let text = format!(

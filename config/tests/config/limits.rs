@@ -2,7 +2,7 @@
 //! What broker.xml says of limits of memory, pages and disk, and what becomes of it.
 
 use hind_config::{ConfigError, Loaded, load};
-use hind_engine::address::settings::{
+use hind_model::address::settings::{
     AddressFullPolicy, AddressSettings, DiskFullPolicy, PageFullPolicy,
 };
 

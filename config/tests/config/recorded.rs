@@ -4,7 +4,7 @@
 use hind_config::acceptors::Protocol;
 use hind_config::paging::GlobalMaxSize;
 use hind_config::{ConfigError, Level, Loaded, load};
-use hind_engine::address::settings::AddressFullPolicy;
+use hind_model::address::settings::AddressFullPolicy;
 
 macro_rules! created {
     ($name:literal) => {

@@ -9,9 +9,9 @@ use hind_config::core::CriticalAnalyzerPolicy;
 use hind_config::journal::JournalType;
 use hind_config::paging::GlobalMaxSize;
 use hind_config::{ConfigError, Loaded, Origin, Settings, load};
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::address::settings::{AddressSettings, Factor};
-use hind_engine::security::permissions::Permission;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::address::settings::{AddressSettings, Factor};
+use hind_model::security::permissions::Permission;
 
 const WIDE: &str = include_str!("../data/wide.xml");
 

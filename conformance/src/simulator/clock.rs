@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Virtual time: nanoseconds since the run began, and what the two clocks of a host show then.
 
-use hind_engine::time::{Instant, Now};
+use hind_model::time::{Instant, Now};
 
 /// What the wall clock shows when a run begins, in milliseconds since 1970.
 const EPOCH: u64 = 1_750_000_000_000;

@@ -2,7 +2,7 @@
 //! How little memory the broker of a run may use: drawn from the seed, so that most runs page all the time, and some not
 //! at all.
 
-use hind_engine::address::settings::{AddressFullPolicy, AddressSettingsOverrides, PageFullPolicy};
+use hind_model::address::settings::{AddressFullPolicy, AddressSettingsOverrides, PageFullPolicy};
 
 use super::model::{PlaceId, QUEUES, RETRIED, TOPIC};
 use super::random::Random;

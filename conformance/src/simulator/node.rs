@@ -11,21 +11,21 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::command::Command;
-use hind_engine::event::{Delivery, Event};
-use hind_engine::id::ConnectionId;
 use hind_engine::notice::Notice;
-use hind_engine::protocol::{Close, Connection, Login, Outbound};
-use hind_engine::security::user::Identity;
 use hind_engine::storage::request::{Completion, Request};
-use hind_engine::time::{Instant, Now};
-use hind_engine::topology::Topology;
 use hind_ha::arbiter::Asked;
 use hind_ha::effect::{Door, Effects};
 use hind_ha::input::{DiskUsage, Input, Operation};
 use hind_ha::pair::{PairSettings, Turning};
 use hind_ha::peer::PeerRequest;
 use hind_ha::{Node, Seed, Settings};
+use hind_model::command::Command;
+use hind_model::event::{Delivery, Event};
+use hind_model::id::ConnectionId;
+use hind_model::protocol::{Close, Connection, Login, Outbound};
+use hind_model::security::user::Identity;
+use hind_model::time::{Instant, Now};
+use hind_model::topology::Topology;
 
 use super::check::{self, Violation};
 use super::limits::Limits;

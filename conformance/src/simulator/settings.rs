@@ -4,13 +4,13 @@
 use std::time::Duration;
 
 use hind_engine::address::matches::Matches;
-use hind_engine::address::name::WildcardSyntax;
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::address::settings::{AddressSettingsOverrides, Factor};
-use hind_engine::queue::QueueOptions;
-use hind_engine::security::permissions::{Permission, Permissions};
 use hind_engine::settings::{AddressDeployment, QueueDeployment};
 use hind_engine::storage::JournalSettings;
+use hind_model::address::name::WildcardSyntax;
+use hind_model::address::queue_options::QueueOptions;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::address::settings::{AddressSettingsOverrides, Factor};
+use hind_model::security::permissions::{Permission, Permissions};
 
 use super::amqp;
 use super::client::FORBIDDEN;

@@ -6,16 +6,16 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::address::settings::AddressSettingsOverrides;
-use hind_engine::event::Event;
-use hind_engine::id::ConnectionId;
-use hind_engine::protocol::{Connection as _, Outbound};
-use hind_engine::security::user::Identity;
 use hind_engine::storage::request::{Batch, Completion, Request};
-use hind_engine::time::{Instant, Now};
 use hind_ha::effect::Effects;
 use hind_ha::input::Input;
 use hind_ha::{Node, Seed, Settings};
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::event::Event;
+use hind_model::id::ConnectionId;
+use hind_model::protocol::{Connection as _, Outbound};
+use hind_model::security::user::Identity;
+use hind_model::time::{Instant, Now};
 use hind_stomp::{Connection, Options};
 
 /// A broker, its clients' machines, and what each client has read.

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Charges every write against the disk space that the host last reported, so that producers stop before the disk is full.
 
+use hind_model::event::Refusal;
+
 use crate::engine::{Engine, Turn};
-use crate::event::Refusal;
 use crate::notice::DiskLimit;
 use crate::storage::{Scarcity, Storage};
 use crate::transaction::Transaction;

@@ -4,11 +4,12 @@
 
 use std::collections::BTreeSet;
 
-use super::settings::DiskFullPolicy;
-use crate::command::Send;
+use hind_model::address::settings::DiskFullPolicy;
+use hind_model::command::Send;
+use hind_model::event::{Block, Refusal};
+use hind_model::id::{AddressId, ConnectionId, SessionId};
+
 use crate::engine::{Engine, Turn};
-use crate::event::{Block, Refusal};
-use crate::id::{AddressId, ConnectionId, SessionId};
 use crate::notice::{DiskLimit, Fill, Notice};
 use crate::settings::Settings;
 use crate::storage::Scarcity;

@@ -5,15 +5,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::name::WildcardSyntax;
-use super::routing_type::RoutingType;
+use hind_model::address::name::WildcardSyntax;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::event::Refusal;
+use hind_model::id::AddressId;
+use hind_model::message::Message;
+use hind_model::selector::Selector;
+
 use crate::engine::{Engine, Turn};
-use crate::event::Refusal;
-use crate::id::AddressId;
-use crate::message::Message;
 use crate::notice::Notice;
 use crate::routing::wildcard::AddressTree;
-use crate::selector::Selector;
 use crate::storage::record::{SettingKind, SettingRecord};
 
 /// A divert as an operator describes it.

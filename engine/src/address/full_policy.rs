@@ -5,13 +5,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_model::address::settings::{AddressFullPolicy, DiskFullPolicy, PageFullPolicy};
+use hind_model::event::{Block, Refusal};
+use hind_model::id::{AddressId, ConnectionId};
+use hind_model::message::Message;
+
 use super::ledger::Ledger;
 use super::registry::Address;
-use super::settings::{AddressFullPolicy, DiskFullPolicy, PageFullPolicy};
 use crate::engine::{Engine, Turn};
-use crate::event::{Block, Refusal};
-use crate::id::{AddressId, ConnectionId};
-use crate::message::Message;
 use crate::notice::{Fill, Notice};
 
 /// A limit that is reached again and again is spoken of once in so long: of an address, and of all together.

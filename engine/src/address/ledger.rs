@@ -4,8 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::id::{AddressId, MessageId, QueueId};
-use crate::message::Message;
+use hind_model::id::{AddressId, MessageId, QueueId};
+use hind_model::message::Message;
+
 use crate::queue::Entry;
 use crate::queue::consumer::ConsumerKey;
 use crate::state::State;

@@ -3,15 +3,17 @@
 
 use std::sync::Arc;
 
-use super::name::split_fqqn;
-use super::routing_type::RoutingType;
+use hind_model::address::name::split_fqqn;
+use hind_model::address::queue_options::{QueueOptions, QueueOptionsOverrides};
+use hind_model::address::routing_type::RoutingType;
+use hind_model::event::Refusal;
+use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
+use hind_model::security::permissions::Permission;
+use hind_model::selector::Selector;
+
 use crate::engine::{Engine, Turn};
-use crate::event::Refusal;
-use crate::id::{AddressId, ConnectionId, QueueId, SessionId};
 use crate::notice::Notice;
-use crate::queue::{Queue, QueueOptions, QueueOptionsOverrides};
-use crate::security::permissions::Permission;
-use crate::selector::Selector;
+use crate::queue::Queue;
 use crate::settings::QueueDeployment;
 use crate::state::State;
 use crate::storage::record::{AddressRecord, QueueRecord, Record};
@@ -426,7 +428,7 @@ impl Engine {
             }
             turn.events.push((
                 client,
-                crate::event::Event::Detached(consumer, refusal.clone()),
+                hind_model::event::Event::Detached(consumer, refusal.clone()),
             ));
         }
         self.clear_alarm(id);

@@ -8,7 +8,6 @@ pub mod full_policy;
 pub mod ledger;
 pub mod lifecycle;
 pub mod matches;
-pub mod name;
 pub(crate) mod origins;
 pub mod page;
 mod page_limit;
@@ -17,6 +16,7 @@ pub mod paging;
 pub mod registry;
 pub mod resource;
 pub(crate) mod retroactive;
-pub mod routing_type;
-pub mod settings;
 mod undeploy;
+
+#[doc(hidden)]
+pub use crate::compat::address::*;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use crate::id::ConnectionId;
+use hind_model::id::ConnectionId;
 
 /// The connections that sent the messages of a page, so that a consumer that does not want what its own connection sends
 /// (`no-local`) is not given it when it comes back from there.

@@ -4,12 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use hind_model::id::{AddressId, LargeId, MessageId, QueueId};
+use hind_model::message::Message;
 use smallvec::SmallVec;
 
 use super::origins::Origins;
-use crate::id::{AddressId, LargeId, MessageId, QueueId};
 use crate::index_set::IndexSet;
-use crate::message::Message;
 use crate::storage::record::{Mark, MessageRecord, PageRecord, Route, Share};
 
 /// Whether a page's file can be relied on.

@@ -2,9 +2,10 @@
 //! How much an address may page: `page-limit-bytes`, `page-limit-messages`, and what becomes of more (manual, chapter
 //! Paging, "Page Limits").
 
-use super::settings::PageFullPolicy;
+use hind_model::address::settings::PageFullPolicy;
+use hind_model::id::AddressId;
+
 use crate::engine::{Engine, Turn};
-use crate::id::AddressId;
 use crate::notice::{Notice, PageLimit};
 
 impl Engine {

@@ -4,10 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use hind_model::id::{AddressId, LargeId, PageId, QueueId};
+use hind_model::message::Message;
+
 pub use super::page::{Page, Stage, Unwritten};
-use crate::id::{AddressId, LargeId, PageId, QueueId};
 use crate::large_message::References;
-use crate::message::Message;
 use crate::storage::Liveness;
 use crate::storage::record::{
     Key, Mark, MessageRecord, PagePlace, PageRecord, PagedRecord, Route, Share,

@@ -8,11 +8,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use hind_model::address::settings::AddressFullPolicy;
+use hind_model::event::Block;
+use hind_model::id::{AddressId, ConnectionId, PageId, QueueId};
+
 use super::pages::Stage;
-use super::settings::AddressFullPolicy;
 use crate::engine::{Engine, Turn};
-use crate::event::Block;
-use crate::id::{AddressId, ConnectionId, PageId, QueueId};
 use crate::notice::Notice;
 use crate::queue::consumer::ConsumerKey;
 use crate::queue::page_cursor::{Place, Purpose};

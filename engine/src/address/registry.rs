@@ -4,14 +4,14 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use hind_model::address::name::WildcardSyntax;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::address::settings::AddressSettings;
+use hind_model::id::{AddressId, MessageId, QueueId};
 use rustc_hash::FxHashMap;
 
 use super::ledger::Ledger;
-use super::name::WildcardSyntax;
 use super::paging::Paging;
-use super::routing_type::RoutingType;
-use super::settings::AddressSettings;
-use crate::id::{AddressId, MessageId, QueueId};
 use crate::notice::Spell;
 use crate::recent_map::RecentMap;
 use crate::routing::wildcard::AddressTree;
@@ -72,7 +72,7 @@ impl Address {
     /// Large bodies count unless the address pages: paging would not free anything, because they are on disk already.
     pub fn size(&self) -> u64 {
         match self.settings.address_full_policy {
-            super::settings::AddressFullPolicy::Page => self.memory.bytes,
+            hind_model::address::settings::AddressFullPolicy::Page => self.memory.bytes,
             _ => self.memory.bytes + self.large_bytes,
         }
     }

@@ -4,16 +4,18 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
-use super::name::split_fqqn;
-use super::routing_type::RoutingType;
-use super::settings::AddressSettings;
-use crate::command::{ResourceCommand, Send};
+use hind_model::address::name::split_fqqn;
+use hind_model::address::queue_options::QueueOptionsOverrides;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::address::settings::AddressSettings;
+use hind_model::command::{ResourceCommand, Send};
+use hind_model::event::{AddressFacts, Answer, Event, QueueFacts, Refusal};
+use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId, Ticket};
+use hind_model::message::{Body, Kind, Message};
+use hind_model::security::permissions::Permission;
+
 use crate::engine::{Engine, Turn};
-use crate::event::{AddressFacts, Answer, Event, QueueFacts, Refusal};
-use crate::id::{AddressId, ConnectionId, QueueId, SessionId, Ticket};
-use crate::message::{Body, Kind, Message};
-use crate::queue::{Queue, QueueOptionsOverrides};
-use crate::security::permissions::Permission;
+use crate::queue::Queue;
 use crate::state::State;
 use crate::storage::record::Record;
 

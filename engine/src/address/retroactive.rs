@@ -7,14 +7,15 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use hind_model::address::queue_options::QueueOptionsOverrides;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::id::{AddressId, QueueId};
+use hind_model::message::{Message, properties};
+
 use super::divert::{DivertDeployment, DivertRouting};
 use super::lifecycle::NewQueue;
-use super::routing_type::RoutingType;
 use crate::engine::{Engine, Turn, Unit};
-use crate::id::{AddressId, QueueId};
-use crate::message::Message;
-use crate::message::properties;
-use crate::queue::{QueueOptionsOverrides, QueueUpdate};
+use crate::queue::QueueUpdate;
 use crate::routing::Target;
 use crate::state::State;
 

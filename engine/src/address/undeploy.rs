@@ -4,10 +4,11 @@
 
 use std::collections::BTreeSet;
 
+use hind_model::address::settings::DeletionPolicy;
+use hind_model::id::{AddressId, QueueId};
+
 use super::registry::Address;
-use super::settings::DeletionPolicy;
 use crate::engine::{Engine, Turn};
-use crate::id::{AddressId, QueueId};
 use crate::notice::Notice;
 use crate::storage::record::Record;
 

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What the audit log says of operators: which methods they call, and what comes of it.
 
+use hind_model::id::ConnectionId;
+
 use super::AuditLogger::{Base, Resource};
 use crate::engine::{Engine, Turn};
-use crate::id::ConnectionId;
 use crate::management::json::Json;
 use crate::management::request::{Ask, Request};
 

@@ -3,11 +3,12 @@
 
 use std::fmt;
 
+use hind_model::event::{Delivery, Event};
+use hind_model::id::{ConnectionId, MessageId, QueueId, TransactionId};
+use hind_model::message::Message;
+
 use super::AuditLogger;
 use crate::engine::{Engine, Turn};
-use crate::event::{Delivery, Event};
-use crate::id::{ConnectionId, MessageId, QueueId, TransactionId};
-use crate::message::Message;
 use crate::queue::dispatch::Guarded;
 use crate::transaction::Operation;
 

@@ -9,14 +9,15 @@ pub(crate) mod messages;
 
 use std::fmt;
 
-use crate::command::{
+use hind_model::command::{
     Command, ConsumerCommand, ConsumerOpen, CreateQueue, ResourceCommand, SessionCommand,
 };
+use hind_model::id::{ConnectionId, SessionId};
+use hind_model::security::user::Identity;
+use hind_model::terminus::{End, TerminusCommand};
+
 use crate::engine::{Engine, Turn};
-use crate::id::{ConnectionId, SessionId};
 use crate::notice::Notice;
-use crate::security::user::Identity;
-use crate::terminus::{End, TerminusCommand};
 
 /// Which of the loggers speak.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

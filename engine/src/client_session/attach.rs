@@ -16,15 +16,16 @@
 
 use std::sync::Arc;
 
-use super::SessionExpiry;
+use hind_model::client_session::SessionExpiry;
+use hind_model::command::{Attach, ClientSessionCommand};
+use hind_model::event::{Attached, Event, Refusal};
+use hind_model::id::{ClientSessionId, ConnectionId, SessionId};
+use hind_model::message::Qos;
+use hind_model::security::user::Identity;
+
 use super::sessions::ClientSession;
-use crate::command::{Attach, ClientSessionCommand};
 use crate::engine::{Engine, Turn, Unit};
-use crate::event::{Attached, Event, Refusal};
-use crate::id::{ClientSessionId, ConnectionId, SessionId};
-use crate::message::Qos;
 use crate::queue::Queue;
-use crate::security::user::Identity;
 use crate::storage::record::{Flight, Record, SignedWill};
 
 /// Wills and expired sessions handled in one turn. After a failover, the wills of all clients are due at once.

@@ -5,11 +5,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
-use crate::command::Attach;
+use hind_model::command::Attach;
+use hind_model::event::{Event, Refusal};
+use hind_model::id::{ConnectionId, SessionId};
+use hind_model::time::Instant;
+
 use crate::engine::{Engine, Turn};
-use crate::event::{Event, Refusal};
-use crate::id::{ConnectionId, SessionId};
-use crate::time::Instant;
 
 /// How long a connection that is to close may take over it: its peer may have stopped to read long ago.
 const TO_CLOSE: Duration = Duration::from_secs(1);

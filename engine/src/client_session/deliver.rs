@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Packet ids on their way: given to deliveries, ended by what clients say.
 
+use hind_model::event::{Delivery, Event, Packet, Refusal};
+use hind_model::id::{ClientSessionId, ConnectionId, MessageId, PacketId, QueueId};
+
 use super::attach::is_reserved;
 use crate::engine::{Engine, Turn, Unit};
-use crate::event::{Delivery, Event, Packet, Refusal};
 use crate::gate::Held;
-use crate::id::{ClientSessionId, ConnectionId, MessageId, PacketId, QueueId};
 use crate::queue::consumer::ConsumerKey;
 use crate::queue::dispatch::Guarded;
 use crate::queue::settle::Departure;

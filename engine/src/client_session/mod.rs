@@ -7,22 +7,11 @@ mod deliver;
 pub mod packets;
 pub mod sessions;
 mod subscribe;
-mod subscription;
 mod weight;
 mod will;
 
 pub(crate) use claims::Claims;
 pub use sessions::{ClientSession, ClientSessions};
-pub use subscription::ClientSubscription;
-pub use will::Will;
 
-/// How long a client session outlives its connection, in seconds.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
-pub struct SessionExpiry(pub u32);
-
-impl SessionExpiry {
-    /// It ends with the connection.
-    pub const AT_ONCE: Self = Self(0);
-    /// It never ends by itself.
-    pub const NEVER: Self = Self(u32::MAX);
-}
+#[doc(hidden)]
+pub use crate::compat::client_session::*;

@@ -3,9 +3,9 @@
 
 use std::collections::BTreeSet;
 
+use hind_model::id::PacketId;
 use rustc_hash::FxHashMap;
 
-use crate::id::PacketId;
 use crate::storage::record::Flight;
 
 /// Packet ids in use.
@@ -211,8 +211,8 @@ impl Packets {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::id::{MessageId, QueueId};
-    use crate::message::Qos;
+    use hind_model::id::{MessageId, QueueId};
+    use hind_model::message::Qos;
 
     fn flight(message: u64) -> Flight {
         Flight {

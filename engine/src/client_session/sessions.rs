@@ -4,12 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use hind_model::client_session::SessionExpiry;
+use hind_model::id::{ClientSessionId, ConnectionId, MessageId, PacketId, QueueId, SubscriptionId};
+use hind_model::message::Qos;
 use rustc_hash::FxHashMap;
 
 use super::packets::Packets;
-use super::{SessionExpiry, weight};
-use crate::id::{ClientSessionId, ConnectionId, MessageId, PacketId, QueueId, SubscriptionId};
-use crate::message::Qos;
+use super::weight;
 use crate::queue::consumer::ConsumerKey;
 use crate::storage::record::{
     ClientSessionRecord, Flight, Key, Record, SignedWill, SubscriptionRecord,

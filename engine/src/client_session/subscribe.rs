@@ -4,10 +4,13 @@
 
 use std::sync::Arc;
 
-use crate::command::{ConsumerOpen, Settling, Subscription};
+use hind_model::command::{ConsumerOpen, Settling, Subscription};
+use hind_model::event::Refusal;
+use hind_model::id::{
+    ClientSessionId, ConnectionId, ConsumerId, MessageId, QueueId, SubscriptionId,
+};
+
 use crate::engine::{Engine, Turn};
-use crate::event::Refusal;
-use crate::id::{ClientSessionId, ConnectionId, ConsumerId, MessageId, QueueId, SubscriptionId};
 use crate::storage::record::{Record, SubscriptionRecord};
 
 /// What was written of a subscription before its consumer was opened.

@@ -2,10 +2,11 @@
 //! What the sessions take that clients leave behind, so that there is an end to them: without one, clients that never come
 //! back under the same id fill the memory.
 
-use crate::command::{Attach, ConsumerOpen};
+use hind_model::command::{Attach, ConsumerOpen};
+use hind_model::event::Refusal;
+use hind_model::id::ConnectionId;
+
 use crate::engine::Engine;
-use crate::event::Refusal;
-use crate::id::ConnectionId;
 use crate::storage::record::{ClientSessionRecord, SubscriptionRecord};
 
 const FULL: Refusal = Refusal::LimitReached("bytes of client sessions");
@@ -39,7 +40,7 @@ impl Engine {
     pub(super) fn admit_client_session(&self, attach: &Attach) -> Result<(), Refusal> {
         let sessions = &self.state.client_sessions;
         let is_new = sessions.of_client(&attach.client_id).is_none();
-        if is_new && attach.expiry != super::SessionExpiry::AT_ONCE {
+        if is_new && attach.expiry != hind_model::client_session::SessionExpiry::AT_ONCE {
             self.has_room_for_sessions()?;
         }
         Ok(())

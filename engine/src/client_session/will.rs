@@ -3,27 +3,12 @@
 
 use std::sync::Arc;
 
-use crate::address::routing_type::RoutingType;
-use crate::command::Send;
+use hind_model::command::Send;
+use hind_model::id::ClientSessionId;
+
 use crate::engine::{Engine, Turn, Unit};
-use crate::id::ClientSessionId;
-use crate::message::Message;
 use crate::session::Session;
 use crate::storage::record::SignedWill;
-
-/// A message that is sent when the connection of its client is lost, unless the client comes back within the delay. It is
-/// sent with the permissions that its client had.
-#[derive(Clone, PartialEq, Debug)]
-pub struct Will {
-    /// The message, as in [`Send`](crate::command::Send).
-    pub message: Message,
-    /// As there.
-    pub routing: Option<RoutingType>,
-    /// As there.
-    pub retain: bool,
-    /// How long it waits, in seconds, at most as long as the session.
-    pub delay_s: u32,
-}
 
 impl Engine {
     /// Sends the will of a session, if it has one that has not been sent.

@@ -4,14 +4,14 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use hind_model::command::{DownloadCommand, DownloadOpen};
+use hind_model::event::Event;
+use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, DownloadId, LargeId, MessageId};
+use hind_model::message::LargeBody;
+use hind_model::protocol::InflationFailure;
 
-use crate::command::{DownloadCommand, DownloadOpen};
 use crate::engine::{Engine, Turn};
-use crate::event::Event;
-use crate::id::{ConnectionId, ConsumerId, DeliveryId, DownloadId, LargeId, MessageId};
-use crate::message::LargeBody;
 use crate::notice::Notice;
-use crate::protocol::InflationFailure;
 use crate::storage::large_message::Chunks;
 use crate::storage::request::{LargeRequest, Request};
 

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A body that cannot be read: damaged, cut short, or gone.
 
-use crate::command::Deliveries;
+use hind_model::command::Deliveries;
+use hind_model::event::Event;
+use hind_model::id::{ConnectionId, DownloadId, LargeId, MessageId, QueueId};
+
 use crate::engine::{Engine, Turn, Unit};
-use crate::event::Event;
-use crate::id::{ConnectionId, DownloadId, LargeId, MessageId, QueueId};
 use crate::notice::Notice;
 use crate::queue::Place;
 use crate::queue::settle::Departure;

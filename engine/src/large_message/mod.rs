@@ -19,9 +19,10 @@ pub use download::Download;
 pub use references::References;
 pub use upload::Upload;
 
+use hind_model::id::{ConnectionId, LargeId, UploadId};
+
 use crate::engine::{Engine, Turn};
 use crate::gate::Held;
-use crate::id::{ConnectionId, LargeId, UploadId};
 use crate::notice::{Notice, Spell};
 use crate::storage::request::{LargeCompletion, LargeRequest, Request};
 use download::Read;

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeSet;
 
+use hind_model::id::LargeId;
+use hind_model::message::Message;
 use rustc_hash::FxHashMap;
 
-use crate::id::LargeId;
-use crate::message::Message;
 use crate::state::State;
 
 /// Counts who needs each body: an entry on a queue, a place in a page, an operation of an open transaction, a download.

@@ -3,12 +3,13 @@
 
 use std::collections::VecDeque;
 
-use crate::address::settings::DiskFullPolicy;
-use crate::command::{Send, UploadCommand};
+use hind_model::address::settings::DiskFullPolicy;
+use hind_model::command::{Send, UploadCommand};
+use hind_model::event::{Event, Refusal};
+use hind_model::id::{AddressId, ConnectionId, LargeId, SessionId, Ticket, UploadId};
+use hind_model::message::{Body, Kind, Message};
+
 use crate::engine::{Engine, Turn};
-use crate::event::{Event, Refusal};
-use crate::id::{AddressId, ConnectionId, LargeId, SessionId, Ticket, UploadId};
-use crate::message::{Body, Kind, Message};
 use crate::storage::large_message::{Piece, Writer};
 use crate::storage::request::{LargeRequest, Request};
 

@@ -4,13 +4,14 @@
 
 use std::time::Duration;
 
-use super::json::Json;
-use super::operation::Failure;
-use crate::address::routing_type::RoutingType;
-use crate::address::settings::{
+use hind_model::address::routing_type::RoutingType;
+use hind_model::address::settings::{
     AddressFullPolicy, AddressSettingsOverrides, DeletionPolicy, DiskFullPolicy, Factor,
     PageFullPolicy, SlowConsumerPolicy, SlowConsumerThresholdMeasurementUnit,
 };
+
+use super::json::Json;
+use super::operation::Failure;
 
 /// The one duration that is written in seconds.
 const IN_SECONDS: &str = "slowConsumerCheckPeriod";

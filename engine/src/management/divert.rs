@@ -2,11 +2,12 @@
 //! The resource `divert.NAME`: Artemis's `DivertControl`, which only shows; and a divert as JSON, in the words of its
 //! `DivertConfiguration`.
 
+use hind_model::address::routing_type::RoutingType;
+
 use super::json::Json;
 use super::operation::{Attribute, Failure, Look};
 use crate::address::divert::{ADD_HEADERS, Divert, DivertDeployment, DivertRouting};
 use crate::address::retroactive::is_retroactive;
-use crate::address::routing_type::RoutingType;
 
 /// What can be read.
 pub(super) const ATTRIBUTES: &[Attribute<Divert>] = &[

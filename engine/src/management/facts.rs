@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
+use hind_model::topology::Member;
+
 use super::json::Json;
-use crate::topology::Member;
 
 /// What is known of the broker when it starts.
 #[derive(Clone, PartialEq, Debug)]

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A message as management shows it.
 
+use hind_model::message::{Body, Kind, Message, Value};
+
 use super::json::Json;
-use crate::message::{Body, Kind, Message, Value};
 
 /// A message as `listMessages` has it: its properties, and its head under their names. Long texts are cut after `limit`
 /// characters.

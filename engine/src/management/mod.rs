@@ -28,14 +28,15 @@ mod view;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
+use hind_model::command::Send;
+use hind_model::event::Refusal;
+use hind_model::id::{ConnectionId, PageId, SessionId};
+use hind_model::security::permissions::Permission;
+use hind_model::selector::Selector;
+use hind_model::topology::Topology;
+
 use crate::audit::management::End;
-use crate::command::Send;
 use crate::engine::{Engine, Turn, Unit};
-use crate::event::Refusal;
-use crate::id::{ConnectionId, PageId, SessionId};
-use crate::security::permissions::Permission;
-use crate::selector::Selector;
-use crate::topology::Topology;
 use facts::{Backup, Errand, LockState};
 use operation::{Failure, Outcome};
 use request::{Ask, Reply, Request};

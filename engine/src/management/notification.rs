@@ -7,18 +7,18 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use hind_model::address::name::split_fqqn;
+use hind_model::event::Refusal;
+use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
+use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
+use hind_model::security::permissions::Permission;
 
-use crate::address::name::split_fqqn;
 use crate::audit::AuditLogger;
 use crate::engine::{Engine, Turn, Unit};
-use crate::event::Refusal;
-use crate::id::{AddressId, ConnectionId, QueueId, SessionId};
-use crate::message::{Kind, Message, PropertiesBuilder, Value};
 use crate::notice::Notice;
 use crate::queue::Queue;
 use crate::queue::consumer::{Consumer, ConsumerKey};
 use crate::routing::Target;
-use crate::security::permissions::Permission;
 
 const TYPE: &str = "_AMQ_NotifType";
 const TIMESTAMP: &str = "_AMQ_NotifTimestamp";

@@ -4,12 +4,13 @@
 
 use std::sync::Arc;
 
+use hind_model::event::Refusal;
+use hind_model::id::{ConnectionId, SessionId};
+use hind_model::time::Now;
+
 use super::json::Json;
 use super::sweep::Sweep;
 use crate::engine::{Engine, Turn};
-use crate::event::Refusal;
-use crate::id::{ConnectionId, SessionId};
-use crate::time::Now;
 
 /// Why something was not done, as the client is told; `None`: no reason is given.
 #[derive(Clone, PartialEq, Eq, Debug)]

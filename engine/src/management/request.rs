@@ -5,11 +5,12 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use hind_model::address::name::WildcardSyntax;
+use hind_model::message::properties::{NATIVE_MESSAGE_ID, TEXT_IS_NULL, Value};
+use hind_model::message::{Body, Kind, Message, PropertiesBuilder};
+
 use super::json::Json;
 use super::operation::Outcome;
-use crate::address::name::WildcardSyntax;
-use crate::message::properties::{NATIVE_MESSAGE_ID, TEXT_IS_NULL, Value};
-use crate::message::{Body, Kind, Message, PropertiesBuilder};
 use bytes::Bytes;
 
 const RESOURCE: &str = "_AMQ_ResourceName";

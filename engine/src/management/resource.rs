@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The resources by their names, and the way from a request to the line of a table.
 
+use hind_model::id::{AddressId, QueueId};
+use hind_model::security::permissions::Permission;
+
 use super::json::Json;
 use super::operation::{
     Arguments, Asked, Attribute, Call, Failure, Look, Operation, Outcome, attribute, find,
@@ -9,9 +12,7 @@ use super::request::{Ask, Request};
 use super::{absent, acceptor, address, broker, divert, queue};
 use crate::address::registry::Address;
 use crate::engine::Engine;
-use crate::id::{AddressId, QueueId};
 use crate::queue::Queue;
-use crate::security::permissions::Permission;
 
 /// Something that can be managed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -4,9 +4,10 @@
 
 use std::collections::BTreeSet;
 
+use hind_model::security::permissions::{Permission, Permissions};
+
 use super::json::Json;
 use super::operation::Failure;
-use crate::security::permissions::{Permission, Permissions};
 
 /// The order in which Artemis's management names them.
 pub(crate) const ORDER: [Permission; 12] = [

@@ -3,13 +3,13 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use hind_model::command::Send;
+use hind_model::event::Refusal;
+use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
 
 use super::json::Json;
 use super::operation::{Arguments, Call, Failure, Outcome};
-use crate::command::Send;
 use crate::engine::Unit;
-use crate::event::Refusal;
-use crate::message::{Kind, Message, PropertiesBuilder, Value};
 
 impl Call<'_, '_> {
     /// `sendMessage(headers, type, body, durable, user, password, createMessageId)`. The answer is the message's id.
@@ -64,7 +64,7 @@ impl Call<'_, '_> {
     }
 }
 
-fn properties(headers: &Json) -> crate::message::Properties {
+fn properties(headers: &Json) -> hind_model::message::Properties {
     let mut properties = PropertiesBuilder::default();
     if let Json::Object(headers) = headers {
         for (name, value) in headers {

@@ -12,11 +12,12 @@ use std::collections::BTreeSet;
 pub(super) use change::{Action, Change};
 pub(super) use listing::{Form, Listing};
 
+use hind_model::id::{ConnectionId, MessageId, QueueId, SessionId};
+use hind_model::message::Message;
+
 use super::operation::{Call, Failure, Outcome};
 use super::request::Reply;
 use crate::engine::{Engine, Turn};
-use crate::id::{ConnectionId, MessageId, QueueId, SessionId};
-use crate::message::Message;
 use crate::queue::overview::Seen;
 use crate::queue::page_cursor::Place;
 

@@ -7,10 +7,11 @@
 
 use std::collections::BTreeSet;
 
+use hind_model::id::{LargeId, MessageId, PreparedId, QueueId};
+
 use super::taking::{Taking, replace_body};
 use super::{Item, Progress};
 use crate::engine::{Engine, Turn, Unit};
-use crate::id::{LargeId, MessageId, PreparedId, QueueId};
 use crate::queue::Place;
 use crate::queue::settle::Departure;
 use crate::state::State;

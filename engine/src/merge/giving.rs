@@ -4,11 +4,11 @@
 use std::collections::{BTreeSet, VecDeque};
 
 use bytes::Bytes;
+use hind_model::id::{MessageId, PageId, PreparedId, QueueId};
 use smallvec::SmallVec;
 
 use super::{Item, Progress, branches, sessions};
 use crate::address::page::Stage;
-use crate::id::{MessageId, PageId, PreparedId, QueueId};
 use crate::queue::Queue;
 use crate::state::State;
 use crate::storage::page::Entries;

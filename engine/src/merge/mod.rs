@@ -12,13 +12,13 @@ mod sessions;
 mod taking;
 
 use bytes::{Bytes, BytesMut};
+use hind_model::id::{MessageId, PageId, PreparedId, QueueId};
+use hind_model::message::LargeBody;
 
 pub use giving::{Consumed, Giving, Step};
 pub use taking::{PARKED, Taken, Taking};
 
-use crate::id::{MessageId, PageId, PreparedId, QueueId};
 use crate::index_set::IndexSet;
-use crate::message::LargeBody;
 use crate::storage::layout::{Reader, Sink};
 use crate::storage::record::{MergedRecord, Neighbours, PagePlace, Record};
 use crate::storage::{Branch, Position};

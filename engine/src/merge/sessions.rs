@@ -3,11 +3,12 @@
 //!
 //! What was on its way to the client comes again under new packet ids.
 
+use hind_model::client_session::SessionExpiry;
+use hind_model::id::{ClientSessionId, SubscriptionId};
+
 use super::Item;
 use super::taking::Taking;
-use crate::client_session::SessionExpiry;
 use crate::engine::{Engine, Turn};
-use crate::id::{ClientSessionId, SubscriptionId};
 use crate::state::State;
 use crate::storage::record::{ClientSessionRecord, Record, SubscriptionRecord};
 

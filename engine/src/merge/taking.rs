@@ -4,16 +4,18 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use hind_model::address::queue_options::QueueOptions;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::id::{AddressId, ClientSessionId, LargeId, MessageId, PageId, QueueId};
+use hind_model::message::{Body, LargeBody};
+
 use super::branches::Branches;
 use super::{Item, Progress, Tail};
 use crate::address::lifecycle::NewQueue;
-use crate::address::routing_type::RoutingType;
 use crate::engine::{Engine, Turn, Unit};
-use crate::id::{AddressId, ClientSessionId, LargeId, MessageId, PageId, QueueId};
 use crate::index_set::IndexSet;
-use crate::message::{Body, LargeBody};
+use crate::queue::Place;
 use crate::queue::settle::Departure;
-use crate::queue::{Place, QueueOptions};
 use crate::storage::record::{
     AddressRecord, DuplicateIdRecord, MergedRecord, MessageRecord, PagePlace, QueueRecord, Record,
     Route,

@@ -4,13 +4,14 @@
 
 use std::collections::BTreeMap;
 
+use hind_model::id::{MessageId, PageId, QueueId};
+use hind_model::message::Message;
+
 use super::consumer::ConsumerKey;
 use super::page_cursor::Place as InPage;
 use super::{Place, Queue};
 use crate::address::ledger::Ledger;
 use crate::engine::Engine;
-use crate::id::{MessageId, PageId, QueueId};
-use crate::message::Message;
 use crate::storage::record::{Mark, PagePlace};
 
 /// Messages in memory that reading in order has not come to. Only a consumer that has looked that far for what it chooses

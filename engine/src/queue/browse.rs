@@ -8,15 +8,16 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
+use hind_model::command::{ConsumerOpen, Credit};
+use hind_model::event::{Delivery, Event};
+use hind_model::id::{ConnectionId, DeliveryId, MessageId, QueueId, SessionId};
+use hind_model::message::Message;
+use hind_model::selector::Selector;
+
 use super::consumer::ConsumerKey;
 use super::page_cursor::Place as InPage;
 use super::{Entry, Place, Queue};
-use crate::command::{ConsumerOpen, Credit};
 use crate::engine::{Engine, Turn};
-use crate::event::{Delivery, Event};
-use crate::id::{ConnectionId, DeliveryId, MessageId, QueueId, SessionId};
-use crate::message::Message;
-use crate::selector::Selector;
 
 /// Messages that one browser looks at in one go.
 const PORTION: usize = 2_048;

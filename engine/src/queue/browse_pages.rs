@@ -5,13 +5,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use hind_model::id::{MessageId, PageId, QueueId};
+use hind_model::message::Message;
 
 use super::Place;
 use super::consumer::ConsumerKey;
 use super::page_cursor::Place as InPage;
 use crate::engine::{Engine, Turn};
-use crate::id::{MessageId, PageId, QueueId};
-use crate::message::Message;
 use crate::storage::page::Entries;
 use crate::storage::record::{LastAddress, PagePlace};
 use crate::storage::request::{PageRequest, Request};

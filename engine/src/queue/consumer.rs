@@ -3,17 +3,17 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
+use hind_model::command::{Credit, Deliveries, Settling};
+use hind_model::id::{
+    ClientSessionId, ConnectionId, ConsumerId, DeliveryId, MessageId, SessionId, SubscriptionId,
+};
+use hind_model::message::Message;
+use hind_model::selector::Selector;
 use smallvec::SmallVec;
 
 use super::Queue;
 use super::page_cursor::Place;
 use crate::address::ledger::Ledger;
-use crate::command::{Credit, Deliveries, Settling};
-use crate::id::{
-    ClientSessionId, ConnectionId, ConsumerId, DeliveryId, MessageId, SessionId, SubscriptionId,
-};
-use crate::message::Message;
-use crate::selector::Selector;
 
 /// A consumer's name in the whole broker.
 pub type ConsumerKey = (ConnectionId, ConsumerId);
@@ -163,37 +163,6 @@ impl Queue {
     pub(crate) fn session_of(&self, key: ConsumerKey) -> Option<SessionId> {
         let consumer = self.consumers.get(&key).map(|consumer| consumer.session);
         consumer.or_else(|| Some(self.browsers.get(&key)?.session))
-    }
-}
-
-impl Credit {
-    /// There is some for another message.
-    pub(crate) fn is_left(&self) -> bool {
-        self.messages > 0 && self.bytes > 0
-    }
-
-    /// Adds to it; unlimited stays unlimited.
-    pub(crate) fn add(&mut self, more: Self) {
-        self.messages = add(self.messages, more.messages);
-        self.bytes = add(self.bytes, more.bytes);
-    }
-
-    /// Takes what one message costs.
-    pub(crate) fn charge(&mut self, message: &Message) {
-        if self.messages != Self::UNLIMITED {
-            self.messages -= 1;
-        }
-        if self.bytes != Self::UNLIMITED {
-            self.bytes -= i64::try_from(message.whole_size()).unwrap_or(i64::MAX / 2);
-        }
-    }
-}
-
-fn add(have: i64, more: i64) -> i64 {
-    if have == Credit::UNLIMITED || more == Credit::UNLIMITED {
-        Credit::UNLIMITED
-    } else {
-        have.saturating_add(more)
     }
 }
 

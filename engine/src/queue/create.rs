@@ -3,15 +3,16 @@
 
 use std::sync::Arc;
 
+use hind_model::address::name::split_fqqn;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::CreateQueue;
+use hind_model::event::Refusal;
+use hind_model::id::{AddressId, ConnectionId, SessionId};
+use hind_model::security::permissions::Permission;
+use hind_model::selector::Selector;
+
 use crate::address::lifecycle::NewQueue;
-use crate::address::name::split_fqqn;
-use crate::address::routing_type::RoutingType;
-use crate::command::CreateQueue;
 use crate::engine::{Engine, Turn};
-use crate::event::Refusal;
-use crate::id::{AddressId, ConnectionId, SessionId};
-use crate::security::permissions::Permission;
-use crate::selector::Selector;
 use crate::state::State;
 use crate::storage::record::{AddressRecord, Record};
 

@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What a consumer is willing to take, and the end of what there is for it.
 
+use hind_model::command::Credit;
+use hind_model::event::Refusal;
+use hind_model::id::{ConnectionId, ConsumerId, QueueId, SessionId, Ticket};
+
 use super::Queue;
 use super::consumer::{Consumer, ConsumerKey};
-use crate::command::Credit;
 use crate::engine::{Engine, Turn};
-use crate::event::Refusal;
 use crate::gate::Held;
-use crate::id::{ConnectionId, ConsumerId, QueueId, SessionId, Ticket};
 
 impl Queue {
     /// The session of the consumer stops or goes on. Whether the consumer is of that session and on this queue.

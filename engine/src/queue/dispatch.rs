@@ -4,11 +4,12 @@
 use std::collections::BTreeSet;
 use std::ops::Bound;
 
+use hind_model::event::{Delivery, Event};
+use hind_model::id::{ClientSessionId, ConnectionId, MessageId};
+
 use super::consumer::{Consumer, ConsumerKey};
 use super::{Place, Queue};
 use crate::client_session::ClientSessions;
-use crate::event::{Delivery, Event};
-use crate::id::{ClientSessionId, ConnectionId, MessageId};
 use crate::storage::record::Record;
 
 /// How many messages of one queue are given out in one go.

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Exclusive queues: one consumer is given everything for as long as it stays (manual, chapter Exclusive Queues).
 
+use hind_model::id::MessageId;
+
 use super::Queue;
 use super::consumer::ConsumerKey;
-use crate::id::MessageId;
 
 impl Queue {
     /// The consumer that is given everything, if there is one.

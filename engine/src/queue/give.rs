@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //! One message for one consumer: who has to say what becomes of it, and under which id.
 
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::Settling;
+use hind_model::event::{Delivery, Event, Packet};
+use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, MessageId};
+use hind_model::message::properties::CONNECTION_CLIENT_ID;
+use hind_model::message::{Message, Qos};
+use hind_model::selector::{Fields, Value};
+
 use super::consumer::ConsumerKey;
 use super::dispatch::{Dispatched, Guarded};
 use super::{Place, Queue};
-use crate::address::routing_type::RoutingType;
 use crate::client_session::ClientSessions;
-use crate::command::Settling;
-use crate::event::{Delivery, Event, Packet};
-use crate::id::{ConnectionId, ConsumerId, DeliveryId, MessageId};
-use crate::message::properties::CONNECTION_CLIENT_ID;
-use crate::message::{Message, Qos};
-use crate::selector::{Fields, Value};
 use crate::storage::record::{Flight, Record};
 
 /// How one delivery is settled.

@@ -7,14 +7,14 @@ use std::collections::BTreeMap;
 use std::hash::Hasher;
 use std::sync::Arc;
 
+use hind_model::id::{MessageId, QueueId};
+use hind_model::message::Message;
+use hind_model::message::properties::{self, PropertiesBuilder, Value};
 use rustc_hash::FxHasher;
 
 use super::consumer::ConsumerKey;
 use super::{Entry, Queue};
 use crate::engine::{Engine, Turn};
-use crate::id::{MessageId, QueueId};
-use crate::message::Message;
-use crate::message::properties::{self, PropertiesBuilder, Value};
 
 /// So many groups of one queue are remembered each for itself; more of them share buckets.
 const GROUPS_MAX: usize = 16_384;
@@ -250,7 +250,7 @@ impl Engine {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::id::{ConnectionId, ConsumerId};
+    use hind_model::id::{ConnectionId, ConsumerId};
 
     #[test]
     fn more_groups_than_are_remembered_by_name_share_buckets_and_stay_with_their_consumer() {

@@ -4,13 +4,14 @@
 
 use std::sync::Arc;
 
+use hind_model::command::Settling;
+use hind_model::event::{Delivery, Event, Packet};
+use hind_model::id::{ConnectionId, DeliveryId, QueueId};
+use hind_model::message::{Message, Qos};
+
 use super::Queue;
 use crate::client_session::ClientSessions;
-use crate::command::Settling;
 use crate::engine::{Engine, Turn};
-use crate::event::{Delivery, Event, Packet};
-use crate::id::{ConnectionId, DeliveryId, QueueId};
-use crate::message::{Message, Qos};
 use crate::state::State;
 use crate::storage::record::Flight;
 

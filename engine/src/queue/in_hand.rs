@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
+use hind_model::id::{MessageId, QueueId};
+use hind_model::message::Message;
+
 use crate::engine::{Engine, Turn};
-use crate::id::{MessageId, QueueId};
-use crate::message::Message;
 use crate::queue::page_cursor::Place;
 use crate::storage::record::{Mark, PagePlace, Record};
 use crate::storage::request::{PageRequest, Request};

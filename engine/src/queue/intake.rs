@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What of a page a queue takes into memory now, and what stays in the page until its time.
 
+use hind_model::id::{ConnectionId, MessageId, PageId, QueueId};
+use hind_model::message::Message;
+
 use super::consumer::ConsumerKey;
 use super::page_cursor::{Place, Purpose};
 use super::page_in::{Found, Look};
 use crate::address::ledger::Ledger;
 use crate::engine::{Engine, Turn};
-use crate::id::{ConnectionId, MessageId, PageId, QueueId};
-use crate::message::Message;
 use crate::storage::page::Entry;
 use crate::storage::record::{LastAddress, Mark, MessageRecord, PagePlace};
 

@@ -9,10 +9,11 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use hind_model::id::MessageId;
+use hind_model::message::Message;
+use hind_model::message::properties::{self, Value};
+
 use super::{Place, Queue};
-use crate::id::MessageId;
-use crate::message::Message;
-use crate::message::properties::{self, Value};
 
 /// The newest message for each value.
 ///

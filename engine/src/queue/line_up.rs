@@ -2,8 +2,9 @@
 //! While the log is read, by a broker that comes up or by a replica, nobody consumes. Messages are put in line as they come
 //! all the same, so that whoever takes over serves at once, however many there are.
 
+use hind_model::id::MessageId;
+
 use super::{Place, Queue};
-use crate::id::MessageId;
 
 impl Queue {
     /// The log has said something of a message: it stands in line, unless it has to wait for its time.

@@ -19,7 +19,6 @@ mod last_value;
 mod line_up;
 mod muster;
 mod non_destructive;
-pub mod options;
 pub(crate) mod overview;
 pub mod page_cursor;
 mod page_damage;
@@ -46,18 +45,19 @@ mod update;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use crate::address::routing_type::RoutingType;
+use hind_model::address::queue_options;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::id::{AddressId, ConnectionId, MessageId, MessageMap, PageId, QueueId};
+use hind_model::message::Message;
+use hind_model::selector::Selector;
+
 use crate::client_session::ClientSessions;
-use crate::id::{AddressId, ConnectionId, MessageId, MessageMap, PageId, QueueId};
-use crate::message::Message;
-use crate::selector::Selector;
 use crate::storage::record::{PagePlace, QueueRecord};
 use browse::Browser;
 use consumer::{Consumer, ConsumerKey};
 use group::Groups;
 use last_value::Values;
 use muster::Muster;
-pub use options::{QueueOptions, QueueOptionsOverrides};
 use page_cursor::PageCursor;
 use pause::Pauses;
 use ready::Ready;
@@ -65,6 +65,9 @@ use slow_consumer::Pace;
 pub use tally::Counters;
 use tally::Tally;
 pub use update::QueueUpdate;
+
+#[doc(hidden)]
+pub use crate::compat::queue::*;
 
 /// Where a message is in its life on a queue.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -122,7 +125,7 @@ pub struct Queue {
     /// Comes from the configuration.
     pub configured: bool,
     /// Options, typed.
-    pub options: QueueOptions,
+    pub options: queue_options::QueueOptions,
     /// Parsed filter; `None`: everything enters.
     pub filter: Option<Selector>,
     /// The filter cannot be parsed: nothing enters.
@@ -189,7 +192,7 @@ impl Queue {
             temporary: false,
             owner: None,
             configured: false,
-            options: QueueOptions::from_record(&record.options),
+            options: queue_options::QueueOptions::from_record(&record.options),
             filter,
             filter_broken,
             unused_since: None,
@@ -245,7 +248,7 @@ impl Queue {
 
     /// Replaces what the log says of it; messages and consumers stay.
     pub(crate) fn replace_record(&mut self, record: QueueRecord) {
-        self.options = QueueOptions::from_record(&record.options);
+        self.options = queue_options::QueueOptions::from_record(&record.options);
         if record.filter != self.record.filter {
             let parsed = Selector::parse(&record.filter);
             self.filter_broken = parsed.is_err();

@@ -5,12 +5,13 @@
 //! What consumers say of deliveries means nothing here, except that a message that is rejected goes to the dead-letter
 //! address, for all of them. Of what came from pages only what somebody has yet to see stays in memory.
 
+use hind_model::command::Outcome;
+use hind_model::id::{MessageId, PageId, QueueId};
+
 use super::consumer::{ConsumerKey, Settled};
 use super::page_cursor::{Place as InPage, Purpose};
 use super::{Place, Queue};
-use crate::command::Outcome;
 use crate::engine::Engine;
-use crate::id::{MessageId, PageId, QueueId};
 
 impl Queue {
     /// Whether each consumer looks through the queue for what it is to be given, whatever it takes.

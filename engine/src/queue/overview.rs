@@ -3,8 +3,9 @@
 
 use std::ops::Bound::{Excluded, Unbounded};
 
+use hind_model::id::MessageId;
+
 use super::{Entry, Place, Queue};
-use crate::id::MessageId;
 
 /// How far somebody has looked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

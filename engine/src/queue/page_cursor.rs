@@ -3,16 +3,17 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hind_model::id::{ConnectionId, MessageId, PageId};
+use hind_model::message::Message;
+use hind_model::time::Instant;
+
 use super::Queue;
 use super::ahead::Ahead;
 use super::consumer::ConsumerKey;
 use super::reserved::Reserved;
 use super::room::Window;
 use crate::address::ledger::Ledger;
-use crate::id::{ConnectionId, MessageId, PageId};
-use crate::message::Message;
 use crate::storage::record::PagePlace;
-use crate::time::Instant;
 
 /// A place in a page from which messages are read.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]

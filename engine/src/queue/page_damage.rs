@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Pages that cannot be read: their messages are given up, aloud, and their files kept.
 
+use hind_model::id::{AddressId, MessageId, PageId, QueueId};
+
 use super::page_cursor::Place;
 use super::page_in::Look;
 use crate::engine::{Engine, Turn, Unit};
-use crate::id::{AddressId, MessageId, PageId, QueueId};
 use crate::notice::Notice;
 use crate::storage::record::PagePlace;
 use crate::storage::request::{PageRequest, Request};

@@ -10,12 +10,12 @@
 use std::collections::btree_map::Entry;
 
 use bytes::Bytes;
+use hind_model::id::{MessageId, PageId, QueueId};
 
 use super::page_cursor::{Place, Purpose};
 use super::room::Window;
 use crate::address::pages::{Page, Stage};
 use crate::engine::{Engine, Turn};
-use crate::id::{MessageId, PageId, QueueId};
 use crate::storage::page::Entries;
 use crate::storage::record::{LastAddress, MessageRecord};
 use crate::storage::request::{PageRequest, Request};

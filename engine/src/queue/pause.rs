@@ -2,9 +2,10 @@
 //! Queues and addresses that deliver nothing until an operator lets them go on. Messages still come in, and what
 //! consumers have they may settle.
 
+use hind_model::id::{AddressId, QueueId};
+
 use super::Queue;
 use crate::engine::{Engine, Turn};
-use crate::id::{AddressId, QueueId};
 use crate::state::State;
 use crate::storage::record::Record;
 

@@ -3,9 +3,10 @@
 
 use std::collections::BTreeSet;
 
+use hind_model::id::{MessageId, PageId, QueueId};
+
 use super::{Place, Queue};
 use crate::engine::{Engine, Turn, Unit};
-use crate::id::{MessageId, PageId, QueueId};
 use crate::queue::settle::Departure;
 use crate::storage::record::{PagePlace, Record};
 

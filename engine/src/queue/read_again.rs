@@ -4,12 +4,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use hind_model::id::PageId;
+use hind_model::time::Instant;
+
 use crate::address::paging::Read;
 use crate::engine::{Engine, Turn};
-use crate::id::PageId;
 use crate::notice::Notice;
 use crate::storage::request::{PageRequest, Request};
-use crate::time::Instant;
 
 /// A part of a page: which, and from where on.
 type Part = (PageId, u64);

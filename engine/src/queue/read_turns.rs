@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use crate::id::QueueId;
+use hind_model::id::QueueId;
 
 /// Queues that wait to read, first come first served; each once.
 ///

@@ -3,9 +3,10 @@
 
 use std::time::Duration;
 
+use hind_model::id::QueueId;
+
 use super::page_cursor::Purpose;
 use crate::engine::{Engine, Turn};
-use crate::id::QueueId;
 use crate::notice::Notice;
 
 /// So often it is said of a queue, as in Artemis.

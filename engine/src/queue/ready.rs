@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeSet, VecDeque};
 
-use crate::id::MessageId;
+use hind_model::id::MessageId;
 
 /// The ids of the messages ready for delivery.
 ///
@@ -195,7 +195,7 @@ mod tests {
             ready.insert(4, MessageId(id));
             expected.insert(MessageId(id));
         }
-        let mut random = crate::random::Random::new(3);
+        let mut random = hind_model::random::Random::new(3);
         for step in 0..20_000 {
             let id = MessageId(random.number() % 1_000 + 1);
             if expected.remove(&id) {

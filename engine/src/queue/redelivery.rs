@@ -5,12 +5,13 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::address::name::split_fqqn;
-use crate::address::settings::AddressSettings;
+use hind_model::address::name::split_fqqn;
+use hind_model::address::settings::AddressSettings;
+use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
+use hind_model::message::Message;
+use hind_model::message::properties::{self, Value};
+
 use crate::engine::{Engine, Turn, Unit};
-use crate::id::{AddressId, ConnectionId, MessageId, QueueId};
-use crate::message::Message;
-use crate::message::properties::{self, Value};
 use crate::notice::Notice;
 use crate::queue::Queue;
 use crate::queue::settle::Departure;

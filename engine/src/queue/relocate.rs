@@ -5,16 +5,17 @@
 
 use std::sync::Arc;
 
+use hind_model::address::name::split_fqqn;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::event::Refusal;
+use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
+use hind_model::message::Message;
+use hind_model::message::properties::{self, Value};
+
 use super::redelivery::{Cause, copy_of};
 use super::settle::Departure;
 use super::{Entry, Place, Queue};
-use crate::address::name::split_fqqn;
-use crate::address::routing_type::RoutingType;
 use crate::engine::{Engine, Turn, Unit};
-use crate::event::Refusal;
-use crate::id::{AddressId, ConnectionId, MessageId, QueueId};
-use crate::message::Message;
-use crate::message::properties::{self, Value};
 use crate::routing::{Routed, Target, duplicate_id};
 use crate::storage::record::Record;
 

@@ -2,7 +2,8 @@
 //! Queues that are gone for everybody, and whose messages leave the memory a portion a turn: a queue of a million
 //! messages is deleted without anybody waiting for it.
 
-use crate::id::{AddressId, MessageId, QueueId};
+use hind_model::id::{AddressId, MessageId, QueueId};
+
 use crate::queue::Queue;
 use crate::state::State;
 use crate::storage::Liveness;

@@ -3,9 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use hind_model::id::MessageId;
+
 use super::{Place, Queue};
 use crate::address::ledger::Ledger;
-use crate::id::MessageId;
 
 /// Those of them that came from pages: nobody else can make room by taking them.
 #[derive(Debug, Default)]

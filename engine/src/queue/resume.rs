@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Deliveries that pass from one consumer to the next of the same [terminus](crate::terminus).
 
+use hind_model::command::Deliveries;
+use hind_model::event::{Delivery, Event};
+use hind_model::id::ConnectionId;
+
 use super::consumer::{ConsumerKey, Unsettled};
 use super::{Place, Queue};
-use crate::command::Deliveries;
-use crate::event::{Delivery, Event};
-use crate::id::ConnectionId;
 
 impl Queue {
     /// Nobody consumes, and nobody is expected back.

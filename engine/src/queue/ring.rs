@@ -4,9 +4,10 @@
 
 use std::collections::BTreeSet;
 
+use hind_model::id::{AddressId, MessageId, PageId, QueueId};
+
 use super::Queue;
 use crate::engine::{Engine, Turn};
-use crate::id::{AddressId, MessageId, PageId, QueueId};
 
 impl Queue {
     /// Takes what is too much out of delivery, for the engine to remove. A queue that had more when its size was lowered

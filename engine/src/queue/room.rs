@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! How much a queue may take from pages into memory.
 
+use hind_model::id::QueueId;
+
 use super::Queue;
 use super::consumer::ConsumerKey;
 use super::page_cursor::Purpose;
 use crate::engine::Engine;
-use crate::id::QueueId;
 
 /// Bytes of pages a queue may have in memory while addresses that page have no more room in memory.
 const PRESSED: u64 = 256 * 1024;

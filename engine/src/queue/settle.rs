@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What becomes of delivered messages: acknowledged, given back, tried again, or dead.
 
+use hind_model::command::{Deliveries, Outcome, Settle, Settling};
+use hind_model::event::Refusal;
+use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, QueueId};
+
 use crate::audit::messages::Part;
-use crate::command::{Deliveries, Outcome, Settle, Settling};
 use crate::engine::{Engine, Turn, Unit};
-use crate::event::Refusal;
-use crate::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, QueueId};
 use crate::queue::consumer::ConsumerKey;
 use crate::storage::record::{PagePlace, Record};
 use crate::transaction::Operation;

@@ -6,15 +6,16 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_model::address::settings::{AddressSettings, SlowConsumerPolicy};
+use hind_model::command::Settling;
+use hind_model::event::Event;
+use hind_model::id::QueueId;
+use hind_model::time::Instant;
+
 use super::Queue;
 use super::consumer::{Consumer, ConsumerKey};
-use crate::address::settings::{AddressSettings, SlowConsumerPolicy};
-use crate::command::Settling;
 use crate::engine::{Engine, Turn};
-use crate::event::Event;
-use crate::id::QueueId;
 use crate::notice::Notice;
-use crate::time::Instant;
 
 /// When queues whose consumers may be slow are looked at next.
 #[derive(Debug, Default)]

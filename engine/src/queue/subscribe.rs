@@ -4,19 +4,20 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use super::QueueOptionsOverrides;
+use hind_model::address::name::split_fqqn;
+use hind_model::address::queue_options::QueueOptionsOverrides;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::{ConsumerOpen, Outcome, Subscription};
+use hind_model::event::Refusal;
+use hind_model::id::{AddressId, ConnectionId, ConsumerId, QueueId, SubscriptionId};
+use hind_model::security::permissions::Permission;
+use hind_model::selector::{Selector, no_local};
+
 use super::browse::Browser;
 use super::consumer::{Consumer, ConsumerKey, Settled};
 use crate::address::lifecycle::NewQueue;
-use crate::address::name::split_fqqn;
-use crate::address::routing_type::RoutingType;
-use crate::command::{ConsumerOpen, Outcome, Subscription};
 use crate::engine::{Engine, Turn};
-use crate::event::Refusal;
 use crate::gate::Held;
-use crate::id::{AddressId, ConnectionId, ConsumerId, QueueId, SubscriptionId};
-use crate::security::permissions::Permission;
-use crate::selector::{Selector, no_local};
 
 impl Engine {
     /// A client wants to consume.

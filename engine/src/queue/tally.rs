@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Counts of messages that management asks for too often to look at every message.
 
+use hind_model::message::Message;
+
 use super::settle::Departure;
 use crate::address::ledger::Ledger;
-use crate::message::Message;
 
 /// Some messages of a queue: how many there are and how large they are, and the same of the durable ones among them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

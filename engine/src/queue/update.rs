@@ -3,12 +3,13 @@
 
 use std::sync::Arc;
 
-use super::QueueOptionsOverrides;
-use crate::address::routing_type::RoutingType;
+use hind_model::address::queue_options::QueueOptionsOverrides;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::event::Refusal;
+use hind_model::id::QueueId;
+use hind_model::selector::Selector;
+
 use crate::engine::{Engine, Turn};
-use crate::event::Refusal;
-use crate::id::QueueId;
-use crate::selector::Selector;
 use crate::storage::record::Record;
 
 /// What is to be another about a queue; `None`: nothing, it stays as it is.

@@ -5,9 +5,10 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use hind_model::id::{MessageId, QueueId, SubscriptionId};
+use hind_model::message::{Message, properties};
+
 use crate::engine::{Engine, Turn, Unit};
-use crate::id::{MessageId, QueueId, SubscriptionId};
-use crate::message::{Message, properties};
 use crate::routing::wildcard::Cursor;
 use crate::routing::{Routed, Target};
 use crate::storage::record::Record;

@@ -10,10 +10,11 @@ use std::sync::Arc;
 
 pub(crate) use copies::Copies;
 
+use hind_model::address::name::{WildcardSyntax, split_fqqn};
+use hind_model::id::MessageId;
+use hind_model::message::Message;
+
 use crate::address::ledger::Ledger;
-use crate::address::name::{WildcardSyntax, split_fqqn};
-use crate::id::MessageId;
-use crate::message::Message;
 use crate::routing::wildcard::{AddressTree, Cursor};
 use crate::storage::Liveness;
 use crate::storage::record::{Key, MessageRecord};

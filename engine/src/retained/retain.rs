@@ -3,11 +3,12 @@
 
 use std::sync::Arc;
 
-use crate::address::name::split_fqqn;
+use hind_model::address::name::split_fqqn;
+use hind_model::event::Refusal;
+use hind_model::id::MessageId;
+use hind_model::message::Message;
+
 use crate::engine::{Engine, Turn, Unit};
-use crate::event::Refusal;
-use crate::id::MessageId;
-use crate::message::Message;
 use crate::storage::record::{MessageRecord, Record};
 
 /// How many expired ones are dropped in one go.

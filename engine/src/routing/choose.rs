@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Which queues take a message: every multicast queue that accepts it, and one anycast queue of each address.
 
+use hind_model::address::routing_type::RoutingType;
+use hind_model::address::settings::AddressFullPolicy;
+use hind_model::id::{AddressId, ConnectionId, QueueId};
+use hind_model::message::Message;
 use smallvec::SmallVec;
 
 use super::{Chosen, Target};
-use crate::address::routing_type::RoutingType;
-use crate::address::settings::AddressFullPolicy;
 use crate::engine::Engine;
-use crate::id::{AddressId, ConnectionId, QueueId};
-use crate::message::Message;
 
 impl Engine {
     /// The queues for a message. A wildcard address counts as an address of its own, so its anycast queues get a copy.

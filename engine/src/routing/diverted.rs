@@ -3,18 +3,18 @@
 
 use std::sync::Arc;
 
+use hind_model::address::name::split_fqqn;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::Send;
+use hind_model::event::Refusal;
+use hind_model::id::{AddressId, ConnectionId};
+use hind_model::message::Message;
+use hind_model::message::properties::{self, Value};
 use smallvec::{SmallVec, smallvec};
 
 use super::{Routed, Target};
 use crate::address::divert::{Divert, DivertRouting};
-use crate::address::name::split_fqqn;
-use crate::address::routing_type::RoutingType;
-use crate::command::Send;
 use crate::engine::{Engine, Turn};
-use crate::event::Refusal;
-use crate::id::{AddressId, ConnectionId};
-use crate::message::Message;
-use crate::message::properties::{self, Value};
 
 /// So many copies diverts may make of one message; what is beyond stays on the queues of the address it has come to.
 const COPIES_MAX: usize = 1_000;

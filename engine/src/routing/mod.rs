@@ -18,17 +18,17 @@ pub(crate) use routed::Routed;
 use std::sync::Arc;
 
 use bytes::Bytes;
+use hind_model::address::name::split_fqqn;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::address::settings::AddressSettings;
+use hind_model::command::Send;
+use hind_model::event::Refusal;
+use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId, SessionId};
+use hind_model::message::Message;
+use hind_model::message::properties::{self, Value};
 
 use crate::address::full_policy::Verdict;
-use crate::address::name::split_fqqn;
-use crate::address::routing_type::RoutingType;
-use crate::address::settings::AddressSettings;
-use crate::command::Send;
 use crate::engine::{Engine, Turn, Unit};
-use crate::event::Refusal;
-use crate::id::{AddressId, ConnectionId, MessageId, QueueId, SessionId};
-use crate::message::Message;
-use crate::message::properties::{self, Value};
 use crate::notice::Notice;
 use crate::storage::record::{DuplicateIdRecord, Record};
 

@@ -2,13 +2,13 @@
 //! Messages whose sender names the queues they are for: `artemis data imp` puts each back on the queues it was exported
 //! from, and on no other queue of the address.
 
+use hind_model::id::{AddressId, QueueId};
+use hind_model::message::Message;
+use hind_model::message::properties::{ROUTE_TO, Value};
 use smallvec::SmallVec;
 
 use super::Chosen;
 use crate::engine::Engine;
-use crate::id::{AddressId, QueueId};
-use crate::message::Message;
-use crate::message::properties::{ROUTE_TO, Value};
 
 /// Queues by their numbers.
 pub(super) type Named = SmallVec<[QueueId; 4]>;

@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
+use hind_model::id::{AddressId, ConnectionId, QueueId};
+use hind_model::message::Message;
 use smallvec::SmallVec;
 
 use crate::engine::{Engine, Turn, Unit};
 use crate::gate::Held;
-use crate::id::{AddressId, ConnectionId, QueueId};
-use crate::message::Message;
 use crate::queue::Queue;
 use crate::storage::Position;
 use crate::storage::record::{

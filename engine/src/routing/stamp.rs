@@ -3,13 +3,13 @@
 
 use std::sync::Arc;
 
+use hind_model::id::{ConnectionId, SessionId};
+use hind_model::message::Message;
+use hind_model::message::properties::{self, Value};
 use smallvec::SmallVec;
 
 use super::Target;
 use crate::engine::Engine;
-use crate::id::{ConnectionId, SessionId};
-use crate::message::Message;
-use crate::message::properties::{self, Value};
 
 impl Engine {
     /// Whether it will be known who sent a message: its session is somebody's and the broker says so, or the message does.

@@ -3,15 +3,16 @@
 
 use std::sync::Arc;
 
+use hind_model::address::name::split_fqqn;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::Send;
+use hind_model::event::Refusal;
+use hind_model::id::{AddressId, ConnectionId, SessionId};
+use hind_model::security::permissions::Permission;
+
 use super::Target;
 use crate::address::full_policy::Verdict;
-use crate::address::name::split_fqqn;
-use crate::address::routing_type::RoutingType;
-use crate::command::Send;
 use crate::engine::{Engine, Turn};
-use crate::event::Refusal;
-use crate::id::{AddressId, ConnectionId, SessionId};
-use crate::security::permissions::Permission;
 
 impl Engine {
     /// Finds or creates the address and queue that a client sends to.

@@ -5,7 +5,8 @@ mod search;
 
 pub use search::Cursor;
 
-use crate::address::name::{WildcardSyntax, Word};
+use hind_model::address::name::{WildcardSyntax, Word};
+
 use smallvec::SmallVec;
 use std::collections::BTreeMap;
 

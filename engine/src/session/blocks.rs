@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::event::{Block, Event};
-use crate::id::ConnectionId;
+use hind_model::event::{Block, Event};
+use hind_model::id::ConnectionId;
 
 /// The reasons that hold producers back, each with the connections it holds.
 ///

@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
+use hind_model::event::Event;
+use hind_model::id::ConnectionId;
+
 use crate::engine::{Engine, Turn};
-use crate::event::Event;
-use crate::id::ConnectionId;
 use crate::management::facts::ConnectionFacts;
 
 impl Engine {

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Acting for clients that are gone, or may be.
 
+use hind_model::id::{ConnectionId, SessionId};
+
 use super::{Client, Session};
 use crate::engine::Engine;
-use crate::id::{ConnectionId, SessionId};
 
 const EXECUTOR: ConnectionId = ConnectionId(u64::MAX);
 const SESSION: SessionId = SessionId(0);

@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use hind_model::command::Metadata;
+use hind_model::event::Refusal;
+use hind_model::id::{ConnectionId, SessionId};
+
 use super::Session;
-use crate::command::Metadata;
 use crate::engine::Engine;
-use crate::event::Refusal;
-use crate::id::{ConnectionId, SessionId};
 
 /// Under this key a session says its client id.
 const CLIENT_ID: &str = "jms-client-id";

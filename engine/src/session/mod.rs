@@ -13,19 +13,20 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::address::name::{QUALIFIER, split_fqqn};
-use crate::engine::{Engine, Turn};
-use crate::event::Refusal;
-use crate::id::{
+use hind_model::address::name::{QUALIFIER, split_fqqn};
+use hind_model::event::Refusal;
+use hind_model::id::{
     AddressId, ClientSessionId, ConnectionId, ConsumerId, DownloadId, QueueId, SessionId,
     TransactionId, UploadId,
 };
+use hind_model::security::permissions::Permission;
+use hind_model::security::user::Identity;
+
+use crate::engine::{Engine, Turn};
 use crate::large_message::{Download, Upload};
 use crate::management::facts::ConnectionFacts;
 use crate::queue::Queue;
 use crate::queue::consumer::Consumer;
-use crate::security::permissions::Permission;
-use crate::security::user::Identity;
 use crate::settings::Settings;
 use crate::storage::Position;
 use crate::transaction::{AtWork, Transaction};

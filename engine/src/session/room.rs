@@ -5,11 +5,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use crate::address::name::split_fqqn;
-use crate::address::settings::{AddressFullPolicy, DiskFullPolicy};
+use hind_model::address::name::split_fqqn;
+use hind_model::address::settings::{AddressFullPolicy, DiskFullPolicy};
+use hind_model::event::{Answer, Block, Event, Refusal};
+use hind_model::id::{ConnectionId, SessionId, Ticket};
+
 use crate::engine::{Engine, Turn};
-use crate::event::{Answer, Block, Event, Refusal};
-use crate::id::{ConnectionId, SessionId, Ticket};
 
 /// Who waits for room.
 ///

@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What a client says of a session while it is open.
 
-use crate::command::SessionCommand;
+use hind_model::command::SessionCommand;
+use hind_model::id::{ConnectionId, SessionId};
+
 use crate::engine::{Engine, Turn};
-use crate::id::{ConnectionId, SessionId};
 use crate::session::room::Asked;
 
 impl Engine {

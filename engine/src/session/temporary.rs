@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Queues that go with the connection that made them, whichever session that was and whoever reads them.
 
+use hind_model::id::{AddressId, ConnectionId, QueueId};
+
 use crate::engine::{Engine, Turn};
-use crate::id::{AddressId, ConnectionId, QueueId};
 
 impl Engine {
     /// The queue goes with the connection.

@@ -5,10 +5,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
+use hind_model::event::Refusal;
+use hind_model::id::{AddressId, ConnectionId, SettingId};
+
 use super::Settings;
 use crate::engine::{Engine, Turn};
-use crate::event::Refusal;
-use crate::id::{AddressId, ConnectionId, SettingId};
 use crate::management::{address_settings, security_settings};
 use crate::state::State;
 use crate::storage::Liveness;

@@ -3,15 +3,16 @@
 
 use std::sync::Arc;
 
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::security::permissions::Permissions;
+
 use super::{AddressDeployment, Settings};
 use crate::address::divert::{DivertDeployment, Diverts};
 use crate::address::matches::Matches;
-use crate::address::settings::AddressSettingsOverrides;
 use crate::audit::Audit;
 use crate::engine::{Engine, Turn};
 use crate::management::facts::AcceptorFacts;
 use crate::notice::Notice;
-use crate::security::permissions::Permissions;
 use crate::state::State;
 
 /// What counts as soon as the configuration says it; everything else of [`Settings`] waits for a restart.

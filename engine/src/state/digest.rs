@@ -5,10 +5,10 @@
 use std::fmt::{self, Write};
 use std::hash::{Hash, Hasher};
 
+use hind_model::message::{Body, Message};
 use rustc_hash::FxHasher;
 
 use super::State;
-use crate::message::{Body, Message};
 
 /// A number that follows from everything said to it.
 #[derive(Default)]

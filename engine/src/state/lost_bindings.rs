@@ -4,9 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use hind_model::address::routing_type::RoutingType;
+use hind_model::id::{AddressId, PageId, QueueId};
+
 use super::State;
-use crate::address::routing_type::RoutingType;
-use crate::id::{AddressId, PageId, QueueId};
 use crate::storage::Liveness;
 use crate::storage::record::{AddressRecord, QueueRecord, Record};
 

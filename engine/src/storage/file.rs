@@ -2,13 +2,13 @@
 //! The files beside the log, as one kind of thing: whoever copies them does not care what is in them.
 
 use bytes::Bytes;
+use hind_model::id::{LargeId, PageId};
+use hind_model::message::Message;
 
 use super::record::Record;
 use super::request::{
     Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
 };
-use crate::id::{LargeId, PageId};
-use crate::message::Message;
 
 /// A file that records speak of.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]

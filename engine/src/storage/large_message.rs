@@ -4,9 +4,8 @@
 use std::mem;
 
 use bytes::{BufMut, Bytes, BytesMut};
-
-use crate::id::LargeId;
-use crate::message::LargeBody;
+use hind_model::id::LargeId;
+use hind_model::message::LargeBody;
 
 /// How long a chunk is in the file, its checksum included; the last one may be shorter.
 pub const CHUNK: usize = 128 * 1024;

@@ -2,10 +2,10 @@
 //! All that is ever asked of a disk, and all it ever answers. The real host and the simulator execute the same requests.
 
 use bytes::Bytes;
+use hind_model::id::{LargeId, PageId};
 
 use super::journal::HEADER;
 use super::{Content, Position};
-use crate::id::{LargeId, PageId};
 
 /// One journal file, numbered in the order of use; the number is also its generation, so that a recycled file's old
 /// content never passes for new.

@@ -3,10 +3,11 @@
 
 use std::collections::BTreeSet;
 
+use hind_model::event::{Answer, Event, Refusal};
+use hind_model::terminus::{End, Resumed, TerminusAttach};
+
 use super::termini::{Name, Stage, Terminus};
-use super::{End, Resumed, Tag, TerminusAttach};
 use crate::engine::{Engine, Turn};
-use crate::event::{Answer, Event, Refusal};
 use crate::queue::consumer::ConsumerKey;
 
 impl Engine {
@@ -106,17 +107,6 @@ impl Engine {
         match self.termini.weight() < self.settings.limits.terminus_bytes {
             true => Ok(()),
             false => Err(Refusal::LimitReached("termini that outlive their links")),
-        }
-    }
-}
-
-impl Resumed {
-    /// As many of these as there is room for.
-    pub(super) fn listing(mut tags: impl Iterator<Item = Tag>, room: usize) -> Self {
-        Self {
-            unsettled: tags.by_ref().take(room).collect(),
-            is_incomplete: tags.next().is_some(),
-            ..Self::default()
         }
     }
 }

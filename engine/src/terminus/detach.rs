@@ -1,12 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A terminus without its link: it waits for what its expiry policy names, then for its time-out [AMQP 3.5.6].
 
-use super::ExpiryPolicy;
+use hind_model::id::{ConnectionId, ConsumerId, SessionId};
+use hind_model::terminus::ExpiryPolicy;
+use hind_model::time::Instant;
+
 use super::termini::{Stage, Terminus};
 use crate::engine::{Engine, Turn};
-use crate::id::{ConnectionId, ConsumerId, SessionId};
 use crate::queue::consumer::ConsumerKey;
-use crate::time::Instant;
 
 /// So many expire in one turn; the next is due at once.
 const PORTION: usize = 64;

@@ -3,29 +3,13 @@
 
 use std::collections::BTreeMap;
 
-use super::{Resumed, TerminusAttach};
-use crate::command::{ConsumerOpen, Deliveries, Outcome, Settle, Subscription};
+use hind_model::command::{ConsumerOpen, Deliveries, Outcome, Settle, Subscription};
+use hind_model::event::Refusal;
+use hind_model::id::{DeliveryId, QueueId};
+use hind_model::terminus::{Resumed, Tags, TerminusAttach};
+
 use crate::engine::{Engine, Turn};
-use crate::event::Refusal;
-use crate::id::{DeliveryId, QueueId};
 use crate::queue::consumer::{ConsumerKey, Unsettled};
-
-/// What one source calls its deliveries. No other has the same tags, not after a restart either: an outcome that a client
-/// remembers is never taken for that of another message.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Tags(u64);
-
-impl Tags {
-    /// The tag of a delivery.
-    pub fn of(self, delivery: DeliveryId) -> [u8; 16] {
-        (u128::from(self.0) << 64 | u128::from(delivery.0)).to_be_bytes()
-    }
-
-    fn delivery(self, tag: &[u8]) -> Option<DeliveryId> {
-        let delivery = DeliveryId(u64::from_be_bytes(*tag.last_chunk()?));
-        (self.of(delivery) == tag).then_some(delivery)
-    }
-}
 
 /// What is kept for a consumer.
 #[derive(Debug)]
@@ -79,7 +63,7 @@ impl Engine {
         }
         Source {
             queue,
-            tags: Tags(self.random.number() ^ turn.now.wall),
+            tags: Tags::new(self.random.number() ^ turn.now.wall),
             unsettled: Unsettled::default(),
             outcome: Outcome::Released,
         }

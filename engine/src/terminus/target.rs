@@ -3,12 +3,13 @@
 
 use std::collections::BTreeSet;
 
+use hind_model::command::Send;
+use hind_model::event::Refusal;
+use hind_model::id::SessionId;
+use hind_model::terminus::{Resumed, Tag, TerminusAttach};
+
 use super::termini::Terminus;
-use super::{Resumed, Tag, TerminusAttach};
-use crate::command::Send;
 use crate::engine::{Engine, Turn};
-use crate::event::Refusal;
-use crate::id::SessionId;
 use crate::queue::consumer::ConsumerKey;
 
 impl Engine {

@@ -5,11 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
+use hind_model::id::{ConnectionId, SessionId};
+use hind_model::terminus::{Expiry, Tag};
+use hind_model::time::Instant;
+
 use super::source::Source;
-use super::{Expiry, Tag};
-use crate::id::{ConnectionId, SessionId};
 use crate::queue::consumer::ConsumerKey;
-use crate::time::Instant;
 
 /// About so many bytes a terminus takes beside its texts, and so many a tag.
 const TERMINUS_WEIGHT: u64 = 1024;

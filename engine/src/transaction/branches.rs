@@ -9,13 +9,14 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use hind_model::event::Refusal;
+use hind_model::id::{ConnectionId, SessionId, TransactionId, Xid};
+use hind_model::time::Instant;
+use hind_model::xa::XaError;
+
 use super::Transaction;
-use super::xa::XaError;
 use crate::engine::{Engine, Turn};
-use crate::event::Refusal;
-use crate::id::{ConnectionId, SessionId, TransactionId, Xid};
 use crate::notice::Notice;
-use crate::time::Instant;
 
 /// A branch that is not prepared.
 #[derive(Debug)]

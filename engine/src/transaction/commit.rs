@@ -4,13 +4,14 @@
 use std::collections::btree_map::Entry;
 use std::time::Duration;
 
+use hind_model::command::Send;
+use hind_model::event::Refusal;
+use hind_model::id::{ConnectionId, SessionId, Ticket, TransactionId};
+
 use super::{Operation, Transaction};
 use crate::address::full_policy::Verdict;
 use crate::audit::messages::Part;
-use crate::command::Send;
 use crate::engine::{Engine, Turn, Unit};
-use crate::event::Refusal;
-use crate::id::{ConnectionId, SessionId, Ticket, TransactionId};
 use crate::notice::Notice;
 
 impl Engine {

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What ends a branch, prepared or not: its transaction manager, or an operator who has waited long enough for it.
 
+use hind_model::id::{ConnectionId, PreparedId, SessionId, Xid};
+use hind_model::xa::XaError;
+
 use super::Operation;
-use super::xa::XaError;
 use crate::engine::{Engine, Turn, Unit};
-use crate::id::{ConnectionId, PreparedId, SessionId, Xid};
 use crate::routing::Target;
 use crate::session::Session;
 use crate::storage::record::{Heuristic, PreparedRecord, Record};

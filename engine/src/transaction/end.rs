@@ -3,11 +3,12 @@
 
 use std::collections::BTreeSet;
 
+use hind_model::command::Outcome;
+use hind_model::event::Refusal;
+use hind_model::id::{ConnectionId, SessionId};
+
 use super::{Operation, Transaction};
-use crate::command::Outcome;
 use crate::engine::{Engine, Turn, Unit};
-use crate::event::Refusal;
-use crate::id::{ConnectionId, SessionId};
 use crate::queue::settle::Departure;
 use crate::routing::{self, Routed, Target};
 

@@ -11,9 +11,9 @@ pub mod prepared;
 mod withdraw;
 pub mod xa;
 
-use crate::command::{Outcome, Send};
-use crate::id::{MessageId, QueueId, SessionId};
-use crate::time::Instant;
+use hind_model::command::{Outcome, Send};
+use hind_model::id::{MessageId, QueueId, SessionId};
+use hind_model::time::Instant;
 
 pub(crate) use branches::{AtWork, Branches};
 
@@ -32,7 +32,7 @@ pub struct Transaction {
     /// Bytes of the messages in it.
     pub bytes: u64,
     /// Why it can no longer be committed, if so.
-    pub failed: Option<crate::event::Refusal>,
+    pub failed: Option<hind_model::event::Refusal>,
 }
 
 /// One operation of a transaction.

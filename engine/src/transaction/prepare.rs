@@ -5,12 +5,13 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use super::xa::XaError;
+use hind_model::command::{Outcome, Send};
+use hind_model::event::Prepared;
+use hind_model::id::{ConnectionId, MessageId, PreparedId, QueueId, SessionId, Xid};
+use hind_model::xa::XaError;
+
 use super::{Operation, Transaction};
-use crate::command::{Outcome, Send};
 use crate::engine::{Engine, Turn, Unit};
-use crate::event::Prepared;
-use crate::id::{ConnectionId, MessageId, PreparedId, QueueId, SessionId, Xid};
 use crate::queue::Entry;
 use crate::storage::record::{MessageRecord, PreparedRecord, PreparedSendRecord, Record, Route};
 

@@ -4,11 +4,12 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use hind_model::command::Send;
+use hind_model::id::{MessageId, PreparedId, Xid};
+use hind_model::message::Message;
+
 use super::Operation;
 use crate::address::ledger::{Ledger, weight};
-use crate::command::Send;
-use crate::id::{MessageId, PreparedId, Xid};
-use crate::message::Message;
 use crate::state::State;
 use crate::storage::Liveness;
 use crate::storage::record::{Key, PreparedRecord, PreparedSendRecord};

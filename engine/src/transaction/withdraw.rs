@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use hind_model::command::Outcome;
+use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, TransactionId};
+
 use super::Operation;
-use crate::command::Outcome;
 use crate::engine::Engine;
-use crate::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, TransactionId};
 
 impl Engine {
     /// Gives back to their consumers those of `deliveries` that a local transaction holds.

@@ -1,66 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Branches of distributed transactions (X/Open XA): what a client may ask, and how it is answered.
 
-use std::fmt;
+use hind_model::command::XaCommand;
+use hind_model::event::{Answer, Event, Refusal};
+use hind_model::id::{ConnectionId, SessionId, Ticket};
 
-use crate::command::XaCommand;
 use crate::engine::{Engine, Turn};
-use crate::event::{Answer, Event, Refusal};
-use crate::id::{ConnectionId, SessionId, Ticket};
 
-pub use crate::id::Xid;
-
-/// What XA does not allow, with the codes of `XAException`.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum XaError {
-    /// XAER_NOTA: there is no such branch.
-    Unknown,
-    /// XAER_DUPID: there is one already.
-    Duplicate,
-    /// XAER_PROTO: not in this state of it.
-    Protocol,
-    /// XAER_RMERR: it could not be done.
-    Failed,
-    /// XA_RBROLLBACK: it can only be rolled back, or has been.
-    RolledBack,
-    /// XA_RBTIMEOUT: it was open for too long.
-    TimedOut,
-    /// XA_HEURCOM: an operator has committed it.
-    HeuristicallyCommitted,
-    /// XA_HEURRB: an operator has rolled it back.
-    HeuristicallyRolledBack,
-}
-
-impl XaError {
-    /// The code of `XAException`.
-    pub const fn code(self) -> i32 {
-        match self {
-            Self::Unknown => -4,
-            Self::Duplicate => -8,
-            Self::Protocol => -6,
-            Self::Failed => -3,
-            Self::RolledBack => 100,
-            Self::TimedOut => 106,
-            Self::HeuristicallyCommitted => 7,
-            Self::HeuristicallyRolledBack => 6,
-        }
-    }
-}
-
-impl fmt::Display for XaError {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.write_str(match self {
-            Self::Unknown => "there is no such branch",
-            Self::Duplicate => "there is a branch of that name",
-            Self::Protocol => "the branch is in another state",
-            Self::Failed => "the branch could not be ended",
-            Self::RolledBack => "the branch can only be rolled back",
-            Self::TimedOut => "the branch was open for too long",
-            Self::HeuristicallyCommitted => "the branch was committed by an operator",
-            Self::HeuristicallyRolledBack => "the branch was rolled back by an operator",
-        })
-    }
-}
+#[doc(hidden)]
+pub use crate::compat::xa::*;
 
 impl Engine {
     /// A client works on a branch.

@@ -2,7 +2,7 @@
 //! How a node ends: in order, or because its disk has failed.
 
 use hind_engine::storage::request::Request;
-use hind_engine::time::Now;
+use hind_model::time::Now;
 
 use super::stage::Stage;
 use crate::effect::{Door, Effects};

@@ -3,9 +3,9 @@
 
 use bytes::Bytes;
 use hind_engine::notice::Notice;
-use hind_engine::random::Random;
 use hind_engine::storage::request::{Request, Segment};
 use hind_engine::storage::{Content, Replay};
+use hind_model::random::Random;
 
 use super::stage::Stage;
 use crate::effect::Effects;

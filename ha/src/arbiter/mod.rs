@@ -13,7 +13,7 @@ pub mod voters;
 
 use std::time::Duration;
 
-use hind_engine::time::Instant;
+use hind_model::time::Instant;
 
 use crate::identity::{BrokerId, Electorate, NodeId};
 

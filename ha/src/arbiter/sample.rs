@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A pair whose node id is voted on, for the tests of the seats and of those who ask them.
 
-use hind_engine::time::Instant;
+use hind_model::time::Instant;
 
 use super::Register;
 use super::seat::Asker;

@@ -7,7 +7,7 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use hind_engine::time::Instant;
+use hind_model::time::Instant;
 
 use super::Register;
 use crate::identity::{BrokerId, NodeId};

@@ -6,7 +6,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use hind_engine::storage::Manifest;
 use hind_engine::storage::request::Request;
-use hind_engine::time::Instant;
+use hind_model::time::Instant;
 
 use crate::activation::stage::Stage;
 use crate::effect::Effects;

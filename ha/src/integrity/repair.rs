@@ -14,7 +14,7 @@ use hind_engine::storage::file::File;
 use hind_engine::storage::large_message::CHUNK;
 use hind_engine::storage::part::Part;
 use hind_engine::storage::request::{Completion, LargeCompletion, PageCompletion};
-use hind_engine::time::{Instant, Now};
+use hind_model::time::{Instant, Now};
 
 use super::Integrity;
 use crate::effect::Effects;

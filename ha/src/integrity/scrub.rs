@@ -9,7 +9,7 @@ use hind_engine::storage::file::File;
 use hind_engine::storage::part::Part;
 use hind_engine::storage::request::Segment;
 use hind_engine::storage::{Damage, SegmentCheck};
-use hind_engine::time::{Instant, Now};
+use hind_model::time::{Instant, Now};
 
 use super::Integrity;
 use crate::activation::stage::Stage;

@@ -4,7 +4,6 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
-use hind_engine::id::{PageId, QueueId};
 use hind_engine::merge::Consumed;
 use hind_engine::notice::Notice;
 use hind_engine::storage::file::File;
@@ -15,7 +14,8 @@ use hind_engine::storage::request::{
 use hind_engine::storage::{
     Damage, Level, Liveness, Manifest, ManifestError, Position, Salvage, Salvaged, Storage,
 };
-use hind_engine::time::Now;
+use hind_model::id::{PageId, QueueId};
+use hind_model::time::Now;
 
 use super::Integrity;
 use crate::activation::stage::Stage;

@@ -2,7 +2,7 @@
 //! The active broker: how its replica joins, is counted in, leaves and takes over. `docs/ha-protocol.md`, A1 to A5, S4, S7.
 
 use hind_engine::storage::{Branch, Position};
-use hind_engine::time::Instant;
+use hind_model::time::Instant;
 
 use super::order::{Order, Turning, View};
 use super::{Farewell, Pair, Role, Then, say};

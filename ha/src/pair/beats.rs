@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use hind_engine::time::Instant;
+use hind_model::time::Instant;
 
 use crate::peer::Message;
 

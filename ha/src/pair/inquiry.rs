@@ -4,9 +4,9 @@
 
 use std::time::Duration;
 
-use hind_engine::random::Random;
 use hind_engine::storage::Level;
-use hind_engine::time::Instant;
+use hind_model::random::Random;
+use hind_model::time::Instant;
 
 use super::order::{Order, Turning, View};
 use super::{Pair, Role, say};

@@ -13,7 +13,7 @@
 
 use std::time::Duration;
 
-use hind_engine::time::Instant;
+use hind_model::time::Instant;
 
 use super::beats::{GRANTED, HELD, SILENCE};
 use super::order::{Order, Turning, View};

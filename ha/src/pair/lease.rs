@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use hind_engine::time::Instant;
+use hind_model::time::Instant;
 
 use super::order::{Order, Turning, View};
 use super::{Pair, Progress, Role};

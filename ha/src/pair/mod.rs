@@ -39,7 +39,7 @@ mod topology;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use hind_engine::storage::{Branch, Level, PeerSynced, Position};
-use hind_engine::time::Instant;
+use hind_model::time::Instant;
 
 use crate::identity::Electorate;
 use crate::peer::{Hello, LinkId, Loss, Message, PeerEvent, PeerRequest};

@@ -8,7 +8,7 @@
 use std::time::Duration;
 
 use hind_engine::storage::Level;
-use hind_engine::time::Instant;
+use hind_model::time::Instant;
 
 use super::order::{Order, Turning, View};
 use super::{Pair, Peer, Progress, Role, say};

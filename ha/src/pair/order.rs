@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use hind_engine::merge::{Tail, Taken};
 use hind_engine::storage::{Branch, Level, Position};
-use hind_engine::time::Instant;
+use hind_model::time::Instant;
 
 use crate::arbiter::Question;
 use crate::identity::{Mark, NodeState, TailState};

@@ -2,7 +2,7 @@
 //! What a broker of a pair waits for.
 
 use hind_engine::storage::Position;
-use hind_engine::time::Instant;
+use hind_model::time::Instant;
 
 use super::Active;
 

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use hind_engine::management::facts::Backup;
-use hind_engine::topology::Topology;
+use hind_model::topology::Topology;
 
 use super::{Pair, Progress, Role};
 use crate::identity::{NodeId, NodeState};

@@ -11,11 +11,11 @@
 use std::fmt;
 
 use bytes::{Buf, Bytes, BytesMut};
-use hind_engine::id::{MessageId, PageId};
 use hind_engine::merge::{Progress, Tail};
 use hind_engine::storage::layout::{Reader, Sink};
 use hind_engine::storage::record::PagePlace;
 use hind_engine::storage::{Branch, Level, Position};
+use hind_model::id::{MessageId, PageId};
 
 use super::{FileMessage, Hello, Message, Rank, Said};
 use crate::identity::{BrokerId, Electorate, HistoryEntry, Mark, NodeId, list};
@@ -399,8 +399,8 @@ fn decode_hello(from: &mut Reader<'_>) -> Option<Hello> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use hind_engine::id::LargeId;
     use hind_engine::storage::file::File;
+    use hind_model::id::LargeId;
 
     fn messages() -> Vec<Message> {
         let hello = Hello {

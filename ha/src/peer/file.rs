@@ -6,9 +6,9 @@
 //! ```
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::id::{LargeId, PageId};
 use hind_engine::storage::file::File;
 use hind_engine::storage::layout::{Reader, Sink};
+use hind_model::id::{LargeId, PageId};
 
 /// About one file.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use bytes::Bytes;
 use hind_engine::storage::request::{Batch, Request, Segment};
 use hind_engine::storage::{Content, Damage, Position};
-use hind_engine::time::Now;
+use hind_model::time::Now;
 
 use crate::effect::Effects;
 use crate::node::Node;

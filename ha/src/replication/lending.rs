@@ -8,7 +8,7 @@ use hind_engine::storage::part::Part;
 use hind_engine::storage::request::{
     Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
 };
-use hind_engine::time::Now;
+use hind_model::time::Now;
 
 use super::Half;
 use crate::effect::Effects;

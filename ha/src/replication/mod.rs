@@ -16,7 +16,7 @@ use std::collections::VecDeque;
 use hind_engine::storage::record::BranchStart;
 use hind_engine::storage::request::{Completion, Request};
 use hind_engine::storage::{Branch, PeerSynced, Position};
-use hind_engine::time::Now;
+use hind_model::time::Now;
 
 use crate::activation::stage::Stage;
 use crate::arbiter::Asked;

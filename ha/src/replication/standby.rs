@@ -11,7 +11,7 @@ use hind_engine::storage::request::{
     Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
 };
 use hind_engine::storage::{Position, Stretch};
-use hind_engine::time::Now;
+use hind_model::time::Now;
 
 use super::copies::Copies;
 use crate::activation::stage::Stage;

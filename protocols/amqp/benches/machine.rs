@@ -20,13 +20,13 @@ use hind_amqp::codec::{
     Symbols, Target, TargetOrCoordinator, Transfer, Value,
 };
 use hind_amqp::{Connection, Options};
-use hind_engine::command::{Command, ResourceCommand, SessionCommand};
-use hind_engine::event::{Delivery, Event};
-use hind_engine::id::{ConsumerId, DeliveryId, Ticket};
-use hind_engine::message::Message;
-use hind_engine::protocol::{Connection as _, Outbound};
-use hind_engine::security::user::Identity;
-use hind_engine::time::Now;
+use hind_model::command::{Command, ResourceCommand, SessionCommand};
+use hind_model::event::{Delivery, Event};
+use hind_model::id::{ConsumerId, DeliveryId, Ticket};
+use hind_model::message::Message;
+use hind_model::protocol::{Connection as _, Outbound};
+use hind_model::security::user::Identity;
+use hind_model::time::Now;
 
 /// Many, and each of them short: the best is one that nobody interrupted.
 const ROUNDS: usize = 400;
@@ -173,7 +173,7 @@ impl Client {
                 Command::Session(_, SessionCommand::Metadata(metadata)) => metadata.ticket,
                 Command::Session(_, SessionCommand::Room { ticket, .. }) => Some(ticket),
                 Command::Resource(_, ResourceCommand::Target { .. }, ticket) => Some(ticket),
-                Command::Consumer(_, hind_engine::command::ConsumerCommand::Open(open)) => {
+                Command::Consumer(_, hind_model::command::ConsumerCommand::Open(open)) => {
                     Some(open.ticket)
                 }
                 _ => None,

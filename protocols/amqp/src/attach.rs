@@ -7,16 +7,16 @@ mod answer;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_engine::address::name::QUALIFIER;
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::command::{
+use hind_model::address::name::QUALIFIER;
+use hind_model::address::queue_options::QueueOptionsOverrides;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::{
     ConsumerCommand, ConsumerOpen, CreateQueue, Credit, ResourceCommand, Settling, Subscription,
 };
-use hind_engine::event::{AddressFacts, QueueFacts, Refusal};
-use hind_engine::id::{ConsumerId, SessionId, TransactionId};
-use hind_engine::queue::QueueOptionsOverrides;
-use hind_engine::selector::no_local;
-use hind_engine::terminus::{End, Expiry, Resumed};
+use hind_model::event::{AddressFacts, QueueFacts, Refusal};
+use hind_model::id::{ConsumerId, SessionId, TransactionId};
+use hind_model::selector::no_local;
+use hind_model::terminus::{End, Expiry, Resumed};
 
 use crate::codec::{self, Map, Performative, Role, Symbols, TargetOrCoordinator, Value};
 use crate::fault::{Fault, Scope, condition};

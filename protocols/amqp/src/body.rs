@@ -7,9 +7,9 @@
 use std::collections::VecDeque;
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::message::content::{Encoding, ORIGINAL_ENCODING};
-use hind_engine::message::{Body, Kind, Message, Value};
-use hind_engine::protocol::{CoreText, Transcoder};
+use hind_model::message::content::{Encoding, ORIGINAL_ENCODING};
+use hind_model::message::{Body, Kind, Message, Value};
+use hind_model::protocol::{CoreText, Transcoder};
 
 use crate::codec::{self, Descriptor, Encoder};
 use crate::delivery::Rest;

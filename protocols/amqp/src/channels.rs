@@ -5,12 +5,12 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_engine::command::{Command, SessionCommand, TransactionCommand};
-use hind_engine::event::{Answer, Event, Refusal};
-use hind_engine::id::SessionId;
-use hind_engine::protocol::Outbound;
-use hind_engine::security::user::Identity;
-use hind_engine::time::{Instant, Now};
+use hind_model::command::{Command, SessionCommand, TransactionCommand};
+use hind_model::event::{Answer, Event, Refusal};
+use hind_model::id::SessionId;
+use hind_model::protocol::Outbound;
+use hind_model::security::user::Identity;
+use hind_model::time::{Instant, Now};
 
 use crate::codec::{Begin, End, Performative, Transfer};
 use crate::fault::{Fault, Scope, condition};

@@ -8,14 +8,14 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Buf, Bytes, BytesMut};
-use hind_engine::command::{Command, Metadata, SessionCommand};
-use hind_engine::event::{Answer, Event, Refusal};
-use hind_engine::id::SessionId;
-use hind_engine::protocol::{self, Close as Closing, Outbound, PeerViolation};
-use hind_engine::security::exchange::Exchange;
-use hind_engine::security::user::Identity;
-use hind_engine::time::{Instant, Now};
-use hind_engine::topology::Topology;
+use hind_model::command::{Command, Metadata, SessionCommand};
+use hind_model::event::{Answer, Event, Refusal};
+use hind_model::id::SessionId;
+use hind_model::protocol::{self, Close as Closing, Outbound, PeerViolation};
+use hind_model::security::exchange::Exchange;
+use hind_model::security::user::Identity;
+use hind_model::time::{Instant, Now};
+use hind_model::topology::Topology;
 
 use crate::channels::Channels;
 use crate::codec::{

@@ -9,16 +9,16 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::message::application::{self, ApplicationProperties};
-use hind_engine::message::properties::{
+use hind_model::address::routing_type::RoutingType;
+use hind_model::message::application::{self, ApplicationProperties};
+use hind_model::message::properties::{
     AMQP_CONTENT_ENCODING, AMQP_REPLY_TO_GROUP_ID, ANNOTATION, CONTENT_TYPE, CORRELATION_ID,
     DUPLICATE_ID, GROUP_ID, GROUP_SEQUENCE, NATIVE_MESSAGE_ID, REPLY_TO, SCHEDULED_DELIVERY,
     TEXT_IS_NULL,
 };
-use hind_engine::message::reply_to::ReplyKind;
-use hind_engine::message::{self, Kind, Message, Original, PropertiesBuilder};
-use hind_engine::time::Now;
+use hind_model::message::reply_to::ReplyKind;
+use hind_model::message::{self, Kind, Message, Original, PropertiesBuilder};
+use hind_model::time::Now;
 
 use crate::codec::{Body, Encoder, Malformed, Map, Properties, Sections, Value};
 use crate::ids;
@@ -27,7 +27,7 @@ use crate::options::Options;
 use crate::payload::Payload;
 use crate::terminus::Node;
 
-pub(crate) use hind_engine::message::content::JAVA_OBJECT;
+pub(crate) use hind_model::message::content::JAVA_OBJECT;
 
 /// The property for `subject`.
 pub(crate) const TYPE: &str = "JMSType";

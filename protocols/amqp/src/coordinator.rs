@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use hind_engine::id::TransactionId;
+use hind_model::id::TransactionId;
 
 use crate::attach::Place;
 use crate::codec::{

@@ -5,17 +5,17 @@
 //! is put together from properties and body, as Artemis and the JMS mapping of AMQP have it.
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::event::Delivery;
-use hind_engine::message::content::ORIGINAL_ENCODING;
-use hind_engine::message::properties::{
+use hind_model::event::Delivery;
+use hind_model::message::content::ORIGINAL_ENCODING;
+use hind_model::message::properties::{
     AMQP_CONTENT_ENCODING, AMQP_CONTENT_TYPE, AMQP_REPLY_TO_GROUP_ID, ANNOTATION,
     CONNECTION_CLIENT_ID, CONTENT_TYPE, CORRELATION_ID, FOUND_OUT, GROUP_ID, GROUP_SEQUENCE,
     INGRESS_TIMESTAMP, NATIVE_MESSAGE_ID, PREFIX, REPLY_TO, ROUTE_TO, ROUTING_TYPE,
     SCHEDULED_DELIVERY, TEXT_IS_NULL, VALIDATED_USER,
 };
-use hind_engine::message::reply_to::{self, ReplyKind};
-use hind_engine::message::{Kind, Message, Original, Value};
-use hind_engine::time::Now;
+use hind_model::message::reply_to::{self, ReplyKind};
+use hind_model::message::{Kind, Message, Original, Value};
+use hind_model::time::Now;
 use smallvec::SmallVec;
 
 use crate::body;

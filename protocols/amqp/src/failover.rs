@@ -2,7 +2,7 @@
 //! Clients of a node that another broker serves, or will: where they are to go [AMQP 2.8.16 redirect].
 
 use bytes::BytesMut;
-use hind_engine::topology::host_and_port;
+use hind_model::topology::host_and_port;
 
 use crate::codec::{Encoder, ErrorCondition, Items, Map, Symbol, Value};
 use crate::fault::condition;

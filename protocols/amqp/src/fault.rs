@@ -2,7 +2,7 @@
 //! What was wrong, and what ends because of it: the link, its session or the connection [AMQP 2.8.14 to 2.8.18].
 
 use bytes::BytesMut;
-use hind_engine::protocol::PeerViolation;
+use hind_model::protocol::PeerViolation;
 
 use crate::codec::{Encoder, ErrorCondition, Items, Malformed, Map, Symbol, Value};
 use crate::delivery_tag::DeliveryTag;

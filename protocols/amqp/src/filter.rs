@@ -2,7 +2,7 @@
 //! Which messages a client wants of a source: the filters that are known here [AMQP 3.5.8, registered filters of Apache].
 
 use bytes::BytesMut;
-use hind_engine::selector::no_local;
+use hind_model::selector::no_local;
 
 use crate::codec::{Descriptor, Encoder, Source, Value};
 use crate::convert;

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use hind_engine::time::{Instant, Now};
+use hind_model::time::{Instant, Now};
 
 /// When the client must have been heard, and when it must hear.
 #[derive(Clone, Copy, Debug)]

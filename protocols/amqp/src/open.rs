@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use hind_engine::topology::Topology;
+use hind_model::topology::Topology;
 
 use crate::codec::{self, Encoder, Items, Map, Symbols, Value};
 use crate::failover;

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_engine::protocol::options::{self, BadOption, prefixes, truth};
-use hind_engine::security::exchange::Method;
+use hind_model::protocol::options::{self, BadOption, prefixes, truth};
+use hind_model::security::exchange::Method;
 
 /// How one acceptor serves AMQP.
 #[derive(Clone, Debug)]

@@ -4,10 +4,10 @@
 use std::collections::VecDeque;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use hind_engine::command::Outcome;
-use hind_engine::event::Delivery;
-use hind_engine::id::{DeliveryId, DownloadId, TransactionId};
-use hind_engine::protocol::Download;
+use hind_model::command::Outcome;
+use hind_model::event::Delivery;
+use hind_model::id::{DeliveryId, DownloadId, TransactionId};
+use hind_model::protocol::Download;
 
 use crate::codec::{Composite, DeliveryState, Encoder, Frame, FrameKind, Received, Transfer};
 use crate::settle::decide;

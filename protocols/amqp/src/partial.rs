@@ -2,10 +2,10 @@
 //! A message that arrives in several transfers; a long body goes to a file as it comes [AMQP 2.6.14].
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::command::{Command, Send, UploadBegin, UploadCommand};
-use hind_engine::id::{SessionId, TransactionId, UploadId};
-use hind_engine::message::{ApplicationProperties, Kind, Message, Original};
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::{Command, Send, UploadBegin, UploadCommand};
+use hind_model::id::{SessionId, TransactionId, UploadId};
+use hind_model::message::{ApplicationProperties, Kind, Message, Original};
 
 use crate::codec::{BodyHead, Sections, Transfer};
 use crate::convert::{self, JAVA_OBJECT, Target, Unfit};

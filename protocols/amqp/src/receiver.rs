@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
-use hind_engine::command::{Command, Send, SessionCommand};
-use hind_engine::id::{SessionId, TransactionId};
-use hind_engine::terminus::{Tag, TerminusCommand};
-use hind_engine::time::Instant;
+use hind_model::command::{Command, Send, SessionCommand};
+use hind_model::id::{SessionId, TransactionId};
+use hind_model::terminus::{Tag, TerminusCommand};
+use hind_model::time::Instant;
 
 use crate::attach::Place;
 use crate::codec::{Flow, Transfer};

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The engine's refusals as error conditions of AMQP: one table.
 
-use hind_engine::address::name::split_fqqn;
-use hind_engine::event::Refusal;
+use hind_model::address::name::split_fqqn;
+use hind_model::event::Refusal;
 
 use crate::fault::condition;
 

@@ -7,8 +7,8 @@
 use std::time::Duration;
 
 use bytes::BytesMut;
-use hind_engine::command::{Command, Outcome as Fate};
-use hind_engine::terminus::{
+use hind_model::command::{Command, Outcome as Fate};
+use hind_model::terminus::{
     End, Expiry, ExpiryPolicy, Resumed, Tag, TerminusAttach, TerminusCommand,
 };
 

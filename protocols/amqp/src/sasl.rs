@@ -2,9 +2,9 @@
 //! Logging in before anything else is said [AMQP 5.3].
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::protocol::Login;
-use hind_engine::security::exchange::{End, Exchange, Step};
-use hind_engine::security::user::Credentials;
+use hind_model::protocol::Login;
+use hind_model::security::exchange::{End, Exchange, Step};
+use hind_model::security::user::Credentials;
 
 use crate::codec::{
     Composite, Encoder, Frame, FrameKind, SaslChallenge, SaslMechanisms, SaslOutcome,

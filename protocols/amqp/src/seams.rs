@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-/// Collects them, in the layout of [`Original::in_parts`](hind_engine::message::Original).
+/// Collects them, in the layout of [`Original::in_parts`](hind_model::message::Original).
 #[derive(Debug, Default)]
 pub(crate) struct Seams(BytesMut);
 

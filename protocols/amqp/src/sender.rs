@@ -3,9 +3,9 @@
 
 use std::sync::Arc;
 
-use hind_engine::command::{ConsumerCommand, Credit};
-use hind_engine::id::{ConsumerId, DeliveryId, TransactionId};
-use hind_engine::terminus::Tags;
+use hind_model::command::{ConsumerCommand, Credit};
+use hind_model::id::{ConsumerId, DeliveryId, TransactionId};
+use hind_model::terminus::Tags;
 
 use crate::codec::{Flow, Value};
 use crate::fault::{Fault, Scope};

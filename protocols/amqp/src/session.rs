@@ -10,11 +10,11 @@ mod second;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hind_engine::command::{Command, ConsumerCommand, ResourceCommand, SessionCommand};
-use hind_engine::event::{Answer, Refusal};
-use hind_engine::id::{DeliveryId, MessageId, SessionId, TransactionId};
-use hind_engine::security::user::Identity;
-use hind_engine::terminus::TerminusCommand;
+use hind_model::command::{Command, ConsumerCommand, ResourceCommand, SessionCommand};
+use hind_model::event::{Answer, Refusal};
+use hind_model::id::{DeliveryId, MessageId, SessionId, TransactionId};
+use hind_model::security::user::Identity;
+use hind_model::terminus::TerminusCommand;
 use std::sync::Arc;
 
 use crate::attach::{self, Attached, Attaching, Place};
@@ -454,7 +454,7 @@ impl Session {
         match link {
             Link::Sender(sender) => {
                 let consumer = sender.consumer;
-                let is_of = |delivery: &hind_engine::event::Delivery| delivery.consumer == consumer;
+                let is_of = |delivery: &hind_model::event::Delivery| delivery.consumer == consumer;
                 self.outbox.forget(handle, is_of, talk);
                 self.unsettled
                     .forget(|_, departure| departure.handle == handle);

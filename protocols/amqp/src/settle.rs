@@ -2,8 +2,8 @@
 //! What becomes of deliveries, said by either end [AMQP 2.7.6, 3.4].
 
 use bytes::BytesMut;
-use hind_engine::command::{ConsumerCommand, Deliveries, Outcome as Fate, Settle};
-use hind_engine::id::{DeliveryId, TransactionId};
+use hind_model::command::{ConsumerCommand, Deliveries, Outcome as Fate, Settle};
+use hind_model::id::{DeliveryId, TransactionId};
 
 use crate::codec::{DeliveryState, Disposition, Outcome, Role};
 use crate::options::Options;

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use hind_engine::command::Subscription;
+use hind_model::command::Subscription;
 
 use crate::codec::{Attach, Source};
 use crate::talk::Talk;

@@ -4,10 +4,10 @@
 use std::hash::Hasher;
 
 use bytes::BytesMut;
-use hind_engine::command::{Command, ConsumerCommand, ResourceCommand};
-use hind_engine::id::{ConsumerId, SessionId};
-use hind_engine::protocol::Outbound;
-use hind_engine::time::{Instant, Now};
+use hind_model::command::{Command, ConsumerCommand, ResourceCommand};
+use hind_model::id::{ConsumerId, SessionId};
+use hind_model::protocol::Outbound;
+use hind_model::time::{Instant, Now};
 use rustc_hash::FxHasher;
 
 use crate::codec::{Composite, Encoder, Frame, FrameKind};

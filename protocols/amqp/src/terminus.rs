@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use hind_engine::address::routing_type::RoutingType;
+use hind_model::address::routing_type::RoutingType;
 
 use crate::codec::{Symbols, Value};
 use crate::fault::{Fault, Scope, condition};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What the engine has been asked: all of it fits into the ticket that it gives back, so that nothing has to be looked up.
 
-use hind_engine::id::Ticket;
+use hind_model::id::Ticket;
 
 /// Something that the engine answers.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -3,8 +3,8 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use hind_engine::command::{Command, TransactionCommand};
-use hind_engine::id::{SessionId, Ticket, TransactionId};
+use hind_model::command::{Command, TransactionCommand};
+use hind_model::id::{SessionId, Ticket, TransactionId};
 
 use crate::fault::{Fault, Scope, condition};
 

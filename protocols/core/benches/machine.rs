@@ -21,13 +21,13 @@ use hind_core::codec::{
     Form, HeadBuilder, Message, Packet, Since, Uuid, Value, Version, message_kind, text_body,
 };
 use hind_core::{Connection, Options};
-use hind_engine::command::{Command, ConsumerCommand};
-use hind_engine::event::{Delivery, Event};
-use hind_engine::id::{ConsumerId, DeliveryId, MessageId, Ticket};
-use hind_engine::message;
-use hind_engine::protocol::{Connection as _, Outbound};
-use hind_engine::security::user::Identity;
-use hind_engine::time::Now;
+use hind_model::command::{Command, ConsumerCommand};
+use hind_model::event::{Delivery, Event};
+use hind_model::id::{ConsumerId, DeliveryId, MessageId, Ticket};
+use hind_model::message;
+use hind_model::protocol::{Connection as _, Outbound};
+use hind_model::security::user::Identity;
+use hind_model::time::Now;
 
 /// Many, and each of them short: the best is one that nobody interrupted.
 const ROUNDS: usize = 400;

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use hind_engine::event::{Answer, Prepared, Refusal};
-use hind_engine::id::UploadId;
+use hind_model::event::{Answer, Prepared, Refusal};
+use hind_model::id::UploadId;
 
 use crate::codec::packet::connection::{Exception, NullResponse, code};
 use crate::codec::packet::producer::ProducerCredits;

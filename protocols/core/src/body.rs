@@ -2,9 +2,9 @@
 //! The body of a message for a Core consumer, with the type and the properties that describe it.
 
 use bytes::Bytes;
-use hind_engine::message::content::LARGE_SIZE;
-use hind_engine::message::properties::TEXT_IS_NULL;
-use hind_engine::message::{Kind, Message, Value};
+use hind_model::message::content::LARGE_SIZE;
+use hind_model::message::properties::TEXT_IS_NULL;
+use hind_model::message::{Kind, Message, Value};
 
 use crate::codec::text_body;
 use crate::convert::is_compressed;

@@ -4,8 +4,8 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_engine::time::{Instant, Now};
-use hind_engine::topology::{self, Member as Node, Topology, host_and_port};
+use hind_model::time::{Instant, Now};
+use hind_model::topology::{self, Member as Node, Topology, host_and_port};
 
 use crate::codec::packet::Packet;
 use crate::codec::packet::cluster::{ConnectedTo, NodeAnnounce, QuorumVote};

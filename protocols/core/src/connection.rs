@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use hind_engine::event::{Answer, Event};
-use hind_engine::id::Ticket;
-use hind_engine::protocol::{self, Close, Outbound, PeerViolation};
-use hind_engine::time::{Instant, Now};
-use hind_engine::topology::Topology;
+use hind_model::event::{Answer, Event};
+use hind_model::id::Ticket;
+use hind_model::protocol::{self, Close, Outbound, PeerViolation};
+use hind_model::time::{Instant, Now};
+use hind_model::topology::Topology;
 
 use crate::answers::{Expected, Outcome};
 use crate::blocked::Blocked;

@@ -4,12 +4,12 @@
 use std::collections::VecDeque;
 use std::sync::Arc;
 
-use hind_engine::command::{
+use hind_model::command::{
     Command, ConsumerCommand, ConsumerOpen, Credit, Deliveries, Outcome, ResourceCommand, Settle,
     Settling, Subscription,
 };
-use hind_engine::event::{Delivery, Refusal};
-use hind_engine::id::{ConsumerId, MessageId};
+use hind_model::event::{Delivery, Refusal};
+use hind_model::id::{ConsumerId, MessageId};
 
 use crate::answers::Expected;
 use crate::codec::packet::consumer::{

@@ -7,14 +7,14 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::message::content::COMPRESSED;
-use hind_engine::message::properties::{
+use hind_model::address::routing_type::RoutingType;
+use hind_model::message::content::COMPRESSED;
+use hind_model::message::properties::{
     self, NATIVE_MESSAGE_ID, PropertiesBuilder, REPLY_TO, ROUTING_TYPE, TEXT_IS_NULL,
 };
-use hind_engine::message::reply_to::ReplyKind;
-use hind_engine::message::{self, Kind, Message};
-use hind_engine::protocol::Scratch;
+use hind_model::message::reply_to::ReplyKind;
+use hind_model::message::{self, Kind, Message};
+use hind_model::protocol::Scratch;
 use sha1::{Digest, Sha1};
 
 use crate::body::Description;

@@ -3,7 +3,7 @@
 
 use std::collections::VecDeque;
 
-use hind_engine::id::{DeliveryId, MessageId};
+use hind_model::id::{DeliveryId, MessageId};
 
 /// Deliveries in their order, found by the message they were of, which is how clients name them.
 ///

@@ -4,7 +4,7 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use hind_engine::event::Delivery;
+use hind_model::event::Delivery;
 
 use crate::channel::Channel;
 use crate::codec::packet::consumer::Receive;

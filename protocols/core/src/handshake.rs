@@ -3,13 +3,13 @@
 
 use std::sync::Arc;
 
-use hind_engine::command::Command;
-use hind_engine::event::Refusal;
-use hind_engine::id::Ticket;
-use hind_engine::protocol::{Login, Outbound};
-use hind_engine::security::user::{Credentials, Identity};
-use hind_engine::time::Now;
-use hind_engine::topology::{Member, Topology};
+use hind_model::command::Command;
+use hind_model::event::Refusal;
+use hind_model::id::Ticket;
+use hind_model::protocol::{Login, Outbound};
+use hind_model::security::user::{Credentials, Identity};
+use hind_model::time::Now;
+use hind_model::topology::{Member, Topology};
 
 use crate::channel::Channel;
 use crate::cluster::{self, Subscription};

@@ -9,14 +9,14 @@ mod text;
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::command::{self, Command, TransactionCommand, UploadBegin, UploadCommand};
-use hind_engine::event::{Delivery, Refusal};
-use hind_engine::id::{DownloadId, Ticket, UploadId};
-use hind_engine::message::content::LARGE_SIZE;
-use hind_engine::message::properties::TEXT_IS_NULL;
-use hind_engine::message::{Kind, LargeBody, Message, Value};
-use hind_engine::protocol::Download;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::{self, Command, TransactionCommand, UploadBegin, UploadCommand};
+use hind_model::event::{Delivery, Refusal};
+use hind_model::id::{DownloadId, Ticket, UploadId};
+use hind_model::message::content::LARGE_SIZE;
+use hind_model::message::properties::TEXT_IS_NULL;
+use hind_model::message::{Kind, LargeBody, Message, Value};
+use hind_model::protocol::Download;
 
 use crate::answers::Expected;
 use crate::body::Description;

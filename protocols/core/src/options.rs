@@ -5,9 +5,9 @@ use std::borrow::Cow;
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::protocol::options::{self, BadOption, prefixes};
-use hind_engine::security::user::Credentials;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::protocol::options::{self, BadOption, prefixes};
+use hind_model::security::user::Credentials;
 
 /// How one acceptor serves Core.
 #[derive(Clone, PartialEq, Debug)]

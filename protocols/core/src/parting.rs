@@ -8,7 +8,7 @@
 
 use std::time::Duration;
 
-use hind_engine::time::Instant;
+use hind_model::time::Instant;
 
 /// After so long without a call none is expected of a client that has a session.
 const MOMENT: Duration = Duration::from_millis(200);

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::command::{self, Command, SessionCommand};
-use hind_engine::event::Refusal;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::{self, Command, SessionCommand};
+use hind_model::event::Refusal;
 
 use crate::answers::Expected;
 use crate::codec::Head;

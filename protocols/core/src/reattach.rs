@@ -7,8 +7,8 @@
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use hind_engine::command::{Command, SessionCommand};
-use hind_engine::protocol::{Outbound, Succession};
+use hind_model::command::{Command, SessionCommand};
+use hind_model::protocol::{Outbound, Succession};
 
 use crate::codec::packet::session::{ReattachSession, ReattachSessionResponse};
 use crate::codec::{Frame, Kind, Malformed, Packet, channel};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The engine's refusals as the exceptions of clients: one table.
 
-use hind_engine::event::Refusal;
+use hind_model::event::Refusal;
 
 use crate::codec::packet::connection::code;
 

@@ -8,7 +8,7 @@
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use hind_engine::topology::{self, Member, Topology, host_and_port};
+use hind_model::topology::{self, Member, Topology, host_and_port};
 
 use crate::cluster;
 use crate::codec::hornetq::LAST_OF_HORNETQ_CLASSES;

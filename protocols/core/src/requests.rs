@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
-use hind_engine::id::Ticket;
+use hind_model::id::Ticket;
 
 /// Tickets from here on are those of questions that may stay open for any time.
 const PATIENT: u64 = 1 << 63;

@@ -4,10 +4,10 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::command::{self, Command, ResourceCommand};
-use hind_engine::event::{AddressFacts, QueueFacts};
-use hind_engine::queue::QueueOptionsOverrides;
+use hind_model::address::queue_options::QueueOptionsOverrides;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::{self, Command, ResourceCommand};
+use hind_model::event::{AddressFacts, QueueFacts};
 
 use crate::answers::Expected;
 use crate::codec::packet::address::{

@@ -4,10 +4,10 @@
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
 
-use hind_engine::command::{Command, Metadata, SessionCommand};
-use hind_engine::id::{ConsumerId, SessionId, Ticket, TransactionId};
-use hind_engine::protocol::Succession;
-use hind_engine::security::user::Identity;
+use hind_model::command::{Command, Metadata, SessionCommand};
+use hind_model::id::{ConsumerId, SessionId, Ticket, TransactionId};
+use hind_model::protocol::Succession;
+use hind_model::security::user::Identity;
 
 use crate::answers::Expected;
 use crate::channel::{Channel, is_confirmable};

@@ -2,9 +2,9 @@
 //! What a session has at hand while it deals with one packet or event.
 
 use bytes::BytesMut;
-use hind_engine::command::Command;
-use hind_engine::id::Ticket;
-use hind_engine::protocol::{Close, Outbound, Segments};
+use hind_model::command::Command;
+use hind_model::id::Ticket;
+use hind_model::protocol::{Close, Outbound, Segments};
 
 use crate::answers::Expected;
 use crate::channel::{Channel, SentFrame, is_confirmable};

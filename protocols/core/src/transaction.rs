@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use hind_engine::command::{Command, TransactionCommand, XaCommand};
-use hind_engine::id::TransactionId;
-use hind_engine::transaction::xa;
+use hind_model::command::{Command, TransactionCommand, XaCommand};
+use hind_model::id;
+use hind_model::id::TransactionId;
 
 use crate::answers::Expected;
 use crate::codec::packet::transaction::{Commit, Rollback, XaCommit, XaEnd, XaTimeout};
@@ -143,7 +143,7 @@ impl Session {
     /// A client that has lost its connection goes on in a branch that the broker has undone meanwhile, or may have. What it
     /// sends from now on is to come to nothing with the rest: there is such a branch again, and it can only be rolled back.
     /// If it had been prepared, all this is refused, and so is what the client sends in it.
-    fn lose_branch(&mut self, xid: &xa::Xid, talk: &mut Talk<'_>) {
+    fn lose_branch(&mut self, xid: &id::Xid, talk: &mut Talk<'_>) {
         let (begins, joins) = (self.next_transaction(), self.next_transaction());
         self.transaction = Some(joins);
         let failed = true;
@@ -161,7 +161,7 @@ impl Session {
     }
 }
 
-impl From<Xid> for xa::Xid {
+impl From<Xid> for id::Xid {
     fn from(xid: Xid) -> Self {
         // Copied, because they outlive the frame they lie in by far.
         let owned = |bytes: &[u8]| bytes::Bytes::copy_from_slice(bytes);
@@ -173,8 +173,8 @@ impl From<Xid> for xa::Xid {
     }
 }
 
-impl From<xa::Xid> for Xid {
-    fn from(xid: xa::Xid) -> Self {
+impl From<id::Xid> for Xid {
+    fn from(xid: id::Xid) -> Self {
         Self {
             format_id: xid.format,
             branch_qualifier: xid.branch,

@@ -9,13 +9,13 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::{Buf, Bytes, BytesMut};
-use hind_engine::command::{Command, ConsumerCommand};
-use hind_engine::event::{Attached, Delivery, Event, Packet as Sent};
-use hind_engine::id::{ConnectionId, ConsumerId, DeliveryId, PacketId, Ticket};
-use hind_engine::message::{Kind, Message, Published, Qos};
-use hind_engine::protocol::{Connection as _, Outbound};
-use hind_engine::security::user::Identity;
-use hind_engine::time::Now;
+use hind_model::command::{Command, ConsumerCommand};
+use hind_model::event::{Attached, Delivery, Event, Packet as Sent};
+use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, PacketId, Ticket};
+use hind_model::message::{Kind, Message, Published, Qos};
+use hind_model::protocol::{Connection as _, Outbound};
+use hind_model::security::user::Identity;
+use hind_model::time::Now;
 use hind_mqtt::codec::{Frame, Limits, Packet, Version};
 use hind_mqtt::{Connection, Options};
 

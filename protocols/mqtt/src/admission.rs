@@ -5,13 +5,13 @@ use std::mem;
 use std::sync::Arc;
 
 use bytes::{BufMut, Bytes, BytesMut};
-use hind_engine::command::{ClientSessionCommand, Command, SessionCommand};
-use hind_engine::event::Attached;
-use hind_engine::id::{ConnectionId, Ticket};
-use hind_engine::protocol::{Close, Login, Outbound};
-use hind_engine::security::exchange::{End, Step};
-use hind_engine::security::user::Identity;
-use hind_engine::time::Now;
+use hind_model::command::{ClientSessionCommand, Command, SessionCommand};
+use hind_model::event::Attached;
+use hind_model::id::{ConnectionId, Ticket};
+use hind_model::protocol::{Close, Login, Outbound};
+use hind_model::security::exchange::{End, Step};
+use hind_model::security::user::Identity;
+use hind_model::time::Now;
 
 use crate::authentication::Authentication;
 use crate::codec::{self, Answer, Auth, Connect, Frame, Packet, Reason};

@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use bytes::BytesMut;
-use hind_engine::id::{ConsumerId, Ticket};
+use hind_model::id::{ConsumerId, Ticket};
 use smallvec::SmallVec;
 
 use crate::codec::{self, Kind, Reason, Version};

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use hind_engine::security::exchange::{Exchange, Method, Step};
+use hind_model::security::exchange::{Exchange, Method, Step};
 
 /// An exchange that is going on, or could go on again.
 #[derive(Debug)]

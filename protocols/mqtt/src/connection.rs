@@ -5,11 +5,11 @@ use std::mem;
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes, BytesMut};
-use hind_engine::event::{Event, Refusal};
-use hind_engine::id::{ConnectionId, Ticket};
-use hind_engine::protocol::{self, Close, Outbound, PeerViolation};
-use hind_engine::time::{Instant, Now};
-use hind_engine::topology::Topology;
+use hind_model::event::{Event, Refusal};
+use hind_model::id::{ConnectionId, Ticket};
+use hind_model::protocol::{self, Close, Outbound, PeerViolation};
+use hind_model::time::{Instant, Now};
+use hind_model::topology::Topology;
 
 use crate::codec::{self, Disconnect, Frame, Kind, Limits, Packet, Publish, Reason, Version};
 use crate::download::Outgoing;

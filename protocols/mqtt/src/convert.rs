@@ -5,13 +5,13 @@ use std::borrow::Cow;
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::address::name::WildcardSyntax;
-use hind_engine::message::properties::{
+use hind_model::address::name::WildcardSyntax;
+use hind_model::message::properties::{
     CONTENT_TYPE, CORRELATION_ID, MQTT_CONTENT_TYPE, MQTT_CORRELATION_DATA, MQTT_QOS, MQTT_RETAIN,
     MQTT_USER_PROPERTY, REPLY_TO,
 };
-use hind_engine::message::{self, Kind, Message, Properties, PropertiesBuilder, Published, Value};
-use hind_engine::time::Now;
+use hind_model::message::{self, Kind, Message, Properties, PropertiesBuilder, Published, Value};
+use hind_model::time::Now;
 
 use crate::codec::{Property, PropertyBlock, PublishProperties, Qos};
 use crate::options::Options;

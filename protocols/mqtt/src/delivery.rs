@@ -2,9 +2,9 @@
 //! Engine message → PUBLISH. The way in is in `convert`.
 
 use bytes::BytesMut;
-use hind_engine::event::Delivery;
-use hind_engine::protocol::Segments;
-use hind_engine::time::Now;
+use hind_model::event::Delivery;
+use hind_model::protocol::Segments;
+use hind_model::time::Now;
 
 use crate::alias::{Named, ServerAliases};
 use crate::codec::{PublishHead, PublishProperties, Qos, Version};

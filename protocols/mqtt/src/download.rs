@@ -5,11 +5,11 @@ use std::collections::VecDeque;
 use std::mem;
 
 use bytes::Bytes;
-use hind_engine::event::{Delivery, Event};
-use hind_engine::id::DownloadId;
-use hind_engine::message::Kind;
-use hind_engine::protocol::{CoreText, Download, Outbound, Segments, Transcoder};
-use hind_engine::time::Now;
+use hind_model::event::{Delivery, Event};
+use hind_model::id::DownloadId;
+use hind_model::message::Kind;
+use hind_model::protocol::{CoreText, Download, Outbound, Segments, Transcoder};
+use hind_model::time::Now;
 
 use crate::codec::Reason;
 use crate::connection::{Connection, State};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Why a connection is given up, and what the client is told of it.
 
-use hind_engine::protocol::{Close, PeerViolation};
+use hind_model::protocol::{Close, PeerViolation};
 
 use crate::codec::{Malformed, Reason};
 

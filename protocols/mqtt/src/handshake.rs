@@ -4,11 +4,11 @@
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::client_session::{SessionExpiry, Will};
-use hind_engine::command::Attach;
-use hind_engine::id::Ticket;
-use hind_engine::security::user::Credentials;
-use hind_engine::time::Now;
+use hind_model::client_session::{SessionExpiry, Will};
+use hind_model::command::Attach;
+use hind_model::id::Ticket;
+use hind_model::security::user::Credentials;
+use hind_model::time::Now;
 
 use crate::authentication::Authentication;
 use crate::codec::{self, ConnAck, Connect, Property, PropertyBlock, Reason, Version};

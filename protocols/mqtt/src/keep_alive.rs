@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use hind_engine::time::{Instant, Now};
+use hind_model::time::{Instant, Now};
 
 use crate::codec::Version;
 use crate::options::Options;

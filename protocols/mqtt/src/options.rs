@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use hind_engine::address::name::WildcardSyntax;
-use hind_engine::protocol::options::{self, BadOption, prefixes, truth};
+use hind_model::address::name::WildcardSyntax;
+use hind_model::protocol::options::{self, BadOption, prefixes, truth};
 
-use hind_engine::security::exchange::Method;
+use hind_model::security::exchange::Method;
 
 /// How one acceptor serves MQTT.
 #[derive(Clone, Debug)]

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Messages of the client, and its answers for messages it was sent [MQTT 5.0 §4.3].
 
-use hind_engine::command::{ClientSessionCommand, Command, Send};
-use hind_engine::id::PacketId;
-use hind_engine::protocol::Outbound as Out;
-use hind_engine::time::Now;
+use hind_model::command::{ClientSessionCommand, Command, Send};
+use hind_model::id::PacketId;
+use hind_model::protocol::Outbound as Out;
+use hind_model::time::Now;
 
 use crate::answers::Owed;
 use crate::codec::{Acknowledge, Publish, Qos, Reason, Version};

@@ -3,14 +3,14 @@
 
 use std::sync::Arc;
 
-use hind_engine::client_session::SessionExpiry;
-use hind_engine::command::{
+use hind_model::client_session::SessionExpiry;
+use hind_model::command::{
     ClientSessionCommand, Command, ConsumerCommand, Deliveries, Outcome, SessionCommand, Settle,
 };
-use hind_engine::event::{Attached, Delivery, Refusal};
-use hind_engine::id::{ConsumerId, DownloadId, PacketId, SessionId, Ticket};
-use hind_engine::protocol::Outbound as Out;
-use hind_engine::time::Now;
+use hind_model::event::{Attached, Delivery, Refusal};
+use hind_model::id::{ConsumerId, DownloadId, PacketId, SessionId, Ticket};
+use hind_model::protocol::Outbound as Out;
+use hind_model::time::Now;
 
 use crate::alias::{ClientAliases, ServerAliases};
 use crate::answers::{About, Answers, Owed};

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! SUBSCRIBE and UNSUBSCRIBE [MQTT 5.0 §3.8, §3.10].
 
-use hind_engine::command::{ClientSessionCommand, Command, ConsumerCommand};
-use hind_engine::id::ConsumerId;
-use hind_engine::protocol::Outbound as Out;
+use hind_model::command::{ClientSessionCommand, Command, ConsumerCommand};
+use hind_model::id::ConsumerId;
+use hind_model::protocol::Outbound as Out;
 use smallvec::SmallVec;
 
 use crate::answers::{About, Grant, Grants, Owed};

@@ -4,12 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use hind_engine::address::name::QUALIFIER;
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::client_session::ClientSubscription;
-use hind_engine::command::{ConsumerOpen, Credit, Settling, Subscription as SubscriptionQueue};
-use hind_engine::id::{ConsumerId, MessageId, SessionId, Ticket};
-use hind_engine::message::Message;
+use hind_model::address::name::QUALIFIER;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::client_session::ClientSubscription;
+use hind_model::command::{ConsumerOpen, Credit, Settling, Subscription as SubscriptionQueue};
+use hind_model::id::{ConsumerId, MessageId, SessionId, Ticket};
+use hind_model::message::Message;
 use smallvec::SmallVec;
 
 use crate::codec::{Qos, RetainHandling, SubscribeEntry, filter_parts};

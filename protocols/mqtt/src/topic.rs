@@ -7,8 +7,8 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
-use hind_engine::address::name::WildcardSyntax;
-use hind_engine::address::routing_type::RoutingType;
+use hind_model::address::name::WildcardSyntax;
+use hind_model::address::routing_type::RoutingType;
 use smallvec::SmallVec;
 
 use crate::options::Options;

@@ -2,10 +2,10 @@
 //! A PUBLISH whose payload goes to a file while it arrives.
 
 use bytes::BytesMut;
-use hind_engine::command::{Command, Send, UploadBegin, UploadCommand};
-use hind_engine::id::{ConsumerId, Ticket, UploadId};
-use hind_engine::protocol::Outbound as Out;
-use hind_engine::time::Now;
+use hind_model::command::{Command, Send, UploadBegin, UploadCommand};
+use hind_model::id::{ConsumerId, Ticket, UploadId};
+use hind_model::protocol::Outbound as Out;
+use hind_model::time::Now;
 
 use crate::answers::Owed;
 use crate::codec::{Publish, Reason};

@@ -9,12 +9,12 @@ use std::sync::Arc;
 use std::time::Instant;
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::event::{Delivery, Event};
-use hind_engine::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, Ticket};
-use hind_engine::message::{Kind, Message, PropertiesBuilder, Value};
-use hind_engine::protocol::{Connection as _, Outbound};
-use hind_engine::security::user::Identity;
-use hind_engine::time::Now;
+use hind_model::event::{Delivery, Event};
+use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, Ticket};
+use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
+use hind_model::protocol::{Connection as _, Outbound};
+use hind_model::security::user::Identity;
+use hind_model::time::Now;
 use hind_stomp::codec::{Decoder, Found, Limits, Version};
 use hind_stomp::{Connection, Options};
 

@@ -4,9 +4,9 @@
 use std::borrow::Cow;
 
 use bytes::Bytes;
-use hind_engine::message::content::LARGE_SIZE;
-use hind_engine::message::{Body, Kind, Message};
-use hind_engine::protocol::{CoreText, Measured, Transcoder, Utf8Validator};
+use hind_model::message::content::LARGE_SIZE;
+use hind_model::message::{Body, Kind, Message};
+use hind_model::protocol::{CoreText, Measured, Transcoder, Utf8Validator};
 
 use crate::codec::Version;
 

@@ -8,12 +8,12 @@ use std::mem;
 use std::sync::Arc;
 
 use bytes::{BufMut, BytesMut};
-use hind_engine::event::{Event, Refusal};
-use hind_engine::id::{ConnectionId, Ticket};
-use hind_engine::protocol::{self, Close, Download, Login, Outbound, PeerViolation, Segments};
-use hind_engine::security::user::Identity;
-use hind_engine::time::{Instant, Now};
-use hind_engine::topology::Topology;
+use hind_model::event::{Event, Refusal};
+use hind_model::id::{ConnectionId, Ticket};
+use hind_model::protocol::{self, Close, Download, Login, Outbound, PeerViolation, Segments};
+use hind_model::security::user::Identity;
+use hind_model::time::{Instant, Now};
+use hind_model::topology::Topology;
 
 use crate::codec::{
     ClientCommand, Decoder, FRAME_END, Found, Frame, HeadWriter, Limits, ServerCommand, Version,

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! SEND frame → engine message. The way back is in `delivery`.
 
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::message::properties::{
+use hind_model::address::routing_type::RoutingType;
+use hind_model::message::properties::{
     CONTENT_TYPE, GROUP_ID, PREFIX, ROUTING_TYPE, SCHEDULED_DELIVERY,
 };
-use hind_engine::message::{Kind, Message, Properties, PropertiesBuilder, Value};
-use hind_engine::time::Now;
+use hind_model::message::{Kind, Message, Properties, PropertiesBuilder, Value};
+use hind_model::time::Now;
 
 use crate::codec::Frame;
 use crate::destination::{Destination, routing_type};

@@ -2,14 +2,14 @@
 //! Engine message → MESSAGE frame. The way in is in `convert`.
 
 use bytes::BufMut;
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::event::Delivery;
-use hind_engine::message::properties::{
+use hind_model::address::routing_type::RoutingType;
+use hind_model::event::Delivery;
+use hind_model::message::properties::{
     CONTENT_TYPE, GROUP_ID, INGRESS_TIMESTAMP, NATIVE_MESSAGE_ID, PREFIX, ROUTING_TYPE,
     VALIDATED_USER,
 };
-use hind_engine::message::{Message, Value};
-use hind_engine::protocol::Segments;
+use hind_model::message::{Message, Value};
+use hind_model::protocol::Segments;
 use smallvec::SmallVec;
 
 use crate::body::Content;
@@ -218,7 +218,7 @@ fn is_reserved(name: &str) -> bool {
             | "persistent"
             | "redelivered"
             | "content-length"
-            | hind_engine::message::properties::TEXT_IS_NULL
+            | hind_model::message::properties::TEXT_IS_NULL
             | "receipt"
             | "receipt-id"
             | "transaction"

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use hind_engine::protocol::PeerViolation;
+use hind_model::protocol::PeerViolation;
 
 use crate::codec::Malformed;
 

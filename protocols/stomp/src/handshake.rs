@@ -2,8 +2,8 @@
 //! CONNECT: which version, who, and what about heart-beats [1.2 §Connecting].
 
 use bytes::{BufMut, BytesMut};
-use hind_engine::security::user::Credentials;
-use hind_engine::time::Now;
+use hind_model::security::user::Credentials;
+use hind_model::time::Now;
 
 use crate::codec::{FRAME_END, Frame, HeadWriter, ServerCommand, Version};
 use crate::fault::Fault;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! SENDs that wait until the broker takes messages again, and what may not be done before them.
 
-use hind_engine::command::{Command, ConsumerCommand};
-use hind_engine::id::ConsumerId;
+use hind_model::command::{Command, ConsumerCommand};
+use hind_model::id::ConsumerId;
 
 /// What a client that also consumes has asked for while producers wait, in its order.
 ///

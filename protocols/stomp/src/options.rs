@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_engine::protocol::options::{self, BadOption, prefixes, truth};
+use hind_model::protocol::options::{self, BadOption, prefixes, truth};
 
 /// How one acceptor serves STOMP.
 #[derive(Clone, PartialEq, Debug)]

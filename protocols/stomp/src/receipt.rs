@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use bytes::{BufMut, BytesMut};
-use hind_engine::id::Ticket;
+use hind_model::id::Ticket;
 
 use crate::codec::{FRAME_END, HeadWriter, ServerCommand, Version};
 

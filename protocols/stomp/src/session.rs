@@ -4,15 +4,15 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_engine::command::{
+use hind_model::command::{
     Command, ConsumerCommand, Credit, Deliveries, Outcome, ResourceCommand, Send, SessionCommand,
     Settle, TransactionCommand,
 };
-use hind_engine::event::{Delivery, Refusal};
-use hind_engine::id::{ConsumerId, DownloadId, SessionId, Ticket, UploadId};
-use hind_engine::protocol::{Download, Outbound};
-use hind_engine::security::user::Identity;
-use hind_engine::time::Now;
+use hind_model::event::{Delivery, Refusal};
+use hind_model::id::{ConsumerId, DownloadId, SessionId, Ticket, UploadId};
+use hind_model::protocol::{Download, Outbound};
+use hind_model::security::user::Identity;
+use hind_model::time::Now;
 
 use crate::body::{self, Content};
 use crate::codec::{ClientCommand, Frame, Version};

@@ -4,11 +4,11 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::command::{
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::{
     ConsumerOpen, Credit, Deliveries, Outcome, Settle, Settling, Subscription as SubscriptionQueue,
 };
-use hind_engine::id::{ConsumerId, DeliveryId, MessageId, SessionId, Ticket, TransactionId};
+use hind_model::id::{ConsumerId, DeliveryId, MessageId, SessionId, Ticket, TransactionId};
 
 use crate::codec::{ClientCommand, Frame, Version};
 use crate::destination::{Destination, routing_type};

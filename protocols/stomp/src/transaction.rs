@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use hind_engine::command::{Command, TransactionCommand};
-use hind_engine::id::{SessionId, TransactionId};
+use hind_model::command::{Command, TransactionCommand};
+use hind_model::id::{SessionId, TransactionId};
 
 use crate::codec::{ClientCommand, Frame};
 use crate::fault::Fault;

@@ -3,7 +3,7 @@
 
 use std::collections::VecDeque;
 
-use hind_engine::id::{DeliveryId, MessageId};
+use hind_model::id::{DeliveryId, MessageId};
 use rustc_hash::FxHashMap;
 
 /// Unsettled deliveries of one consumer, in the order they were sent.

@@ -4,10 +4,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_engine::command::{Command, Send, UploadBegin, UploadCommand};
-use hind_engine::id::{SessionId, Ticket, UploadId};
-use hind_engine::message::Kind;
-use hind_engine::protocol::Utf8Validator;
+use hind_model::command::{Command, Send, UploadBegin, UploadCommand};
+use hind_model::id::{SessionId, Ticket, UploadId};
+use hind_model::message::Kind;
+use hind_model::protocol::Utf8Validator;
 
 /// A SEND whose head has been read and whose body is on its way.
 ///

@@ -11,10 +11,10 @@ use std::sync::Arc;
 use std::thread::{self, JoinHandle};
 use std::time::Duration;
 
-use hind_engine::id::{LargeId, PageId};
 use hind_engine::storage::request::{
     Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
 };
+use hind_model::id::{LargeId, PageId};
 use parking_lot::{Condvar, Mutex};
 
 use super::folder::Folder;

@@ -7,11 +7,11 @@ mod manifest;
 mod tail;
 
 use bytes::Bytes;
-use hind_engine::id::PageId;
 use hind_engine::storage::request::{
     Batch, Completion, LargeCompletion, PageCompletion, PageRequest, Request, Segment, Write,
 };
 use hind_engine::storage::{Content, Position};
+use hind_model::id::PageId;
 
 use super::bulk::is_bulk;
 

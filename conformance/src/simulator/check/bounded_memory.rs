@@ -3,9 +3,9 @@
 //! nothing is left of what is over.
 
 use hind_engine::address::ledger::{Ledger, weight};
-use hind_engine::address::settings::AddressFullPolicy;
 use hind_engine::queue::Queue;
 use hind_engine::state::State;
+use hind_model::address::settings::AddressFullPolicy;
 
 use super::Violation;
 use crate::simulator::disk::Disk;

@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use hind_engine::id::LargeId;
+use hind_model::id::LargeId;
 
 use super::Violation;
 use crate::simulator::disk::Disk;

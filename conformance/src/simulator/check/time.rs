@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A scheduled message never comes early, an expired one never comes late.
 
-use hind_engine::event::Delivery;
-use hind_engine::time::Now;
+use hind_model::event::Delivery;
+use hind_model::time::Now;
 
 use super::Violation;
 use crate::simulator::clock;

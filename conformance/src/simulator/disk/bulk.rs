@@ -11,8 +11,8 @@ mod deed;
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::id::{LargeId, PageId};
 use hind_engine::storage::request::{Completion, LargeCompletion, PageCompletion, Request};
+use hind_model::id::{LargeId, PageId};
 
 pub use self::damage::Damage;
 use self::deed::Deed;

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use hind_engine::id::ConnectionId;
-use hind_engine::protocol::{Outbound, Succession};
-use hind_engine::time::Now;
+use hind_model::id::ConnectionId;
+use hind_model::protocol::{Outbound, Succession};
+use hind_model::time::Now;
 
 use super::Process;
 use crate::simulator::planted::{self, Planted};

@@ -2,12 +2,12 @@
 //! Those who vote on which half of a pair serves, a single witness or three; the ways to them from each machine, which are
 //! slow or cut, and their own restarts.
 
-use hind_engine::time::Instant;
 use hind_ha::arbiter::seat::{Ask, Asker, Reply, Seat};
 use hind_ha::arbiter::voters::{Next, Voters};
 use hind_ha::arbiter::{Answer, Asked};
 use hind_ha::identity::Electorate;
 use hind_ha::input::Input;
+use hind_model::time::Instant;
 
 use super::machine::has_cluster;
 use super::{Happening, Phase, World, clocks};

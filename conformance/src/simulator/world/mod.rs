@@ -30,11 +30,11 @@ use self::machine::{Machine, pair_of};
 use self::mqtt::Mqtt;
 use self::peers::Wire;
 use bytes::Bytes;
-use hind_engine::id::ConnectionId;
-use hind_engine::time::Instant;
 use hind_ha::arbiter::Answer;
 use hind_ha::arbiter::seat::{Ask, Reply};
 use hind_ha::peer::{LinkId as PeerLink, PeerEvent};
+use hind_model::id::ConnectionId;
+use hind_model::time::Instant;
 
 use super::check::Violation;
 use super::client::{Client, Scene};
@@ -424,6 +424,6 @@ fn connection_id(link: LinkId) -> ConnectionId {
 }
 
 /// Both clocks now.
-fn clocks(world: &World) -> hind_engine::time::Now {
+fn clocks(world: &World) -> hind_model::time::Now {
     clock::at(world.now)
 }

@@ -2,11 +2,11 @@
 //! What the world sees of pages: what is asked of them, and which messages may be lost when a file was damaged.
 
 use bytes::Bytes;
-use hind_engine::id::PageId;
-use hind_engine::message::Body;
 use hind_engine::storage::page::Entries;
 use hind_engine::storage::record::LastAddress;
 use hind_engine::storage::request::{LargeRequest, PageRequest, Request};
+use hind_model::id::PageId;
+use hind_model::message::Body;
 
 use super::World;
 use crate::simulator::disk::bulk::Name;
@@ -122,7 +122,7 @@ impl World {
 }
 
 /// Which message it is: clients of STOMP say so in a property, those of MQTT in the body.
-fn uid(message: &hind_engine::message::Message) -> Option<Uid> {
+fn uid(message: &hind_model::message::Message) -> Option<Uid> {
     let said = message.carries("uid");
     match (said, &message.body) {
         (Some(said), _) => said.to_text().parse().ok().map(Uid),

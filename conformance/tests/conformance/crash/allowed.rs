@@ -6,9 +6,9 @@ use std::collections::BTreeSet;
 use hind_conformance::simulator::model::{
     Ack, Copy, DEAD_LETTERS, EXPIRED, Fate, Message, Model, Stage, Uid,
 };
-use hind_engine::message::Value;
-use hind_engine::message::properties::ORIGINAL_QUEUE;
 use hind_ha::Node;
+use hind_model::message::Value;
+use hind_model::message::properties::ORIGINAL_QUEUE;
 
 /// The messages on each queue, by the producers' numbers for them. What was given up counts by the queue it was on.
 pub type Present = BTreeSet<(String, usize)>;

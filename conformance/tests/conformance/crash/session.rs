@@ -14,9 +14,9 @@ use hind_conformance::simulator::random::Random;
 use hind_conformance::simulator::settings;
 use hind_conformance::simulator::trace::Trace;
 use hind_conformance::simulator::workload;
-use hind_engine::id::ConnectionId;
 use hind_engine::notice::Notice;
 use hind_engine::storage::request::Request;
+use hind_model::id::ConnectionId;
 
 const CLIENTS: usize = 3;
 

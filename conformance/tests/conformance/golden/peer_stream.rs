@@ -4,7 +4,6 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::id::{LargeId, MessageId, PageId, PreparedId, QueueId};
 use hind_engine::index_set::IndexSet;
 use hind_engine::merge::{Item, Progress, Tail};
 use hind_engine::storage::file::File;
@@ -14,6 +13,7 @@ use hind_ha::identity::{BrokerId, Electorate, HistoryEntry, Mark, NodeId};
 use hind_ha::peer::codec::{self, Greeting};
 use hind_ha::peer::{FileMessage, Hello, Message, Rank, Said};
 use hind_ha::policy::IsolationPolicy;
+use hind_model::id::{LargeId, MessageId, PageId, PreparedId, QueueId};
 
 /// The lines of a level's `peer-stream.txt`: a name, and bytes in hexadecimal.
 fn golden(level: usize) -> BTreeMap<String, Vec<u8>> {

@@ -2,9 +2,9 @@
 //! Pages as the log tells of them.
 
 use super::*;
-use crate::id::MessageId;
-use crate::message::Kind;
 use bytes::Bytes;
+use hind_model::id::MessageId;
+use hind_model::message::Kind;
 use smallvec::smallvec;
 
 fn paged(index: u32) -> PagedRecord {

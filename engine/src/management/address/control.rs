@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What is done to an address.
 
+use hind_model::id::AddressId;
+
 use super::operation;
-use crate::id::AddressId;
 use crate::management::json::Json;
 use crate::management::operation::Type::{Flag, Map, Number, Text};
 use crate::management::operation::{Arguments, Call, Failure, Operation, Outcome};

@@ -4,8 +4,9 @@
 mod attributes;
 mod control;
 
+use hind_model::id::AddressId;
+
 use super::operation::{Arguments, Call, Operation, Outcome, Type};
-use crate::id::AddressId;
 
 pub(super) use attributes::ATTRIBUTES;
 

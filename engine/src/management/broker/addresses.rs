@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What is asked of the broker about its addresses.
 
+use hind_model::address::routing_type::RoutingType;
+use hind_model::event::Refusal;
+
 use super::plan::routing_type;
 use crate::address::registry::Address;
-use crate::address::routing_type::RoutingType;
-use crate::event::Refusal;
 use crate::management::json::Json;
 use crate::management::operation::Type::{Flag, Number, Text};
 use crate::management::operation::{Arguments, Call, Failure, Look, Operation, Outcome};

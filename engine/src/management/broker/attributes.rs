@@ -3,12 +3,13 @@
 
 use std::time::Duration;
 
+use hind_model::time::spoken;
+
 use crate::management::acceptor;
 use crate::management::facts::Backup;
 use crate::management::json::Json;
 use crate::management::operation::{Attribute, Look};
 use crate::queue::Queue;
-use crate::time::spoken;
 
 pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
     get("getAcceptors", |of| {

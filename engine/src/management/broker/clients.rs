@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What is asked of the broker about those who are connected, and how they are sent away.
 
+use hind_model::event::{Event, Refusal};
+use hind_model::id::ConnectionId;
+
 use super::operation;
-use crate::event::{Event, Refusal};
-use crate::id::ConnectionId;
 use crate::management::json::Json;
 use crate::management::operation::Type::{Flag, Number, Text};
 use crate::management::operation::{Arguments, Call, Look, Operation, Outcome};

@@ -4,12 +4,14 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use crate::address::name::split_fqqn;
-use crate::address::routing_type::RoutingType;
-use crate::address::settings::AddressSettings;
+use hind_model::address::name::split_fqqn;
+use hind_model::address::queue_options::QueueOptionsOverrides;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::address::settings::AddressSettings;
+
 use crate::management::json::Json;
 use crate::management::operation::{Arguments, Failure};
-use crate::queue::{Queue, QueueOptionsOverrides};
+use crate::queue::Queue;
 
 /// A queue as somebody wants it; what is not said is left to the address settings, or stays as it is.
 #[derive(Clone, PartialEq, Debug, Default)]

@@ -3,19 +3,20 @@
 
 use std::sync::Arc;
 
+use hind_model::address::name::split_fqqn;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::event::Refusal;
+use hind_model::id::{AddressId, QueueId};
+use hind_model::selector::Selector;
+
 use super::operation;
 use super::plan::{Plan, describe, to_json};
 use crate::address::lifecycle::NewQueue;
-use crate::address::name::split_fqqn;
-use crate::address::routing_type::RoutingType;
-use crate::event::Refusal;
-use crate::id::{AddressId, QueueId};
 use crate::management::json::Json;
 use crate::management::operation::Type::{Flag, Number, Text};
 use crate::management::operation::{Arguments, Call, Failure, Look, Operation, Outcome};
 use crate::management::view::QUEUES;
 use crate::queue::{Queue, QueueUpdate};
-use crate::selector::Selector;
 use crate::state::State;
 
 /// The parameters of the longest `createQueue`; shorter ones leave some of them out.

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Address settings and security settings, asked for and set while the broker runs.
 
+use hind_model::address::settings::{AddressSettings, AddressSettingsOverrides};
+
 use super::operation;
-use crate::address::settings::{AddressSettings, AddressSettingsOverrides};
 use crate::management::json::Json;
 use crate::management::operation::Type::{self, Flag, Number, Text};
 use crate::management::operation::{Arguments, Call, Failure, Operation, Outcome};

@@ -3,16 +3,16 @@
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE;
+use hind_model::id::Xid;
+use hind_model::message::{Kind, Message};
+use hind_model::time::date;
 
 use super::operation;
-use crate::id::Xid;
 use crate::management::json::Json;
 use crate::management::message::to_map;
 use crate::management::operation::Type::Text;
 use crate::management::operation::{Call, Operation, Outcome};
-use crate::message::{Kind, Message};
 use crate::storage::record::Heuristic;
-use crate::time::date;
 
 pub(super) const OPERATIONS: &[Operation<()>] = &[
     operation("listPreparedTransactions", &[], |call, (), _| {

@@ -147,7 +147,7 @@ fn in_pages(of: Look<'_, Queue>) -> u64 {
 
 fn settings(
     of: Look<'_, Queue>,
-    value: fn(&crate::address::settings::AddressSettings) -> Option<String>,
+    value: fn(&hind_model::address::settings::AddressSettings) -> Option<String>,
 ) -> Json {
     let address = of.engine.state.addresses.get(of.at.address_id());
     address.and_then(|address| value(&address.settings)).into()

@@ -1,15 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What is done to a queue and to its messages.
 
+use hind_model::address::name::split_fqqn;
+use hind_model::address::queue_options::QueueOptionsOverrides;
+use hind_model::id::{MessageId, QueueId};
+
 use super::operation;
-use crate::address::name::split_fqqn;
-use crate::id::{MessageId, QueueId};
 use crate::management::filter;
 use crate::management::json::Json;
 use crate::management::operation::Type::{Flag, Map, Number, Text};
 use crate::management::operation::{Arguments, Call, Failure, Operation, Outcome};
 use crate::management::sweep::{Action, Change, Task};
-use crate::queue::{QueueOptionsOverrides, QueueUpdate};
+use crate::queue::QueueUpdate;
 
 pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
     operation("pause", &[], |call, id, _| {

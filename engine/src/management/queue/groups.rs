@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What is asked of a queue about its message groups.
 
+use hind_model::id::QueueId;
+
 use super::operation;
-use crate::id::QueueId;
 use crate::management::json::Json;
 use crate::management::operation::Type::Text;
 use crate::management::operation::{Call, Failure, Operation, Outcome};

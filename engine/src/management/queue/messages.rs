@@ -4,9 +4,10 @@
 //! As in Artemis, a filter is applied to the first `management-browse-page-size` messages only. The reply to a listing that
 //! stopped at a limit is marked as truncated.
 
+use hind_model::address::settings::AddressSettings;
+use hind_model::id::QueueId;
+
 use super::operation;
-use crate::address::settings::AddressSettings;
-use crate::id::QueueId;
 use crate::management::filter;
 use crate::management::json::Json;
 use crate::management::message::to_map;

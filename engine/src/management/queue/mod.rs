@@ -6,8 +6,9 @@ mod control;
 mod groups;
 mod messages;
 
+use hind_model::id::QueueId;
+
 use super::operation::{Arguments, Call, Operation, Outcome, Type};
-use crate::id::QueueId;
 
 pub(super) use attributes::ATTRIBUTES;
 pub(super) use messages::GETTERS;

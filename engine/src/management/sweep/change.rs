@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The operations that change a queue's messages, by id or by filter, with the scopes and results of Artemis's `QueueControl`.
 
+use hind_model::id::{MessageId, QueueId};
+use hind_model::message::Message;
+use hind_model::selector::Selector;
+
 use crate::engine::{Engine, Turn};
-use crate::id::{MessageId, QueueId};
 use crate::management::json::Json;
 use crate::management::operation::{Failure, Outcome};
-use crate::message::Message;
 use crate::notice::Notice;
 use crate::queue::redelivery::Cause;
 use crate::queue::relocate::Subject;
 use crate::queue::settle::Departure;
-use crate::selector::Selector;
 
 /// What is done to each selected message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use hind_model::message::Message;
+use hind_model::selector::Selector;
+
 use crate::management::json::Json;
 use crate::management::message::{shown, to_composite, to_map};
-use crate::message::Message;
-use crate::selector::Selector;
 
 /// The shape of the result.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -3,11 +3,11 @@
 //! something is done to it.
 
 use bytes::Bytes;
+use hind_model::id::{MessageId, PageId, QueueId};
+use hind_model::message::Message;
 
 use super::{PORTION, Step, Sweep, Task};
 use crate::engine::{Engine, Turn};
-use crate::id::{MessageId, PageId, QueueId};
-use crate::message::Message;
 use crate::queue::page_cursor::Place;
 use crate::storage::page::Entries;
 use crate::storage::record::{LastAddress, PagePlace};

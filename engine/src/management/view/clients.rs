@@ -5,15 +5,16 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use hind_model::address::routing_type::RoutingType;
+use hind_model::id::{ConnectionId, ConsumerId, SessionId};
+use hind_model::time::date;
+
 use super::Shown::{Plain, Text};
 use super::{Column, List, Shown};
-use crate::address::routing_type::RoutingType;
 use crate::engine::Engine;
-use crate::id::{ConnectionId, ConsumerId, SessionId};
 use crate::management::facts::ConnectionFacts;
 use crate::management::json::Json;
 use crate::management::operation::Look;
-use crate::time::date;
 
 /// A connection, as lists show it.
 #[derive(Clone, Debug)]

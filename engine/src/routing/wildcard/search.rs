@@ -3,8 +3,9 @@
 
 use std::ops::Bound;
 
+use hind_model::address::name::Word;
+
 use super::{AddressTree, NodeId, Positions, ROOT, after_word, with_skipped_any};
-use crate::address::name::Word;
 
 /// Where a search goes on: behind the node of these words.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -132,7 +133,7 @@ impl<T> AddressTree<T> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::address::name::WildcardSyntax;
+    use hind_model::address::name::WildcardSyntax;
 
     fn tree(addresses: &[&str]) -> AddressTree<()> {
         let mut tree = AddressTree::new(WildcardSyntax::default());

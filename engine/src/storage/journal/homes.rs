@@ -3,10 +3,11 @@
 
 use std::collections::BTreeMap;
 
+use hind_model::id::MessageMap;
+
 use super::super::record::Key;
 use super::super::request::Segment;
 use super::head::generation;
-use crate::id::MessageMap;
 
 /// Where a key's latest record stands, and how large it is.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -78,7 +79,7 @@ impl Homes {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::id::MessageId;
+    use hind_model::id::MessageId;
 
     #[test]
     fn segments_come_back_whole_where_their_low_bits_turn_over() {

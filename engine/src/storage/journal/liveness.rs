@@ -3,11 +3,12 @@
 
 use std::collections::{BTreeMap, VecDeque};
 
+use hind_model::id::PageId;
+
 use super::super::Position;
 use super::super::record::Key;
 use super::super::request::Segment;
 use super::homes::{Home, Homes};
-use crate::id::PageId;
 
 /// What is live, per key and per segment.
 ///

@@ -4,12 +4,12 @@
 use std::ops::Range;
 
 use bytes::Bytes;
+use hind_model::id::PageId;
 
 use super::super::layout::Reader;
 use super::super::record::{LastAddress, MessageRecord};
 use super::head::{ALIGNMENT, CHECKED_FROM, HEAD, Head};
 use super::header::{FIXED, Found, PageHeader};
-use crate::id::PageId;
 
 /// The entries of one chunk of a page's file, in order; damaged ones are passed over and reported.
 ///

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The 24 bytes before every entry's payload. FORMAT.md, "Pages".
 
+use hind_model::id::PageId;
+
 use super::super::layout::Reader;
-use crate::id::PageId;
 
 /// Bytes of an entry's head.
 pub(super) const HEAD: usize = 24;

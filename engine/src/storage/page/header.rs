@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The start of a page's file. FORMAT.md, "Pages".
 
+use hind_model::id::{AddressId, PageId};
+
 use super::super::layout::Reader;
 use super::head::ALIGNMENT;
-use crate::id::{AddressId, PageId};
 
 /// Bytes of the header before the name.
 pub(super) const FIXED: usize = 64;

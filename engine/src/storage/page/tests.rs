@@ -4,11 +4,11 @@
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
+use hind_model::id::{AddressId, MessageId, PageId, QueueId};
+use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
 use smallvec::smallvec;
 
 use super::*;
-use crate::id::{AddressId, MessageId, PageId, QueueId};
-use crate::message::{Kind, Message, PropertiesBuilder, Value};
 use crate::storage::record::{LastAddress, MessageRecord, Route};
 use crate::storage::request::PageRequest;
 

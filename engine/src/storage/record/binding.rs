@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
+use hind_model::address::routing_type::RoutingType;
+use hind_model::id::{AddressId, QueueId};
+
 use super::super::layout::{Reader, Sink};
-use crate::address::routing_type::RoutingType;
-use crate::id::{AddressId, QueueId};
 
 const ANYCAST: u8 = 1;
 const MULTICAST: u8 = 2;

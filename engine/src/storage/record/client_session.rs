@@ -4,14 +4,15 @@
 use std::collections::BTreeSet;
 use std::sync::Arc;
 
+use hind_model::address::routing_type::RoutingType;
+use hind_model::client_session::{ClientSubscription, SessionExpiry, Will};
+use hind_model::id::{ClientSessionId, MessageId, PacketId, QueueId, SubscriptionId};
+use hind_model::message::Qos;
+use hind_model::security::user::Identity;
+
 use super::super::layout::{Reader, Sink};
 use super::PagePlace;
 use super::message::{MessageRecord, Neighbours};
-use crate::address::routing_type::RoutingType;
-use crate::client_session::{ClientSubscription, SessionExpiry, Will};
-use crate::id::{ClientSessionId, MessageId, PacketId, QueueId, SubscriptionId};
-use crate::message::Qos;
-use crate::security::user::Identity;
 
 const NO_LOCAL: u8 = 4;
 const AS_PUBLISHED: u8 = 8;
@@ -98,7 +99,7 @@ impl ClientSessionRecord {
         out.u64(self.left);
         out.count(self.sent.len());
         for (packet, flight) in &self.sent {
-            packet.encode(out);
+            encode_packet_id(*packet, out);
             flight.encode(out);
         }
         encode_packets(&self.received, out);
@@ -117,7 +118,7 @@ impl ClientSessionRecord {
         let n = from.count(19)?;
         let mut sent = Vec::with_capacity(n);
         for _ in 0..n {
-            sent.push((PacketId::decode(&mut from)?, Flight::decode(&mut from)?));
+            sent.push((decode_packet_id(&mut from)?, Flight::decode(&mut from)?));
         }
         let received = decode_packets(&mut from)?;
         let inbound = decode_packets(&mut from)?;
@@ -142,25 +143,23 @@ impl ClientSessionRecord {
 fn encode_packets(packets: &[PacketId], out: &mut impl Sink) {
     out.count(packets.len());
     for packet in packets {
-        packet.encode(out);
+        encode_packet_id(*packet, out);
     }
 }
 
 fn decode_packets(from: &mut Reader<'_>) -> Option<Vec<PacketId>> {
     let n = from.count(2)?;
-    (0..n).map(|_| PacketId::decode(from)).collect()
+    (0..n).map(|_| decode_packet_id(from)).collect()
 }
 
-impl PacketId {
-    pub(super) fn encode(self, out: &mut impl Sink) {
-        out.put(&self.0.to_le_bytes());
-    }
+pub(super) fn encode_packet_id(packet: PacketId, out: &mut impl Sink) {
+    out.put(&packet.0.to_le_bytes());
+}
 
-    pub(super) fn decode(from: &mut Reader<'_>) -> Option<Self> {
-        let bytes = from.take(2)?;
-        let number = u16::from_le_bytes(bytes.try_into().ok()?);
-        (number != 0).then_some(Self(number))
-    }
+pub(super) fn decode_packet_id(from: &mut Reader<'_>) -> Option<PacketId> {
+    let bytes = from.take(2)?;
+    let number = u16::from_le_bytes(bytes.try_into().ok()?);
+    (number != 0).then_some(PacketId(number))
 }
 
 impl Flight {

@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What a record is live by.
 
-use super::Record;
-use crate::id::{
+use hind_model::id::{
     AddressId, ClientSessionId, MessageId, PageId, PreparedId, QueueId, SettingId, SubscriptionId,
 };
+
+use super::Record;
 
 /// What stays live in the log until it is replaced or ends; what has no key is never live by itself.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]

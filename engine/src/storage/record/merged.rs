@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! How much of another broker's log has been taken over.
 
+use hind_model::id::MessageId;
+
 use super::super::layout::{Reader, Sink};
 use super::super::{Branch, Position};
 use super::page::PagePlace;
-use crate::id::MessageId;
 use crate::merge::Progress;
 
 /// So much of a [tail](crate::merge::Tail) is in this log.

@@ -4,11 +4,11 @@
 use std::sync::Arc;
 
 use bytes::{Bytes, BytesMut};
+use hind_model::id::{LargeId, MessageId, QueueId};
+use hind_model::message::{Body, Kind, LargeBody, Message, Original, Properties, Published, Qos};
 use smallvec::SmallVec;
 
 use super::super::layout::{Counter, Reader, Sink};
-use crate::id::{LargeId, MessageId, QueueId};
-use crate::message::{Body, Kind, LargeBody, Message, Original, Properties, Published, Qos};
 
 const DURABLE: u8 = 1;
 const HAS_USER_ID: u8 = 2;

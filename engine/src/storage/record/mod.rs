@@ -4,13 +4,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-
-use super::layout::{Reader, Sink};
-use crate::client_session::SessionExpiry;
-use crate::id::{
+use hind_model::client_session::SessionExpiry;
+use hind_model::id::{
     AddressId, ClientSessionId, MessageId, PacketId, PageId, PreparedId, QueueId, SettingId,
     SubscriptionId,
 };
+
+use super::layout::{Reader, Sink};
 
 mod binding;
 mod branch;

@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What is said of one packet of a client session.
 
+use hind_model::id::ClientSessionId;
+
 use super::super::layout::{Reader, Sink};
+use super::client_session::{decode_packet_id, encode_packet_id};
 use super::{Flight, Record, kind};
-use crate::id::{ClientSessionId, PacketId};
 
 impl Record {
     pub(super) fn encode_packet(&self, out: &mut impl Sink) {
@@ -14,7 +16,7 @@ impl Record {
                 flight,
             } => {
                 out.u64(session.0);
-                packet.encode(out);
+                encode_packet_id(*packet, out);
                 flight.encode(out);
             }
             Self::PacketAcknowledged {
@@ -24,7 +26,7 @@ impl Record {
                 received,
             } => {
                 out.u64(session.0);
-                packet.encode(out);
+                encode_packet_id(*packet, out);
                 flight.encode(out);
                 out.u8(u8::from(*received));
             }
@@ -32,7 +34,7 @@ impl Record {
             | Self::PacketTaken { session, packet }
             | Self::PacketReleased { session, packet } => {
                 out.u64(session.0);
-                packet.encode(out);
+                encode_packet_id(*packet, out);
             }
             _ => unreachable!("called for packets only"),
         }
@@ -40,7 +42,7 @@ impl Record {
 
     pub(super) fn decode_packet(kind: u8, mut from: Reader<'_>) -> Option<Self> {
         let session = ClientSessionId(from.u64()?);
-        let packet = PacketId::decode(&mut from)?;
+        let packet = decode_packet_id(&mut from)?;
         let record = match kind {
             kind::PACKET_SENT => Self::PacketSent {
                 session,

@@ -3,9 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use hind_model::id::{AddressId, LargeId, MessageId, PageId, QueueId};
+
 use super::super::layout::{Reader, Sink};
 use super::message::{MessageRecord, Neighbours};
-use crate::id::{AddressId, LargeId, MessageId, PageId, QueueId};
 use crate::index_set::IndexSet;
 
 /// A message's place in a page.

@@ -3,11 +3,11 @@
 //! manager.
 
 use bytes::Bytes;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::id::{MessageId, PreparedId, QueueId, Xid};
 
 use super::super::layout::{Reader, Sink};
 use super::message::{MessageRecord, Neighbours};
-use crate::address::routing_type::RoutingType;
-use crate::id::{MessageId, PreparedId, QueueId, Xid};
 
 /// What an operator has done with a prepared branch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -3,8 +3,9 @@
 
 use std::sync::Arc;
 
+use hind_model::id::SettingId;
+
 use super::super::layout::{Reader, Sink};
-use crate::id::SettingId;
 
 /// What a setting is about.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -4,17 +4,17 @@
 use std::sync::Arc;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use hind_model::address::routing_type::RoutingType;
+use hind_model::client_session::{ClientSubscription, Will};
+use hind_model::id::{LargeId, PageId, Xid};
+use hind_model::message::{
+    Body, Kind, LargeBody, Message, Original, PropertiesBuilder, Published, Qos, Value,
+};
+use hind_model::security::user::Identity;
 use smallvec::smallvec;
 
 use super::*;
-use crate::address::routing_type::RoutingType;
-use crate::client_session::{ClientSubscription, Will};
-use crate::id::{LargeId, PageId, Xid};
 use crate::merge::Progress;
-use crate::message::{
-    Body, Kind, LargeBody, Message, Original, PropertiesBuilder, Published, Qos, Value,
-};
-use crate::security::user::Identity;
 use crate::storage::{Branch, Position};
 
 fn messages() -> Vec<Record> {

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The log as its owner sees it: append, store, clean, read back.
 
-use hind_engine::id::{MessageId, QueueId};
 use hind_engine::storage::record::{Key, Record};
 use hind_engine::storage::request::Request;
 use hind_engine::storage::{JournalSettings, Position, Recovered, Storage};
+use hind_model::id::{MessageId, QueueId};
 
 use crate::journal::disk::{Disk, branch, settings};
 use crate::journal::session::message_on;

@@ -90,7 +90,7 @@ fn with_compact_min_files_zero_nothing_is_ever_cleaned() {
     let mut disk = crate::journal::disk::Disk::default();
     storage.begin(crate::journal::disk::branch(1), vec![]);
     for id in 1..200 {
-        let queue = hind_engine::id::QueueId(1);
+        let queue = hind_model::id::QueueId(1);
         storage.append(
             &crate::journal::session::message_on(id, 500, &[queue]),
             false,
@@ -98,7 +98,7 @@ fn with_compact_min_files_zero_nothing_is_ever_cleaned() {
         );
         storage
             .live()
-            .dead(Key::Message(hind_engine::id::MessageId(id)));
+            .dead(Key::Message(hind_model::id::MessageId(id)));
         assert!(storage.cleaning(u64::MAX).is_empty());
         disk.turn(&mut storage);
     }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Power fails anywhere; what comes back is a prefix of whole units with everything synced in it.
 
-use hind_engine::id::QueueId;
 use hind_engine::storage::request::{Request, Segment};
 use hind_engine::storage::{Position, Storage};
+use hind_model::id::QueueId;
 
 use crate::journal::disk::{Crash, Disk, branch, settings};
 use crate::journal::random::{Random, seeds};

@@ -4,18 +4,18 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::command::*;
 use hind_engine::engine::{Engine, Turn};
-use hind_engine::event::{Answer, Event, Refusal};
-use hind_engine::id::*;
-use hind_engine::message::{Kind, Message};
-use hind_engine::security::user::Identity;
 use hind_engine::settings::Settings;
 use hind_engine::storage::Storage;
 use hind_engine::storage::record::Heuristic;
-use hind_engine::time::{Instant, Now};
-use hind_engine::transaction::xa::XaError;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::*;
+use hind_model::event::{Answer, Event, Refusal};
+use hind_model::id::*;
+use hind_model::message::{Kind, Message};
+use hind_model::security::user::Identity;
+use hind_model::time::{Instant, Now};
+use hind_model::xa::XaError;
 
 use crate::journal::disk::{Disk, branch, settings};
 

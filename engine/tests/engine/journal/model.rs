@@ -4,16 +4,16 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use hind_engine::id::{
-    AddressId, ClientSessionId, MessageId, PreparedId, QueueId, SettingId, SubscriptionId,
-};
-use hind_engine::message::Message;
 use hind_engine::storage::Liveness;
 use hind_engine::storage::record::{
     AddressRecord, ClientSessionRecord, DuplicateIdRecord, Key, MergedRecord, MessageRecord,
     PreparedRecord, PreparedSendRecord, QueueRecord, Record, Route, SettingRecord,
     SubscriptionRecord,
 };
+use hind_model::id::{
+    AddressId, ClientSessionId, MessageId, PreparedId, QueueId, SettingId, SubscriptionId,
+};
+use hind_model::message::Message;
 
 /// Entries that the duplicate-id cache keeps.
 const CACHE: usize = 5;

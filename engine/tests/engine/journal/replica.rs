@@ -2,10 +2,10 @@
 //! A replica takes the active broker's records into a log of its own, and has what the active one has.
 
 use bytes::Bytes;
-use hind_engine::id::{QueueId, SettingId};
 use hind_engine::storage::record::{BranchStart, Key, Record, SettingKind, SettingRecord};
 use hind_engine::storage::request::Batch;
 use hind_engine::storage::{Foreign, Position, Storage};
+use hind_model::id::{QueueId, SettingId};
 
 use crate::journal::disk::{Disk, branch, settings};
 use crate::journal::model::Model;

@@ -4,14 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::client_session::{ClientSubscription, SessionExpiry};
-use hind_engine::id::{
-    AddressId, ClientSessionId, MessageId, PacketId, PreparedId, QueueId, SettingId,
-    SubscriptionId, Xid,
-};
 use hind_engine::merge::Progress;
-use hind_engine::message::{Kind, Message, Qos};
 use hind_engine::storage::record::{
     AddressRecord, ClientSessionRecord, DuplicateIdRecord, Flight, Heuristic, MergedRecord,
     MessageRecord, PreparedRecord, PreparedSendRecord, QueueRecord, Record, Route, SettingKind,
@@ -19,6 +12,13 @@ use hind_engine::storage::record::{
 };
 use hind_engine::storage::request::Batch;
 use hind_engine::storage::{Branch, Damage, Position, Storage};
+use hind_model::address::routing_type::RoutingType;
+use hind_model::client_session::{ClientSubscription, SessionExpiry};
+use hind_model::id::{
+    AddressId, ClientSessionId, MessageId, PacketId, PreparedId, QueueId, SettingId,
+    SubscriptionId, Xid,
+};
+use hind_model::message::{Kind, Message, Qos};
 
 use crate::journal::disk::{Disk, branch, settings};
 use crate::journal::model::Model;

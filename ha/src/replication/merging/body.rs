@@ -2,11 +2,11 @@
 //! The body of a large message, on its way into a file of this broker's own.
 
 use bytes::Bytes;
-use hind_engine::id::LargeId;
-use hind_engine::message::LargeBody;
 use hind_engine::storage::file::File;
 use hind_engine::storage::large_message::{CHUNK, Chunks, Piece, Writer};
 use hind_engine::storage::request::Request;
+use hind_model::id::LargeId;
+use hind_model::message::LargeBody;
 
 use crate::peer::{FileMessage, Message, PIECE};
 

@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use hind_engine::id::PageId;
 use hind_engine::merge::{Giving, Progress, Step, Tail};
 use hind_engine::storage::file::File;
 use hind_engine::storage::request::{Completion, PageCompletion};
-use hind_engine::time::{Instant, Now};
+use hind_model::id::PageId;
+use hind_model::time::{Instant, Now};
 
 use crate::effect::Effects;
 use crate::node::Node;

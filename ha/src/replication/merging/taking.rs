@@ -8,7 +8,7 @@ use hind_engine::merge::{Item, Tail, Taking};
 use hind_engine::storage::Position;
 use hind_engine::storage::file::File;
 use hind_engine::storage::request::{Completion, LargeCompletion};
-use hind_engine::time::Now;
+use hind_model::time::Now;
 
 use super::body::{Copy, Stage};
 use crate::effect::Effects;

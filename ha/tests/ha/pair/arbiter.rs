@@ -2,15 +2,15 @@
 //! A third party: one seat, three, or those of the brokers that vote by now, which forget the time when they restart; the ways to them, on which questions are late,
 //! and answers lost.
 
-use hind_engine::random::Random;
 use hind_engine::storage::Branch;
-use hind_engine::time::Instant;
 use hind_ha::arbiter::seat::{Ask, Asker, Reply, Seat, Vote};
 use hind_ha::arbiter::voters::{Next, Voters};
 use hind_ha::arbiter::{Answer, Asked, Question, Register};
 use hind_ha::identity::{BrokerId, Electorate, Mark, NodeId};
 use hind_ha::pair::{Order, Pair};
 use hind_ha::policy::MergePolicy;
+use hind_model::random::Random;
+use hind_model::time::Instant;
 
 use super::broker::Broker;
 use super::flaw::Flaw;

@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use bytes::{Buf, BufMut, Bytes, BytesMut};
 use hind_engine::merge::Tail;
 use hind_engine::storage::{Branch, Position};
-use hind_engine::time::Instant;
 use hind_ha::identity::{BrokerId, NodeId, NodeState};
 use hind_ha::pair::{Order, Pair, PairSettings, Role, View};
 use hind_ha::policy::{ArbiterLoss, IsolationPolicy, MergePolicy};
+use hind_model::time::Instant;
 
 /// One record: who wrote it and, unless it begins a branch, what.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -2,10 +2,10 @@
 //! What only one of them has acknowledged goes to the other one.
 
 use bytes::Bytes;
-use hind_engine::id::MessageId;
 use hind_engine::merge::{Progress, Tail};
 use hind_ha::pair::Role;
 use hind_ha::peer::{LinkId, Message};
+use hind_model::id::MessageId;
 
 use super::broker::{Entry, decode, encode};
 use super::flaw::Flaw;

@@ -5,12 +5,12 @@ use std::collections::BTreeSet;
 use std::io::{self, Write};
 
 use bytes::Bytes;
-use hind_engine::random::Random;
 use hind_engine::storage::Position;
 use hind_ha::identity::Mark;
 use hind_ha::pair::{Order, Pair, Progress as Followed, Role, Turning};
 use hind_ha::peer::{LinkId, Loss, Message, PeerEvent, PeerRequest};
 use hind_ha::policy::{IsolationPolicy, MergePolicy};
+use hind_model::random::Random;
 
 use super::arbiter::Arbiter;
 use super::broker::{Broker, Entry, decode, encode};

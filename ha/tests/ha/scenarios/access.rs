@@ -2,11 +2,11 @@
 //! Permissions where the engine does what they are about.
 
 use hind_engine::address::matches::Matches;
-use hind_engine::address::name::WildcardSyntax;
-use hind_engine::address::routing_type::RoutingType::{Anycast, Multicast};
-use hind_engine::command::*;
-use hind_engine::security::permissions::{Permission, Permissions};
 use hind_ha::Settings;
+use hind_model::address::name::WildcardSyntax;
+use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
+use hind_model::command::*;
+use hind_model::security::permissions::{Permission, Permissions};
 
 use crate::scenarios::broker::*;
 use crate::scenarios::client::attach;
@@ -123,7 +123,7 @@ fn every_creation_and_deletion_asks_for_its_permission() {
         if missing == DeleteDurableQueue {
             broker.ask(
                 2,
-                Command::Consumer(hind_engine::id::ConsumerId(1), ConsumerCommand::Close(None)),
+                Command::Consumer(hind_model::id::ConsumerId(1), ConsumerCommand::Close(None)),
             );
             let ticket = broker.ticket();
             let delete = ResourceCommand::DeleteQueue {

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What the broker counts of its messages, and what it says of those that are lost.
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::address::settings::AddressSettingsOverrides;
-use hind_engine::command::{Command, ConsumerCommand, Outcome, TransactionCommand};
-use hind_engine::id::{ConnectionId, ConsumerId, MessageId, TransactionId};
 use hind_engine::notice::Notice;
 use hind_engine::queue::Counters;
 use hind_ha::Settings;
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::command::{Command, ConsumerCommand, Outcome, TransactionCommand};
+use hind_model::id::{ConnectionId, ConsumerId, MessageId, TransactionId};
 
 use crate::scenarios::broker::*;
 

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Addresses and queues: routing types side by side, names, and how queues come and go.
 
-use hind_engine::address::routing_type::RoutingType::{Anycast, Multicast};
-use hind_engine::address::settings::{AddressSettingsOverrides, DeletionPolicy};
-use hind_engine::command::*;
-use hind_engine::event::Event;
-use hind_engine::id::*;
-use hind_engine::queue::QueueOptions;
-use hind_engine::security::user::Identity;
 use hind_engine::settings::{AddressDeployment, QueueDeployment};
+use hind_model::address::queue_options::QueueOptions;
+use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
+use hind_model::address::settings::{AddressSettingsOverrides, DeletionPolicy};
+use hind_model::command::*;
+use hind_model::event::Event;
+use hind_model::id::*;
+use hind_model::security::user::Identity;
 
 use crate::scenarios::broker::*;
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The audit log: who has done what.
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
 use hind_engine::audit::{Audit, AuditLogger};
-use hind_engine::command::{Outcome, TransactionCommand};
-use hind_engine::id::TransactionId;
 use hind_engine::notice::Notice;
 use hind_ha::Settings;
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::command::{Outcome, TransactionCommand};
+use hind_model::id::TransactionId;
 
 use crate::scenarios::broker::*;
 

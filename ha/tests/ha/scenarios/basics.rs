@@ -6,18 +6,18 @@ use crate::scenarios::broker::*;
 use std::sync::Arc;
 
 use hind_engine::address::matches::Matches;
-use hind_engine::address::name::WildcardSyntax;
-use hind_engine::address::routing_type::RoutingType::{Anycast, Multicast};
-use hind_engine::address::settings::{AddressSettingsOverrides, Factor};
-use hind_engine::command::*;
-use hind_engine::event::{Event, Refusal};
-use hind_engine::id::*;
-use hind_engine::message::properties::{self, Value};
-use hind_engine::security::permissions::{Permission, Permissions};
 use hind_engine::storage::request::Completion;
 use hind_ha::Settings;
 use hind_ha::effect::Door;
 use hind_ha::input::{Input, Operation};
+use hind_model::address::name::WildcardSyntax;
+use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
+use hind_model::address::settings::{AddressSettingsOverrides, Factor};
+use hind_model::command::*;
+use hind_model::event::{Event, Refusal};
+use hind_model::id::*;
+use hind_model::message::properties::{self, Value};
+use hind_model::security::permissions::{Permission, Permissions};
 
 #[test]
 fn a_durable_send_is_neither_confirmed_nor_delivered_before_it_is_stored() {

@@ -5,15 +5,15 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use hind_engine::address::routing_type::RoutingType::{Anycast, Multicast};
-use hind_engine::command::*;
-use hind_engine::event::{Answer, Event, Prepared, Refusal};
-use hind_engine::id::*;
-use hind_engine::message::Message;
-use hind_engine::message::properties::{self, Value};
 use hind_engine::notice::Notice;
 use hind_ha::Settings;
 use hind_ha::input::Input;
+use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
+use hind_model::command::*;
+use hind_model::event::{Answer, Event, Prepared, Refusal};
+use hind_model::id::*;
+use hind_model::message::Message;
+use hind_model::message::properties::{self, Value};
 
 use crate::scenarios::broker::*;
 use crate::scenarios::large_messages::{append, body, end};

@@ -6,27 +6,27 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_engine::address::routing_type::RoutingType::{self};
-use hind_engine::address::settings::AddressSettingsOverrides;
-use hind_engine::command::*;
-use hind_engine::event::{Answer, Event};
-use hind_engine::id::*;
-use hind_engine::message::properties::{PropertiesBuilder, Value};
-use hind_engine::message::{Body, Kind, Message};
 use hind_engine::notice::Notice;
 use hind_engine::queue::Counters;
-use hind_engine::security::user::Identity;
 use hind_engine::storage::Content;
 use hind_engine::storage::request::{
     Batch, Completion, PageCompletion, PageRequest, Request, Segment,
 };
-use hind_engine::time::{Instant, Now};
 use hind_ha::effect::{Door, Effects};
 use hind_ha::input::Input;
 use hind_ha::pair::Turning;
 use hind_ha::peer::PeerRequest;
 use hind_ha::shared_store::StoreRequest;
 use hind_ha::{Node, Seed, Settings};
+use hind_model::address::routing_type::RoutingType;
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::command::*;
+use hind_model::event::{Answer, Event};
+use hind_model::id::*;
+use hind_model::message::properties::{PropertiesBuilder, Value};
+use hind_model::message::{Body, Kind, Message};
+use hind_model::security::user::Identity;
+use hind_model::time::{Instant, Now};
 
 use crate::scenarios::large_files::{LargeFiles, part, patch};
 

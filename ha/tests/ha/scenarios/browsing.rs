@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Browsers see what is on a queue, pages included, and nobody notices them.
 
-use hind_engine::address::routing_type::RoutingType::{Anycast, Multicast};
-use hind_engine::command::*;
-use hind_engine::id::*;
-use hind_engine::message::properties::{self, Value};
-use hind_engine::queue::QueueOptionsOverrides;
 use hind_ha::input::Input;
+use hind_model::address::queue_options::QueueOptionsOverrides;
+use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
+use hind_model::command::*;
+use hind_model::id::*;
+use hind_model::message::properties::{self, Value};
 
 use crate::scenarios::broker::*;
 use crate::scenarios::paging::{bodies, paging};

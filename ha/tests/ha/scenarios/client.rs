@@ -3,12 +3,12 @@
 
 use std::sync::Arc;
 
-use hind_engine::address::routing_type::RoutingType::Multicast;
-use hind_engine::client_session::{ClientSubscription, SessionExpiry, Will};
-use hind_engine::command::*;
-use hind_engine::event::Event;
-use hind_engine::id::*;
-use hind_engine::message::{Message, Published, Qos};
+use hind_model::address::routing_type::RoutingType::Multicast;
+use hind_model::client_session::{ClientSubscription, SessionExpiry, Will};
+use hind_model::command::*;
+use hind_model::event::Event;
+use hind_model::id::*;
+use hind_model::message::{Message, Published, Qos};
 
 use hind_ha::input::Input;
 

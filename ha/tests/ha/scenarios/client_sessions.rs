@@ -4,11 +4,11 @@
 use crate::scenarios::broker::*;
 use crate::scenarios::client::*;
 
-use hind_engine::address::routing_type::RoutingType::Multicast;
-use hind_engine::client_session::SessionExpiry;
-use hind_engine::command::*;
-use hind_engine::id::*;
-use hind_engine::message::Qos::{self, *};
+use hind_model::address::routing_type::RoutingType::Multicast;
+use hind_model::client_session::SessionExpiry;
+use hind_model::command::*;
+use hind_model::id::*;
+use hind_model::message::Qos::{self, *};
 
 const NEW: &str = "attached 0 new [] []";
 
@@ -428,7 +428,7 @@ fn packet_ids_of_messages_in_pages_survive_a_crash_too() {
         }
         broker
             .events
-            .retain(|(_, event)| !matches!(event, hind_engine::event::Event::Done(_)));
+            .retain(|(_, event)| !matches!(event, hind_model::event::Event::Done(_)));
         if round == 19 {
             assert!(expected > 12, "the window and the pages moved: {expected}");
         }

@@ -5,8 +5,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::command::Outcome;
 use hind_engine::notice::Notice;
 use hind_engine::storage::request::{Completion, Segment};
 use hind_engine::storage::{Level, Manifest};
@@ -17,6 +15,8 @@ use hind_ha::input::{Input, Operation};
 use hind_ha::integrity::Integrity;
 use hind_ha::pair::{Role, Turning};
 use hind_ha::peer::{Message, PeerRequest};
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::command::Outcome;
 
 use crate::scenarios::broker::*;
 use crate::scenarios::pairs::{Pair, settings};
@@ -50,7 +50,7 @@ fn fill(broker: &mut Broker, first: usize, end: usize) {
         message.durable = true;
         broker.send(1, message, Some(Anycast));
     }
-    broker.input(Input::Disconnected(hind_engine::id::ConnectionId(1)));
+    broker.input(Input::Disconnected(hind_model::id::ConnectionId(1)));
 }
 
 fn fill_pair(pair: &mut Pair, side: usize, first: usize, end: usize) {
@@ -64,7 +64,7 @@ fn numbers(broker: &Broker) -> Vec<usize> {
     let bodies = queue.into_iter().flat_map(|queue| queue.entries());
     let mut numbers: Vec<usize> = bodies
         .map(|(_, entry)| match &entry.message.body {
-            hind_engine::message::Body::Inline(body) => {
+            hind_model::message::Body::Inline(body) => {
                 String::from_utf8_lossy(body).parse().expect("it exists")
             }
             large => panic!("{large:?}"),

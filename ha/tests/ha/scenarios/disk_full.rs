@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A full disk: who waits, who is refused, what is dropped, and that consumers go on.
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::address::settings::{AddressSettingsOverrides, DiskFullPolicy};
-use hind_engine::command::*;
-use hind_engine::id::*;
 use hind_engine::notice::{DiskLimit, Notice};
 use hind_ha::Settings;
 use hind_ha::input::{DiskUsage, Input};
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::address::settings::{AddressSettingsOverrides, DiskFullPolicy};
+use hind_model::command::*;
+use hind_model::id::*;
 
 use crate::scenarios::broker::*;
 

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Writes are charged against the reported disk space, so the reserve is left for acknowledgements and compaction.
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::command::{Outcome, TransactionCommand};
-use hind_engine::id::{Ticket, TransactionId};
 use hind_engine::notice::{DiskLimit, Notice};
 use hind_ha::Settings;
 use hind_ha::input::{DiskSpace, Input};
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::command::{Outcome, TransactionCommand};
+use hind_model::id::{Ticket, TransactionId};
 
 use crate::scenarios::broker::*;
 

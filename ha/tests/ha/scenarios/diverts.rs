@@ -2,14 +2,14 @@
 //! What is sent to one address goes to others as well, or instead (manual, chapter Diverting and Splitting Message Flows).
 
 use hind_engine::address::divert::{DivertDeployment, DivertRouting};
-use hind_engine::address::routing_type::RoutingType::{Anycast, Multicast};
-use hind_engine::address::settings::{AddressFullPolicy, AddressSettingsOverrides};
-use hind_engine::command::*;
-use hind_engine::event::Event;
-use hind_engine::id::*;
-use hind_engine::message::Message;
-use hind_engine::message::properties::{self, Value};
 use hind_ha::Settings;
+use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
+use hind_model::address::settings::{AddressFullPolicy, AddressSettingsOverrides};
+use hind_model::command::*;
+use hind_model::event::Event;
+use hind_model::id::*;
+use hind_model::message::Message;
+use hind_model::message::properties::{self, Value};
 
 use crate::scenarios::broker::*;
 use crate::scenarios::paging::{bodies, small};

@@ -4,10 +4,10 @@
 
 use std::time::Duration;
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::address::settings::AddressSettingsOverrides;
-use hind_engine::command::*;
-use hind_engine::id::*;
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::command::*;
+use hind_model::id::*;
 
 use crate::scenarios::broker::*;
 

@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
-use hind_engine::address::routing_type::RoutingType::{Anycast, Multicast};
-use hind_engine::address::settings::AddressSettingsOverrides;
-use hind_engine::command::{ConsumerOpen, Outcome, Subscription};
-use hind_engine::message::properties::{self, Value};
 use hind_ha::Settings;
+use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::command::{ConsumerOpen, Outcome, Subscription};
+use hind_model::message::properties::{self, Value};
 
 use crate::scenarios::broker::*;
 
@@ -157,9 +157,9 @@ fn a_schedule_does_not_outlive_its_queue() {
         broker.send(1, later, Some(Multicast));
         broker.ask(
             1,
-            hind_engine::command::Command::Consumer(
-                hind_engine::id::ConsumerId(n),
-                hind_engine::command::ConsumerCommand::Close(None),
+            hind_model::command::Command::Consumer(
+                hind_model::id::ConsumerId(n),
+                hind_model::command::ConsumerCommand::Close(None),
             ),
         );
     }

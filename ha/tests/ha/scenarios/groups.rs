@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Messages that name the same group go to the same consumer (manual, chapter Message Grouping).
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::address::settings::AddressSettingsOverrides;
-use hind_engine::command::*;
-use hind_engine::event::Event;
-use hind_engine::message::Message;
-use hind_engine::message::properties::{GROUP_ID, GROUP_SEQUENCE, PropertiesBuilder, Value};
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::command::*;
+use hind_model::event::Event;
+use hind_model::message::Message;
+use hind_model::message::properties::{GROUP_ID, GROUP_SEQUENCE, PropertiesBuilder, Value};
 
 use crate::scenarios::broker::*;
 use crate::scenarios::paging::small;
@@ -112,7 +112,7 @@ fn what_others_passed_over_behind_the_end_of_a_group_goes_to_them() {
         "it belongs to the first"
     );
     let more = ConsumerCommand::Credit(Credit::messages(1));
-    broker.ask(1, Command::Consumer(hind_engine::id::ConsumerId(1), more));
+    broker.ask(1, Command::Consumer(hind_model::id::ConsumerId(1), more));
     assert_eq!(broker.told(1), ["1 a2 #2", "2 a3 #1"]);
 }
 
@@ -213,7 +213,7 @@ fn on_an_address_that_pages_and_after_a_crash_a_group_stays_together_and_in_orde
             let more = ConsumerCommand::Credit(Credit::messages(1));
             broker.ask(
                 3,
-                Command::Consumer(hind_engine::id::ConsumerId(consumer), more),
+                Command::Consumer(hind_model::id::ConsumerId(consumer), more),
             );
         }
     }

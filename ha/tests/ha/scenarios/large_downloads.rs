@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Bodies of large messages that one client reads at the same time.
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::command::*;
-use hind_engine::id::*;
 use hind_engine::notice::Notice;
-use hind_engine::protocol::InflationFailure;
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::command::*;
+use hind_model::id::*;
+use hind_model::protocol::InflationFailure;
 
 use crate::scenarios::broker::*;
 use crate::scenarios::large_messages::{SIZE, delivered, next, open, send_large, windows};

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, VecDeque};
 
 use bytes::Bytes;
-use hind_engine::id::LargeId;
 use hind_engine::storage::request::{LargeCompletion, LargeRequest};
+use hind_model::id::LargeId;
 
 /// The files, and what has been asked and not carried out.
 #[derive(Default)]

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Large bodies and the `max-size-bytes` of their address.
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::address::settings::{AddressFullPolicy, AddressSettingsOverrides};
-use hind_engine::command::Outcome;
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::address::settings::{AddressFullPolicy, AddressSettingsOverrides};
+use hind_model::command::Outcome;
 
 use crate::scenarios::broker::*;
 use crate::scenarios::large_messages::{SIZE, append, begin, body, end, send_large, send_uploaded};

@@ -2,16 +2,16 @@
 //! Bodies in files of their own: what comes in goes out, and nothing stays behind.
 
 use bytes::Bytes;
-use hind_engine::address::routing_type::RoutingType::{self, Anycast, Multicast};
-use hind_engine::address::settings::{AddressSettingsOverrides, DiskFullPolicy};
-use hind_engine::command::*;
-use hind_engine::event::{Delivery, Event};
-use hind_engine::id::*;
-use hind_engine::message::Message;
-use hind_engine::message::properties::{self, Value};
 use hind_engine::notice::Notice;
 use hind_engine::storage::request::LargeRequest;
 use hind_ha::input::{DiskUsage, Input};
+use hind_model::address::routing_type::RoutingType::{self, Anycast, Multicast};
+use hind_model::address::settings::{AddressSettingsOverrides, DiskFullPolicy};
+use hind_model::command::*;
+use hind_model::event::{Delivery, Event};
+use hind_model::id::*;
+use hind_model::message::Message;
+use hind_model::message::properties::{self, Value};
 
 use crate::scenarios::broker::*;
 

@@ -2,12 +2,13 @@
 //! Queues that keep only what is newest: for each value of a property (manual, chapter Last-Value Queues), or of all
 //! messages (chapter Ring Queue).
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::address::settings::AddressSettingsOverrides;
-use hind_engine::command::*;
-use hind_engine::message::Message;
-use hind_engine::message::properties::{self, Value};
-use hind_engine::queue::{QueueOptionsOverrides, QueueUpdate};
+use hind_engine::queue::QueueUpdate;
+use hind_model::address::queue_options::QueueOptionsOverrides;
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::command::*;
+use hind_model::message::Message;
+use hind_model::message::properties::{self, Value};
 
 use crate::scenarios::broker::*;
 use crate::scenarios::paging::{one_by_one, small};

@@ -2,15 +2,15 @@
 //! Limits of memory, pages and disk: where each of them lies, and what the log is told.
 
 use bytes::Bytes;
-use hind_engine::address::routing_type::RoutingType::{Anycast, Multicast};
-use hind_engine::address::settings::{AddressFullPolicy, AddressSettingsOverrides, PageFullPolicy};
-use hind_engine::command::*;
-use hind_engine::id::*;
-use hind_engine::message::{LargeBody, Original};
 use hind_engine::notice::{Notice, PageLimit};
 use hind_engine::storage::large_message::{CHUNK, Chunks};
 use hind_ha::Settings;
 use hind_ha::input::{DiskUsage, Input};
+use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
+use hind_model::address::settings::{AddressFullPolicy, AddressSettingsOverrides, PageFullPolicy};
+use hind_model::command::*;
+use hind_model::id::*;
+use hind_model::message::{LargeBody, Original};
 
 use crate::scenarios::broker::*;
 use crate::scenarios::large_messages;

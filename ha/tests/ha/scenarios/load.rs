@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What one client can make the broker do: work and memory stay in proportion. Counted, not timed.
 
-use hind_engine::address::routing_type::RoutingType::{Anycast, Multicast};
-use hind_engine::command::*;
-use hind_engine::id::*;
-use hind_engine::message::properties::Value;
+use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
+use hind_model::command::*;
+use hind_model::id::*;
+use hind_model::message::properties::Value;
 
 use crate::scenarios::broker::*;
 

@@ -4,16 +4,16 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::address::settings::AddressSettingsOverrides;
-use hind_engine::command::{Credit, Outcome};
-use hind_engine::message::Qos::AtLeastOnce;
-use hind_engine::random::Random;
 use hind_ha::Settings;
 use hind_ha::effect::Door;
 use hind_ha::pair::Turning;
 use hind_ha::peer::{Loss, PeerEvent};
 use hind_ha::policy::{IsolationPolicy, MergePolicy};
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::command::{Credit, Outcome};
+use hind_model::message::Qos::AtLeastOnce;
+use hind_model::random::Random;
 
 use crate::scenarios::broker::*;
 use crate::scenarios::client::*;

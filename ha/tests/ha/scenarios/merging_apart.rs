@@ -4,8 +4,8 @@
 
 use std::collections::BTreeSet;
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::command::{Command, Credit, Outcome, Subscription, XaCommand};
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::command::{Command, Credit, Outcome, Subscription, XaCommand};
 
 use crate::scenarios::branches::{IN, WORK, xid};
 use crate::scenarios::broker::*;

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Queues from which no consumer takes anything away (manual, chapter Non-Destructive Queues).
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::address::settings::AddressSettingsOverrides;
-use hind_engine::command::*;
-use hind_engine::message::properties::Value;
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::command::*;
+use hind_model::message::properties::Value;
 
 use crate::scenarios::broker::*;
 use crate::scenarios::load::settle_down;

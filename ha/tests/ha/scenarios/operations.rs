@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What an operator does to queues and addresses: pause, resume, empty, delete, change.
 
-use hind_engine::address::routing_type::RoutingType::{Anycast, Multicast};
-use hind_engine::address::settings::AddressSettingsOverrides;
-use hind_engine::command::*;
 use hind_engine::engine::{Engine, Turn};
-use hind_engine::event::Refusal;
-use hind_engine::id::*;
-use hind_engine::queue::{QueueOptionsOverrides, QueueUpdate};
+use hind_engine::queue::QueueUpdate;
 use hind_ha::effect::Effects;
 use hind_ha::input::Input;
+use hind_model::address::queue_options::QueueOptionsOverrides;
+use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::command::*;
+use hind_model::event::Refusal;
+use hind_model::id::*;
 
 use crate::scenarios::broker::*;
 use crate::scenarios::load::settle_down;

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What addresses that page take of the memory that all addresses share, and what they leave to others.
 
-use hind_engine::address::settings::{AddressFullPolicy, AddressSettingsOverrides};
-use hind_engine::command::Outcome;
-use hind_engine::event::Event;
-use hind_engine::message::properties::Value;
 use hind_engine::notice::Notice;
+use hind_model::address::settings::{AddressFullPolicy, AddressSettingsOverrides};
+use hind_model::command::Outcome;
+use hind_model::event::Event;
+use hind_model::message::properties::Value;
 
 use crate::scenarios::broker::*;
 use crate::scenarios::paging::*;

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Consumers that choose, far behind in pages: what one of them has found and keeps holds up nobody else.
 
-use hind_engine::command::*;
-use hind_engine::id::*;
-use hind_engine::message::properties::Value;
+use hind_model::command::*;
+use hind_model::id::*;
+use hind_model::message::properties::Value;
 
 use crate::scenarios::broker::*;
 use crate::scenarios::paging::*;

@@ -3,13 +3,13 @@
 
 use crate::scenarios::broker::*;
 
-use hind_engine::address::routing_type::RoutingType::{self, Anycast, Multicast};
-use hind_engine::address::settings::{AddressFullPolicy, AddressSettingsOverrides, PageFullPolicy};
-use hind_engine::command::*;
-use hind_engine::id::*;
-use hind_engine::message::Message;
-use hind_engine::message::properties::{self, Value};
 use hind_engine::notice::Notice;
+use hind_model::address::routing_type::RoutingType::{self, Anycast, Multicast};
+use hind_model::address::settings::{AddressFullPolicy, AddressSettingsOverrides, PageFullPolicy};
+use hind_model::command::*;
+use hind_model::id::*;
+use hind_model::message::Message;
+use hind_model::message::properties::{self, Value};
 
 /// Three messages in memory, pages of about ten small ones, at most four of them read ahead.
 pub(crate) fn small() -> AddressSettingsOverrides {

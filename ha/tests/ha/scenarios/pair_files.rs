@@ -3,11 +3,6 @@
 
 use std::collections::VecDeque;
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::address::settings::AddressSettingsOverrides;
-use hind_engine::command::*;
-use hind_engine::event::Event;
-use hind_engine::id::{ConnectionId, UploadId};
 use hind_engine::notice::Notice;
 use hind_engine::storage::file::File;
 use hind_ha::Settings;
@@ -16,6 +11,11 @@ use hind_ha::input::{Input, Operation};
 use hind_ha::integrity::Integrity;
 use hind_ha::pair::Turning;
 use hind_ha::peer::{FileMessage, Message, PeerRequest};
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::command::*;
+use hind_model::event::Event;
+use hind_model::id::{ConnectionId, UploadId};
 
 use crate::scenarios::broker::*;
 use crate::scenarios::large_messages::{append, begin, next, open};

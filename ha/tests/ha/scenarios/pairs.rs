@@ -3,9 +3,6 @@
 
 use std::sync::Arc;
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::command::{Outcome, TransactionCommand};
-use hind_engine::id::{ConnectionId, Ticket, TransactionId};
 use hind_engine::storage::JournalSettings;
 use hind_engine::storage::request::{Completion, Request};
 use hind_ha::effect::{Door, Effects};
@@ -15,6 +12,9 @@ use hind_ha::pair::{PairSettings, Turning};
 use hind_ha::peer::{Hello, LinkId, Loss, Message, PeerEvent, PeerRequest, Said};
 use hind_ha::policy::{ArbiterLoss, IsolationPolicy, MergePolicy};
 use hind_ha::{Node, Seed, Settings};
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::command::{Outcome, TransactionCommand};
+use hind_model::id::{ConnectionId, Ticket, TransactionId};
 
 use crate::scenarios::broker::*;
 

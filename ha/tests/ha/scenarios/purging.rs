@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A `purge-on-no-consumers` queue is empty without consumers, wherever its messages were when the last one left.
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::address::settings::AddressSettingsOverrides;
-use hind_engine::command::*;
-use hind_engine::id::*;
-use hind_engine::message::Qos;
-use hind_engine::message::properties::{SCHEDULED_DELIVERY, Value};
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::command::*;
+use hind_model::id::*;
+use hind_model::message::Qos;
+use hind_model::message::properties::{SCHEDULED_DELIVERY, Value};
 
 use crate::scenarios::broker::*;
 use crate::scenarios::client::{attach, published};

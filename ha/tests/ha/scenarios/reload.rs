@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The configuration changes while the broker runs (manual, chapter Configuration Reload).
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::address::settings::AddressSettingsOverrides;
 use hind_engine::notice::Notice;
-use hind_engine::security::permissions::Permission;
 use hind_ha::Settings;
 use hind_ha::input::Input;
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::security::permissions::Permission;
 
 use crate::scenarios::access::secured;
 use crate::scenarios::broker::*;

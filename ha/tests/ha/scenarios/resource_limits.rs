@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What single users may have, and what messages have to say of theirs.
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::command::ResourceCommand;
-use hind_engine::message::properties::{VALIDATED_USER, Value};
 use hind_ha::Settings;
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::command::ResourceCommand;
+use hind_model::message::properties::{VALIDATED_USER, Value};
 
 use crate::scenarios::broker::*;
 use crate::scenarios::resources::queue;

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Queues and addresses that clients make and ask about in so many words, as those of Core do.
 
-use hind_engine::address::routing_type::RoutingType::{Anycast, Multicast};
-use hind_engine::address::settings::{AddressFullPolicy, AddressSettingsOverrides};
-use hind_engine::command::*;
-use hind_engine::event::{AddressFacts, Answer, Event, QueueFacts};
-use hind_engine::id::*;
-use hind_engine::queue::QueueOptionsOverrides;
-use hind_engine::security::permissions::Permission;
 use hind_ha::input::Input;
+use hind_model::address::queue_options::QueueOptionsOverrides;
+use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
+use hind_model::address::settings::{AddressFullPolicy, AddressSettingsOverrides};
+use hind_model::command::*;
+use hind_model::event::{AddressFacts, Answer, Event, QueueFacts};
+use hind_model::id::*;
+use hind_model::security::permissions::Permission;
 
 use crate::scenarios::access::secured;
 use crate::scenarios::broker::*;

@@ -4,13 +4,13 @@
 use crate::scenarios::broker::*;
 use crate::scenarios::client::*;
 
-use hind_engine::address::routing_type::RoutingType::Multicast;
-use hind_engine::client_session::SessionExpiry;
-use hind_engine::command::*;
-use hind_engine::id::*;
-use hind_engine::message::Qos::*;
 use hind_ha::Settings;
 use hind_ha::input::Input;
+use hind_model::address::routing_type::RoutingType::Multicast;
+use hind_model::client_session::SessionExpiry;
+use hind_model::command::*;
+use hind_model::id::*;
+use hind_model::message::Qos::*;
 
 /// Subscribes anew to that filter; what comes.
 fn look(broker: &mut Broker, client: u64, filter: &str) -> Vec<String> {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Addresses that keep their last messages for queues to come (manual, chapter Retroactive Addresses).
 
-use hind_engine::address::routing_type::RoutingType::{Anycast, Multicast};
-use hind_engine::address::settings::AddressSettingsOverrides;
+use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
+use hind_model::address::settings::AddressSettingsOverrides;
 
 use crate::scenarios::broker::*;
 
@@ -81,7 +81,7 @@ fn thousands_are_copied_in_several_turns_and_in_their_order() {
     broker.told(1);
     broker.hold_disk = true;
     broker.consume_with(1, 1, "news.x", Some(Multicast), |open| {
-        open.credit = hind_engine::command::Credit::messages(0);
+        open.credit = hind_model::command::Credit::messages(0);
     });
     let queue = |broker: &Broker| {
         let state = broker.node.engine().state();

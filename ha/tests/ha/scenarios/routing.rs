@@ -2,14 +2,14 @@
 //! Which queues a message reaches, and the refusal of an anycast message that would reach none.
 
 use hind_engine::address::divert::{DivertDeployment, DivertRouting};
-use hind_engine::address::routing_type::RoutingType::{self, Anycast, Multicast};
-use hind_engine::address::settings::{AddressFullPolicy, AddressSettingsOverrides as Overrides};
-use hind_engine::command::*;
-use hind_engine::id::*;
-use hind_engine::message::Qos;
-use hind_engine::message::properties::Value;
 use hind_engine::notice::Notice;
 use hind_ha::Settings;
+use hind_model::address::routing_type::RoutingType::{self, Anycast, Multicast};
+use hind_model::address::settings::{AddressFullPolicy, AddressSettingsOverrides as Overrides};
+use hind_model::command::*;
+use hind_model::id::*;
+use hind_model::message::Qos;
+use hind_model::message::properties::Value;
 
 use crate::scenarios::broker::*;
 use crate::scenarios::client::{attach, published, subscription};

@@ -3,10 +3,7 @@
 
 use std::sync::Arc;
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::id::ConnectionId;
 use hind_engine::notice::Notice;
-use hind_engine::random::Random;
 use hind_engine::storage::request::Batch;
 use hind_ha::Settings;
 use hind_ha::effect::Door;
@@ -14,6 +11,9 @@ use hind_ha::input::{Input, Operation};
 use hind_ha::pair::Turning;
 use hind_ha::policy::Standby;
 use hind_ha::shared_store::{Legacy, Other, Signature, StoreEvent, StoreRequest, StoreSettings};
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::id::ConnectionId;
+use hind_model::random::Random;
 
 use crate::scenarios::broker::*;
 use crate::scenarios::management::{Ask, request};

@@ -4,9 +4,9 @@
 use crate::scenarios::broker::*;
 use crate::scenarios::client::*;
 
-use hind_engine::client_session::SessionExpiry;
-use hind_engine::command::*;
-use hind_engine::message::Qos::*;
+use hind_model::client_session::SessionExpiry;
+use hind_model::command::*;
+use hind_model::message::Qos::*;
 
 #[test]
 fn a_shared_subscription_keeps_a_qos_2_message_for_the_client_that_may_have_it() {

@@ -3,10 +3,10 @@
 
 use std::time::Duration;
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::address::settings::{AddressSettingsOverrides, SlowConsumerPolicy};
-use hind_engine::command::*;
 use hind_engine::notice::Notice;
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::address::settings::{AddressSettingsOverrides, SlowConsumerPolicy};
+use hind_model::command::*;
 
 use crate::scenarios::broker::*;
 

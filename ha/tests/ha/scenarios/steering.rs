@@ -2,15 +2,15 @@
 //! Sessions that stop and start, what they say of themselves, room that producers ask for, and the end of what there is
 //! for a consumer.
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::address::settings::{
+use hind_engine::notice::Notice;
+use hind_ha::input::{DiskUsage, Input};
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::address::settings::{
     AddressFullPolicy, AddressSettingsOverrides, DiskFullPolicy, PageFullPolicy,
 };
-use hind_engine::command::*;
-use hind_engine::id::*;
-use hind_engine::notice::Notice;
-use hind_engine::security::user::Identity;
-use hind_ha::input::{DiskUsage, Input};
+use hind_model::command::*;
+use hind_model::id::*;
+use hind_model::security::user::Identity;
 
 use crate::scenarios::broker::*;
 use crate::scenarios::paging::{one_by_one, paging, small};

@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use hind_engine::address::routing_type::RoutingType::{self, Anycast, Multicast};
-use hind_engine::command::*;
-use hind_engine::event::{Answer, Event};
-use hind_engine::id::*;
 use hind_engine::terminus::*;
 use hind_ha::Settings;
 use hind_ha::input::Input;
+use hind_model::address::routing_type::RoutingType::{self, Anycast, Multicast};
+use hind_model::command::*;
+use hind_model::event::{Answer, Event};
+use hind_model::id::*;
 
 use crate::scenarios::broker::*;
 

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Transactions against everything that may happen while they are open.
 
-use hind_engine::address::routing_type::RoutingType::{Anycast, Multicast};
-use hind_engine::address::settings::AddressSettingsOverrides;
-use hind_engine::command::*;
-use hind_engine::event::Refusal;
-use hind_engine::id::*;
-use hind_engine::message::properties::{self, Value};
 use hind_ha::Settings;
 use hind_ha::input::Input;
+use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::command::*;
+use hind_model::event::Refusal;
+use hind_model::id::*;
+use hind_model::message::properties::{self, Value};
 
 use crate::scenarios::broker::*;
 

@@ -4,15 +4,15 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_engine::address::routing_type::RoutingType::{Anycast, Multicast};
-use hind_engine::address::settings::AddressSettingsOverrides;
-use hind_engine::command::{ConsumerCommand, ConsumerOpen, Outcome, Subscription};
-use hind_engine::event::Event;
-use hind_engine::id::{ConnectionId, ConsumerId};
-use hind_engine::message::Message;
-use hind_engine::message::properties::{self, Value};
 use hind_ha::Settings;
 use hind_ha::input::Input;
+use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::command::{ConsumerCommand, ConsumerOpen, Outcome, Subscription};
+use hind_model::event::Event;
+use hind_model::id::{ConnectionId, ConsumerId};
+use hind_model::message::Message;
+use hind_model::message::properties::{self, Value};
 
 use crate::scenarios::broker::*;
 
@@ -177,7 +177,7 @@ fn an_unroutable_message_goes_to_the_dead_letter_address_once_whatever_that_one_
     broker.consume(1, 1, "b", Some(Multicast));
     broker.ask(
         1,
-        hind_engine::command::Command::Consumer(ConsumerId(1), ConsumerCommand::Close(None)),
+        hind_model::command::Command::Consumer(ConsumerId(1), ConsumerCommand::Close(None)),
     );
     broker.told(1);
     let ticket = broker.send(1, message("a", "x"), Some(Multicast));
@@ -204,7 +204,7 @@ fn an_orderly_close_is_no_attempt_and_a_lost_connection_is_one() {
     broker.consume(1, 1, "q", None);
     broker.ask(
         1,
-        hind_engine::command::Command::Consumer(ConsumerId(1), ConsumerCommand::Close(None)),
+        hind_model::command::Command::Consumer(ConsumerId(1), ConsumerCommand::Close(None)),
     );
     broker.told(1);
     broker.consume(1, 2, "q", None);

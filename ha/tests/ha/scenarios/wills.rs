@@ -7,15 +7,15 @@ use crate::scenarios::merging::{available, heal};
 use crate::scenarios::pairs::Pair;
 
 use hind_engine::address::matches::Matches;
-use hind_engine::address::name::WildcardSyntax;
-use hind_engine::address::routing_type::RoutingType::Multicast;
-use hind_engine::client_session::SessionExpiry;
-use hind_engine::command::*;
-use hind_engine::message::Qos;
-use hind_engine::security::permissions::{Permission, Permissions};
 use hind_engine::storage::JournalSettings;
 use hind_ha::Settings;
 use hind_ha::input::{Input, Operation};
+use hind_model::address::name::WildcardSyntax;
+use hind_model::address::routing_type::RoutingType::Multicast;
+use hind_model::client_session::SessionExpiry;
+use hind_model::command::*;
+use hind_model::message::Qos;
+use hind_model::security::permissions::{Permission, Permissions};
 
 /// A broker with somebody who listens for wills.
 fn broker() -> Broker {

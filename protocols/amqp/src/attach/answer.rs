@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use hind_engine::address::name::QUALIFIER;
-use hind_engine::command::{ConsumerOpen, Subscription};
+use hind_model::address::name::QUALIFIER;
+use hind_model::command::{ConsumerOpen, Subscription};
 
 use super::{Attached, Attaching, Place, message_size_max, read};
 use crate::codec::{

@@ -4,10 +4,10 @@
 use std::mem;
 
 use bytes::BufMut;
-use hind_engine::event::Refusal;
-use hind_engine::protocol::{Close as Closing, Login, Outbound, PeerViolation};
-use hind_engine::security::user::{Credentials, Identity};
-use hind_engine::time::Now;
+use hind_model::event::Refusal;
+use hind_model::protocol::{Close as Closing, Login, Outbound, PeerViolation};
+use hind_model::security::user::{Credentials, Identity};
+use hind_model::time::Now;
 
 use super::{Connection, Entrance, State};
 use crate::codec::{ProtocolHeader, ProtocolId, SaslPerformative};

@@ -2,8 +2,8 @@
 //! Converts large or compressed map, stream and object bodies from Core's layout to AMQP while they stream.
 
 use bytes::{Buf, BufMut, Bytes, BytesMut};
-use hind_engine::message::Kind;
-use hind_engine::protocol::{Measured, Transcoder, Utf16Decoder};
+use hind_model::message::Kind;
+use hind_model::protocol::{Measured, Transcoder, Utf16Decoder};
 
 use super::{BYTES, Layout, NO_OBJECT, TEXT, read_array, read_length, text};
 use crate::codec::{Encoder, Value};

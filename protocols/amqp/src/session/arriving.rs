@@ -2,9 +2,9 @@
 //! Messages of the client: from their first transfer to their outcome [AMQP 2.6.12, 2.6.14].
 
 use bytes::BytesMut;
-use hind_engine::command::Send;
-use hind_engine::event::Refusal;
-use hind_engine::id::{TransactionId, UploadId};
+use hind_model::command::Send;
+use hind_model::event::Refusal;
+use hind_model::id::{TransactionId, UploadId};
 
 use super::{Arrival, Link, Session};
 use crate::attach;

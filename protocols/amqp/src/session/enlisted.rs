@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Deliveries that are unsettled while a transaction has a part in them, and what its end makes of them [AMQP 4.4.2 to 4.4.4].
 
-use hind_engine::command::{Command, Outcome as Fate, TransactionCommand};
-use hind_engine::event::Refusal;
-use hind_engine::id::TransactionId;
+use hind_model::command::{Command, Outcome as Fate, TransactionCommand};
+use hind_model::event::Refusal;
+use hind_model::id::TransactionId;
 
 use super::Session;
 use crate::attach::Place;

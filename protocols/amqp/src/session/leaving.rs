@@ -2,9 +2,9 @@
 //! Messages for the client: from the engine's delivery to what the client says of them [AMQP 2.6.12, 2.7.6].
 
 use bytes::Bytes;
-use hind_engine::command::{ConsumerCommand, Deliveries as Chosen, Outcome as Fate, Settle};
-use hind_engine::event::{Delivery, Refusal};
-use hind_engine::id::{ConsumerId, DeliveryId, DownloadId, TransactionId};
+use hind_model::command::{ConsumerCommand, Deliveries as Chosen, Outcome as Fate, Settle};
+use hind_model::event::{Delivery, Refusal};
+use hind_model::id::{ConsumerId, DeliveryId, DownloadId, TransactionId};
 
 use super::{Departure, Link, Part, Session};
 use crate::codec::{DeliveryState, Disposition, Role};

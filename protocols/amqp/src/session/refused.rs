@@ -3,9 +3,9 @@
 //!
 //! `ANONTERM` is the OASIS specification "Using the AMQP Anonymous Terminus for Message Routing Version 1.0".
 
-use hind_engine::command::{Command, TransactionCommand};
-use hind_engine::event::Refusal;
-use hind_engine::id::TransactionId;
+use hind_model::command::{Command, TransactionCommand};
+use hind_model::event::Refusal;
+use hind_model::id::TransactionId;
 
 use super::{Link, Session};
 use crate::codec::{DeliveryState, Modified, Outcome};

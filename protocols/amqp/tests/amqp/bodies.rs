@@ -3,11 +3,11 @@
 
 use bytes::Bytes;
 use hind_amqp::codec::{Attach, Body, Sections, Value};
-use hind_engine::command::{Command, ConsumerCommand, DownloadCommand};
-use hind_engine::event::Event;
-use hind_engine::id::LargeId;
-use hind_engine::message::content::{COMPRESSED, ORIGINAL_ENCODING};
-use hind_engine::message::{self, Kind, LargeBody, Message, PropertiesBuilder};
+use hind_model::command::{Command, ConsumerCommand, DownloadCommand};
+use hind_model::event::Event;
+use hind_model::id::LargeId;
+use hind_model::message::content::{COMPRESSED, ORIGINAL_ENCODING};
+use hind_model::message::{self, Kind, LargeBody, Message, PropertiesBuilder};
 
 use crate::talk::{Talk, message, receives_from};
 

@@ -8,11 +8,11 @@ use hind_amqp::Options;
 use hind_amqp::codec::{
     Begin, Close, Flow, Frame, FrameKind, Open, ProtocolHeader, ProtocolId, Symbols,
 };
-use hind_engine::command::{Command, SessionCommand};
-use hind_engine::event::{Event, Refusal};
-use hind_engine::id::ConsumerId;
-use hind_engine::protocol::Close as Closing;
-use hind_engine::topology::Topology;
+use hind_model::command::{Command, SessionCommand};
+use hind_model::event::{Event, Refusal};
+use hind_model::id::ConsumerId;
+use hind_model::protocol::Close as Closing;
+use hind_model::topology::Topology;
 
 use crate::talk::{
     Talk, begin, flow, frame, message, open, receives_from, sends_to, text, transfer, transferred,

@@ -5,9 +5,9 @@ use std::time::Duration;
 
 use hind_amqp::Options;
 use hind_amqp::codec::{Begin, Flow, Transfer};
-use hind_engine::command::{Command, ConsumerCommand, Credit, SessionCommand};
-use hind_engine::event::Refusal;
-use hind_engine::id::Ticket;
+use hind_model::command::{Command, ConsumerCommand, Credit, SessionCommand};
+use hind_model::event::Refusal;
+use hind_model::id::Ticket;
 
 use crate::talk::{
     Talk, begin, flow, frame, message, open, opened, receives_from, sends_to, text, ticket,

@@ -15,14 +15,14 @@ use hind_amqp::codec::{
     SaslInit, Symbol, Symbols, TargetOrCoordinator, Value,
 };
 use hind_amqp::{Connection, Options};
-use hind_engine::command::{Command, ConsumerCommand, DownloadCommand, UploadCommand};
-use hind_engine::event::{Answer, Delivery, Event, Refusal};
-use hind_engine::id::{ConsumerId, DeliveryId, DownloadId, LargeId, Ticket};
-use hind_engine::message::{Kind, LargeBody, Message};
-use hind_engine::protocol::{Close as Closing, Connection as _, Outbound};
-use hind_engine::security::user::Identity;
-use hind_engine::terminus::{self, Resumed, TerminusCommand};
-use hind_engine::time::Now;
+use hind_model::command::{Command, ConsumerCommand, DownloadCommand, UploadCommand};
+use hind_model::event::{Answer, Delivery, Event, Refusal};
+use hind_model::id::{ConsumerId, DeliveryId, DownloadId, LargeId, Ticket};
+use hind_model::message::{Kind, LargeBody, Message};
+use hind_model::protocol::{Close as Closing, Connection as _, Outbound};
+use hind_model::security::user::Identity;
+use hind_model::terminus::{self, Resumed, TerminusCommand};
+use hind_model::time::Now;
 
 use crate::resuming::kept;
 use crate::talk::{
@@ -378,7 +378,7 @@ impl Case {
             Command::Consumer(consumer, ConsumerCommand::Close(_)) => {
                 self.consumers.remove(&consumer);
             }
-            Command::Session(session, hind_engine::command::SessionCommand::Close(_)) => {
+            Command::Session(session, hind_model::command::SessionCommand::Close(_)) => {
                 let of_session = |consumer: &ConsumerId| (consumer.0 >> 32) + 1 == session.0;
                 self.consumers.retain(|consumer, _| !of_session(consumer));
             }

@@ -2,10 +2,10 @@
 //! Attaching and detaching links.
 
 use hind_amqp::codec::{Attach, Flow, Role, Source, Symbols, Value};
-use hind_engine::command::{Command, ConsumerCommand, ResourceCommand, Settling};
-use hind_engine::event::{Answer, Event, QueueFacts, Refusal};
-use hind_engine::id::ConsumerId;
-use hind_engine::security::permissions::Permission;
+use hind_model::command::{Command, ConsumerCommand, ResourceCommand, Settling};
+use hind_model::event::{Answer, Event, QueueFacts, Refusal};
+use hind_model::id::ConsumerId;
+use hind_model::security::permissions::Permission;
 
 use crate::talk::{
     Talk, detach, flow, frame, link, map, message, opened, receives, receives_from, resources,

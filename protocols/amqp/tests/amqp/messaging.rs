@@ -7,11 +7,11 @@ use std::time::Duration;
 use bytes::BytesMut;
 use hind_amqp::codec::{Attach, Map, Role, Sections, Source, Symbol, Symbols, Target, Value};
 use hind_amqp::codec::{Composite, Encoder, Header, Properties, TargetOrCoordinator};
-use hind_engine::command::{ResourceCommand, Subscription};
-use hind_engine::event::{Answer, Event, QueueFacts, Refusal};
-use hind_engine::id::ConsumerId;
-use hind_engine::message::{self, Kind, Message};
-use hind_engine::selector::Selector;
+use hind_model::command::{ResourceCommand, Subscription};
+use hind_model::event::{Answer, Event, QueueFacts, Refusal};
+use hind_model::id::ConsumerId;
+use hind_model::message::{self, Kind, Message};
+use hind_model::selector::Selector;
 
 use crate::talk::{
     Talk, WALL, detach, link, map, opened, receives, receives_from, resources, selector, sends_to,

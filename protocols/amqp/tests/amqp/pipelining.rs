@@ -2,8 +2,8 @@
 //! Transfers that a client sends without waiting for the broker's attach or credit.
 
 use hind_amqp::codec::Transfer;
-use hind_engine::command::Command;
-use hind_engine::event::Refusal;
+use hind_model::command::Command;
+use hind_model::event::Refusal;
 
 use crate::talk::{Talk, detach, sends_to, text, ticket, transfer};
 

@@ -4,8 +4,8 @@
 //!
 //! A file is one connection; `>` is what the client said, `<` what it was answered, frame by frame in hexadecimal.
 
-use hind_engine::id::ConsumerId;
-use hind_engine::protocol::Close;
+use hind_model::id::ConsumerId;
+use hind_model::protocol::Close;
 
 use crate::talk::{Talk, message};
 use crate::words::Said;

@@ -2,8 +2,8 @@
 //! Routing errors on an anonymous relay: "Using the AMQP Anonymous Terminus for Message Routing 1.0", section 2.2.2.
 
 use hind_amqp::codec::{Attach, Source, Symbols, TargetOrCoordinator, Transfer};
-use hind_engine::command::{Command, TransactionCommand, UploadCommand};
-use hind_engine::event::Refusal;
+use hind_model::command::{Command, TransactionCommand, UploadCommand};
+use hind_model::event::Refusal;
 
 use crate::talk::{Talk, part, sends_to, source, target, text, transfer};
 use crate::transactions::{DECLARE, ONE, asks, coordinates, posts, value};

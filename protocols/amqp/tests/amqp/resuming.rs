@@ -4,10 +4,10 @@
 use hind_amqp::codec::{
     Attach, Disposition, Open, Outcome, Role, Symbol, TargetOrCoordinator, Transfer,
 };
-use hind_engine::command::{Command, Outcome as Fate, Subscription};
-use hind_engine::event::{Answer, Event, Refusal};
-use hind_engine::id::{ConsumerId, DeliveryId};
-use hind_engine::terminus::{End, Resumed, Tag, TerminusAttach, TerminusCommand};
+use hind_model::command::{Command, Outcome as Fate, Subscription};
+use hind_model::event::{Answer, Event, Refusal};
+use hind_model::id::{ConsumerId, DeliveryId};
+use hind_model::terminus::{End, Resumed, Tag, TerminusAttach, TerminusCommand};
 
 use crate::talk::{
     Talk, begin, detach, map, message, open, receives_from, sends_to, settles, text, transfer,

@@ -10,10 +10,10 @@ use hind_amqp::codec::{
     Composite, Encoder, Frame, FrameKind, Open, ProtocolId, SaslChallenge, SaslInit,
     SaslMechanisms, SaslOutcome, SaslResponse, Symbol, Symbols,
 };
-use hind_engine::event::Refusal;
-use hind_engine::protocol::Close;
-use hind_engine::security::exchange::{End, Exchange, Method, Step};
-use hind_engine::security::user::Identity;
+use hind_model::event::Refusal;
+use hind_model::protocol::Close;
+use hind_model::security::exchange::{End, Exchange, Method, Step};
+use hind_model::security::user::Identity;
 
 use crate::talk::{Talk, begin, frame, open};
 
@@ -209,7 +209,7 @@ fn amqp_5_3_2_challenges_follow_the_mechanism() {
         if end {
             assert_eq!(login.exchanged, Some(End::Proven(Identity::default())));
             let identity = Identity::default();
-            let logged_in = hind_engine::event::Event::LoggedIn(login.ticket, identity);
+            let logged_in = hind_model::event::Event::LoggedIn(login.ticket, identity);
             talk.tell(logged_in);
             talk.hears(["sasl-outcome code=0 additional-data=signature"]);
         } else {

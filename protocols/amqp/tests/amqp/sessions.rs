@@ -2,8 +2,8 @@
 //! Sessions and their windows.
 
 use hind_amqp::codec::{Begin, End, Flow, Transfer};
-use hind_engine::command::{Command, SessionCommand};
-use hind_engine::id::SessionId;
+use hind_model::command::{Command, SessionCommand};
+use hind_model::id::SessionId;
 
 use crate::talk::{
     Talk, begin, detach, flow, frame, message, open, part, receives_from, sends_to, text, ticket,

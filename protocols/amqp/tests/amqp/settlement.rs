@@ -5,8 +5,8 @@ use hind_amqp::codec::{
     Attach, DeliveryState, Disposition, ErrorCondition, Modified, Outcome, Received, Role, Source,
     Symbol, Transfer, Value,
 };
-use hind_engine::command::{Command, ConsumerCommand, Outcome as Fate, Settling};
-use hind_engine::id::DeliveryId;
+use hind_model::command::{Command, ConsumerCommand, Outcome as Fate, Settling};
+use hind_model::id::DeliveryId;
 
 use crate::talk::{
     Talk, detach, message, opened, receives, receives_from, sends_to, settles, source, text,

@@ -12,20 +12,20 @@ use hind_amqp::codec::{
     Target, TargetOrCoordinator, Transfer, Value,
 };
 use hind_amqp::{Connection, Options};
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::address::settings::AddressSettings;
-use hind_engine::command::{
+use hind_model::address::queue_options::QueueOptions;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::address::settings::AddressSettings;
+use hind_model::command::{
     Command, ConsumerCommand, ConsumerOpen, Deliveries, Outcome as Fate, ResourceCommand, Send,
     SessionCommand, TransactionCommand, UploadCommand,
 };
-use hind_engine::event::{Delivery, Event, QueueFacts, Refusal};
-use hind_engine::id::{ConsumerId, DeliveryId, Ticket};
-use hind_engine::message::{Kind, Message};
-use hind_engine::protocol::{Close, Connection as _, Login, Outbound, PeerViolation};
-use hind_engine::queue::QueueOptions;
-use hind_engine::security::user::Identity;
-use hind_engine::terminus::TerminusCommand;
-use hind_engine::time::{Instant, Now};
+use hind_model::event::{Delivery, Event, QueueFacts, Refusal};
+use hind_model::id::{ConsumerId, DeliveryId, Ticket};
+use hind_model::message::{Kind, Message};
+use hind_model::protocol::{Close, Connection as _, Login, Outbound, PeerViolation};
+use hind_model::security::user::Identity;
+use hind_model::terminus::TerminusCommand;
+use hind_model::time::{Instant, Now};
 
 use crate::words::Said;
 

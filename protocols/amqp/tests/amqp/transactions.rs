@@ -6,9 +6,9 @@ use hind_amqp::codec::{
     Attach, Composite, Coordinator, Declare, DeliveryState, Discharge, Disposition, Encoder, End,
     Flow, Modified, Open, Outcome, Role, Source, Symbols, TargetOrCoordinator, Transfer, Value,
 };
-use hind_engine::command::{Command, ConsumerCommand, Outcome as Fate, TransactionCommand};
-use hind_engine::event::Refusal;
-use hind_engine::id::TransactionId;
+use hind_model::command::{Command, ConsumerCommand, Outcome as Fate, TransactionCommand};
+use hind_model::event::Refusal;
+use hind_model::id::TransactionId;
 
 use crate::talk::{
     Talk, begin, detach, flow, frame, link, map, message, open, receives_from, sends_to, settles,

@@ -4,10 +4,10 @@
 use bytes::Bytes;
 use hind_amqp::Options;
 use hind_amqp::codec::{Attach, DeliveryState, Open, Role, TargetOrCoordinator, Transfer};
-use hind_engine::command::{Command, DownloadCommand, UploadCommand};
-use hind_engine::event::{Event, Refusal};
-use hind_engine::id::{DownloadId, LargeId};
-use hind_engine::message::{Kind, LargeBody, Message};
+use hind_model::command::{Command, DownloadCommand, UploadCommand};
+use hind_model::event::{Event, Refusal};
+use hind_model::id::{DownloadId, LargeId};
+use hind_model::message::{Kind, LargeBody, Message};
 
 use crate::talk::{
     Talk, begin, detach, link, message, open, part, receives_from, sends_to, target, text, ticket,
@@ -443,7 +443,7 @@ fn a_long_body_goes_to_a_file_as_it_comes() {
     assert_eq!(
         talk.asked(),
         [Command::Upload(
-            hind_engine::id::UploadId(2),
+            hind_model::id::UploadId(2),
             UploadCommand::Abort
         )]
     );

@@ -3,7 +3,7 @@
 //! first; in the engine UTF-8.
 
 use bytes::{BufMut, Bytes, BytesMut};
-use hind_engine::protocol::{CoreText, Utf8Validator};
+use hind_model::protocol::{CoreText, Utf8Validator};
 
 /// The body of a text message on its way into the broker.
 ///

@@ -13,10 +13,10 @@ use hind_core::codec::packet::connection::Ping;
 use hind_core::codec::packet::replication::{BackupRegistration, BackupRegistrationFailed};
 use hind_core::codec::packet::topology::SubscribeTopology;
 use hind_core::codec::{Form, Packet, SimpleString, Since, TransportConfiguration, channel};
-use hind_engine::command::Command;
-use hind_engine::event::Event;
-use hind_engine::security::user::Credentials;
-use hind_engine::topology::{Member, Topology};
+use hind_model::command::Command;
+use hind_model::event::Event;
+use hind_model::security::user::Credentials;
+use hind_model::topology::{Member, Topology};
 
 use crate::talk::{Mode, Talk, create_session};
 

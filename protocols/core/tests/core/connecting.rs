@@ -6,10 +6,10 @@ use std::time::Duration;
 use hind_core::codec::packet::connection::{Ping, code};
 use hind_core::codec::packet::topology::{ClusterTopology, Member, SubscribeTopology};
 use hind_core::codec::{Form, Packet, Version};
-use hind_engine::command::{Command, SessionCommand};
-use hind_engine::event::{Event, Refusal};
-use hind_engine::id::Ticket;
-use hind_engine::protocol::{Close, Connection as _};
+use hind_model::command::{Command, SessionCommand};
+use hind_model::event::{Event, Refusal};
+use hind_model::id::Ticket;
+use hind_model::protocol::{Close, Connection as _};
 
 use crate::recordings;
 use crate::talk::{Mode, SESSION, Talk, create_session};

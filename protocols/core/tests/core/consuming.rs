@@ -5,14 +5,14 @@ use bytes::Bytes;
 use hind_core::codec::packet::connection::code;
 use hind_core::codec::packet::consumer::{Acknowledge, CloseConsumer, ForceDelivery, Receive};
 use hind_core::codec::{self, Packet, Value};
-use hind_engine::command::{
+use hind_model::command::{
     Command, ConsumerCommand, Credit, Deliveries, DownloadCommand, Outcome, Settling, Subscription,
 };
-use hind_engine::event::{Event, Refusal};
-use hind_engine::id::{DeliveryId, DownloadId, LargeId};
-use hind_engine::message::content::{COMPRESSED, LARGE_SIZE};
-use hind_engine::message::properties::CONTENT_TYPE;
-use hind_engine::message::{self, Kind, LargeBody, Message};
+use hind_model::event::{Event, Refusal};
+use hind_model::id::{DeliveryId, DownloadId, LargeId};
+use hind_model::message::content::{COMPRESSED, LARGE_SIZE};
+use hind_model::message::properties::CONTENT_TYPE;
+use hind_model::message::{self, Kind, LargeBody, Message};
 
 use crate::talk::{CONSUMER, Mode, SESSION, Talk, create_consumer, text};
 

@@ -8,9 +8,9 @@ use hind_core::codec::packet::connection::{DisconnectV3, code, reason};
 use hind_core::codec::packet::session::ReattachSession;
 use hind_core::codec::packet::topology::{CheckForFailover, ClusterTopology, SubscribeTopology};
 use hind_core::codec::{Form, Packet, TransportConfiguration, Version};
-use hind_engine::event::Event;
-use hind_engine::protocol::Close;
-use hind_engine::topology::Topology;
+use hind_model::event::Event;
+use hind_model::protocol::Close;
+use hind_model::topology::Topology;
 
 use crate::talk::{Mode, Talk, create_session};
 

@@ -3,10 +3,10 @@
 
 use hind_core::codec::packet::queue::QueueQuery;
 use hind_core::codec::{Packet, Version};
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::command::Command;
-use hind_engine::event::{Answer, Event, QueueFacts};
-use hind_engine::queue::QueueOptions;
+use hind_model::address::queue_options::QueueOptions;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::Command;
+use hind_model::event::{Answer, Event, QueueFacts};
 
 use crate::talk::{Mode, SESSION, Talk, create_session};
 

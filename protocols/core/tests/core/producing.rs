@@ -7,12 +7,12 @@ use hind_core::codec::packet::producer::{ProducerCredits, Send, SendContinuation
 use hind_core::codec::{
     HeadBuilder, Message, Packet, Since, Uuid, Value, Version, message_kind, text_body,
 };
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::command::{self, Command, SessionCommand, TransactionCommand, UploadCommand};
-use hind_engine::event::{Answer, Block, Event, Refusal};
-use hind_engine::message::properties::TEXT_IS_NULL;
-use hind_engine::message::{self, Kind};
-use hind_engine::protocol::Connection as _;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::{self, Command, SessionCommand, TransactionCommand, UploadCommand};
+use hind_model::event::{Answer, Block, Event, Refusal};
+use hind_model::message::properties::TEXT_IS_NULL;
+use hind_model::message::{self, Kind};
+use hind_model::protocol::Connection as _;
 
 use crate::recordings::{self, decode};
 use crate::talk::{Mode, SESSION, Talk};

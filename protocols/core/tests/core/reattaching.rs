@@ -6,8 +6,8 @@ use std::time::Duration;
 use hind_core::codec::Packet;
 use hind_core::codec::packet::consumer::Acknowledge;
 use hind_core::codec::packet::session::{ReattachSession, ReattachSessionResponse};
-use hind_engine::command::{Command, ConsumerCommand, SessionCommand};
-use hind_engine::protocol::Close;
+use hind_model::command::{Command, ConsumerCommand, SessionCommand};
+use hind_model::protocol::Close;
 
 use crate::talk::{Mode, SESSION, Talk, create_consumer, create_session, text};
 

@@ -8,13 +8,13 @@
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use bytes::Bytes;
-use hind_engine::command::{
+use hind_model::command::{
     Command, ConsumerCommand, DownloadCommand, SessionCommand, TransactionCommand, UploadCommand,
 };
-use hind_engine::event::{Block, Event, Refusal};
-use hind_engine::id::{LargeId, Ticket};
-use hind_engine::message::{Kind, LargeBody, Message};
-use hind_engine::protocol::Connection as _;
+use hind_model::event::{Block, Event, Refusal};
+use hind_model::id::{LargeId, Ticket};
+use hind_model::message::{Kind, LargeBody, Message};
+use hind_model::protocol::Connection as _;
 
 use crate::fuzz::{Random, mutate};
 use crate::recordings::{Recording, all};

@@ -11,13 +11,13 @@ use hind_core::codec::packet::consumer::{ConsumerCredits, CreateConsumer};
 use hind_core::codec::packet::session::CreateSession;
 use hind_core::codec::{Form, Frame, Packet, Since, Version};
 use hind_core::{Connection, Options};
-use hind_engine::command::{Command, ConsumerCommand, SessionCommand, Settle};
-use hind_engine::event::{Delivery, Event, Refusal};
-use hind_engine::id::{ConsumerId, DeliveryId, MessageId, Ticket};
-use hind_engine::message::{Kind, Message};
-use hind_engine::protocol::{Close, Connection as _, Outbound, PeerViolation, Succession};
-use hind_engine::security::user::{Credentials, Identity};
-use hind_engine::time::{Instant, Now};
+use hind_model::command::{Command, ConsumerCommand, SessionCommand, Settle};
+use hind_model::event::{Delivery, Event, Refusal};
+use hind_model::id::{ConsumerId, DeliveryId, MessageId, Ticket};
+use hind_model::message::{Kind, Message};
+use hind_model::protocol::{Close, Connection as _, Outbound, PeerViolation, Succession};
+use hind_model::security::user::{Credentials, Identity};
+use hind_model::time::{Instant, Now};
 
 /// The channel of the session that most tests have.
 pub const SESSION: i64 = 10;

@@ -6,12 +6,12 @@ use hind_core::codec::packet::connection::{Exception, NullResponse, code};
 use hind_core::codec::packet::consumer::Acknowledge;
 use hind_core::codec::packet::transaction::{Commit, Rollback, XaEnd};
 use hind_core::codec::{Packet, Since, Xid};
-use hind_engine::command::{
+use hind_model::command::{
     Command, ConsumerCommand, Deliveries, Outcome, Settle, TransactionCommand, XaCommand,
 };
-use hind_engine::event::{Answer, Event, Prepared, Refusal};
-use hind_engine::id::DeliveryId;
-use hind_engine::transaction::xa::XaError;
+use hind_model::event::{Answer, Event, Prepared, Refusal};
+use hind_model::id::DeliveryId;
+use hind_model::xa::XaError;
 
 use crate::talk::{Mode, SESSION, Talk, text};
 

@@ -4,10 +4,10 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_engine::event::{Attached, Refusal};
-use hind_engine::id::Ticket;
-use hind_engine::security::exchange::{Exchange, Method, Step};
-use hind_engine::security::user::Identity;
+use hind_model::event::{Attached, Refusal};
+use hind_model::id::Ticket;
+use hind_model::security::exchange::{Exchange, Method, Step};
+use hind_model::security::user::Identity;
 use hind_mqtt::Options;
 
 use crate::talk::{Talk, octets};

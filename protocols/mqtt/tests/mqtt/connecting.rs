@@ -3,9 +3,9 @@
 
 use std::time::Duration;
 
-use hind_engine::client_session::SessionExpiry;
-use hind_engine::event::{Attached, Event, Refusal};
-use hind_engine::id::Ticket;
+use hind_model::client_session::SessionExpiry;
+use hind_model::event::{Attached, Event, Refusal};
+use hind_model::id::Ticket;
 use hind_mqtt::Options;
 
 use crate::talk::{Talk, octets};

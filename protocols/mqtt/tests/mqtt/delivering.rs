@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! PUBLISH to a client.
 
-use hind_engine::command::{ClientSessionCommand, Command, ConsumerCommand};
-use hind_engine::event::{Delivery, Event, Packet};
-use hind_engine::id::{ConsumerId, DeliveryId, PacketId};
-use hind_engine::message::{Message, Qos};
+use hind_model::command::{ClientSessionCommand, Command, ConsumerCommand};
+use hind_model::event::{Delivery, Event, Packet};
+use hind_model::id::{ConsumerId, DeliveryId, PacketId};
+use hind_model::message::{Message, Qos};
 
 use crate::talk::{Talk, octets, published};
 
@@ -148,7 +148,7 @@ fn credit_comes_back_as_messages_are_written() {
 #[test]
 fn a_large_payload_is_not_copied() {
     use bytes::BytesMut;
-    use hind_engine::protocol::{Connection as _, Outbound};
+    use hind_model::protocol::{Connection as _, Outbound};
 
     let mut talk = Talk::v3_1_1();
     let consumer = talk.subscribed("<a/b> 00");

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What a client answers for messages it was sent: in place, out of place, and about nothing.
 
-use hind_engine::command::ClientSessionCommand;
-use hind_engine::event::Refusal;
-use hind_engine::id::PacketId;
-use hind_engine::message::Qos;
+use hind_model::command::ClientSessionCommand;
+use hind_model::event::Refusal;
+use hind_model::id::PacketId;
+use hind_model::message::Qos;
 
 use crate::talk::{Talk, octets, published};
 

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use hind_engine::event::Event;
-use hind_engine::topology::Topology;
+use hind_model::event::Event;
+use hind_model::topology::Topology;
 
 use crate::talk::{Talk, packet};
 

@@ -6,13 +6,13 @@
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use hind_engine::command::{ClientSessionCommand, Command, ConsumerCommand};
-use hind_engine::event::{Attached, Block, Delivery, Event, Packet, Refusal};
-use hind_engine::id::{ConnectionId, ConsumerId, DeliveryId, PacketId, Ticket};
-use hind_engine::message::Qos;
-use hind_engine::protocol::{Close, Connection as _, Outbound};
-use hind_engine::security::user::Identity;
-use hind_engine::time::Now;
+use hind_model::command::{ClientSessionCommand, Command, ConsumerCommand};
+use hind_model::event::{Attached, Block, Delivery, Event, Packet, Refusal};
+use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, PacketId, Ticket};
+use hind_model::message::Qos;
+use hind_model::protocol::{Close, Connection as _, Outbound};
+use hind_model::security::user::Identity;
+use hind_model::time::Now;
 use hind_mqtt::codec::{Connect, Frame, Kind, Limits, Packet as Decoded, Version};
 use hind_mqtt::{Connection, Options};
 

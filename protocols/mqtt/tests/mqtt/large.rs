@@ -4,12 +4,12 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_engine::command::{
+use hind_model::command::{
     ClientSessionCommand, Command, ConsumerCommand, DownloadCommand, Outcome, Send, UploadCommand,
 };
-use hind_engine::event::{Event, Refusal};
-use hind_engine::id::{ConsumerId, DownloadId, LargeId, PacketId, Ticket, UploadId};
-use hind_engine::message::{Kind, LargeBody, Message, Qos};
+use hind_model::event::{Event, Refusal};
+use hind_model::id::{ConsumerId, DownloadId, LargeId, PacketId, Ticket, UploadId};
+use hind_model::message::{Kind, LargeBody, Message, Qos};
 
 use crate::talk::{Talk, octets, packet, published};
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! DISCONNECT.
 
-use hind_engine::client_session::SessionExpiry;
-use hind_engine::command::{ClientSessionCommand, Command, SessionCommand};
-use hind_engine::protocol::Close;
+use hind_model::client_session::SessionExpiry;
+use hind_model::command::{ClientSessionCommand, Command, SessionCommand};
+use hind_model::protocol::Close;
 
 use crate::talk::{Talk, octets};
 

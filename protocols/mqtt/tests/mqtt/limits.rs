@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What a client may do, how much of it, and what happens beyond.
 
-use hind_engine::command::Command;
-use hind_engine::protocol::Connection as _;
+use hind_model::command::Command;
+use hind_model::protocol::Connection as _;
 use hind_mqtt::Options;
 
 use crate::talk::{Talk, octets, packet};

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use hind_engine::message::{Kind, Message, PropertiesBuilder, Value};
+use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
 
 use crate::talk::{Talk, WALL, octets};
 

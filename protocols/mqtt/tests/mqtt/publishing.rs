@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! PUBLISH from a client.
 
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::command::{ClientSessionCommand, Command};
-use hind_engine::event::{Block, Event, Refusal};
-use hind_engine::id::PacketId;
-use hind_engine::message::Qos;
-use hind_engine::protocol::Connection as _;
-use hind_engine::security::permissions::Permission;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::{ClientSessionCommand, Command};
+use hind_model::event::{Block, Event, Refusal};
+use hind_model::id::PacketId;
+use hind_model::message::Qos;
+use hind_model::protocol::Connection as _;
+use hind_model::security::permissions::Permission;
 use hind_mqtt::Options;
 
 use crate::talk::{Talk, octets};

@@ -1,13 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A client comes back to its session.
 
-use hind_engine::client_session::ClientSubscription;
-use hind_engine::command::{
-    ClientSessionCommand, Command, ConsumerCommand, Settling, Subscription,
-};
-use hind_engine::event::{Attached, Delivery, Event, Packet, Refusal};
-use hind_engine::id::{DeliveryId, PacketId};
-use hind_engine::message::Qos;
+use hind_model::client_session::ClientSubscription;
+use hind_model::command::{ClientSessionCommand, Command, ConsumerCommand, Settling, Subscription};
+use hind_model::event::{Attached, Delivery, Event, Packet, Refusal};
+use hind_model::id::{DeliveryId, PacketId};
+use hind_model::message::Qos;
 
 use crate::talk::{Talk, octets, published};
 

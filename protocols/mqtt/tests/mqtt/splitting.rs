@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! However the network cuts a conversation into pieces, the same is said and asked.
 
-use hind_engine::message::Qos;
+use hind_model::message::Qos;
 
 use crate::fuzz::{Random, conversation};
 use crate::talk::{Talk, published};

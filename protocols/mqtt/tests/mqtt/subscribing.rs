@@ -1,12 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! SUBSCRIBE and UNSUBSCRIBE.
 
-use hind_engine::command::{
-    ClientSessionCommand, Command, ConsumerCommand, Settling, Subscription,
-};
-use hind_engine::event::Refusal;
-use hind_engine::message::Qos;
-use hind_engine::security::permissions::Permission;
+use hind_model::command::{ClientSessionCommand, Command, ConsumerCommand, Settling, Subscription};
+use hind_model::event::Refusal;
+use hind_model::message::Qos;
+use hind_model::security::permissions::Permission;
 
 use crate::talk::{Talk, octets};
 
@@ -242,7 +240,7 @@ fn mqtt_3_10_3_what_is_no_unsubscription_is_malformed() {
 fn a_subscription_whose_queue_is_deleted_ends_the_connection() {
     let mut talk = Talk::v5();
     let consumer = talk.subscribed("00 <a> 00");
-    talk.tell(hind_engine::event::Event::Detached(
+    talk.tell(hind_model::event::Event::Detached(
         consumer,
         Refusal::QueueMissing("c.a".into()),
     ));

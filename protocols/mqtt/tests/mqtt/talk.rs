@@ -6,15 +6,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::command::{
+use hind_model::command::{
     Attach, ClientSessionCommand, Command, ConsumerCommand, ConsumerOpen, Send, SessionCommand,
 };
-use hind_engine::event::{Attached, Delivery, Event, Packet, Refusal};
-use hind_engine::id::{ConnectionId, ConsumerId, DeliveryId, PacketId, Ticket};
-use hind_engine::message::{Kind, Message, Published, Qos};
-use hind_engine::protocol::{Close, Connection as _, Outbound, PeerViolation};
-use hind_engine::security::user::{Credentials, Identity};
-use hind_engine::time::{Instant, Now};
+use hind_model::event::{Attached, Delivery, Event, Packet, Refusal};
+use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, PacketId, Ticket};
+use hind_model::message::{Kind, Message, Published, Qos};
+use hind_model::protocol::{Close, Connection as _, Outbound, PeerViolation};
+use hind_model::security::user::{Credentials, Identity};
+use hind_model::time::{Instant, Now};
 use hind_mqtt::{Connection, Options};
 
 /// Milliseconds since 1970 at which every conversation begins.

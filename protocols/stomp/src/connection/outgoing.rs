@@ -4,10 +4,10 @@
 use std::mem;
 
 use bytes::{BufMut, Bytes};
-use hind_engine::event::{Delivery, Event};
-use hind_engine::id::DownloadId;
-use hind_engine::protocol::{Download, Outbound};
-use hind_engine::time::Now;
+use hind_model::event::{Delivery, Event};
+use hind_model::id::DownloadId;
+use hind_model::protocol::{Download, Outbound};
+use hind_model::time::Now;
 
 use super::{Connection, State};
 use crate::codec::FRAME_END;

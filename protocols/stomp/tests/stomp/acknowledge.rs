@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! ACK, NACK, ack mode auto, and the credit that comes back.
 
-use hind_engine::command::{Command, ConsumerCommand, Credit, Deliveries, Outcome};
-use hind_engine::id::{ConsumerId, DeliveryId};
+use hind_model::command::{Command, ConsumerCommand, Credit, Deliveries, Outcome};
+use hind_model::id::{ConsumerId, DeliveryId};
 
 use crate::talk::{Talk, summary, text};
 
@@ -146,8 +146,8 @@ fn stomp_1_2_auto_counts_as_consumed_when_it_is_sent() {
 
 #[test]
 fn auto_settles_a_run_of_deliveries_at_once() {
-    use hind_engine::event::{Delivery, Event};
-    use hind_engine::protocol::{Connection as _, Outbound};
+    use hind_model::event::{Delivery, Event};
+    use hind_model::protocol::{Connection as _, Outbound};
     let mut talk = Talk::connected("1.2");
     let consumer = talk.subscribed("destination:q\nid:s\n");
     let mut out = Outbound::default();

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A client that sends and consumes while producers wait: its SENDs wait in their order, and it goes on consuming.
 
-use hind_engine::command::{Command, ConsumerCommand, TransactionCommand};
-use hind_engine::event::{Block, Event, Refusal};
-use hind_engine::id::ConsumerId;
-use hind_engine::protocol::Connection as _;
+use hind_model::command::{Command, ConsumerCommand, TransactionCommand};
+use hind_model::event::{Block, Event, Refusal};
+use hind_model::id::ConsumerId;
+use hind_model::protocol::Connection as _;
 
 use crate::talk::{Talk, text};
 

@@ -2,12 +2,12 @@
 //! The bodies of messages from other protocols: small, large and compressed.
 
 use bytes::Bytes;
-use hind_engine::command::{Command, DownloadCommand};
-use hind_engine::event::Event;
-use hind_engine::id::LargeId;
-use hind_engine::message::content::{COMPRESSED, LARGE_SIZE};
-use hind_engine::message::properties::CONTENT_TYPE;
-use hind_engine::message::{Kind, LargeBody, Message, Original, PropertiesBuilder, Value};
+use hind_model::command::{Command, DownloadCommand};
+use hind_model::event::Event;
+use hind_model::id::LargeId;
+use hind_model::message::content::{COMPRESSED, LARGE_SIZE};
+use hind_model::message::properties::CONTENT_TYPE;
+use hind_model::message::{Kind, LargeBody, Message, Original, PropertiesBuilder, Value};
 
 use crate::talk::{Talk, header};
 

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! From the first octet to CONNECTED or ERROR.
 
-use hind_engine::command::{Command, SessionCommand};
-use hind_engine::event::{Event, Refusal};
-use hind_engine::id::Ticket;
+use hind_model::command::{Command, SessionCommand};
+use hind_model::event::{Event, Refusal};
+use hind_model::id::Ticket;
 use hind_stomp::Options;
 
 use crate::talk::{Talk, header, summary};
@@ -139,7 +139,7 @@ fn stomp_1_2_rejected_connection_is_an_error_and_closes() {
 
 #[test]
 fn nothing_is_read_while_the_login_is_checked() {
-    use hind_engine::protocol::Connection as _;
+    use hind_model::protocol::Connection as _;
     let mut talk = Talk::new();
     assert!(!talk.machine.paused());
     talk.types("CONNECT\naccept-version:1.2\nhost:h\nclient-id:c\n\n^@\nSEND\ndestination:q\n\n^@");

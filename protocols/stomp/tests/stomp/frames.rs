@@ -107,7 +107,7 @@ fn stomp_1_2_what_is_sent_is_escaped() {
 
 #[test]
 fn no_property_can_break_a_frame_or_add_a_header() {
-    use hind_engine::message::{PropertiesBuilder, Value};
+    use hind_model::message::{PropertiesBuilder, Value};
     for version in VERSIONS {
         let mut talk = Talk::connected(version);
         let consumer = talk.subscribed("destination:q\nid:1\n");
@@ -244,7 +244,7 @@ fn stomp_1_2_content_length_octets_are_read_whatever_they_are() {
         let commands = talk.asked();
         assert_eq!(commands.len(), 2);
         assert!(
-            matches!(&commands[0], hind_engine::command::Command::Send(_, send)
+            matches!(&commands[0], hind_model::command::Command::Send(_, send)
             if send.message.body == "a\0b\0\0\nc")
         );
     }
@@ -344,7 +344,7 @@ fn stomp_1_2_bodies_need_not_be_text() {
     talk.sends(b"SEND\ndestination:q\n\n\xff\xfe\0");
     let message = talk.asked_send().message;
     assert_eq!(message.body, b"\xff\xfe");
-    assert_eq!(message.kind, hind_engine::message::Kind::Bytes);
+    assert_eq!(message.kind, hind_model::message::Kind::Bytes);
 }
 
 #[test]
@@ -368,7 +368,7 @@ fn stomp_1_2_several_frames_in_one_read_are_done_in_order() {
         .asked()
         .into_iter()
         .map(|command| match command {
-            hind_engine::command::Command::Send(_, send) => send.message.body.clone(),
+            hind_model::command::Command::Send(_, send) => send.message.body.clone(),
             other => panic!("{other:?}"),
         })
         .collect();

@@ -7,12 +7,12 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use bytes::BytesMut;
-use hind_engine::command::{Command, ConsumerCommand, TransactionCommand};
-use hind_engine::event::{Block, Delivery, Event, Refusal};
-use hind_engine::id::{ConnectionId, ConsumerId, DeliveryId, Ticket};
-use hind_engine::protocol::{Close, Connection as _, Outbound};
-use hind_engine::security::user::Identity;
-use hind_engine::time::Now;
+use hind_model::command::{Command, ConsumerCommand, TransactionCommand};
+use hind_model::event::{Block, Delivery, Event, Refusal};
+use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, Ticket};
+use hind_model::protocol::{Close, Connection as _, Outbound};
+use hind_model::security::user::Identity;
+use hind_model::time::Now;
 use hind_stomp::codec::{Decoder, Found, Limits, Version};
 use hind_stomp::{Connection, Options};
 

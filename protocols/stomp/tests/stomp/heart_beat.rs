@@ -3,8 +3,8 @@
 
 use std::time::Duration;
 
-use hind_engine::event::{Block, Event};
-use hind_engine::protocol::Connection as _;
+use hind_model::event::{Block, Event};
+use hind_model::protocol::Connection as _;
 use hind_stomp::Options;
 
 use crate::talk::{Talk, header, summary};

@@ -4,13 +4,13 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use hind_engine::command::{
+use hind_model::command::{
     Command, ConsumerCommand, Deliveries, DownloadCommand, Outcome, Settle, UploadCommand,
 };
-use hind_engine::event::{Block, Event, Refusal};
-use hind_engine::id::{DeliveryId, DownloadId, LargeId, Ticket, UploadId};
-use hind_engine::message::{Body, Kind, LargeBody, Message};
-use hind_engine::protocol::Connection as _;
+use hind_model::event::{Block, Event, Refusal};
+use hind_model::id::{DeliveryId, DownloadId, LargeId, Ticket, UploadId};
+use hind_model::message::{Body, Kind, LargeBody, Message};
+use hind_model::protocol::Connection as _;
 use hind_stomp::Options;
 
 use crate::talk::{Talk, header, summary, text};
@@ -418,7 +418,7 @@ fn stomp_1_2_a_disconnect_is_answered_behind_the_large_message() {
     talk.asked();
     talk.types("DISCONNECT\nreceipt:bye\n\n^@");
     let ticket = talk.asked().into_iter().find_map(|command| match command {
-        Command::Transaction(_, hind_engine::command::TransactionCommand::Commit(ticket)) => ticket,
+        Command::Transaction(_, hind_model::command::TransactionCommand::Commit(ticket)) => ticket,
         _ => None,
     });
     talk.said();

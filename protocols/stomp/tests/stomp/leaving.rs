@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! DISCONNECT, ERROR, and a broker that stops.
 
-use hind_engine::command::{Command, ConsumerCommand, SessionCommand, TransactionCommand};
-use hind_engine::event::{Event, Refusal};
-use hind_engine::id::{SessionId, Ticket};
-use hind_engine::protocol::{Close, Connection as _};
+use hind_model::command::{Command, ConsumerCommand, SessionCommand, TransactionCommand};
+use hind_model::event::{Event, Refusal};
+use hind_model::id::{SessionId, Ticket};
+use hind_model::protocol::{Close, Connection as _};
 
 use crate::talk::{Talk, header, summary, text};
 
@@ -166,7 +166,7 @@ fn what_a_client_may_not_do_is_an_error_with_artemis_text() {
         ticket,
         Refusal::NotAuthorized {
             user: "u".into(),
-            permission: hind_engine::security::permissions::Permission::Send,
+            permission: hind_model::security::permissions::Permission::Send,
             address: "q".into(),
             queue: None,
         },

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_engine::message::{Kind, Message, Properties, PropertiesBuilder, Value};
+use hind_model::message::{Kind, Message, Properties, PropertiesBuilder, Value};
 use hind_stomp::Options;
 
 use crate::talk::{Talk, header, text};

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! RECEIPT: only when it has happened, and never out of the order the client can see.
 
-use hind_engine::command::{Command, ConsumerCommand, TransactionCommand};
-use hind_engine::id::Ticket;
-use hind_engine::protocol::Connection as _;
+use hind_model::command::{Command, ConsumerCommand, TransactionCommand};
+use hind_model::id::Ticket;
+use hind_model::protocol::Connection as _;
 
 use crate::talk::{Talk, header, text};
 

@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //! SEND frame → engine message.
 
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::command::Command;
-use hind_engine::event::{Block, Event, Refusal};
-use hind_engine::message::{Body, Kind, Value};
-use hind_engine::protocol::Connection as _;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::Command;
+use hind_model::event::{Block, Event, Refusal};
+use hind_model::message::{Body, Kind, Value};
+use hind_model::protocol::Connection as _;
 use hind_stomp::Options;
 
 use crate::talk::{Talk, WALL, header, summary};
 
-fn sent(headers: &str) -> hind_engine::command::Send {
+fn sent(headers: &str) -> hind_model::command::Send {
     let mut talk = Talk::connected("1.2");
     talk.types(&format!("SEND\ndestination:q\n{headers}\nhello^@"));
     talk.asked_send()

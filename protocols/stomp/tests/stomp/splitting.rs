@@ -3,8 +3,8 @@
 
 use std::collections::BTreeMap;
 
-use hind_engine::command::{Command, ConsumerCommand};
-use hind_engine::id::ConsumerId;
+use hind_model::command::{Command, ConsumerCommand};
+use hind_model::id::ConsumerId;
 
 use crate::fuzz::Random;
 use crate::talk::{Talk, text};

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! SUBSCRIBE and UNSUBSCRIBE.
 
-use hind_engine::address::routing_type::RoutingType;
-use hind_engine::command::{
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::{
     Command, ConsumerCommand, ConsumerOpen, Credit, ResourceCommand, Subscription,
 };
-use hind_engine::event::{Event, Refusal};
-use hind_engine::id::ConsumerId;
+use hind_model::event::{Event, Refusal};
+use hind_model::id::ConsumerId;
 use hind_stomp::Options;
 
 use crate::talk::{Talk, header, summary, text};

@@ -6,15 +6,15 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use hind_engine::command::{
+use hind_model::command::{
     Command, ConsumerCommand, ConsumerOpen, Credit, Send, Settle, TransactionCommand,
 };
-use hind_engine::event::{Delivery, Event, Refusal};
-use hind_engine::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, Ticket};
-use hind_engine::message::{Kind, Message};
-use hind_engine::protocol::{Close, Connection as _, Outbound, PeerViolation};
-use hind_engine::security::user::{Credentials, Identity};
-use hind_engine::time::{Instant, Now};
+use hind_model::event::{Delivery, Event, Refusal};
+use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, Ticket};
+use hind_model::message::{Kind, Message};
+use hind_model::protocol::{Close, Connection as _, Outbound, PeerViolation};
+use hind_model::security::user::{Credentials, Identity};
+use hind_model::time::{Instant, Now};
 use hind_stomp::{Connection, Options};
 
 /// Milliseconds since 1970 at which every conversation begins.

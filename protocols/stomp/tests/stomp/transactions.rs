@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! BEGIN, COMMIT, ABORT, and what is done inside.
 
-use hind_engine::command::{Command, Outcome, TransactionCommand};
-use hind_engine::event::Refusal;
-use hind_engine::id::TransactionId;
+use hind_model::command::{Command, Outcome, TransactionCommand};
+use hind_model::event::Refusal;
+use hind_model::id::TransactionId;
 
 use crate::talk::{Talk, header, summary, text};
 

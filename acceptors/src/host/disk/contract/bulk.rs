@@ -2,10 +2,10 @@
 //! The rows about pages and large messages.
 
 use bytes::Bytes;
-use hind_engine::id::{LargeId, PageId};
 use hind_engine::storage::request::{
     Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
 };
+use hind_model::id::{LargeId, PageId};
 
 use super::{Case, Step, lists, stores, write};
 

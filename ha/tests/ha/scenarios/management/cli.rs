@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What the commands of `artemis` ask, in the order in which they were recorded.
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
 use hind_ha::Settings;
+use hind_model::address::routing_type::RoutingType::Anycast;
 
 use super::Ask::Operation;
 use crate::scenarios::broker::*;

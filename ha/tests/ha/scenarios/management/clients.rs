@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Those who are connected, as consoles list them, and how they are sent away.
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::id::ConnectionId;
 use hind_engine::management::facts::ConnectionFacts;
-use hind_engine::security::permissions::{Permission, Permissions};
 use hind_ha::Settings;
 use hind_ha::input::Input;
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::id::ConnectionId;
+use hind_model::security::permissions::{Permission, Permissions};
 use serde_json::Value;
 
 use super::Ask::Operation;

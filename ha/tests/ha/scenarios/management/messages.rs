@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What consoles and operators do with the messages of a queue.
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::address::settings::AddressSettingsOverrides;
-use hind_engine::message::properties::Value;
 use hind_ha::Settings;
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::message::properties::Value;
 use serde_json::Value as Read;
 
 use super::Ask::Operation;

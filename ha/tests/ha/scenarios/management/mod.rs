@@ -9,9 +9,9 @@ mod operators;
 mod paged;
 mod settings;
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::message::properties::{PropertiesBuilder, TEXT_IS_NULL, Value};
-use hind_engine::message::{Kind, Message};
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::message::properties::{PropertiesBuilder, TEXT_IS_NULL, Value};
+use hind_model::message::{Kind, Message};
 
 use crate::scenarios::broker::*;
 
@@ -89,11 +89,11 @@ impl Broker {
     pub(crate) fn reply(&mut self) -> Option<std::sync::Arc<Message>> {
         let events = std::mem::take(&mut self.events);
         let deliveries = events.into_iter().filter_map(|(to, event)| match event {
-            hind_engine::event::Event::Deliver(delivery) if to.0 == 1 => Some(delivery),
+            hind_model::event::Event::Deliver(delivery) if to.0 == 1 => Some(delivery),
             _ => None,
         });
         let delivery = deliveries.last()?;
-        let accepted = hind_engine::command::Outcome::Accepted;
+        let accepted = hind_model::command::Outcome::Accepted;
         self.settle(1, delivery.consumer.0, delivery.delivery.0, accepted);
         Some(delivery.message)
     }

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Notifications, with the properties that were recorded from Artemis 2.44.0.
 
-use hind_engine::address::routing_type::RoutingType::{Anycast, Multicast};
-use hind_engine::event::Event;
 use hind_engine::management::facts::AcceptorFacts;
-use hind_engine::message::Message;
-use hind_engine::security::permissions::{Permission, Permissions};
 use hind_ha::Settings;
 use hind_ha::input::Input;
+use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
+use hind_model::event::Event;
+use hind_model::message::Message;
+use hind_model::security::permissions::{Permission, Permissions};
 
 use crate::scenarios::broker::*;
 use crate::scenarios::management::{Ask, request};
@@ -98,7 +98,7 @@ fn who_is_not_let_in_or_may_not_do_something_is_notified_of() {
     broker.connect(2, "bob");
     broker.notifications();
     broker.send(2, message("orders", "x"), Some(Anycast));
-    let client = hind_engine::id::ConnectionId(2);
+    let client = hind_model::id::ConnectionId(2);
     broker.input(Input::Rejected(client, Some("eve".to_owned())));
     let notifications = broker.notifications();
     assert_eq!(notifications.len(), 2);

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What operators look at and decide beside queues and addresses: transactions that nobody ends, diverts, acceptors.
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
 use hind_engine::management::facts::AcceptorFacts;
-use hind_engine::message::properties::{DUPLICATE_ID, ROUTE_TO, Value};
 use hind_ha::Settings;
 use hind_ha::effect::Door;
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::message::properties::{DUPLICATE_ID, ROUTE_TO, Value};
 
 use crate::scenarios::branches::prepared;
 use crate::scenarios::broker::*;

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What is done to the messages of a queue reaches those that stand in pages.
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::address::settings::AddressSettingsOverrides;
-use hind_engine::message::properties::{SCHEDULED_DELIVERY, Value};
 use hind_ha::Settings;
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::message::properties::{SCHEDULED_DELIVERY, Value};
 
 use super::Ask::Operation;
 use crate::scenarios::broker::*;

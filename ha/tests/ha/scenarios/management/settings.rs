@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Address settings, security settings and diverts that operators make while the broker runs.
 
-use hind_engine::address::routing_type::RoutingType::Anycast;
-use hind_engine::address::settings::{AddressFullPolicy, AddressSettingsOverrides};
-use hind_engine::security::permissions::{Permission, Permissions};
 use hind_ha::Settings;
+use hind_model::address::routing_type::RoutingType::Anycast;
+use hind_model::address::settings::{AddressFullPolicy, AddressSettingsOverrides};
+use hind_model::security::permissions::{Permission, Permissions};
 
 use super::Ask::Operation;
 use crate::scenarios::broker::*;

@@ -38,7 +38,7 @@ impl Default for WildcardSyntax {
 
 /// A word of a pattern.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Word<'p> {
+pub enum Word<'p> {
     Literal(&'p str),
     Single,
     Any,
@@ -94,7 +94,7 @@ impl WildcardSyntax {
         }
     }
 
-    pub(crate) fn pattern_words<'p>(
+    pub fn pattern_words<'p>(
         &self,
         pattern: &'p str,
     ) -> impl Iterator<Item = Word<'p>> + Clone + use<'p> {
@@ -102,7 +102,7 @@ impl WildcardSyntax {
         self.words(pattern).map(move |word| syntax.word(word))
     }
 
-    pub(crate) fn word<'p>(&self, word: &'p str) -> Word<'p> {
+    pub fn word<'p>(&self, word: &'p str) -> Word<'p> {
         let mut characters = word.chars();
         match (characters.next(), characters.next()) {
             (Some(c), None) if c == self.any_words => Word::Any,

@@ -9,19 +9,19 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::address::queue_options::QueueOptionsOverrides;
 use crate::address::routing_type::RoutingType;
 use crate::client_session::{ClientSubscription, SessionExpiry, Will};
 use crate::event::Refusal;
+use crate::id::Xid;
 use crate::id::{
     ConsumerId, DeliveryId, DownloadId, MessageId, PacketId, SessionId, Ticket, TransactionId,
     UploadId,
 };
 use crate::message::{LargeBody, Message, Qos};
-use crate::queue::QueueOptionsOverrides;
 use crate::security::user::Identity;
 use crate::terminus::TerminusCommand;
 use crate::topology::Member;
-use crate::transaction::xa::Xid;
 
 /// Anything a protocol machine may ask.
 #[derive(Clone, PartialEq, Debug)]
@@ -369,6 +369,35 @@ impl Credit {
             messages: Self::UNLIMITED,
             bytes,
         }
+    }
+
+    /// There is some for another message.
+    pub fn is_left(&self) -> bool {
+        self.messages > 0 && self.bytes > 0
+    }
+
+    /// Adds to it; unlimited stays unlimited.
+    pub fn add(&mut self, more: Self) {
+        self.messages = add(self.messages, more.messages);
+        self.bytes = add(self.bytes, more.bytes);
+    }
+
+    /// Takes what one message costs.
+    pub fn charge(&mut self, message: &Message) {
+        if self.messages != Self::UNLIMITED {
+            self.messages -= 1;
+        }
+        if self.bytes != Self::UNLIMITED {
+            self.bytes -= i64::try_from(message.whole_size()).unwrap_or(i64::MAX / 2);
+        }
+    }
+}
+
+fn add(have: i64, more: i64) -> i64 {
+    if have == Credit::UNLIMITED || more == Credit::UNLIMITED {
+        Credit::UNLIMITED
+    } else {
+        have.saturating_add(more)
     }
 }
 

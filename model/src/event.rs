@@ -6,17 +6,18 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
+use crate::address::queue_options::QueueOptions;
 use crate::address::routing_type::RoutingType;
 use crate::address::settings::AddressSettings;
 use crate::client_session::ClientSubscription;
+use crate::id::Xid;
 use crate::id::{ConsumerId, DeliveryId, DownloadId, PacketId, Ticket, UploadId};
 use crate::message::{Message, Qos};
-use crate::queue::QueueOptions;
 use crate::security::permissions::Permission;
 use crate::security::user::Identity;
 use crate::terminus::Resumed;
 use crate::topology::Topology;
-use crate::transaction::xa::{XaError, Xid};
+use crate::xa::XaError;
 
 /// Anything the broker may say to a protocol machine.
 #[derive(Clone, Debug)]

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Seeded mutations of valid selectors.
 
-use hind_engine::selector::Selector;
+use hind_model::selector::Selector;
 
 use super::{Message, T};
 

@@ -3,7 +3,7 @@
 
 mod mutation;
 
-use hind_engine::selector::{
+use hind_model::selector::{
     Fields, MAX_DEPTH, MAX_LENGTH, Reason, Selector, Truth, Value, core_identifier,
 };
 

@@ -102,7 +102,7 @@ impl Original {
 
     /// Takes the parts as they were stored: those around the body together, with the lengths of the first two. `None`: they are
     /// longer.
-    pub(crate) fn stored(
+    pub fn stored(
         around: &[u8],
         annotations: u32,
         head: u32,
@@ -115,7 +115,7 @@ impl Original {
     }
 
     /// What stands around the body, together.
-    pub(crate) fn around(&self) -> &[u8] {
+    pub fn around(&self) -> &[u8] {
         &self.parts[..self.parts.len() - self.seams as usize]
     }
 

@@ -2,10 +2,10 @@
 //! `XPATH` and `XQUERY` in selectors: Artemis's recorded answers, and the limits.
 
 use bytes::Bytes;
-use hind_engine::id::LargeId;
-use hind_engine::message::{Kind, LargeBody, Message, PropertiesBuilder, Value};
-use hind_engine::random::Random;
-use hind_engine::selector::{Selector, SelectorError, Truth};
+use hind_model::id::LargeId;
+use hind_model::message::{Kind, LargeBody, Message, PropertiesBuilder, Value};
+use hind_model::random::Random;
+use hind_model::selector::{Selector, SelectorError, Truth};
 
 const RECORDED: &str = include_str!("xpath.tsv");
 
