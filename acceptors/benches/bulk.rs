@@ -12,8 +12,8 @@ use std::thread;
 use std::time::{Duration, Instant};
 
 use bytes::Bytes;
-use hind_acceptors::host::disk::Disk;
-use hind_acceptors::host::disk::bulk::Bulk;
+use hind_acceptors::disk::Disk;
+use hind_acceptors::disk::bulk::Bulk;
 use hind_acceptors::options::{Directories, JournalOptions};
 use hind_engine::storage::Position;
 use hind_engine::storage::request::{

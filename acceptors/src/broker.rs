@@ -13,28 +13,28 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::spawn_blocking;
 
 use crate::acceptor::tls;
-use crate::booth::{Booth, BoothOptions};
-use crate::caretaker::Caretaker;
-use crate::cluster;
-use crate::connection::succession::Names;
-use crate::disks::{Disks, failing, prepare};
-use crate::host::House;
-use crate::host::allocator;
-use crate::host::analyzer::{self, Ward};
-use crate::host::backlog::Backlog;
-use crate::host::chores::{Chore, Chores};
-use crate::host::clock::Clock;
-use crate::host::lines::{self, Line};
-use crate::host::login::LoginDesk;
-use crate::host::quota::Quota;
-use crate::host::reserve::Reserve;
-use crate::host::signals::Signals;
-use crate::host::store_lock::StoreLock;
-use crate::host::turn::{Brain, DiskPort, Turn};
+use crate::arbiter::vote_server::{Booth, BoothOptions};
+use crate::auth::login::LoginDesk;
+use crate::connection::reattach::Names;
+use crate::disk::store_lock::StoreLock;
+use crate::logging::lines::{self, Line};
+use crate::logging::quota::Quota;
 use crate::options::{BrokerOptions, Watch};
 use crate::peer::Peers;
+use crate::peer::cluster;
+use crate::runtime::House;
+use crate::runtime::backlog::Backlog;
+use crate::runtime::parking::Reserve;
+use crate::runtime::turn::{Brain, DiskPort, Turn};
+use crate::startup::disks::{Disks, failing, prepare};
+use crate::supervisor::Caretaker;
+use crate::supervisor::analyzer::{self, Ward};
+use crate::supervisor::deferred::{Chore, Chores};
+use crate::supervisor::signals::Signals;
+use crate::system::allocator;
+use crate::system::clock::Clock;
 
-pub use crate::disks::StartError;
+pub use crate::startup::disks::StartError;
 
 /// How a broker ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -2,9 +2,9 @@
 //! The real host: the only crate of the broker that has sockets, files, threads and a clock.
 //!
 //! ```text
-//!   acceptor ──▶ connection ──▶ host::turn ──▶ host::disk
-//!   (doors)      (socket ↔       (who runs      (one thread,
-//!                 machine)        the node)      group commit)
+//!   acceptor ──▶ connection ──▶ runtime::turn ──▶ disk
+//!   (listens)    (socket ↔      (runs the         (one thread,
+//!                 machine)       node)             group commit)
 //! ```
 //!
 //! [`broker::Broker`] puts them together and may be embedded.
@@ -12,25 +12,25 @@
 
 pub mod acceptor;
 pub mod arbiter;
-pub mod assembly;
-mod booth;
+pub mod auth;
 pub mod broker;
-mod caretaker;
-pub mod cluster;
+mod compat;
 pub mod connection;
-pub mod dialer;
-mod disks;
-pub mod escape;
-pub mod global_max_size;
-pub mod host;
+pub mod connector;
+pub mod disk;
+pub mod logging;
 pub mod network_check;
 pub mod options;
-pub mod pairing;
 pub mod peer;
 pub mod recovery;
-mod resolver;
+pub mod runtime;
 pub mod socket;
-pub mod witness;
+pub mod startup;
+pub mod supervisor;
+pub mod system;
 
 /// What a broker writes down of itself.
 pub use hind_ha::identity;
+
+#[doc(hidden)]
+pub use crate::compat::root::*;

@@ -9,8 +9,8 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use hind_config::core::CriticalAnalyzer;
-use hind_config::network_check::NetworkCheck;
+use hind_config::broker::core::CriticalAnalyzer;
+use hind_config::broker::network_check::NetworkCheck;
 use hind_ha::cluster::{BroadcastGroup, DiscoveryGroup};
 use hind_ha::peer::codec::Greeting;
 use hind_ha::shared_store::StoreSettings;
@@ -20,12 +20,12 @@ use hind_model::security::exchange::Method;
 use hind_model::time::Now;
 
 use crate::arbiter::{ArbiterOptions, CoordinatorOptions};
-use crate::cluster::ClusterOptions;
-use crate::dialer::Dialer;
-use crate::host::disk_fill::{FreeSpaceLimit, Fullest};
-use crate::host::lines::Line;
-use crate::host::login::{Authenticator, LoginDesk};
-use crate::host::seats::Seats;
+use crate::auth::login::{Authenticator, LoginDesk};
+use crate::auth::session_permits::Seats;
+use crate::connector::dialer::Dialer;
+use crate::disk::usage::{FreeSpaceLimit, Fullest};
+use crate::logging::lines::Line;
+use crate::peer::cluster::ClusterOptions;
 
 pub use hind_ha::input::Input;
 

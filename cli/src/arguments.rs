@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The command line: names, flags and the texts of mistakes are those of the `artemis` command.
 
-use crate::{
+use crate::commands::{
     activation, address, browser, check, completion, consumer, create, data, kill, lock, man, mask,
     perf, perf_journal,
 };
-use crate::{producer, queue, run, shell, stop, transfer, user, version, witness};
+use crate::commands::{producer, queue, run, shell, stop, transfer, user, version, witness};
 use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Args, CommandFactory, Parser, Subcommand};
 use std::ffi::OsString;

@@ -2,7 +2,7 @@
 //! Why a command did not do what it was asked.
 
 use crate::client;
-use crate::configuration::Remark;
+use crate::instance::configuration::Remark;
 use hind_config::file_error::FileError;
 use std::fmt;
 use std::path::Path;

@@ -1,11 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The folder of one broker: where it is and where its files are.
 
+pub(crate) mod broker_properties;
+pub(crate) mod configuration;
+pub(crate) mod default_instance;
+pub(crate) mod directory_tls;
+pub(crate) mod java_properties;
+pub(crate) mod profile;
+pub(crate) mod realms;
+pub(crate) mod variables;
+
 use crate::failure::Failure;
-use crate::profile::Definitions;
-use crate::variables;
+use crate::instance::profile::Definitions;
 use clap::Args;
-use hind_config::bootstrap::Bootstrap;
+use hind_config::security::bootstrap::Bootstrap;
 use std::path::{Path, PathBuf};
 
 /// How a command is told which instance it is for.

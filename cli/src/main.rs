@@ -2,50 +2,15 @@
 //! The `hind` program: arguments in, one command run, an exit status out.
 #![forbid(unsafe_code)]
 
-mod activation;
-mod address;
 mod arguments;
-mod broker_properties;
-mod browser;
-mod check;
 mod client;
-mod completion;
-mod configuration;
-mod connect;
-mod consumer;
-mod create;
-mod data;
-mod default_instance;
-mod directory_tls;
+mod commands;
 mod failure;
 mod instance;
-mod java_properties;
 mod json;
-mod kill;
-mod lock;
-mod man;
-mod managed;
-mod mask;
-mod message_file;
-mod messages;
-mod perf;
-mod perf_journal;
-mod producer;
-mod profile;
-mod pwd;
-mod queue;
-mod realms;
-mod run;
-mod shell;
-mod stop;
 mod table;
 mod template;
 mod terminal;
-mod transfer;
-mod user;
-mod variables;
-mod version;
-mod witness;
 
 use arguments::{Command, Request};
 use failure::Outcome;
@@ -76,31 +41,31 @@ fn main() -> ExitCode {
 
 fn perform(command: Command) -> Outcome {
     match command {
-        Command::Create(arguments) => create::create(&arguments),
-        Command::Run(arguments) => run::run(&arguments),
-        Command::Stop(arguments) => stop::stop(&arguments),
-        Command::Kill(arguments) => kill::kill(&arguments),
-        Command::Activation(command) => activation::activation(&command),
-        Command::Witness(arguments) => witness::witness(&arguments),
-        Command::User(command) => user::user(&command),
-        Command::Check(command) => check::check(&command),
-        Command::Producer(arguments) => producer::producer(&arguments),
-        Command::Consumer(arguments) => consumer::consumer(&arguments),
-        Command::Browser(arguments) => browser::browser(&arguments),
-        Command::Lock(command) => lock::lock(&command),
-        Command::Queue(command) => queue::queue(&command),
-        Command::Address(command) => address::address(&command),
-        Command::Data(command) => data::data(&command),
-        Command::Perf(command) => perf::perf(&command),
-        Command::Transfer(arguments) => transfer::transfer(&arguments),
-        Command::Shell(arguments) => shell::shell(&arguments),
-        Command::Connect(arguments) => shell::connect(&arguments),
-        Command::Mask(arguments) => mask::mask(&arguments),
-        Command::PerfJournal(arguments) => perf_journal::perf_journal(&arguments),
-        Command::Version(_) => version::version(),
-        Command::Pwd(_) => pwd::pwd(),
-        Command::Completion(arguments) => completion::completion(&arguments),
-        Command::Man(arguments) => man::man(&arguments),
+        Command::Create(arguments) => crate::commands::create::create(&arguments),
+        Command::Run(arguments) => crate::commands::run::run(&arguments),
+        Command::Stop(arguments) => crate::commands::stop::stop(&arguments),
+        Command::Kill(arguments) => crate::commands::kill::kill(&arguments),
+        Command::Activation(command) => crate::commands::activation::activation(&command),
+        Command::Witness(arguments) => crate::commands::witness::witness(&arguments),
+        Command::User(command) => crate::commands::user::user(&command),
+        Command::Check(command) => crate::commands::check::check(&command),
+        Command::Producer(arguments) => crate::commands::producer::producer(&arguments),
+        Command::Consumer(arguments) => crate::commands::consumer::consumer(&arguments),
+        Command::Browser(arguments) => crate::commands::browser::browser(&arguments),
+        Command::Lock(command) => crate::commands::lock::lock(&command),
+        Command::Queue(command) => crate::commands::queue::queue(&command),
+        Command::Address(command) => crate::commands::address::address(&command),
+        Command::Data(command) => crate::commands::data::data(&command),
+        Command::Perf(command) => crate::commands::perf::perf(&command),
+        Command::Transfer(arguments) => crate::commands::transfer::transfer(&arguments),
+        Command::Shell(arguments) => crate::commands::shell::shell(&arguments),
+        Command::Connect(arguments) => crate::commands::shell::connect(&arguments),
+        Command::Mask(arguments) => crate::commands::mask::mask(&arguments),
+        Command::PerfJournal(arguments) => crate::commands::perf_journal::perf_journal(&arguments),
+        Command::Version(_) => crate::commands::version::version(),
+        Command::Pwd(_) => crate::commands::pwd::pwd(),
+        Command::Completion(arguments) => crate::commands::completion::completion(&arguments),
+        Command::Man(arguments) => crate::commands::man::man(&arguments),
     }
 }
 
@@ -109,10 +74,10 @@ fn perform(command: Command) -> Outcome {
 fn without_command() -> Outcome {
     if instance::from_environment().is_some() {
         if std::io::stdin().is_terminal() {
-            return shell::shell(&shell::Arguments::default());
+            return crate::commands::shell::shell(&crate::commands::shell::Arguments::default());
         }
         terminal::print(arguments::top_help().as_bytes());
         return Ok(());
     }
-    default_instance::run()
+    crate::instance::default_instance::run()
 }

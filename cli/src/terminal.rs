@@ -2,7 +2,7 @@
 //! Output for the operator, with control characters escaped, and questions to the operator.
 
 use crate::failure::Failure;
-use hind_acceptors::escape;
+use hind_acceptors::logging::escape;
 use std::fmt;
 use std::io::{BufRead, IsTerminal, Write};
 use std::sync::atomic::{AtomicBool, Ordering};

@@ -20,9 +20,9 @@ mod tree;
 pub(crate) use logins::domains;
 pub use source::BrokerProperties;
 
-use crate::check;
 use crate::error::{ConfigError, Findings, Level, Position};
 use crate::vocabulary::{ROOT, Vocabulary};
+use crate::xml::check;
 use crate::xml::{self, Element};
 use names::Names;
 use place::{Fault, Misfit, Places, Setting};

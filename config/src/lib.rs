@@ -7,55 +7,17 @@
 //! one file for each concept takes typed values out. Every step reports all it finds and goes on.
 #![forbid(unsafe_code)]
 
-pub mod acceptors;
-mod address_settings;
-pub mod addresses;
-pub mod authentication;
-pub mod bootstrap;
+pub mod broker;
 mod broker_properties;
-mod check;
-mod cluster_connections;
-mod connectors;
-pub mod core;
-mod distinguished_name;
-mod diverts;
-pub mod encoding;
+mod compat;
 pub mod error;
 pub mod file_error;
-mod ha_policy;
-mod jms;
-pub mod journal;
-mod ldap_servers;
-pub mod lock_coordinators;
-mod lock_service;
-pub mod log4j2;
-pub mod login_config;
-mod login_grammar;
-mod login_modules;
-mod login_notes;
-mod login_tokens;
-pub mod lone_pair;
-mod management;
-pub mod masked;
+pub mod logging;
 mod nearest;
-pub mod network_check;
-mod node;
-mod normalize;
-pub mod paging;
-mod plugins;
 pub mod properties_file;
-mod reader;
-pub mod reload;
-pub mod resource_limits;
-pub mod scram;
-mod secrets;
-mod sections;
-pub mod security_settings;
+pub mod security;
 mod settings;
-mod syntax;
-mod udp_groups;
 mod uri;
-pub mod users;
 mod value;
 mod vocabulary;
 mod xml;
@@ -65,10 +27,14 @@ pub use error::{ConfigError, Effective, Level, Note, Origin, Position};
 pub use hind_ha::policy;
 pub use settings::Settings;
 pub use uri::Parameter;
+pub use xml::encoding;
 
 use error::Findings;
 use vocabulary::Vocabulary;
 use xml::Source;
+
+#[doc(hidden)]
+pub use crate::compat::root::*;
 
 /// A configuration that may start.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -92,7 +58,7 @@ pub struct Rejected {
 /// Reads `file` and what it includes.
 ///
 /// `read` is given file names: `file` itself, and each place where the `href` of an `xi:include` may be. It can decode
-/// the bytes with [`encoding::decode_xml`]. `variables` looks up the names in `${…}`: first Java system properties, then
+/// the bytes with [`crate::xml::encoding::decode_xml`]. `variables` looks up the names in `${…}`: first Java system properties, then
 /// the environment. The variable `user.dir` is the working directory, where includes are sought first.
 ///
 /// # Errors
@@ -156,13 +122,13 @@ fn settings_and_findings(
 ) -> (Option<Settings>, Findings) {
     let mut findings = Findings::default();
     let root = xml::read(file, &mut Source { read, variables }, &mut findings);
-    let core = root.and_then(|root| sections::core(root, &mut findings));
+    let core = root.and_then(|root| crate::xml::sections::core(root, &mut findings));
     let settings = core.map(|mut core| {
         let vocabulary = Vocabulary::shared();
-        normalize::booleans(&mut core, vocabulary, &mut findings);
+        crate::xml::normalize::booleans(&mut core, vocabulary, &mut findings);
         broker_properties::apply(&mut core, properties, vocabulary, variables, &mut findings);
-        normalize::values(&mut core, vocabulary, &mut findings);
-        check::core(&core, vocabulary, &mut findings);
+        crate::xml::normalize::values(&mut core, vocabulary, &mut findings);
+        crate::xml::check::core(&core, vocabulary, &mut findings);
         settings::read(&core, vocabulary, variables, &mut findings)
     });
     (settings, findings)

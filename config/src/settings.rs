@@ -11,24 +11,24 @@ use hind_model::address::settings::AddressSettingsOverrides;
 use hind_ha::cluster::Cluster;
 use hind_ha::policy::HaPolicy;
 
-use crate::acceptors::{self, Acceptor};
-use crate::addresses::{self, Address};
-use crate::connectors::{Connectors, Link};
-use crate::core::{self, CriticalAnalyzer, GracefulShutdown, ManagementAddresses, Periods};
-use crate::error::{ConfigError, Effective, Findings, Position};
-use crate::journal::{self, JournalSettings, Paths, RememberedIds};
-use crate::lock_coordinators::{self, LockCoordinator};
-use crate::lock_service::Surroundings;
-use crate::network_check::NetworkCheck;
-use crate::paging::{self, Limits};
-use crate::reader::Reader;
-use crate::secrets::Codec;
-use crate::security_settings::{self, SecuritySettings};
-use crate::vocabulary::Vocabulary;
-use crate::xml::Element;
-use crate::{
+use crate::broker::acceptors::{self, Acceptor};
+use crate::broker::addresses::{self, Address};
+use crate::broker::connectors::{Connectors, Link};
+use crate::broker::core::{self, CriticalAnalyzer, GracefulShutdown, ManagementAddresses, Periods};
+use crate::broker::journal::{self, JournalSettings, Paths, RememberedIds};
+use crate::broker::lock_coordinators::{self, LockCoordinator};
+use crate::broker::lock_service::Surroundings;
+use crate::broker::network_check::NetworkCheck;
+use crate::broker::paging::{self, Limits};
+use crate::broker::security_settings::{self, SecuritySettings};
+use crate::broker::{
     address_settings, cluster_connections, diverts, ha_policy, lone_pair, network_check, plugins,
 };
+use crate::error::{ConfigError, Effective, Findings, Position};
+use crate::security::secrets::Codec;
+use crate::vocabulary::Vocabulary;
+use crate::xml::Element;
+use crate::xml::reader::Reader;
 
 /// What a broker is to be.
 ///

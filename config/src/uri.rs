@@ -7,11 +7,11 @@ mod syntax;
 
 use std::net::Ipv6Addr;
 
-use crate::check::shown;
 use crate::error::{ConfigError, Findings, Level, Position};
-use crate::secrets::Codec;
+use crate::security::secrets::Codec;
 use crate::vocabulary::{Side, Vocabulary};
 use crate::xml::Element;
+use crate::xml::check::shown;
 use parameters::Check;
 use syntax::{Deviation, Parts};
 

@@ -4,17 +4,23 @@
 //! The syntax is a library's work (roxmltree). It reads no external entities, so a configuration cannot make the
 //! broker read or fetch anything but what an `xi:include` names, and that only through the caller's `read`.
 
+pub(crate) mod check;
 pub(crate) mod doctype;
+pub mod encoding;
 mod include;
+pub(crate) mod normalize;
+pub(crate) mod reader;
+pub(crate) mod sections;
+pub(crate) mod syntax;
 mod variables;
 
 use std::sync::Arc;
 
 use roxmltree::{Document, Node};
 
-use crate::check::shown;
-use crate::encoding::with_line_feeds;
 use crate::error::{ConfigError, Findings, Level, Position};
+use crate::xml::check::shown;
+use crate::xml::encoding::with_line_feeds;
 use include::{Budget, XINCLUDE};
 use variables::Expanded;
 pub(crate) use variables::replaced;

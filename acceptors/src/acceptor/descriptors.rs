@@ -14,7 +14,7 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use super::{Acceptor, Admission, Metered};
-use crate::host::lines::Line;
+use crate::logging::lines::Line;
 
 /// Descriptors that clients do not get: 64 for pages and large bodies, 32 for the journal, [`SCREENED`], and the rest for
 /// listeners, logs, peers, arbiters and LDAP.

@@ -7,7 +7,7 @@ use hind_ha::arbiter::codec as votes;
 use hind_ha::peer::codec;
 
 use super::{Acceptor, proxy};
-use crate::host::lines::Line;
+use crate::logging::lines::Line;
 use crate::options::Protocol;
 
 /// What the first bytes say.

@@ -4,9 +4,9 @@
 mod deflate;
 mod descriptors;
 pub mod detect;
-pub mod doors;
 mod fragments;
 mod proxy;
+pub mod registry;
 mod relay;
 mod segmenter;
 mod standby;
@@ -32,19 +32,23 @@ use tokio_util::io::poll_read_buf;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::acceptor::registry::Closing;
+use crate::auth::login::LoginDesk;
 use crate::connection::login_budget::{self, Metered};
 use crate::connection::wire::Wire;
 use crate::connection::{Connection, End, Entrance, Handshake};
-use crate::host::lines::Line;
-use crate::host::login::LoginDesk;
-use crate::host::{House, entropy};
+use crate::logging::lines::Line;
 use crate::options::{AcceptorOptions, Opening, Protocol};
+use crate::runtime::House;
 use crate::socket::Socket;
+use crate::system::entropy;
 use descriptors::ClientPermit;
 use detect::Detected;
-use doors::Closing;
 use proxy::Origin;
 use standby::Served;
+
+#[doc(hidden)]
+pub use crate::compat::acceptor::*;
 
 /// The machine of a connection.
 type Speaker = Box<dyn protocol::Connection>;

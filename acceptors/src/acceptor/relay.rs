@@ -20,7 +20,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::Acceptor;
 use super::descriptors::ClientPermit;
-use crate::host::lines::Line;
+use crate::logging::lines::Line;
 use crate::options::{AcceptorOptions, Protocol};
 use crate::socket::Socket;
 

@@ -16,7 +16,7 @@ use super::{Acceptor, Speaker};
 use crate::connection::farewell;
 use crate::connection::outbox::Outbox;
 use crate::connection::wire::Wire;
-use crate::host::House;
+use crate::runtime::House;
 
 /// Where a client is served.
 pub(super) enum Served {

@@ -15,7 +15,7 @@ use tokio_rustls::rustls::{self, InvalidMessage};
 
 use super::{Acceptor, LINES_PER_MINUTE};
 use crate::connection::login_budget::Metered;
-use crate::host::lines::Line;
+use crate::logging::lines::Line;
 use crate::options::AcceptorOptions;
 use crate::socket::Socket;
 

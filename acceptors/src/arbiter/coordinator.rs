@@ -15,9 +15,9 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
 
 use super::lock::{LockOptions, Manager, Request};
-use crate::host::chores::{Chore, Chores};
-use crate::host::clock::Clock;
-use crate::host::entropy;
+use crate::supervisor::deferred::{Chore, Chores};
+use crate::system::clock::Clock;
+use crate::system::entropy;
 
 /// So long before it ends a lock is given up: acceptors take some time to close.
 const MARGIN: Duration = Duration::from_millis(300);

@@ -2,12 +2,14 @@
 //! The ways to whoever decides which broker of a pair serves: a witness, those who vote, or a lock manager.
 
 mod coordinator;
-mod electors;
 mod etcd;
 mod file;
 mod file_lock;
 mod lock;
+pub(crate) mod vote_server;
+mod voter_set;
 mod voters;
+pub mod witness;
 mod zookeeper;
 
 use std::io;
@@ -22,11 +24,11 @@ use hind_model::time::Instant;
 use tokio::runtime::Builder;
 use tokio::sync::mpsc;
 
-use crate::dialer::Dialer;
-use crate::host::entropy;
-use crate::host::turn::Turn;
+pub use crate::arbiter::voter_set::Electors;
+use crate::connector::dialer::Dialer;
+use crate::runtime::turn::Turn;
+use crate::system::entropy;
 pub use coordinator::{CoordinatorOptions, Coordinators};
-pub use electors::Electors;
 pub(crate) use file::replace;
 pub use lock::LockOptions;
 use lock::Manager;
@@ -123,7 +125,7 @@ impl Desk {
     /// One for this arbiter; `turn` hears of every answer. Must be called inside a runtime.
     pub fn open(options: &ArbiterOptions, dialer: &Dialer, turn: &Arc<Turn>) -> Self {
         if let ArbiterOptions::Cluster(electors) = options {
-            electors::look(electors.clone(), dialer.clone(), turn);
+            voter_set::look(electors.clone(), dialer.clone(), turn);
         }
         let way = Way::to(options, dialer);
         // Bounded by the node: it asks when it has been answered.

@@ -17,7 +17,7 @@ use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
 use super::PATIENCE;
-use crate::dialer::Dialer;
+use crate::connector::dialer::Dialer;
 use crate::socket::Socket;
 
 /// How long the last of them may take where it would do to have most.

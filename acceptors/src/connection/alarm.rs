@@ -8,7 +8,7 @@ use std::time::Duration;
 use hind_model::time::Instant;
 use tokio::time::Sleep;
 
-use crate::host::clock::Clock;
+use crate::system::clock::Clock;
 
 /// Wakes a connection at its machine's deadline. Costs nothing until a deadline exists.
 #[derive(Debug, Default)]

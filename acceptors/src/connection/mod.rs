@@ -13,7 +13,7 @@ mod intake;
 pub mod login_budget;
 pub mod outbox;
 pub mod permits;
-pub mod succession;
+pub mod reattach;
 pub mod wire;
 
 use std::cell::Cell;
@@ -36,10 +36,11 @@ use hind_model::protocol::{self, Close, Outbound, PeerViolation, Segments};
 use hind_model::time::{Instant, Now};
 use hind_tls::Certificate;
 
-use crate::host::House;
-use crate::host::login::LoginDesk;
-use crate::host::mailbox::Mailbox;
+use crate::auth::login::LoginDesk;
+use crate::connection::reattach::Heir;
 use crate::options::Protocol;
+use crate::runtime::House;
+use crate::runtime::mailbox::Mailbox;
 use admission::Admission;
 use alarm::Alarm;
 use arrival::Arrival;
@@ -47,8 +48,10 @@ use drain::Drain;
 pub(crate) use intake::farewell;
 use outbox::Outbox;
 use permits::Permits;
-use succession::Heir;
 use wire::Wire;
+
+#[doc(hidden)]
+pub use crate::compat::connection::*;
 
 /// How often a connection that is not read is looked at: whether the network has given it up.
 const PROBE: Duration = Duration::from_secs(1);

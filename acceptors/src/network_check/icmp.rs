@@ -9,7 +9,7 @@ use socket2::{Domain, Protocol, Socket, Type};
 use tokio::net::UdpSocket;
 use tokio::time::timeout;
 
-use crate::host::entropy;
+use crate::system::entropy;
 
 /// Requests per check, so that one lost packet does not stop a broker.
 const ATTEMPTS: u32 = 4;

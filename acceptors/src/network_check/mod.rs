@@ -14,7 +14,7 @@ use std::process::Stdio;
 use std::sync::Once;
 use std::time::Duration;
 
-use hind_config::network_check::{NetworkCheck, PingCommand};
+use hind_config::broker::network_check::{NetworkCheck, PingCommand};
 use socket2::{Domain, SockRef, Socket, Type};
 use tokio::net::TcpSocket;
 use tokio::process::Command;
@@ -23,10 +23,10 @@ use tokio::task::JoinSet;
 use tokio::time::{self, timeout};
 use url::Url;
 
-use crate::host::lines::Line;
-use crate::host::markers::{self, Marker};
-use crate::host::signals::Signals;
+use crate::logging::lines::Line;
 use crate::options::BrokerOptions;
+use crate::supervisor::markers::{self, Marker};
+use crate::supervisor::signals::Signals;
 
 /// The port of the echo service. A host without that service refuses the connection, which is an answer too.
 const ECHO: u16 = 7;

@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::Instant;
 
 use super::{PATIENCE, Peers};
-use crate::host::lines::Line;
+use crate::logging::lines::Line;
 use crate::socket::Socket;
 
 /// The pause before the next attempt, and how long it grows while links end as soon as they have begun: that broker is not

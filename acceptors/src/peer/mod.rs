@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Links to the other brokers of a cluster: one connection each, on the acceptors' own ports.
 
+pub mod cluster;
 mod dial;
+pub mod discovery;
 mod link;
 mod network_check;
 mod probe;
@@ -13,7 +15,7 @@ use std::sync::{Arc, OnceLock, Weak};
 use std::time::Duration;
 
 use bytes::BytesMut;
-use hind_config::network_check::NetworkCheck;
+use hind_config::broker::network_check::NetworkCheck;
 use hind_ha::input::Input;
 use hind_ha::peer::codec::{Greeting, VERSION, answer, other_version};
 use hind_ha::peer::{Hello, LinkId, Loss, PeerEvent, PeerRequest};
@@ -22,13 +24,13 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::runtime::Handle;
 use tokio::sync::Notify;
 
-use crate::dialer::Dialer;
-use crate::host::lines::Line;
-use crate::host::quota::Quota;
-use crate::host::turn::Turn;
-use crate::host::{discovery, entropy};
+use crate::connector::dialer::Dialer;
+use crate::logging::lines::Line;
+use crate::logging::quota::Quota;
 use crate::options::PeerOptions;
+use crate::runtime::turn::Turn;
 use crate::socket::Socket;
+use crate::system::entropy;
 use link::Outlet;
 use probe::Prober;
 

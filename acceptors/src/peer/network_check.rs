@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use hind_config::network_check::NetworkCheck;
+use hind_config::broker::network_check::NetworkCheck;
 use hind_ha::peer::{LinkId, PeerEvent};
 
 use super::Peers;

@@ -16,8 +16,8 @@ use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 use super::PATIENCE;
-use crate::host::lines::Line;
-use crate::resolver::Resolver;
+use crate::connector::resolver::Resolver;
+use crate::logging::lines::Line;
 
 /// The first and the longest pause between attempts to find a peer's listener.
 const RETRY: Duration = Duration::from_millis(50);

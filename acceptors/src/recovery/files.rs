@@ -17,7 +17,7 @@ use hind_engine::storage::part::Part;
 use hind_model::id::{LargeId, PageId};
 
 use super::{LostMessages, Report};
-use crate::host::data_directory;
+use crate::disk::data_directory;
 use crate::options::Directories;
 
 /// Lists the messages that damaged files have lost. A missing file is replaced by an empty one: the broker then starts,

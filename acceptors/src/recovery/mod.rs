@@ -19,11 +19,11 @@ use hind_engine::storage::request::{Completion, Request, Segment};
 use hind_engine::storage::{Content, Level, Manifest, ManifestError, Position, Replay, Storage};
 use hind_ha::identity::{BrokerId, Mark, NodeId, NodeState, StateError};
 
-use crate::assembly;
-use crate::host::disk::Disk;
-use crate::host::entropy;
-use crate::host::lock_file::LockFile;
+use crate::disk::Disk;
+use crate::disk::lock_file::LockFile;
 use crate::options::{Directories, JournalOptions};
+use crate::startup::assembly;
+use crate::system::entropy;
 use rebuild::Rebuild;
 pub use report::{Gap, LostMessages, Report};
 

@@ -8,10 +8,10 @@ use std::sync::mpsc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use hind_acceptors::host::disk::bulk::{self, Bulk, BulkQueue};
-use hind_acceptors::host::disk::folder::Folder;
-use hind_acceptors::host::disk::group_commit::DiskQueue;
-use hind_acceptors::host::disk::volatile::VolatileDisk;
+use hind_acceptors::disk::bulk::{self, Bulk, BulkQueue};
+use hind_acceptors::disk::folder::Folder;
+use hind_acceptors::disk::group_commit::DiskQueue;
+use hind_acceptors::disk::volatile::VolatileDisk;
 use hind_acceptors::options::Directories;
 use hind_engine::storage::request::{
     Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,

@@ -7,8 +7,8 @@ use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
 use crate::toy::{Client, Doorman, Seen, ToyNode, acceptor, address};
+use hind_acceptors::auth::login::{Applicant, Authenticator, Rejected};
 use hind_acceptors::broker::BrokerHandle;
-use hind_acceptors::host::login::{Applicant, Authenticator, Rejected};
 use hind_acceptors::options::BrokerOptions;
 use hind_model::security::user::Identity;
 

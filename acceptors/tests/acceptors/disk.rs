@@ -7,10 +7,10 @@ use std::process::Command;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_acceptors::host::disk::Disk;
-use hind_acceptors::host::disk::bulk::{Bulk, is_bulk};
-use hind_acceptors::host::disk::contract::{self, Subject};
-use hind_acceptors::host::disk::file_pool::FilePool;
+use hind_acceptors::disk::Disk;
+use hind_acceptors::disk::bulk::{Bulk, is_bulk};
+use hind_acceptors::disk::contract::{self, Subject};
+use hind_acceptors::disk::file_pool::FilePool;
 use hind_acceptors::options::{Directories, JournalOptions};
 use hind_engine::storage::Position;
 use hind_engine::storage::file::File;

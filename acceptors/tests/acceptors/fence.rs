@@ -8,13 +8,13 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_acceptors::host::clock::Clock;
-use hind_acceptors::host::disk::Disk;
-use hind_acceptors::host::disk::bulk::{Bulk, is_bulk};
-use hind_acceptors::host::disk::group_commit::Executor;
-use hind_acceptors::host::fence::Fence;
-use hind_acceptors::host::store_lock::StoreLock;
+use hind_acceptors::disk::Disk;
+use hind_acceptors::disk::bulk::{Bulk, is_bulk};
+use hind_acceptors::disk::fence::Fence;
+use hind_acceptors::disk::group_commit::Executor;
+use hind_acceptors::disk::store_lock::StoreLock;
 use hind_acceptors::options::{Directories, JournalOptions};
+use hind_acceptors::system::clock::Clock;
 use hind_engine::storage::Position;
 use hind_engine::storage::request::{
     Batch, Completion, LargeRequest, PageRequest, Request, Segment, Write,

@@ -10,7 +10,7 @@ use std::sync::atomic::Ordering;
 use std::time::{Duration, Instant};
 
 use crate::toy::{Client, Seen, address, durable_options, start};
-use hind_acceptors::host::disk::pace::Pace;
+use hind_acceptors::disk::pace::Pace;
 use tempfile::TempDir;
 
 #[test]

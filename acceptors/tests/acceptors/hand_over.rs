@@ -8,9 +8,9 @@ use std::thread::{self, JoinHandle, ThreadId};
 use std::time::Duration;
 
 use bytes::Bytes;
-use hind_acceptors::host::disk::group_commit::{self, DiskQueue, Left};
-use hind_acceptors::host::disk::pace::Pace;
-use hind_acceptors::host::reserve::Reserve;
+use hind_acceptors::disk::group_commit::{self, DiskQueue, Left};
+use hind_acceptors::disk::pace::Pace;
+use hind_acceptors::runtime::parking::Reserve;
 use hind_engine::storage::Position;
 use hind_engine::storage::request::{Batch, Completion, Request, Segment, Write};
 use parking_lot::Mutex;

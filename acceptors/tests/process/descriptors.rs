@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use crate::toy::{Client, Seen, address, durable_options, options, start};
 use bytes::Bytes;
-use hind_acceptors::host::disk::bulk::Bulk;
+use hind_acceptors::disk::bulk::Bulk;
 use hind_acceptors::options::Directories;
 use hind_engine::storage::request::{Completion, LargeCompletion, LargeRequest, Request};
 use hind_model::id::LargeId;

@@ -4,7 +4,7 @@
 use std::sync::Arc;
 
 use crate::toy::resident;
-use hind_acceptors::host::allocator;
+use hind_acceptors::system::allocator;
 
 /// Fills and frees buffers of a read from a page in several threads, and keeps something small from in between.
 fn churn(kept: &mut Vec<Arc<[u8]>>) {

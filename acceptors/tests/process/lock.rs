@@ -6,7 +6,7 @@ use std::io::{BufRead, BufReader, Read};
 use std::path::Path;
 use std::process::Stdio;
 
-use hind_acceptors::host::lock_file::LockFile;
+use hind_acceptors::disk::lock_file::LockFile;
 use rustix::fs::{FlockOperation, fcntl_lock, flock};
 use tempfile::TempDir;
 

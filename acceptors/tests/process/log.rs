@@ -7,8 +7,8 @@ use std::sync::Arc;
 
 use crate::toy::{self, Client, Seen, durable_options, start};
 use hind_acceptors::broker::Ending;
-use hind_acceptors::host::log::pattern::Pattern;
-use hind_acceptors::host::log::{self, Appender, LogOptions};
+use hind_acceptors::logging::log::pattern::Pattern;
+use hind_acceptors::logging::log::{self, Appender, LogOptions};
 use hind_acceptors::options::{Protocol, Served};
 use tempfile::TempDir;
 

@@ -14,12 +14,12 @@ use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
+use hind_acceptors::auth::login::{Applicant, Authenticator, Rejected};
 use hind_acceptors::broker::{Broker, BrokerHandle};
-use hind_acceptors::host::login::{Applicant, Authenticator, Rejected};
-use hind_acceptors::host::turn::Brain;
 use hind_acceptors::options::{
     AcceptorOptions, BrokerOptions, Directories, JournalOptions, Machine, Opening, Protocol, Served,
 };
+use hind_acceptors::runtime::turn::Brain;
 use hind_engine::notice::Notice;
 use hind_engine::storage::Position;
 use hind_engine::storage::request::{Batch, Completion, Request, Segment, Write};

@@ -90,7 +90,9 @@ impl fmt::Display for Error {
                 write!(f, "{} (code {code})", name(*code))
             }
             // The broker's reason repeats names that clients chose.
-            Self::Refused { message, .. } => f.write_str(&hind_acceptors::escape::line(message)),
+            Self::Refused { message, .. } => {
+                f.write_str(&hind_acceptors::logging::escape::line(message))
+            }
             Self::Silent(time) => write!(
                 f,
                 "AMQ219014: Timed out after waiting {} ms for response",

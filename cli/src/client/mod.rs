@@ -12,15 +12,19 @@
 //! Whoever has a [`Session`] lends it to a producer or consumer for each call. Waiting for an answer files everything else
 //! that arrives meanwhile, and memory is bounded by the consumers' windows.
 
+pub(crate) mod connect;
 mod connection;
 mod consumer;
 mod destination;
 mod error;
 mod filter;
 mod heart;
+pub(crate) mod managed;
 mod management;
 mod members;
 mod message;
+pub(crate) mod message_file;
+pub(crate) mod messages;
 mod pipeline;
 mod producer;
 mod session;

@@ -167,7 +167,7 @@ impl Producer {
                 told = true;
                 eprintln!(
                     "AMQ212054: Destination address={} is blocked. If the system is configured to block make sure you consume messages on this configuration.",
-                    hind_acceptors::escape::line(&self.address)
+                    hind_acceptors::logging::escape::line(&self.address)
                 );
             }
         }

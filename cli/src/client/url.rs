@@ -2,7 +2,7 @@
 //! Where a broker is, as Artemis's clients are told it.
 
 use super::Error;
-use hind_config::masked;
+use hind_config::security::masked;
 use std::fmt;
 use std::time::Duration;
 

@@ -47,8 +47,14 @@ fn a_hash_is_another_each_time_and_lets_its_user_in() {
     let (first, second) = (hash(), hash());
     assert_ne!(first, second);
     for hash in [first, second] {
-        assert!(hind_config::masked::verify_hash("secret", &hash), "{hash}");
-        assert!(!hind_config::masked::verify_hash("Secret", &hash), "{hash}");
+        assert!(
+            hind_config::security::masked::verify_hash("secret", &hash),
+            "{hash}"
+        );
+        assert!(
+            !hind_config::security::masked::verify_hash("Secret", &hash),
+            "{hash}"
+        );
     }
 }
 

@@ -5,8 +5,8 @@
 //! Its parameters are the properties of `clusterConfigurations.NAME`, so each URI becomes a `<cluster-connection>` the way
 //! those properties do. Each static member becomes a `<connector>`.
 
-use crate::bootstrap::decode_percent;
 use crate::error::{ConfigError, Findings, Position};
+use crate::security::bootstrap::decode_percent;
 use crate::vocabulary::ROOT;
 use crate::xml::Element;
 

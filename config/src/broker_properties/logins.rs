@@ -4,8 +4,8 @@
 use std::sync::Arc;
 
 use crate::error::{ConfigError, Findings, Position};
-use crate::login_config::ControlFlag;
-use crate::login_grammar::{self, WrittenModule, WrittenOption, WrittenRealm};
+use crate::security::login_config::ControlFlag;
+use crate::security::login_grammar::{self, WrittenModule, WrittenOption, WrittenRealm};
 
 use super::source::BrokerProperties;
 use super::{Line, PREFIX, lines};

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! From a key to the element or attribute that says the same in broker.xml.
 
-use crate::check::shown;
 use crate::error::Position;
 use crate::nearest::nearest;
 use crate::properties_file::bean_boolean;
 use crate::value::{self, Kind};
 use crate::vocabulary::{Place, ROOT, Status, Vocabulary, Word};
 use crate::xml::Element;
+use crate::xml::check::shown;
 
 use super::names::{self, Names};
 use super::{addresses, permissions, policies};

@@ -8,13 +8,13 @@ use hind_model::protocol::options::BadOption;
 
 use super::syntax::Deviation;
 use super::{Given, Parameter};
-use crate::check::{note, refusal, shown};
 use crate::error::{ConfigError, Findings, Level, Position};
 use crate::nearest::{near_miss, nearest};
 use crate::properties_file::bean_boolean;
-use crate::secrets::Codec;
+use crate::security::secrets::Codec;
 use crate::value::{self, Kind};
 use crate::vocabulary::{Side, Status, Vocabulary, Word};
+use crate::xml::check::{note, refusal, shown};
 
 /// Parameters without which a connection is less protected than the operator meant.
 const SECURITY: [&str; 17] = [

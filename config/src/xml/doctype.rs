@@ -6,7 +6,7 @@ use std::sync::Arc;
 use roxmltree::{Document, Error, ParsingOptions};
 
 use crate::error::{ConfigError, Position};
-use crate::syntax;
+use crate::xml::syntax;
 
 const NODES_MAX: u32 = 1 << 20;
 const ENTITIES_MAX: usize = 1000;

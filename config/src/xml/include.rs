@@ -4,10 +4,10 @@
 use roxmltree::Node;
 
 use super::{Element, Scan, Tree, XML};
-use crate::bootstrap::decode_percent;
-use crate::check::shown;
 use crate::error::{ConfigError, Level, Position};
 use crate::nearest::nearest;
+use crate::security::bootstrap::decode_percent;
+use crate::xml::check::shown;
 
 pub(super) const XINCLUDE: &str = "http://www.w3.org/2001/XInclude";
 

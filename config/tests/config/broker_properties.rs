@@ -3,7 +3,7 @@
 
 use std::collections::BTreeSet;
 
-use hind_config::login_config::{ControlFlag, LoginConfig};
+use hind_config::security::login_config::{ControlFlag, LoginConfig};
 use hind_config::{BrokerProperties, ConfigError, Loaded, load_with};
 
 const EXPORTED_XML: &str = include_str!("../data/exported/broker.xml");

@@ -2,12 +2,12 @@
 //! An instance's small files after random damage: read or refused at a place in the text, never a panic. A failure
 //! prints the seed and the text.
 
-use hind_config::bootstrap::Bootstrap;
 use hind_config::file_error::FileError;
-use hind_config::log4j2::LogSettings;
-use hind_config::login_config::LoginConfig;
+use hind_config::logging::log4j2::LogSettings;
 use hind_config::properties_file::PropertiesFile;
-use hind_config::users::{UserFiles, UserTable};
+use hind_config::security::bootstrap::Bootstrap;
+use hind_config::security::login_config::LoginConfig;
+use hind_config::security::users::{UserFiles, UserTable};
 
 const USERS: &str =
     "# users\nann = ENC(1024:AB:CD)\n\n! more\njo\\ e : x\\u0041\\\n   y\nbob\tz\r\nlast=";
@@ -143,7 +143,7 @@ fn damaged_users_never_let_a_stranger_in() {
             assert!(
                 !matches!(
                     table.verify("ann", password),
-                    hind_config::users::Verdict::Right { .. }
+                    hind_config::security::users::Verdict::Right { .. }
                 ) || !text.contains("ann = ENC(1024:AB:CD)")
             );
         }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Files that Artemis 2.44.0 itself created: they start unchanged, or are refused at exactly the lines that say so.
 
-use hind_config::acceptors::Protocol;
-use hind_config::paging::GlobalMaxSize;
+use hind_config::broker::acceptors::Protocol;
+use hind_config::broker::paging::GlobalMaxSize;
 use hind_config::{ConfigError, Level, Loaded, load};
 use hind_model::address::settings::AddressFullPolicy;
 

@@ -4,10 +4,10 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use hind_config::acceptors::Protocol;
-use hind_config::core::CriticalAnalyzerPolicy;
-use hind_config::journal::JournalType;
-use hind_config::paging::GlobalMaxSize;
+use hind_config::broker::acceptors::Protocol;
+use hind_config::broker::core::CriticalAnalyzerPolicy;
+use hind_config::broker::journal::JournalType;
+use hind_config::broker::paging::GlobalMaxSize;
 use hind_config::{ConfigError, Loaded, Origin, Settings, load};
 use hind_model::address::routing_type::RoutingType;
 use hind_model::address::settings::{AddressSettings, Factor};

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! URIs of acceptors, connectors and cluster connections: what applies, what is a warning, and what is refused.
 
-use hind_config::acceptors::{Acceptor, Protocol};
+use hind_config::broker::acceptors::{Acceptor, Protocol};
 use hind_config::{Level, Loaded, examine};
 use hind_ha::cluster::Peers;
 

@@ -10,7 +10,7 @@ use hind_tls::Pem;
 use serde_json::{Value, json};
 
 use super::transport;
-use crate::resolver::Resolver;
+use crate::connector::resolver::Resolver;
 
 /// How long an endpoint may take before the next one is tried.
 const TIMEOUT: Duration = Duration::from_millis(700);

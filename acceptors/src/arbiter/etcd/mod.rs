@@ -24,7 +24,7 @@ use parking_lot::Mutex;
 use serde_json::{Value, json};
 
 use super::lock::Request;
-use crate::resolver::Resolver;
+use crate::connector::resolver::Resolver;
 use gateway::Gateway;
 
 /// When to look again at a lock that another broker holds.

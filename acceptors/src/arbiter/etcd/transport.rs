@@ -16,7 +16,7 @@ use ureq::unversioned::transport::{
 };
 use ureq::{Agent, Error};
 
-use crate::resolver::Resolver;
+use crate::connector::resolver::Resolver;
 
 /// An agent whose requests take at most `timeout` and never wait for a name lookup.
 pub(super) fn agent(timeout: Duration, pem: Option<&Pem>, resolver: &Resolver) -> Agent {

@@ -18,7 +18,7 @@ use tokio::time::timeout;
 use zookeeper_client::{Client, Connector, Error};
 
 use super::lock::Request;
-use crate::resolver::Resolver;
+use crate::connector::resolver::Resolver;
 use connect_string::{ConnectString, Transport};
 use tunnel::Tunnels;
 use znodes::{Failure, Znodes};

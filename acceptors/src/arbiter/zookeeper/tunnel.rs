@@ -21,10 +21,10 @@ use tokio::time::{sleep, timeout};
 use zookeeper_client::Connector;
 
 use super::connect_string::{Server, Transport};
-use crate::dialer::Dialer;
-use crate::host::entropy;
-use crate::resolver::Resolver;
+use crate::connector::dialer::Dialer;
+use crate::connector::resolver::Resolver;
 use crate::socket::Socket;
+use crate::system::entropy;
 
 /// How long a local connection may take to present the secret, and the server to open the session.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(10);

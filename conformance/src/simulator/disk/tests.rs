@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The contract every disk keeps, the real one's table; and what only this one can do: what a crash leaves.
 
-use hind_acceptors::host::disk::contract::{self, Subject};
+use hind_acceptors::disk::contract::{self, Subject};
 use hind_engine::storage::request::Write;
 use hind_engine::storage::{Content, Position};
 

@@ -2,7 +2,7 @@
 //! What only the simulated disk does with pages: what a crash leaves of them, and what it spoils when told to. (The table
 //! that every disk keeps is run in `disk/tests.rs`.)
 
-use hind_acceptors::host::disk::contract::{self, Subject};
+use hind_acceptors::disk::contract::{self, Subject};
 use hind_engine::storage::Position;
 use hind_engine::storage::request::{Batch, PageRequest, Segment, Write};
 

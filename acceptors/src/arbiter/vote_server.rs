@@ -1,0 +1,176 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Where a process votes: its [seat](Seat), the file in which it remembers, and those who ask.
+//!
+//! Nothing is answered before it is on the disk.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::{Bytes, BytesMut};
+use hind_ha::arbiter::codec::{
+    decode_file, decode_question, encode_file, encode_reply, take_frame, take_greeting,
+};
+use hind_ha::arbiter::seat::{Seat, Vote};
+use hind_ha::identity::NodeId;
+use hind_ha::peer::codec::Greeting;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::sync::{Mutex, Semaphore};
+use tokio::task::spawn_blocking;
+
+use crate::arbiter::replace;
+use crate::logging::lines::Line;
+use crate::socket::Socket;
+use crate::system::clock::Clock;
+
+/// A broker that serves asks twice a second, one that waits once.
+const IDLE: Duration = Duration::from_secs(60);
+/// Whoever does not say by then who it is takes a place from others.
+const GREETING: Duration = Duration::from_secs(2);
+const CONNECTIONS_MAX: usize = 1_000;
+
+/// What a process needs to vote.
+#[derive(Clone, Debug)]
+pub struct BoothOptions {
+    /// The file in which it remembers; its folder exists.
+    pub path: PathBuf,
+    /// The `cluster-user` and `cluster-password` of those who may ask; `None`: anybody.
+    pub member: Option<Greeting>,
+}
+
+/// A seat and its file.
+#[derive(Debug)]
+pub struct Booth {
+    options: BoothOptions,
+    clock: Clock,
+    /// `None`: the disk has failed, and what is on it is not known any more.
+    seat: Mutex<Option<Seat>>,
+    places: Arc<Semaphore>,
+}
+
+impl Booth {
+    /// Opens it with what was written down.
+    ///
+    /// # Errors
+    /// That cannot be read, or is damaged.
+    pub fn open(options: BoothOptions, clock: Clock) -> io::Result<Self> {
+        let seat = Seat::recovered(read(&options.path)?, clock.monotonic());
+        Ok(Self {
+            options,
+            clock,
+            seat: Mutex::new(Some(seat)),
+            places: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
+        })
+    }
+
+    /// Somebody asks; `read` is what he has said so far. Runs until the connection ends, which it must be allowed to: what is
+    /// being written would be written by two.
+    ///
+    /// # Errors
+    /// The disk has failed: nobody gets an answer any more.
+    pub async fn admit(&self, mut socket: Socket, mut read: BytesMut) -> io::Result<()> {
+        let Ok(_place) = self.places.try_acquire() else {
+            return Ok(());
+        };
+        if !self.is_welcome(&mut socket, &mut read).await {
+            return Ok(());
+        }
+        loop {
+            let fields = match take_frame(&mut read) {
+                Ok(Some(fields)) => fields,
+                Ok(None) if more(&mut socket, &mut read).await.is_some() => continue,
+                // An oversized frame closes the connection: nothing more of it is buffered.
+                Ok(None) | Err(_) => return Ok(()),
+            };
+            let Some(answer) = self.answer(&fields).await? else {
+                return Ok(());
+            };
+            if socket.write_all(&answer).await.is_err() || socket.flush().await.is_err() {
+                return Ok(());
+            }
+        }
+    }
+
+    /// As [`admit`](Self::admit), in a broker, which goes on without its vote.
+    pub async fn vote(self: Arc<Self>, socket: Socket, read: BytesMut) {
+        if let Err(error) = self.admit(socket, read).await {
+            Line::server_error(format!("this broker votes on other pairs no more: {error}")).say();
+        }
+    }
+
+    async fn is_welcome(&self, socket: &mut Socket, read: &mut BytesMut) -> bool {
+        let greeting = async {
+            // A socket that is gone already says so at the first read.
+            let _ = socket.tcp().set_nodelay(true);
+            loop {
+                if let Some(member) = take_greeting(read).ok()? {
+                    return Some(member);
+                }
+                more(socket, read).await?;
+            }
+        };
+        let Ok(Some(member)) = tokio::time::timeout(GREETING, greeting).await else {
+            return false;
+        };
+        let is_welcome = self
+            .options
+            .member
+            .as_ref()
+            .is_none_or(|known| *known == member);
+        if !is_welcome {
+            Line::server_warn(format!(
+                "a broker of the cluster of user {:?} was turned away that asked for a vote: see the cluster user and password",
+                member.user
+            ))
+            .say();
+        }
+        is_welcome
+    }
+
+    async fn answer(&self, fields: &[u8]) -> io::Result<Option<Bytes>> {
+        let Some((number, asker, ask)) = decode_question(fields) else {
+            return Ok(None);
+        };
+        let mut place = self.seat.lock().await;
+        let Some(seat) = place.as_mut() else {
+            return Ok(None);
+        };
+        let Some((reply, changed)) = seat.ask(self.clock.monotonic(), asker, ask) else {
+            return Ok(None);
+        };
+        if changed {
+            let (path, content) = (self.options.path.clone(), encode_file(seat.votes()));
+            let written = spawn_blocking(move || replace(&path, &content)).await;
+            if let Err(error) = written.unwrap_or_else(|error| Err(io::Error::other(error))) {
+                *place = None;
+                return Err(about(&self.options.path)(error));
+            }
+        }
+        Ok(Some(encode_reply(number, &reply)))
+    }
+}
+
+async fn more(socket: &mut Socket, input: &mut BytesMut) -> Option<()> {
+    let read = tokio::time::timeout(IDLE, socket.read_buf(input)).await;
+    (read.ok()?.ok()? > 0).then_some(())
+}
+
+pub(crate) fn about(path: &Path) -> impl Fn(io::Error) -> io::Error {
+    move |error| io::Error::new(error.kind(), format!("{}: {error}", path.display()))
+}
+
+fn read(path: &Path) -> io::Result<Vec<(NodeId, Vote)>> {
+    match fs::read(path) {
+        Ok(bytes) => decode_file(&bytes).map_err(|_| {
+            let problem = format!(
+                "{} is damaged, or nobody who votes wrote it",
+                path.display()
+            );
+            io::Error::new(io::ErrorKind::InvalidData, problem)
+        }),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),
+        Err(error) => Err(about(path)(error)),
+    }
+}

@@ -1,0 +1,111 @@
+// SPDX-License-Identifier: Apache-2.0
+//! A witness: a small process that does nothing but vote on which of two brokers may serve.
+
+use std::io;
+use std::net::SocketAddr;
+use std::path::PathBuf;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::BytesMut;
+pub use hind_ha::peer::codec::Greeting;
+use hind_tls::Server;
+use tokio::net::TcpListener;
+use tokio::runtime;
+use tokio::sync::mpsc;
+
+use crate::acceptor::tls;
+use crate::arbiter::vote_server::{Booth, BoothOptions, about};
+use crate::disk::data_directory;
+use crate::disk::lock_file::LockFile;
+use crate::logging::lines::Line;
+use crate::socket::Socket;
+use crate::supervisor::signals::Signals;
+use crate::system::clock::Clock;
+
+/// What a witness is told.
+#[derive(Clone, Debug)]
+pub struct WitnessOptions {
+    /// Where it listens (`host:port`).
+    pub listen: String,
+    /// Where it remembers; created if it is missing.
+    pub data: PathBuf,
+    /// The `cluster-user` and `cluster-password` of those who may ask; `None`: anybody.
+    pub member: Option<Greeting>,
+    /// How it speaks TLS; `None`: in the clear.
+    pub tls: Option<Arc<Server>>,
+}
+
+/// Runs until a signal stops it.
+///
+/// # Errors
+/// The folder or the address cannot be used, or what was written there cannot be read; or the disk fails later on.
+pub fn run(options: WitnessOptions) -> io::Result<()> {
+    data_directory::create(&options.data).map_err(about(&options.data))?;
+    let _lock = LockFile::lock_at(&options.data.join("witness.lock"))?;
+    let path = options.data.join("witness.state");
+    let member = options.member;
+    let booth = Booth::open(BoothOptions { path, member }, Clock::start())?;
+    let runtime = runtime::Builder::new_current_thread()
+        .max_blocking_threads(1)
+        .enable_all()
+        .build()?;
+    runtime.block_on(async {
+        let mut signals = Some(Signals::new()?);
+        let listener = TcpListener::bind(&options.listen).await;
+        let listener = listener.map_err(|error| {
+            io::Error::new(
+                error.kind(),
+                format!("cannot listen on {}: {error}", options.listen),
+            )
+        })?;
+        Line::server_info(format!(
+            "witness at {}: remembers in {}",
+            listener.local_addr()?,
+            options.data.display()
+        ))
+        .say();
+        tokio::select! {
+            error = accept(&listener, Arc::new(booth), options.tls) => Err(error),
+            () = Signals::next(&mut signals) => Ok(()),
+        }
+    })
+}
+
+/// Lets everybody in until the disk fails.
+async fn accept(listener: &TcpListener, booth: Arc<Booth>, tls: Option<Arc<Server>>) -> io::Error {
+    let (failed, mut failure) = mpsc::unbounded_channel();
+    loop {
+        let accepted = tokio::select! {
+            accepted = listener.accept() => accepted,
+            Some(error) = failure.recv() => return error,
+        };
+        match accepted {
+            Ok((socket, peer)) => {
+                let (booth, failed, tls) = (Arc::clone(&booth), failed.clone(), tls.clone());
+                tokio::spawn(async move {
+                    let socket = match &tls {
+                        Some(tls) => match tls::shake_hands(tls, socket, peer).await {
+                            Ok(socket) => socket,
+                            Err(why) => return refused(peer, why),
+                        },
+                        None => Socket::Plain(socket),
+                    };
+                    if let Err(error) = booth.admit(socket, BytesMut::new()).await {
+                        // Whoever is told ends the process.
+                        let _ = failed.send(error);
+                    }
+                });
+            }
+            // No descriptors: some connection will end.
+            Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
+        }
+    }
+}
+
+/// Whoever only looks whether somebody listens is not worth a line.
+fn refused(peer: SocketAddr, why: Option<String>) {
+    if let Some(why) = why {
+        Line::server_warn(format!("no TLS with {peer}: {why}")).say();
+    }
+}

@@ -1,0 +1,331 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Checks logins beside the turn: password hashes are made to be slow.
+
+use std::collections::VecDeque;
+use std::fmt;
+use std::hash::{BuildHasher, RandomState};
+use std::sync::{Arc, Weak};
+use std::time::{Duration, Instant};
+
+use hind_model::event::{Event, Refusal};
+use hind_model::id::Ticket;
+use hind_model::protocol::Login;
+use hind_model::security::exchange::{End, Method};
+use hind_model::security::user::{Credentials, Identity};
+use hind_tls::Certificate;
+use parking_lot::Mutex;
+use rustc_hash::FxHashMap;
+use tokio::sync::Semaphore;
+
+use crate::options::LoginOptions;
+use crate::runtime::mailbox::Mailbox;
+
+/// Somebody who wants to log in: what he says of himself, and what his connection says of him.
+#[derive(Clone, Default, Debug)]
+pub struct Applicant {
+    /// Name and password.
+    pub credentials: Credentials,
+    /// The certificate that he has shown in the handshake of TLS: he has its key, and somebody who is trusted vouches for it.
+    pub certificate: Option<Arc<Certificate>>,
+}
+
+/// The login modules.
+pub trait Authenticator: Send + Sync {
+    /// Who the client is. May take its time: it is called on a thread that may block.
+    ///
+    /// # Errors
+    /// No module lets the client in.
+    fn check(&self, applicant: &Applicant) -> Result<Identity, Rejected>;
+
+    /// The ways to log in by an exchange instead of a password.
+    fn methods(&self) -> Vec<Arc<dyn Method>> {
+        Vec::new()
+    }
+
+    /// Whether a client's certificate can decide who it is.
+    fn reads_certificates(&self) -> bool {
+        true
+    }
+
+    /// Counts up when users or roles have changed: what was found out before is checked again.
+    fn generation(&self) -> u64 {
+        0
+    }
+}
+
+/// No login module lets the client in.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Rejected;
+
+/// Takes logins, has a bounded number of them checked at a time, remembers the successful ones for a while and makes
+/// the others wait.
+pub struct LoginDesk {
+    options: LoginOptions,
+    methods: Arc<[Arc<dyn Method>]>,
+    slots: Semaphore,
+    known: Mutex<Known>,
+}
+
+impl fmt::Debug for LoginDesk {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("LoginDesk")
+            .field("options", &self.options)
+            .finish_non_exhaustive()
+    }
+}
+
+impl LoginDesk {
+    /// A desk that knows nobody yet.
+    pub fn new(options: LoginOptions) -> Self {
+        Self {
+            slots: Semaphore::new(options.concurrency.max(1)),
+            known: Mutex::new(Known::default()),
+            methods: options.authenticator.methods().into(),
+            options,
+        }
+    }
+
+    /// The ways to log in by an exchange instead of a password.
+    pub fn methods(&self) -> Arc<[Arc<dyn Method>]> {
+        Arc::clone(&self.methods)
+    }
+
+    /// See [`Authenticator::reads_certificates`].
+    pub(crate) fn reads_certificates(&self) -> bool {
+        self.options.authenticator.reads_certificates()
+    }
+
+    /// Checks a login; the answer goes to `mailbox` with the login's ticket. `rejected` is told the user who is not let in.
+    pub fn check(
+        self: &Arc<Self>,
+        login: Login,
+        certificate: Option<Arc<Certificate>>,
+        mailbox: Arc<Mailbox>,
+        rejected: impl FnOnce(Option<String>) + Send + 'static,
+    ) {
+        let applicant = Applicant {
+            credentials: login.credentials,
+            certificate,
+        };
+        let (ticket, takes_over) = (login.ticket, login.takes_over);
+        let is_refuted = match login.exchanged {
+            Some(End::Refuted) => true,
+            Some(End::ByCertificate) => applicant.certificate.is_none(),
+            Some(End::Proven(_)) | None => false,
+        };
+        let proven = match login.exchanged {
+            Some(End::Proven(identity)) => Some(identity),
+            _ if is_refuted => None,
+            _ => self.remembered(&applicant),
+        };
+        if let Some(identity) = proven {
+            answer(&mailbox, self.admit(ticket, identity, takes_over));
+            return;
+        }
+        let (desk, connection) = (Arc::clone(self), Arc::downgrade(&mailbox));
+        drop(mailbox);
+        tokio::spawn(async move {
+            let user = applicant.credentials.user.clone();
+            let certificate = applicant.certificate.clone();
+            let found = match is_refuted {
+                true => Some(Err(Rejected)),
+                false => desk.ask(applicant, &connection).await,
+            };
+            let Some(found) = found else { return };
+            let event = match found {
+                Ok(identity) => desk.admit(ticket, identity, takes_over),
+                Err(Rejected) => {
+                    rejected(user.clone());
+                    tokio::time::sleep(desk.options.failure_delay).await;
+                    let subject = certificate.map(|it| it.subject().to_owned());
+                    let refusal = Refusal::NotAuthenticated { user, subject };
+                    Event::Refused(Some(ticket), refusal)
+                }
+            };
+            if let Some(mailbox) = connection.upgrade() {
+                answer(&mailbox, event);
+            }
+        });
+    }
+
+    /// Who it is is known; whether he may have one more session is not.
+    fn admit(&self, ticket: Ticket, identity: Identity, takes_over: Option<Arc<str>>) -> Event {
+        match self.options.seats.take(identity, takes_over) {
+            Ok(identity) => Event::LoggedIn(ticket, identity),
+            Err(refusal) => Event::Refused(Some(ticket), refusal),
+        }
+    }
+
+    /// `None` if the connection ended while the login was queued. Checking it anyway would let clients that connect and
+    /// leave grow the queue without limit.
+    async fn ask(
+        self: &Arc<Self>,
+        applicant: Applicant,
+        connection: &Weak<Mailbox>,
+    ) -> Option<Result<Identity, Rejected>> {
+        // The semaphore is never closed; were it, nobody would be let in.
+        let _slot = self.slots.acquire().await.ok()?;
+        connection.upgrade()?;
+        let desk = Arc::clone(self);
+        let asked = tokio::task::spawn_blocking(move || {
+            let authenticator = &desk.options.authenticator;
+            let generation = authenticator.generation();
+            let identity = authenticator.check(&applicant)?;
+            desk.remember(&applicant, &identity, generation);
+            Ok(identity)
+        });
+        // A login module that panics lets nobody in.
+        Some(asked.await.unwrap_or(Err(Rejected)))
+    }
+
+    fn remembered(&self, applicant: &Applicant) -> Option<Identity> {
+        if self.options.cache_size == 0 {
+            return None;
+        }
+        let generation = self.options.authenticator.generation();
+        self.known
+            .lock()
+            .get(applicant, generation, self.options.cache_for)
+    }
+
+    fn remember(&self, applicant: &Applicant, identity: &Identity, generation: u64) {
+        if self.options.cache_size > 0 {
+            let mut known = self.known.lock();
+            known.put(
+                applicant,
+                identity.clone(),
+                generation,
+                self.options.cache_size,
+            );
+        }
+    }
+}
+
+fn answer(mailbox: &Mailbox, event: Event) {
+    if let Some(sleeper) = mailbox.put([event]) {
+        sleeper.wake();
+    }
+}
+
+/// Successful logins, the oldest first out. Passwords are kept only as a hash under two keys of this process.
+#[derive(Debug, Default)]
+struct Known {
+    keys: (RandomState, RandomState),
+    logins: FxHashMap<Fingerprint, Remembered>,
+    order: VecDeque<Fingerprint>,
+}
+
+type Fingerprint = (u64, u64);
+
+#[derive(Debug)]
+struct Remembered {
+    identity: Identity,
+    generation: u64,
+    since: Instant,
+}
+
+impl Known {
+    fn fingerprint(&self, applicant: &Applicant) -> Fingerprint {
+        let credentials = &applicant.credentials;
+        let both = (
+            &credentials.user,
+            &credentials.password,
+            &applicant.certificate,
+        );
+        (self.keys.0.hash_one(both), self.keys.1.hash_one(both))
+    }
+
+    fn get(&self, applicant: &Applicant, generation: u64, age: Duration) -> Option<Identity> {
+        let found = self.logins.get(&self.fingerprint(applicant))?;
+        (found.generation == generation && found.since.elapsed() < age)
+            .then(|| found.identity.clone())
+    }
+
+    fn put(&mut self, applicant: &Applicant, identity: Identity, generation: u64, room: usize) {
+        let fingerprint = self.fingerprint(applicant);
+        let remembered = Remembered {
+            identity,
+            generation,
+            since: Instant::now(),
+        };
+        if self.logins.insert(fingerprint, remembered).is_none() {
+            self.order.push_back(fingerprint);
+        }
+        while self.order.len() > room {
+            if let Some(oldest) = self.order.pop_front() {
+                self.logins.remove(&oldest);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn applicant(user: &str, password: &str) -> Applicant {
+        let credentials = Credentials {
+            user: Some(user.to_owned()),
+            password: Some(password.to_owned()),
+        };
+        Applicant {
+            credentials,
+            certificate: None,
+        }
+    }
+
+    /// Rejects every login, and records the user.
+    #[derive(Default)]
+    struct Recording(Mutex<Vec<String>>);
+
+    impl Authenticator for Recording {
+        fn check(&self, applicant: &Applicant) -> Result<Identity, Rejected> {
+            self.0.lock().extend(applicant.credentials.user.clone());
+            Err(Rejected)
+        }
+    }
+
+    #[tokio::test]
+    async fn a_queued_login_is_not_checked_after_its_connection_has_ended() {
+        let recording = Arc::new(Recording::default());
+        let options = crate::options::BrokerOptions::new("b", Arc::<Recording>::clone(&recording));
+        let desk = Arc::new(LoginDesk::new(options.login));
+        let (rejections, mut rejected) = tokio::sync::mpsc::unbounded_channel();
+        let open = Arc::new(Mailbox::default());
+        for (user, mailbox) in [("gone", Arc::default()), ("ann", Arc::clone(&open))] {
+            let login = Login {
+                credentials: applicant(user, "secret").credentials,
+                exchanged: None,
+                takes_over: None,
+                ticket: Ticket(0),
+            };
+            let rejections = rejections.clone();
+            desk.check(login, None, mailbox, move |user| {
+                drop(rejections.send(user))
+            });
+        }
+        drop(rejections);
+        while rejected.recv().await.is_some() {}
+        assert_eq!(*recording.0.lock(), ["ann"]);
+    }
+
+    #[test]
+    fn a_login_is_remembered_for_its_generation_its_time_and_its_room() {
+        let age = Duration::from_secs(60);
+        let mut known = Known::default();
+        for user in ["a", "b", "c"] {
+            known.put(&applicant(user, "secret"), Identity::default(), 1, 2);
+        }
+        let remembers = |known: &Known, user, generation, age| {
+            known
+                .get(&applicant(user, "secret"), generation, age)
+                .is_some()
+        };
+        assert!(!remembers(&known, "a", 1, age), "the oldest made room");
+        assert!(remembers(&known, "b", 1, age) && remembers(&known, "c", 1, age));
+        assert!(!remembers(&known, "c", 2, age), "the users have changed");
+        assert!(!remembers(&known, "c", 1, Duration::ZERO), "it is too old");
+        let wrong = applicant("c", "guess");
+        assert!(known.get(&wrong, 1, age).is_none());
+    }
+}

@@ -1,0 +1,5 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Outgoing sockets and name resolution.
+
+pub mod dialer;
+pub(crate) mod resolver;

@@ -1,0 +1,354 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The lock of a store that two brokers share.
+//!
+//! In the journal directory: `server.lock`, locked by the process that serves and with its [signature](Signature) in it;
+//! `primary.lock` and `backup.lock`, each locked by the process of that role as long as it runs, and with its address in it.
+//! So the one that serves sees that the other one has come, and a lock that nobody holds any more never says so.
+
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+use std::thread;
+use std::time::Duration;
+
+use hind_ha::input::Input;
+use hind_ha::shared_store::{Legacy, Other, Signature, StoreEvent};
+use hind_model::time::Instant;
+use parking_lot::{Condvar, Mutex};
+
+use super::lock_file::{LockFile, revalidate};
+use crate::runtime::turn::Turn;
+use crate::system::clock::Clock;
+
+/// How often whoever waits tries the lock.
+const TRY: Duration = Duration::from_millis(50);
+/// How often whoever holds it looks whether it is still there, and whether the other one has come.
+const LOOK: Duration = Duration::from_millis(250);
+/// For so long a lock is left alone that is not meant for this process.
+const LEAVE: Duration = Duration::from_millis(500);
+
+/// The lock, as one of the two processes sees it.
+#[derive(Debug)]
+pub struct StoreLock {
+    directory: PathBuf,
+    store_path: PathBuf,
+    primary: bool,
+    address: Option<Arc<str>>,
+    state: Mutex<State>,
+    ended: Condvar,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// Of this process's role.
+    role: Option<LockFile>,
+    /// Of the store.
+    store: Option<LockFile>,
+    /// The node has said that it keeps it.
+    kept: bool,
+    /// What was written beside it.
+    written: Option<String>,
+    /// Why it is lost, once it is.
+    loss: Option<String>,
+    /// Not to be tried.
+    left: bool,
+    over: bool,
+}
+
+impl State {
+    fn is_held_at(&self, path: &Path) -> Result<(), String> {
+        let lock = self.store.as_ref().ok_or("this broker has released it")?;
+        let unreadable = |error: io::Error| format!("the file cannot be checked: {error}");
+        if !lock.is_at(path).map_err(unreadable)? {
+            return Err("the file was replaced".to_owned());
+        }
+        let mut buffer = [0; 4096];
+        let content = lock.read(&mut buffer).map_err(unreadable)?;
+        match &self.written {
+            Some(written) if written.as_bytes() != content => {
+                Err("another broker has written to the file".to_owned())
+            }
+            _ => Ok(()),
+        }
+    }
+}
+
+impl StoreLock {
+    /// The lock on this journal directory, which must exist; not held, and not asked for before [`StoreLock::watch`].
+    pub fn new(directory: &Path, primary: bool, address: Option<Arc<str>>) -> Self {
+        Self {
+            directory: directory.to_owned(),
+            store_path: directory.join(LockFile::NAME),
+            primary,
+            address,
+            state: Mutex::default(),
+            ended: Condvar::new(),
+        }
+    }
+
+    /// Tells the node what happens at the lock, from a thread of its own: a store on a network may take its time to answer.
+    ///
+    /// # Errors
+    /// The system refuses the thread.
+    pub fn watch(self: &Arc<Self>, turn: &Arc<Turn>, clock: Clock) -> io::Result<()> {
+        let (lock, turn) = (Arc::clone(self), Arc::clone(turn));
+        thread::Builder::new()
+            .name("hind-store".to_owned())
+            .spawn(move || {
+                let mut last = None;
+                while let Some((event, pause)) = lock.look(clock.monotonic()) {
+                    // Who holds it is new every time; whoever is there beside it, only when it changes.
+                    let is_new = !matches!(event, Some(StoreEvent::Other(_))) || event != last;
+                    if let Some(event) = event.filter(|_| is_new) {
+                        last = Some(event.clone());
+                        turn.submit(Input::Store(event));
+                    }
+                    let mut state = lock.state.lock();
+                    if !state.over {
+                        lock.ended.wait_for(&mut state, pause);
+                    }
+                }
+            })
+            .map(drop)
+    }
+
+    /// One step of [`StoreLock::watch`]: the event for the node, and when to look again; `None`: never.
+    pub fn look(&self, now: Instant) -> Option<(Option<StoreEvent>, Duration)> {
+        let mut state = self.state.lock();
+        if state.over {
+            return None;
+        }
+        if state.kept {
+            // The journal verifies the lock after each sync, and must not wait for this thread's calls.
+            drop(state);
+            return Some((Some(self.look_around()), LOOK));
+        }
+        if state.store.is_some() {
+            return Some((None, TRY));
+        }
+        if std::mem::take(&mut state.left) {
+            return Some((None, LEAVE));
+        }
+        Some((self.try_lock(&mut state, now), TRY))
+    }
+
+    fn try_lock(&self, state: &mut State, now: Instant) -> Option<StoreEvent> {
+        if state.role.is_none() {
+            // Two of one role take turns: the second one waits like any other.
+            state.role = LockFile::lock_at(&self.role_path(self.primary)).ok();
+            let written = state
+                .role
+                .as_ref()
+                .map(|role| role.write(self.own_line().as_bytes()));
+            if !matches!(written, Some(Ok(()))) {
+                state.role = None;
+            }
+        }
+        let signature = || {
+            let text = read(&self.store_path);
+            text.map(|text| parse(&text)).unwrap_or_default()
+        };
+        if state.role.is_none() {
+            return Some(StoreEvent::Held(now, signature()));
+        }
+        match LockFile::lock_journal(&self.directory) {
+            Ok(lock) => {
+                // If it cannot be read, the lock is released and tried again.
+                let mut buffer = [0; 4096];
+                let content = lock.read(&mut buffer).ok()?;
+                // Artemis leaves a binary node id in the file.
+                let signature = str::from_utf8(content).map(parse).unwrap_or_default();
+                state.store = Some(lock);
+                Some(StoreEvent::Locked(signature, self.other()))
+            }
+            Err(error) if error.kind() == io::ErrorKind::WouldBlock => {
+                Some(StoreEvent::Held(now, signature()))
+            }
+            // A store out of reach may come back.
+            Err(_) => None,
+        }
+    }
+
+    /// Checks that the lock is still held, and whether the other broker has come.
+    fn look_around(&self) -> StoreEvent {
+        // A failure shows in `verify`, with its cause.
+        let _ = revalidate(&self.store_path);
+        match self.verify() {
+            Ok(()) => StoreEvent::Other(self.other()),
+            Err(loss) => {
+                self.state.lock().kept = false;
+                StoreEvent::Lost(loss)
+            }
+        }
+    }
+
+    /// Checks that the locked file is still `server.lock`, and still holds this broker's signature.
+    ///
+    /// # Errors
+    /// It is not, or that cannot be determined; the text is for the log. Every later call fails too.
+    pub fn verify(&self) -> Result<(), String> {
+        let state = self.state.lock();
+        if let Some(loss) = &state.loss {
+            return Err(loss.clone());
+        }
+        let cause = match state.is_held_at(&self.store_path) {
+            Ok(()) => return Ok(()),
+            Err(cause) => cause,
+        };
+        drop(state);
+        Err(self.lose(&cause))
+    }
+
+    /// Records that the lock is lost, and returns the text for the log. The first cause is kept.
+    pub(super) fn lose(&self, cause: &str) -> String {
+        let text = || {
+            format!(
+                "The lock {} is lost: {cause}. Another broker may be using the store, so this one acknowledges \
+                 nothing more. Check the file server, then start this broker again.",
+                self.store_path.display()
+            )
+        };
+        self.state.lock().loss.get_or_insert_with(text).clone()
+    }
+
+    /// The node keeps the lock that it was offered.
+    pub fn keep(&self) {
+        let mut state = self.state.lock();
+        state.kept = state.store.is_some();
+    }
+
+    /// It was not meant for this node.
+    pub fn let_go(&self) {
+        let mut state = self.state.lock();
+        state.store = None;
+        state.left = true;
+    }
+
+    /// Writes beside the lock who holds it.
+    ///
+    /// # Errors
+    /// The store cannot be written, or the lock is not held.
+    pub fn sign(&self, signature: &Signature) -> io::Result<()> {
+        self.verify().map_err(io::Error::other)?;
+        let mut state = self.state.lock();
+        let lock = state.store.as_ref().ok_or(io::ErrorKind::NotFound)?;
+        let text = line(signature);
+        lock.write(text.as_bytes())?;
+        state.written = Some(text);
+        Ok(())
+    }
+
+    /// Lets go of everything, for good: the disk has been given up.
+    pub fn leave(&self) {
+        let mut state = self.state.lock();
+        *state = State {
+            over: true,
+            ..State::default()
+        };
+        self.ended.notify_all();
+    }
+
+    fn role_path(&self, primary: bool) -> PathBuf {
+        let name = if primary {
+            "primary.lock"
+        } else {
+            "backup.lock"
+        };
+        self.directory.join(name)
+    }
+
+    fn own_line(&self) -> String {
+        format!("{}\n", self.address.as_deref().unwrap_or(NOWHERE))
+    }
+
+    /// Whether the other half is there, and where, as it has written itself.
+    fn other(&self) -> Other {
+        let path = self.role_path(!self.primary);
+        let text = read(&path).unwrap_or_default();
+        Other {
+            address: text.strip_suffix('\n').and_then(address),
+            waits: LockFile::is_locked(&path).unwrap_or(false),
+        }
+    }
+}
+
+/// Stands for an address that is not known.
+const NOWHERE: &str = "-";
+
+fn read(path: &Path) -> io::Result<String> {
+    fs::read_to_string(path)
+}
+
+fn address(word: &str) -> Option<Arc<str>> {
+    (!word.is_empty() && word != NOWHERE).then(|| word.into())
+}
+
+fn line(signature: &Signature) -> String {
+    let legacy = match signature.legacy {
+        Legacy::None => "none",
+        Legacy::Open => "open",
+        Legacy::Kept => "kept",
+        Legacy::Leaving => "leaving",
+    };
+    let address = signature.address.as_deref().unwrap_or(NOWHERE);
+    format!(
+        "{legacy} {} {} {address}\n",
+        signature.node_id, signature.epoch
+    )
+}
+
+/// What a broker has written; one that died while it wrote, or before, has left the store open, if it has a log at all.
+fn parse(text: &str) -> Signature {
+    let words = text.strip_suffix('\n').map(|line| line.split(' '));
+    let words: Vec<&str> = words.into_iter().flatten().collect();
+    let [legacy, node_id, epoch, place] = words[..] else {
+        let legacy = if text.is_empty() {
+            Legacy::None
+        } else {
+            Legacy::Open
+        };
+        return Signature {
+            legacy,
+            ..Signature::default()
+        };
+    };
+    Signature {
+        legacy: match legacy {
+            "none" => Legacy::None,
+            "kept" => Legacy::Kept,
+            "leaving" => Legacy::Leaving,
+            _ => Legacy::Open,
+        },
+        node_id: node_id.into(),
+        epoch: epoch.parse().unwrap_or(0),
+        address: address(place),
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn what_is_written_beside_the_lock_is_read_back() {
+        let signature = Signature {
+            legacy: Legacy::Kept,
+            node_id: "5a8f".into(),
+            epoch: 7,
+            address: Some("[::1]:61616".into()),
+        };
+        assert_eq!(parse(&line(&signature)), signature);
+        let nowhere = Signature {
+            address: None,
+            ..signature
+        };
+        assert_eq!(parse(&line(&nowhere)), nowhere);
+    }
+
+    #[test]
+    fn a_line_that_was_cut_short_leaves_the_store_open_and_none_at_all_leaves_it_to_the_primary() {
+        assert_eq!(parse("").legacy, Legacy::None);
+        assert_eq!(parse("kept 5a8f 7").legacy, Legacy::Open);
+    }
+}

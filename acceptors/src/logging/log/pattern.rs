@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Lines as log4j's PatternLayout writes them, as far as its words mean something here.
+
+use std::fmt::Write as _;
+
+use jiff::Zoned;
+use tracing::Level;
+
+/// A layout, such as `%d %-5level [%logger] %msg%n`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Pattern(Vec<Part>);
+
+#[derive(Clone, Debug, PartialEq, Eq)]
+enum Part {
+    Text(String),
+    /// To be filled up with spaces to so many letters: at the end if `left`.
+    Word {
+        word: Word,
+        width: usize,
+        left: bool,
+    },
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Word {
+    Date,
+    Level,
+    Logger,
+    Message,
+    Thread,
+    Newline,
+}
+
+impl Word {
+    fn of(name: &str) -> Option<Self> {
+        Some(match name {
+            "d" | "date" => Self::Date,
+            "p" | "level" => Self::Level,
+            "c" | "logger" => Self::Logger,
+            "m" | "msg" | "message" => Self::Message,
+            "t" | "tn" | "thread" | "threadName" => Self::Thread,
+            "n" => Self::Newline,
+            _ => return None,
+        })
+    }
+}
+
+/// What a line is about.
+#[derive(Clone, Copy, Debug)]
+pub struct Said<'a> {
+    /// When.
+    pub now: &'a Zoned,
+    /// How much it matters.
+    pub level: Level,
+    /// Whose line it is.
+    pub logger: &'a str,
+    /// What it says.
+    pub message: &'a str,
+}
+
+impl Pattern {
+    /// The one that `create` writes for the broker's log.
+    pub const DEFAULT: &str = "%d %-5level [%logger] %msg%n";
+
+    /// Reads a layout. Of a word that means nothing here, such as `%L`, nothing is written; options in braces have no effect.
+    pub fn read(text: &str) -> Self {
+        let mut parts = Vec::new();
+        let mut rest = text;
+        while let Some((before, after)) = rest.split_once('%') {
+            push(&mut parts, before);
+            if let Some(after) = after.strip_prefix('%') {
+                push(&mut parts, "%");
+                rest = after;
+                continue;
+            }
+            let left = after.starts_with('-');
+            let after = after.trim_start_matches('-');
+            let name = after.trim_start_matches(|c: char| c.is_ascii_digit() || c == '.');
+            let sizes = &after[..after.len() - name.len()];
+            let width = sizes.split('.').next().and_then(|width| width.parse().ok());
+            let end = name.find(|c: char| !c.is_ascii_alphabetic());
+            // Words may touch: `%msg%n` has an end, `%mx` is `%m` and a letter.
+            let mut length = end.unwrap_or(name.len());
+            while length > 1 && Word::of(&name[..length]).is_none() {
+                length -= 1;
+            }
+            if let Some(word) = Word::of(&name[..length]) {
+                let width = width.unwrap_or(0);
+                parts.push(Part::Word { word, width, left });
+            } else {
+                length = end.unwrap_or(name.len());
+            }
+            rest = after_options(&name[length..]);
+        }
+        push(&mut parts, rest);
+        Self(parts)
+    }
+
+    /// The line. What a client sent cannot begin a line of its own.
+    pub fn write(&self, said: &Said<'_>) -> String {
+        let mut line = String::new();
+        for part in &self.0 {
+            match part {
+                Part::Text(text) => line.push_str(text),
+                Part::Word { word, width, left } => {
+                    let from = line.len();
+                    said.write(*word, &mut line);
+                    let written = line[from..].chars().count();
+                    let missing = width.saturating_sub(written);
+                    let place = if *left { line.len() } else { from };
+                    line.insert_str(place, &" ".repeat(missing));
+                }
+            }
+        }
+        line
+    }
+}
+
+impl Said<'_> {
+    fn write(&self, word: Word, line: &mut String) {
+        match word {
+            Word::Date => {
+                let (at, milliseconds) = (self.now, self.now.millisecond());
+                let date = at.strftime("%Y-%m-%d %H:%M:%S");
+                let written = write!(line, "{date},{milliseconds:03}");
+                debug_assert!(written.is_ok(), "a String takes everything");
+            }
+            Word::Level => line.push_str(self.level.as_str()),
+            Word::Logger => line.push_str(self.logger),
+            Word::Message => line.push_str(&crate::logging::escape::line(self.message)),
+            Word::Thread => line.push_str(std::thread::current().name().unwrap_or("main")),
+            Word::Newline => line.push('\n'),
+        }
+    }
+}
+
+fn push(parts: &mut Vec<Part>, text: &str) {
+    match parts.last_mut() {
+        _ if text.is_empty() => {}
+        Some(Part::Text(before)) => before.push_str(text),
+        _ => parts.push(Part::Text(text.to_owned())),
+    }
+}
+
+/// What follows the options of a word: `{yyyy-MM-dd}`.
+fn after_options(text: &str) -> &str {
+    let mut rest = text;
+    while let Some((_, after)) = rest.strip_prefix('{').and_then(|rest| rest.split_once('}')) {
+        rest = after;
+    }
+    rest
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    fn written(pattern: &str, message: &str) -> String {
+        let now = "2026-11-22T03:04:05.006+01:00[Europe/Vienna]";
+        let now: Zoned = now.parse().expect("a moment");
+        Pattern::read(pattern).write(&Said {
+            now: &now,
+            level: Level::INFO,
+            logger: "a.b",
+            message,
+        })
+    }
+
+    #[test]
+    fn the_words_of_log4j_mean_what_they_mean_there() {
+        let rows = [
+            (Pattern::DEFAULT, "2026-11-22 03:04:05,006 INFO  [a.b] x\n"),
+            ("%d [AUDIT] %msg%n", "2026-11-22 03:04:05,006 [AUDIT] x\n"),
+            ("%6p|%-6p|%c{1}|%m%n", "  INFO|INFO  |a.b|x\n"),
+            ("%d{HH:mm:ss} 100%% %m", "2026-11-22 03:04:05,006 100% x"),
+            ("[%L]%mx", "[]xx"),
+        ];
+        for (pattern, expected) in rows {
+            assert_eq!(written(pattern, "x"), expected, "{pattern}");
+        }
+    }
+
+    #[test]
+    fn a_message_cannot_forge_a_line() {
+        assert_eq!(
+            written("%m%n", "user \"x\n2026 INFO\u{7}\""),
+            "user \"x\\n2026 INFO\\u0007\"\n"
+        );
+    }
+}

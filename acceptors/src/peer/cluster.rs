@@ -1,0 +1,315 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Links to the other nodes of the cluster, in the words of Core: a broker of Artemis is as good a member as one of ours.
+//!
+//! Whoever serves a node keeps a link to each address that it is told, and to everybody it hears of. There it shows that it is a
+//! member, tells where it is, and hears of everybody whom that one knows. What others tell over links of theirs comes through
+//! the acceptors.
+
+use std::collections::BTreeSet;
+use std::io;
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::BytesMut;
+use hind_core::cluster::{Reach, announcement, heard};
+use hind_core::codec::packet::cluster::ClusterConnect;
+use hind_core::codec::packet::connection::Ping;
+use hind_core::codec::packet::topology::SubscribeTopology;
+use hind_core::codec::{Dialect, Form, Frame, Packet, Version, channel};
+use hind_ha::cluster::{BroadcastGroup, ClusterUser, DiscoveryGroup};
+use hind_ha::input::Input;
+use hind_model::topology::{Member, Topology};
+use parking_lot::Mutex;
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::sync::{Notify, watch};
+use tokio::time::{Instant, MissedTickBehavior};
+
+use crate::connector::dialer::Dialer;
+use crate::logging::lines::Line;
+use crate::peer::discovery;
+use crate::runtime::turn::Turn;
+use crate::socket::Socket;
+use crate::system::entropy;
+
+/// No member says anything longer.
+const FRAME_MAX: usize = 1 << 20;
+/// Whoever announces himself beyond this number is not followed.
+const FOUND_MAX: usize = 1_000;
+
+/// How this broker finds the other nodes of its cluster: what a `<cluster-connection>` says.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct ClusterOptions {
+    /// By what members know each other.
+    pub user: ClusterUser,
+    /// Where they are (`host:port`).
+    pub dial: Vec<String>,
+    /// What else has to be known to reach a broker of this cluster than its host and port.
+    pub reach: Vec<(String, String)>,
+    /// Those only, and nobody whom they know.
+    pub direct_only: bool,
+    /// Where this one announces itself.
+    pub announce: Vec<BroadcastGroup>,
+    /// Where others do.
+    pub discover: Option<DiscoveryGroup>,
+    /// How often a link shows signs of life.
+    pub check_period: Duration,
+    /// Without any for so long it is lost.
+    pub connection_ttl: Duration,
+    /// The pause before a link is tried again, and how long it may grow.
+    pub retry: (Duration, Duration),
+}
+
+/// Finds the other nodes from now on, for as long as the runtime lives.
+pub fn start(options: &ClusterOptions, dialer: Dialer, turn: &Arc<Turn>) {
+    let cluster = Arc::new(Cluster {
+        options: options.clone(),
+        dialer,
+        turn: Arc::clone(turn),
+        found: Mutex::default(),
+    });
+    for address in &options.dial {
+        cluster.find(address.clone());
+    }
+    if !options.direct_only {
+        tokio::spawn(Arc::clone(&cluster).follow());
+    }
+    // A node without randomness does not start at all.
+    let me = format!("{:032x}", entropy::node_seed().unwrap_or_default());
+    for group in &options.announce {
+        let newcomer = Arc::new(Notify::new());
+        tokio::spawn(discovery::announce(group.clone(), me.clone(), newcomer));
+    }
+    if let Some(group) = &options.discover {
+        let found = move |_: &str, address| cluster.find(address);
+        tokio::spawn(discovery::listen(group.clone(), me, found));
+    }
+}
+
+#[derive(Debug)]
+struct Cluster {
+    options: ClusterOptions,
+    dialer: Dialer,
+    turn: Arc<Turn>,
+    /// Where links are kept to.
+    found: Mutex<BTreeSet<String>>,
+}
+
+impl Cluster {
+    fn find(self: &Arc<Self>, address: String) {
+        let mut found = self.found.lock();
+        if found.len() < FOUND_MAX && found.insert(address.clone()) {
+            tokio::spawn(Arc::clone(self).keep(address));
+        }
+    }
+
+    /// Finds whoever others have told of.
+    async fn follow(self: Arc<Self>) {
+        let mut topology = self.turn.topology_news();
+        while topology.changed().await.is_ok() {
+            let now = topology.borrow_and_update().clone();
+            let members = now.iter().flat_map(|topology| topology.members.iter());
+            members
+                .filter_map(|member| member.active.as_deref())
+                .for_each(|address| self.find(address.to_owned()));
+        }
+    }
+
+    /// Whether this broker serves, and somebody is there who is not of its own node and has not left.
+    fn wants(&self, topology: Option<&Topology>, address: &str) -> bool {
+        let Some(topology) = topology else {
+            return false;
+        };
+        let is = |known: &Option<Arc<str>>| known.as_deref() == Some(address);
+        let is_own = is(&topology.active) || is(&topology.backup);
+        let is_named = self.options.dial.iter().any(|named| named == address);
+        let members = &topology.members;
+        let is_there = || members.iter().any(|member| is(&member.active));
+        // Whoever stands by has nothing to say until it takes over.
+        let stands_by = members.iter().any(|member| is(&member.backup));
+        let is_known = is_named || self.options.discover.is_some() || is_there();
+        topology.is_here && !is_own && !stands_by && is_known
+    }
+
+    /// Keeps a link to the broker there, whenever this one serves and that one is not of its own node.
+    async fn keep(self: Arc<Self>, address: String) {
+        let mut topology = self.turn.topology_news();
+        let (shortest, longest) = self.options.retry;
+        let (mut pause, mut told) = (shortest, false);
+        loop {
+            let is_wanted = |it: &Option<Arc<Topology>>| self.wants(it.as_deref(), &address);
+            if topology.wait_for(is_wanted).await.is_err() {
+                return;
+            }
+            let end = self.converse(&address, topology.clone()).await;
+            self.turn
+                .submit(Input::Reached(address.as_str().into(), false));
+            match end {
+                Ok(End::Over) => (pause, told) = (shortest, false),
+                Ok(End::Refused) if !std::mem::replace(&mut told, true) => {
+                    Line::server_warn(format!(
+                        "{address} does not accept this broker into its cluster: see cluster-user and cluster-password"
+                    ))
+                    .say();
+                }
+                _ => {}
+            }
+            tokio::time::sleep(pause).await;
+            pause = longest.min(pause * 2);
+        }
+    }
+
+    /// One link, until it ends.
+    async fn converse(
+        &self,
+        address: &str,
+        mut topology: watch::Receiver<Option<Arc<Topology>>>,
+    ) -> io::Result<End> {
+        let ttl = self.options.connection_ttl;
+        let mut link = tokio::time::timeout(ttl, Link::open(&self.dialer, address)).await??;
+        link.introduce(&self.options.user, ttl).await?;
+        let mut life = tokio::time::interval(self.options.check_period);
+        life.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        let mut is_member = false;
+        let mut nodes: Vec<Member> = Vec::new();
+        loop {
+            tokio::select! {
+                packet = link.hear() => match packet? {
+                    Some(Packet::ClusterTopology(news)) => {
+                        let node = heard(*news);
+                        nodes.retain(|known| known.node_id != node.node_id);
+                        nodes.push(node.clone());
+                        self.turn.submit(Input::Member(node));
+                    }
+                    Some(Packet::ClusterConnectReply(reply)) if !reply.authorized => return Ok(End::Refused),
+                    Some(Packet::ClusterConnectReply(_)) => {
+                        is_member = true;
+                        self.turn.submit(Input::Reached(address.into(), true));
+                        let now = topology.borrow_and_update().clone();
+                        link.announce(&now, &self.options.reach).await?;
+                        Line::server_info(format!("{address} is in the cluster with this broker")).say();
+                    }
+                    Some(Packet::Disconnect(_) | Packet::DisconnectV2(_) | Packet::DisconnectV3(_)) => {
+                        self.part(address, nodes);
+                        return Ok(End::Over);
+                    }
+                    Some(_) => {}
+                    None => return Ok(End::Over),
+                },
+                _ = life.tick() => {
+                    if link.heard.elapsed() > ttl {
+                        return Ok(End::Over);
+                    }
+                    link.ping(ttl).await?;
+                }
+                changed = topology.changed(), if is_member => {
+                    let now = topology.borrow_and_update().clone();
+                    if changed.is_err() || !self.wants(now.as_deref(), address) {
+                        return Ok(End::Over);
+                    }
+                    link.announce(&now, &self.options.reach).await?;
+                }
+            }
+        }
+    }
+
+    /// The broker there has said goodbye: its node has left, unless somebody takes over.
+    fn part(&self, address: &str, nodes: Vec<Member>) {
+        let is_there = |node: &Member| node.active.as_deref() == Some(address);
+        let left = nodes
+            .into_iter()
+            .find(|node| is_there(node) && node.backup.is_none());
+        if let Some(node) = left {
+            self.turn.submit(Input::Member(Member {
+                event: node.event.saturating_add(1),
+                active: None,
+                ..node
+            }));
+        }
+    }
+}
+
+/// How a link has ended.
+enum End {
+    /// That broker does not take this one for a member.
+    Refused,
+    /// One of the two has gone, or there is nothing to say any more.
+    Over,
+}
+
+/// A connection to another broker, which takes this one for a client that is a member.
+#[derive(Debug)]
+struct Link {
+    socket: Socket,
+    input: BytesMut,
+    /// When the other one was heard last.
+    heard: Instant,
+}
+
+impl Link {
+    async fn open(dialer: &Dialer, address: &str) -> io::Result<Self> {
+        let mut socket = dialer.connect(address).await?;
+        socket.write_all(Dialect::Artemis.handshake()).await?;
+        Ok(Self {
+            socket,
+            input: BytesMut::new(),
+            heard: Instant::now(),
+        })
+    }
+
+    /// Asks for everybody, and shows that this is a member.
+    async fn introduce(&mut self, user: &ClusterUser, ttl: Duration) -> io::Result<()> {
+        self.ping(ttl).await?;
+        let subscribe = SubscribeTopology {
+            cluster_connection: true,
+            client_version: Form(Some(Version::NEWEST.number())),
+        };
+        let subscribe = Packet::SubscribeTopology(subscribe);
+        self.say(&subscribe, channel::CONTROL).await?;
+        let connect = ClusterConnect {
+            user: user.name.clone(),
+            password: user.password.clone(),
+        };
+        self.say(&Packet::ClusterConnect(connect), channel::CLUSTER)
+            .await
+    }
+
+    async fn ping(&mut self, ttl: Duration) -> io::Result<()> {
+        let connection_ttl = i64::try_from(ttl.as_millis()).unwrap_or(i64::MAX);
+        let ping = Packet::Ping(Ping { connection_ttl });
+        self.say(&ping, channel::CONTROL).await
+    }
+
+    async fn announce(
+        &mut self,
+        topology: &Option<Arc<Topology>>,
+        reach: Reach<'_>,
+    ) -> io::Result<()> {
+        match topology.as_deref().and_then(|it| announcement(it, reach)) {
+            Some(announcement) => self.say(&announcement, channel::CLUSTER).await,
+            None => Ok(()),
+        }
+    }
+
+    async fn say(&mut self, packet: &Packet, channel: i64) -> io::Result<()> {
+        let mut out = BytesMut::new();
+        packet.encode(channel, Version::NEWEST, &mut out);
+        self.socket.write_all(&out).await?;
+        self.socket.flush().await
+    }
+
+    /// The next packet that can be read; `None`: the other one has closed. May be dropped at any time.
+    async fn hear(&mut self) -> io::Result<Option<Packet>> {
+        loop {
+            let frame = Frame::take(&mut self.input, FRAME_MAX).map_err(io::Error::other)?;
+            match frame {
+                Some(frame) => {
+                    if let Ok(packet) = Packet::decode(&frame, Version::NEWEST) {
+                        return Ok(Some(packet));
+                    }
+                }
+                None if self.socket.read_buf(&mut self.input).await? == 0 => return Ok(None),
+                None => self.heard = Instant::now(),
+            }
+        }
+    }
+}

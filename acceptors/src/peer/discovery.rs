@@ -1,0 +1,148 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Brokers that announce themselves by multicast, as `<broadcast-group>` and `<discovery-group>` say.
+
+use std::io;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
+use std::sync::Arc;
+use std::time::Duration;
+
+use bytes::Bytes;
+use hind_core::cluster::leads_to;
+use hind_core::codec::TransportConfiguration;
+use hind_core::codec::announcement::Announcement;
+use hind_ha::cluster::{BroadcastGroup, DiscoveryGroup, UdpGroup};
+use socket2::{Domain, Socket, Type};
+use tokio::net::UdpSocket;
+use tokio::sync::Notify;
+
+use crate::logging::lines::Line;
+
+/// The pause after the network has refused something.
+const PAUSE: Duration = Duration::from_secs(5);
+/// No datagram is longer.
+const DATAGRAM_MAX: usize = 65_536;
+
+/// Announces this broker for as long as it runs, and at once when somebody comes who has not heard of it. `me` is nobody
+/// else's.
+pub async fn announce(group: BroadcastGroup, me: String, newcomer: Arc<Notify>) {
+    let connectors = group.connectors.iter().map(|connector| {
+        TransportConfiguration::tcp(&connector.name, &connector.host, connector.port)
+    });
+    let announcement = Announcement {
+        node_id: me.clone(),
+        run: me,
+        connectors: connectors.collect(),
+    };
+    let datagram = announcement.encode();
+    let mut told = false;
+    loop {
+        if let Err(error) = say(&group, &datagram, &newcomer).await {
+            complain(
+                "announce this broker to",
+                &group.name,
+                &group.udp,
+                &error,
+                &mut told,
+            );
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+async fn say(group: &BroadcastGroup, datagram: &Bytes, newcomer: &Notify) -> io::Result<()> {
+    /// Whoever floods the group with names is not answered each time.
+    const BREATH: Duration = Duration::from_millis(50);
+    let socket = speaker(&group.udp)?;
+    let to = SocketAddr::new(group.udp.address, group.udp.port);
+    loop {
+        socket.send_to(datagram, to).await?;
+        tokio::time::sleep(BREATH.min(group.broadcast_period)).await;
+        let _ = tokio::time::timeout(group.broadcast_period, newcomer.notified()).await;
+    }
+}
+
+/// Hands on who announces itself, every time it does: its name, which is another one after each start, and where it is
+/// (`host:port`). `me` is not heard.
+pub async fn listen(group: DiscoveryGroup, me: String, found: impl Fn(&str, String) + Send) {
+    let mut told = false;
+    loop {
+        if let Err(error) = hear(&group.udp, &me, &found).await {
+            complain("hear", &group.name, &group.udp, &error, &mut told);
+        }
+        tokio::time::sleep(PAUSE).await;
+    }
+}
+
+async fn hear(
+    group: &UdpGroup,
+    me: &str,
+    found: &(impl Fn(&str, String) + Send),
+) -> io::Result<()> {
+    let socket = listener(group)?;
+    let mut buffer = vec![0; DATAGRAM_MAX];
+    loop {
+        let (length, _) = socket.recv_from(&mut buffer).await?;
+        let datagram = Bytes::copy_from_slice(&buffer[..length]);
+        // Whatever else is said in the group is for others.
+        if let Ok(announcement) = Announcement::decode(&datagram)
+            && announcement.node_id != me
+        {
+            let connectors = announcement.connectors.iter();
+            let addresses = connectors.filter_map(leads_to);
+            addresses.for_each(|address| found(&announcement.node_id, address));
+        }
+    }
+}
+
+fn complain(what: &str, name: &str, group: &UdpGroup, error: &io::Error, told: &mut bool) {
+    if !std::mem::replace(told, true) {
+        let (address, port) = (group.address, group.port);
+        Line::server_warn(format!(
+            "cannot {what} the group {name} ({address}:{port}), and goes on trying: {error}"
+        ))
+        .say();
+    }
+}
+
+/// The interface to use; `None`: as the system chooses.
+fn interface(group: &UdpGroup) -> io::Result<Option<IpAddr>> {
+    let bind = group.local_bind_address.as_deref();
+    let wrong = |_| io::Error::other("local-bind-address is no address");
+    bind.map(|it| it.parse().map_err(wrong)).transpose()
+}
+
+fn speaker(group: &UdpGroup) -> io::Result<UdpSocket> {
+    let any = match group.address {
+        IpAddr::V4(_) => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
+        IpAddr::V6(_) => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
+    };
+    let interface = interface(group)?;
+    let from = SocketAddr::new(interface.unwrap_or(any), group.local_bind_port.unwrap_or(0));
+    let socket = socket(from)?;
+    if let Some(IpAddr::V4(interface)) = interface {
+        socket.set_multicast_if_v4(&interface)?;
+    }
+    UdpSocket::from_std(socket.into())
+}
+
+fn listener(group: &UdpGroup) -> io::Result<UdpSocket> {
+    // Bound to the group's own address it hears nothing else that comes to the port.
+    let socket = socket(SocketAddr::new(group.address, group.port))?;
+    match (group.address, interface(group)?) {
+        (IpAddr::V4(address), Some(IpAddr::V4(interface))) => {
+            socket.join_multicast_v4(&address, &interface)?;
+        }
+        (IpAddr::V4(address), _) => socket.join_multicast_v4(&address, &Ipv4Addr::UNSPECIFIED)?,
+        (IpAddr::V6(address), _) => socket.join_multicast_v6(&address, 0)?,
+    }
+    UdpSocket::from_std(socket.into())
+}
+
+/// Several brokers of one machine may use the same group.
+fn socket(address: SocketAddr) -> io::Result<Socket> {
+    let socket = Socket::new(Domain::for_address(address), Type::DGRAM, None)?;
+    socket.set_reuse_address(true)?;
+    socket.set_nonblocking(true)?;
+    socket.bind(&address.into())?;
+    Ok(socket)
+}

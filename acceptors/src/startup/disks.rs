@@ -1,0 +1,313 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The disks of a broker: the lock on its folders, the threads that write, and the way to them. Opened before the node
+//! starts, or, if the store is shared, when its lock is there.
+
+use std::fmt;
+use std::io;
+use std::path::Path;
+use std::sync::Arc;
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use hind_ha::input::Input;
+use parking_lot::Mutex;
+use tokio::runtime::Handle;
+
+use crate::broker::Ending;
+use crate::disk::Disk;
+use crate::disk::bulk::{self, Bulk, BulkQueue};
+use crate::disk::data_directory;
+use crate::disk::fence::Fence;
+use crate::disk::file_pool::FilePool;
+use crate::disk::group_commit::{self, DiskQueue, Executor};
+use crate::disk::lock_file::LockFile;
+use crate::disk::pace::Pace;
+use crate::disk::space::Space;
+use crate::disk::store_lock::StoreLock;
+use crate::disk::volatile::VolatileDisk;
+use crate::logging::lines::Line;
+use crate::options::{BrokerOptions, Directories};
+use crate::runtime::parking::Reserve;
+use crate::runtime::turn::{DiskPort, Turn};
+
+/// Why a broker does not start.
+#[derive(Debug)]
+pub struct StartError {
+    what: &'static str,
+    error: io::Error,
+}
+
+impl fmt::Display for StartError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        write!(f, "{}: {}", self.what, self.error)
+    }
+}
+
+impl std::error::Error for StartError {
+    fn source(&self) -> Option<&(dyn std::error::Error + 'static)> {
+        Some(&self.error)
+    }
+}
+
+pub(crate) fn failing(what: &'static str) -> impl Fn(io::Error) -> StartError {
+    move |error| StartError { what, error }
+}
+
+/// The disks of one broker.
+pub struct Disks {
+    queue: Arc<DiskQueue>,
+    bulk: Arc<BulkQueue>,
+    reserve: Arc<Reserve>,
+    opened: Mutex<Opened>,
+    /// The free space and the reserves of their file systems.
+    pub(crate) space: Space,
+}
+
+/// What there is once they are open.
+#[derive(Default)]
+struct Opened {
+    locks: Vec<LockFile>,
+    threads: Vec<JoinHandle<()>>,
+    pool: Option<Arc<FilePool>>,
+}
+
+impl fmt::Debug for Disks {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let threads = self.opened.lock().threads.len();
+        f.debug_struct("Disks")
+            .field("threads", &threads)
+            .finish_non_exhaustive()
+    }
+}
+
+impl Disks {
+    /// None is open yet; what is asked of them waits. Of much writing they tell the `reserve`.
+    pub fn new(options: &BrokerOptions, reserve: Arc<Reserve>) -> Self {
+        let journal = options.journal.as_ref();
+        let longest = journal.map_or(Duration::ZERO, |journal| journal.buffer_timeout);
+        let fast = if options.workers > 1 {
+            Pace::FAST
+        } else {
+            Duration::ZERO
+        };
+        let bulk = Arc::new(BulkQueue::default());
+        let queue = DiskQueue::new(longest, fast)
+            .beside(Arc::clone(&bulk))
+            .served_by(Arc::clone(&reserve));
+        Self {
+            queue: Arc::new(queue),
+            bulk,
+            reserve,
+            opened: Mutex::default(),
+            space: Space::default(),
+        }
+    }
+
+    /// Where the requests of the node go.
+    pub fn port(&self, options: &BrokerOptions) -> DiskPort {
+        match options.journal {
+            Some(_) => DiskPort::Shared(Arc::clone(&self.queue)),
+            None => DiskPort::Volatile(Mutex::new(VolatileDisk::new(Arc::clone(&self.bulk)))),
+        }
+    }
+
+    /// Locks the folders and starts the threads; `turn` hears their answers.
+    ///
+    /// # Errors
+    /// The folders cannot be used, or the system refuses threads.
+    pub fn open(&self, options: &BrokerOptions, turn: &Arc<Turn>) -> Result<(), StartError> {
+        self.open_with(options, turn, None)
+    }
+
+    /// As [`Disks::open`], for a shared store whose lock this broker has taken.
+    pub fn open_shared(
+        &self,
+        options: &BrokerOptions,
+        turn: &Arc<Turn>,
+        store: &Arc<StoreLock>,
+    ) -> Result<(), StartError> {
+        self.open_with(options, turn, Some(store))
+    }
+
+    fn open_with(
+        &self,
+        options: &BrokerOptions,
+        turn: &Arc<Turn>,
+        store: Option<&Arc<StoreLock>>,
+    ) -> Result<(), StartError> {
+        let directories = &options.directories;
+        let mut opened = self.opened.lock();
+        let unusable = failing("the directories for paging and large messages cannot be used");
+        let Some(journal) = &options.journal else {
+            let bulk = Bulk::temporary(directories).map_err(unusable)?;
+            let thread = start_bulk(bulk, None, &self.bulk, turn)?;
+            opened.threads.push(thread);
+            return Ok(());
+        };
+        prepare(&directories.journal, directories.create_journal)?;
+        prepare(&directories.bindings, directories.create_bindings)?;
+        let unopened = failing("the journal cannot be opened");
+        match store {
+            Some(_) => Disk::refuse_foreign(directories).map_err(&unopened)?,
+            None => opened.locks = lock(options)?,
+        }
+        prepare(&directories.paging, true)?;
+        prepare(&directories.large_messages, directories.create_journal)?;
+        sync_at_first_start(directories).map_err(failing("a data directory cannot be synced"))?;
+        let fence = store.map(|store| {
+            let raise = || Fence::raise(Arc::clone(store), directories);
+            Space::retry_at_start(directories, raise).map(Arc::new)
+        });
+        let fence = fence.transpose();
+        let fence = fence.map_err(failing("the shared store cannot be fenced"))?;
+        let disk = match &fence {
+            Some(fence) => Disk::open_shared(fence.directories(), journal.clone()),
+            None => Disk::open(directories, journal.clone()),
+        };
+        let disk = disk.map_err(unopened)?;
+        let bulk = match &fence {
+            Some(fence) => Bulk::open_shared(fence.directories()),
+            None => Bulk::open(directories),
+        };
+        let mut bulk = bulk.map_err(unusable)?;
+        self.space
+            .open(options, turn, disk.pool(), (&mut bulk, &self.bulk))
+            .map_err(failing("the free disk space cannot be measured"))?;
+        opened.pool = Some(Arc::clone(disk.pool()));
+        let thread = start_disk(disk, fence.clone(), &self.queue, &self.reserve, turn)?;
+        opened.threads.push(thread);
+        let thread = start_bulk(bulk, fence, &self.bulk, turn)?;
+        opened.threads.push(thread);
+        Ok(())
+    }
+
+    /// For how long the journal has been busy with what it does now.
+    pub fn busy_for(&self) -> Option<Duration> {
+        self.queue.busy_for()
+    }
+
+    /// Begins to prepare journal files ahead, if there are any to prepare and nobody has begun.
+    pub fn fill_pool(&self) {
+        let pool = self.opened.lock().pool.take();
+        if let Some(Err(error)) = pool.map(|pool| pool.start_filling()) {
+            Line::server_warn(format!("journal files cannot be prepared ahead: {error}")).say();
+        }
+    }
+
+    /// Ends the threads once they have done what is queued, then lets go of the lock; whether they could. A killed broker
+    /// does not wait for them.
+    pub fn close(&self, ending: Ending) -> bool {
+        self.queue.close();
+        self.bulk.close();
+        let Opened { locks, threads, .. } = std::mem::take(&mut *self.opened.lock());
+        if ending == Ending::Killed {
+            return true;
+        }
+        let outcomes: Vec<_> = threads.into_iter().map(JoinHandle::join).collect();
+        drop(locks);
+        outcomes.iter().all(Result::is_ok)
+    }
+}
+
+/// Locks the journal directory, and `node-manager-lock-directory`, where an Artemis with this configuration would lock.
+fn lock(options: &BrokerOptions) -> Result<Vec<LockFile>, StartError> {
+    let refused = failing("the data directory cannot be locked");
+    let journal = &options.directories.journal;
+    let lock = LockFile::lock_within(journal, options.lock_patience, |error| {
+        Line::server_info(format!("AMQ221034: Waiting to obtain the lock: {error}")).say();
+    });
+    let mut locks = vec![lock.map_err(&refused)?];
+    let Some(directory) = &options.directories.lock else {
+        return Ok(locks);
+    };
+    match data_directory::create(directory).and_then(|()| LockFile::exclude_artemis(directory)) {
+        Ok(lock) => locks.push(lock),
+        Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Err(refused(error)),
+        Err(error) => Line::server_warn(format!(
+            "Cannot lock node-manager-lock-directory {}: {error}. Nothing keeps Artemis from starting on this \
+             broker's data; make the directory writable.",
+            directory.display()
+        ))
+        .say(),
+    }
+    Ok(locks)
+}
+
+/// `create` or an operator may have made the directories a moment ago, without syncing them.
+fn sync_at_first_start(directories: &Directories) -> io::Result<()> {
+    if directories.journal.join("node.state").exists() {
+        return Ok(());
+    }
+    data_directory::sync_ancestors(&[
+        &directories.journal,
+        &directories.paging,
+        &directories.large_messages,
+    ])
+}
+
+/// A folder that has to be there, or may be made.
+pub(crate) fn prepare(directory: &Path, create: bool) -> Result<(), StartError> {
+    if directory.as_os_str().is_empty() || directory.is_dir() {
+        return Ok(());
+    }
+    let prepared = if create {
+        data_directory::create(directory)
+    } else {
+        Err(io::ErrorKind::NotFound.into())
+    };
+    prepared.map_err(|error| StartError {
+        what: "a data directory is missing",
+        error: io::Error::other(format!("{}: {error}", directory.display())),
+    })
+}
+
+fn start_disk(
+    mut disk: Disk,
+    fence: Option<Arc<Fence>>,
+    queue: &Arc<DiskQueue>,
+    reserve: &Arc<Reserve>,
+    turn: &Arc<Turn>,
+) -> Result<JoinHandle<()>, StartError> {
+    let (turn, reserve) = (Arc::clone(turn), Arc::clone(reserve));
+    let kept = Arc::clone(&reserve);
+    let workers = Handle::current();
+    let runtime = workers.clone();
+    let mut journal: Executor = Box::new(move |requests| disk.execute_all(requests.drain(..)));
+    if let Some(fence) = fence {
+        journal = fence.guard(journal);
+    }
+    group_commit::start(
+        journal,
+        Arc::clone(queue),
+        move |completions| {
+            reserve.round(&runtime);
+            let inputs = completions.into_iter().map(Input::Disk);
+            match reserve.is_complete() {
+                true => turn.leave_to_worker(inputs),
+                false => turn.submit_all(inputs),
+            }
+        },
+        // A task from outside wakes a sleeping worker, which then looks at the sockets.
+        move || {
+            kept.dismiss();
+            drop(workers.spawn(std::future::ready(())));
+        },
+    )
+    .map_err(failing("the disk thread cannot be started"))
+}
+
+fn start_bulk(
+    bulk: Bulk,
+    fence: Option<Arc<Fence>>,
+    queue: &Arc<BulkQueue>,
+    turn: &Arc<Turn>,
+) -> Result<JoinHandle<()>, StartError> {
+    let turn = Arc::clone(turn);
+    bulk::start(bulk, Arc::clone(queue), move |mut completions| {
+        if let Some(fence) = &fence {
+            completions = fence.screen(completions);
+        }
+        turn.submit_all(completions.into_iter().map(Input::Disk));
+    })
+    .map_err(failing("the disk thread cannot be started"))
+}

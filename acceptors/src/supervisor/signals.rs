@@ -1,0 +1,93 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The signals that stop a broker, and the one that makes it log its state.
+
+use std::fs;
+use std::io;
+
+use tokio::signal::unix::{Signal, SignalKind, signal};
+
+use crate::logging::lines::Line;
+
+/// SIGTERM, SIGINT, SIGHUP and SIGQUIT.
+#[derive(Debug)]
+pub struct Signals {
+    term: Signal,
+    int: Signal,
+    /// `None` under `nohup`.
+    hangup: Option<Signal>,
+    quit: Signal,
+}
+
+impl Signals {
+    /// Takes them from now on; for a process, once. Must be called inside a runtime.
+    ///
+    /// # Errors
+    /// The system refuses.
+    pub fn new() -> io::Result<Self> {
+        let hangup = SignalKind::hangup();
+        Ok(Self {
+            term: signal(SignalKind::terminate())?,
+            int: signal(SignalKind::interrupt())?,
+            hangup: (!may_be_ignored(hangup))
+                .then(|| signal(hangup))
+                .transpose()?,
+            quit: signal(SignalKind::quit())?,
+        })
+    }
+
+    /// Waits for a signal to stop; for ever without signals. SIGQUIT logs the state of the process meanwhile.
+    pub async fn next(this: &mut Option<Self>) {
+        Self::next_reporting(this, || "no broker is running".to_owned()).await;
+    }
+
+    /// As [`Signals::next`], with `state` in the line for SIGQUIT.
+    pub(crate) async fn next_reporting(this: &mut Option<Self>, state: impl Fn() -> String) {
+        let Some(Self {
+            term,
+            int,
+            hangup,
+            quit,
+        }) = this
+        else {
+            return std::future::pending().await;
+        };
+        loop {
+            tokio::select! {
+                _ = term.recv() => return,
+                _ = int.recv() => return,
+                Some(()) = async { hangup.as_mut()?.recv().await } => return,
+                _ = quit.recv() => {
+                    Line::server_info(format!("State on SIGQUIT: {}; {}", state(), process())).say();
+                }
+            }
+        }
+    }
+}
+
+/// Whether the parent process may have asked to ignore the signal, as `nohup` does for SIGHUP. A handler would undo that.
+/// True on systems without `/proc`.
+fn may_be_ignored(kind: SignalKind) -> bool {
+    let mask = status("SigIgn").and_then(|mask| u64::from_str_radix(&mask, 16).ok());
+    mask.is_none_or(|mask| mask & (1 << (kind.as_raw_value() - 1)) != 0)
+}
+
+fn process() -> String {
+    let known = |value: Option<String>| value.unwrap_or_else(|| "unknown".to_owned());
+    let descriptors = fs::read_dir("/proc/self/fd").ok();
+    format!(
+        "process {}, resident memory {}, threads {}, file descriptors {}",
+        std::process::id(),
+        known(status("VmRSS")),
+        known(status("Threads")),
+        known(descriptors.map(|all| all.count().to_string()))
+    )
+}
+
+/// A field of `/proc/self/status`.
+fn status(field: &str) -> Option<String> {
+    let text = fs::read_to_string("/proc/self/status").ok()?;
+    let value = text
+        .lines()
+        .find_map(|line| line.strip_prefix(field)?.strip_prefix(':'))?;
+    Some(value.trim().to_owned())
+}

@@ -1,0 +1,269 @@
+// SPDX-License-Identifier: Apache-2.0
+//! How a command finds its broker, and who it says it is.
+
+use crate::client::{BrokerUrl, Error, Login, Mode, Session, without_passwords};
+use crate::failure::Failure;
+use crate::instance::configuration;
+use crate::instance::{self, Instance};
+use crate::{say, terminal};
+use std::io::IsTerminal;
+use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::{Mutex, PoisonError};
+
+const DEFAULT_URL: &str = "tcp://localhost:61616";
+/// The acceptor that leads to an instance's own broker.
+const DEFAULT_ACCEPTOR: &str = "artemis";
+
+/// What a client may speak. Only Core is built.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
+pub enum Protocol {
+    #[value(name = "CORE")]
+    Core,
+    #[value(name = "AMQP")]
+    Amqp,
+    #[value(name = "OPENWIRE", hide = true)]
+    Openwire,
+}
+
+/// The options of every command that connects.
+#[derive(Debug, Clone, clap::Args)]
+#[group(skip)]
+pub struct Arguments {
+    /// Where the broker is: tcp://HOST:PORT?OPTIONS, or (tcp://A:PORT,tcp://B:PORT)?ha=true&OPTIONS. Default: the
+    /// instance's acceptor 'artemis', else tcp://localhost:61616.
+    #[arg(long)]
+    url: Option<String>,
+    /// The acceptor of the instance's broker.xml that the default URL is made of. Default: artemis.
+    #[arg(long)]
+    acceptor: Option<String>,
+    /// The user to connect as.
+    #[arg(long, allow_hyphen_values = true)]
+    user: Option<String>,
+    /// The password. It is asked for on a terminal if the broker wants one.
+    #[arg(long, allow_hyphen_values = true)]
+    password: Option<String>,
+    /// The client ID of the connection.
+    #[arg(long = "clientID", allow_hyphen_values = true)]
+    client_id: Option<String>,
+    /// The protocol to speak.
+    #[arg(long, ignore_case = true, default_value = "CORE")]
+    protocol: Protocol,
+    /// Ask nothing; guess what is missing, or fail.
+    #[arg(long)]
+    pub silent: bool,
+    /// Print additional information.
+    #[arg(long)]
+    pub verbose: bool,
+}
+
+/// What a shell is connected to: the default of its commands.
+#[derive(Debug, Clone)]
+pub struct Remembered {
+    pub url: String,
+    pub login: Login,
+}
+
+static REMEMBERED: Mutex<Option<Remembered>> = Mutex::new(None);
+static IN_SHELL: AtomicBool = AtomicBool::new(false);
+
+/// The first broker that a command connects to from now on is remembered.
+pub fn enter_shell() {
+    IN_SHELL.store(true, Ordering::Relaxed);
+}
+
+/// From now on commands without `--url`, `--user` and `--password` use these; `None`: they no longer do.
+pub fn remember(remembered: Option<Remembered>) {
+    *REMEMBERED.lock().unwrap_or_else(PoisonError::into_inner) = remembered;
+}
+
+/// What [`remember`] was told last.
+pub fn remembered() -> Option<Remembered> {
+    REMEMBERED
+        .lock()
+        .unwrap_or_else(PoisonError::into_inner)
+        .clone()
+}
+
+/// A broker that a command may connect to, as often as it needs.
+#[derive(Debug, Clone)]
+pub struct Broker {
+    /// As it was written.
+    pub text: String,
+    pub url: BrokerUrl,
+    pub login: Login,
+    pub client_id: Option<String>,
+    /// Whether the user may be asked.
+    interactive: bool,
+}
+
+impl Arguments {
+    /// The broker they mean, said on standard output as the `artemis` command says it; with `quiet` it is not said.
+    ///
+    /// # Errors
+    /// The URL is not one, or the protocol is not spoken.
+    pub fn broker(&self, quiet: bool) -> Result<Broker, Failure> {
+        if self.protocol != Protocol::Core {
+            return Err(Failure::new(format!(
+                "--protocol {:?} is not spoken by this command yet; without it the command speaks CORE",
+                self.protocol
+            )));
+        }
+        let remembered = remembered().filter(|_| self.url.is_none());
+        let text = match (&self.url, &remembered) {
+            (Some(url), _) => url.clone(),
+            (None, Some(remembered)) => remembered.url.clone(),
+            (None, None) => default_url(self.acceptor.as_deref())?,
+        };
+        let known = remembered
+            .map(|remembered| remembered.login)
+            .unwrap_or_default();
+        let broker = Broker {
+            url: BrokerUrl::parse(&text)?,
+            login: Login {
+                user: self.user.clone().or(known.user),
+                password: self.password.clone().or(known.password),
+            },
+            client_id: self.client_id.clone(),
+            interactive: !self.silent && terminal::answers() && std::io::stdin().is_terminal(),
+            text,
+        };
+        if !quiet {
+            say!("Connection brokerURL = {}", without_passwords(&broker.text));
+            if let Some(client_id) = &broker.client_id {
+                say!("Consumer:: clientID = {client_id}");
+            }
+        }
+        Ok(broker)
+    }
+}
+
+impl Broker {
+    /// A broker that the command line describes by other options than [`Arguments`].
+    ///
+    /// # Errors
+    /// The URL is not one.
+    pub fn new(text: &str, login: Login, silent: bool) -> Result<Self, Failure> {
+        Ok(Self {
+            text: text.to_owned(),
+            url: BrokerUrl::parse(text)?,
+            login,
+            client_id: None,
+            interactive: !silent && std::io::stdin().is_terminal(),
+        })
+    }
+
+    /// Connects. A user on a terminal is asked who they are if the broker wants to know; the answers are kept.
+    ///
+    /// # Errors
+    /// Nobody answers, or the broker refuses.
+    pub fn open(&mut self, mode: Mode) -> Result<Session, Failure> {
+        let opened = match Session::open(&self.url, &self.login, mode) {
+            Err(error) if error.is_about_login() && self.may_ask() => {
+                terminal::warn(format_args!("Connection failed::{error}"));
+                self.ask()?;
+                Session::open(&self.url, &self.login, mode)
+            }
+            opened => opened,
+        };
+        let mut session = opened?;
+        if let Some(client_id) = &self.client_id {
+            session.identify(client_id, true)?;
+        }
+        if IN_SHELL.load(Ordering::Relaxed) && remembered().is_none() {
+            remember(Some(Remembered {
+                url: self.text.clone(),
+                login: self.login.clone(),
+            }));
+        }
+        Ok(session)
+    }
+
+    /// Another broker, for the same user.
+    ///
+    /// # Errors
+    /// The URL is not one.
+    pub fn at(&self, text: &str) -> Result<Self, Failure> {
+        Ok(Self {
+            text: text.to_owned(),
+            url: BrokerUrl::parse(text)?,
+            client_id: None,
+            ..self.clone()
+        })
+    }
+
+    /// Connects once more as somebody who is connected already.
+    ///
+    /// # Errors
+    /// As [`Broker::open`].
+    pub fn open_another(&self, mode: Mode) -> Result<Session, Error> {
+        let mut session = Session::open(&self.url, &self.login, mode)?;
+        if let Some(client_id) = &self.client_id {
+            session.identify(client_id, false)?;
+        }
+        Ok(session)
+    }
+
+    /// So many connections of the same client.
+    ///
+    /// # Errors
+    /// As [`Broker::open`].
+    pub fn open_all(&mut self, mode: Mode, count: usize) -> Result<Vec<Session>, Failure> {
+        let mut sessions = Vec::new();
+        for number in 0..count {
+            sessions.push(match number {
+                0 => self.open(mode)?,
+                _ => self.open_another(mode)?,
+            });
+        }
+        Ok(sessions)
+    }
+
+    const fn may_ask(&self) -> bool {
+        self.interactive && (self.login.user.is_none() || self.login.password.is_none())
+    }
+
+    fn ask(&mut self) -> Result<(), Failure> {
+        if self.login.user.is_none() {
+            let user = terminal::ask("--user", "Type the username for a retry")?;
+            self.login.user = Some(user);
+        }
+        if self.login.password.is_none() {
+            let password = terminal::ask_password("--password", "Type the password for a retry")?;
+            self.login.password = Some(password);
+        }
+        Ok(())
+    }
+}
+
+/// The instance's own broker, if there is an instance.
+///
+/// # Errors
+/// Its configuration cannot be read, or has no such acceptor.
+pub fn default_url(acceptor: Option<&str>) -> Result<String, Failure> {
+    let Some(directory) = instance::from_environment() else {
+        return Ok(DEFAULT_URL.to_owned());
+    };
+    let instance = Instance::at(&directory)?;
+    let broker_xml = instance.resolve(&instance.bootstrap(None)?.configuration);
+    let loaded = configuration::broker(Some(&instance), &broker_xml)
+        .map_err(|problems| Failure::remarks(&problems))?;
+    let name = acceptor.unwrap_or(DEFAULT_ACCEPTOR);
+    let found = loaded
+        .settings
+        .acceptors
+        .iter()
+        .find(|known| known.name == name);
+    match found {
+        Some(found) => {
+            let host = found.hosts.first().map_or("localhost", String::as_str);
+            let anywhere = matches!(host, "0.0.0.0" | "::" | "[::]" | "");
+            let host = if anywhere { "localhost" } else { host };
+            Ok(format!("tcp://{host}:{}", found.port))
+        }
+        None if acceptor.is_some() => Err(Failure::new(format!(
+            "There is no acceptor named {name} in {}",
+            broker_xml.display()
+        ))),
+        None => Ok(DEFAULT_URL.to_owned()),
+    }
+}

@@ -1,0 +1,142 @@
+// SPDX-License-Identifier: Apache-2.0
+//! `check config`: whether a configuration may start, said without starting it.
+
+use crate::failure::{Failure, Outcome};
+use crate::instance::configuration::{self, Configuration, Files, Overrides, Remark};
+use crate::instance::{self, Instance};
+use crate::{json, say};
+use hind_acceptors::startup::global_max_size::GlobalMaxSize;
+use hind_config::{Effective, Level};
+use std::path::{Path, PathBuf};
+
+#[derive(Debug, clap::Args)]
+pub struct Arguments {
+    /// An instance's directory, or a broker.xml. Default: the instance whose bin/artemis was started.
+    #[arg(value_name = "directory|file")]
+    path: Option<PathBuf>,
+    /// Print every value in force, and where it comes from.
+    #[arg(long)]
+    print_effective: bool,
+    /// Print everything as one JSON object.
+    #[arg(long)]
+    json: bool,
+    /// Fail on warnings too.
+    #[arg(long)]
+    strict: bool,
+}
+
+/// What was found: without errors the configuration may start.
+#[derive(Default)]
+struct Report {
+    errors: Vec<Remark>,
+    notes: Vec<Remark>,
+    effective: Vec<Effective>,
+}
+
+pub fn config(arguments: &Arguments) -> Outcome {
+    let path = arguments.path.clone().or_else(instance::from_environment);
+    let path =
+        path.ok_or_else(|| Failure::new("Missing required parameter: '<directory|file>'"))?;
+    let report = Report::of(&path)?;
+    let warnings = report.notes.iter().filter(|note| note.is_warning());
+    let warnings = if arguments.strict {
+        warnings.count()
+    } else {
+        0
+    };
+    let valid = report.errors.is_empty() && warnings == 0;
+    if arguments.json {
+        say!("{}", report.json(valid, arguments.print_effective));
+        return if valid {
+            Ok(())
+        } else {
+            Err(Failure::silent())
+        };
+    }
+    for note in &report.notes {
+        say!("{}: {note}", word(note.level));
+    }
+    if arguments.print_effective {
+        for value in &report.effective {
+            say!("{} = {}  ({})", value.name, value.value, value.origin);
+        }
+    }
+    if valid {
+        say!("{}: valid", path.display());
+        return Ok(());
+    }
+    let mut lines: Vec<String> = report
+        .errors
+        .iter()
+        .map(|error| format!("error: {error}"))
+        .collect();
+    let counts: Vec<String> = [(lines.len(), "error"), (warnings, "warning")]
+        .into_iter()
+        .filter(|(count, _)| *count > 0)
+        .map(|(count, noun)| format!("{count} {noun}{}", if count == 1 { "" } else { "s" }))
+        .collect();
+    lines.push(format!("{}: {}", path.display(), counts.join(", ")));
+    Err(Failure::new(lines.join("\n")))
+}
+
+impl Report {
+    fn of(path: &Path) -> Result<Self, Failure> {
+        let mut report = Self::default();
+        let result = if path.is_dir() {
+            let instance = Instance::at(path)?;
+            Configuration::examine(&instance, Overrides::default(), &mut report.notes)
+                .and_then(|it| it.try_key_stores().map(|()| it.loaded))
+        } else {
+            configuration::broker_of(None, path, &mut Files::default(), &mut report.notes)
+        };
+        match result {
+            Ok(loaded) => {
+                report.effective = GlobalMaxSize::of(&loaded.settings).effective(&loaded.settings);
+            }
+            Err(errors) => report.errors = errors,
+        }
+        Ok(report)
+    }
+
+    fn json(&self, valid: bool, with_effective: bool) -> String {
+        let errors = json::list(self.errors.iter().map(|error| json::object(&place(error))));
+        let notes = self.notes.iter().map(|note| {
+            let mut fields = place(note);
+            fields.push(("level", json::string(word(note.level))));
+            json::object(&fields)
+        });
+        let mut fields = vec![
+            ("valid", valid.to_string()),
+            ("errors", errors),
+            ("notes", json::list(notes)),
+        ];
+        if with_effective {
+            let values = self.effective.iter().map(|value| {
+                json::object(&[
+                    ("name", json::string(&value.name)),
+                    ("value", json::string(&value.value)),
+                    ("origin", json::string(&value.origin.to_string())),
+                ])
+            });
+            fields.push(("effective", json::list(values)));
+        }
+        json::object(&fields)
+    }
+}
+
+fn place(remark: &Remark) -> Vec<(&'static str, String)> {
+    vec![
+        ("file", json::string(&remark.file)),
+        ("line", remark.line.to_string()),
+        ("column", remark.column.to_string()),
+        ("element", json::string(&remark.element)),
+        ("message", json::string(&remark.text)),
+    ]
+}
+
+fn word(level: Level) -> &'static str {
+    match level {
+        Level::Info => "info",
+        Level::Warn => "warn",
+    }
+}

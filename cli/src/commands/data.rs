@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+//! `data imp`: sends an export of a broker's messages to a running broker, addresses and queues included.
+
+mod recover;
+
+use crate::client::connect;
+use crate::client::message_file::{Import, Item, StoredMessage};
+use crate::client::messages::say_json;
+use crate::client::{Destination, Ids, Mode, OutgoingMessage, Producer, Session, create_address};
+use crate::failure::{Failure, Outcome};
+use crate::say;
+use std::collections::BTreeMap;
+use std::path::PathBuf;
+
+/// How many messages make a transaction.
+const COMMIT_INTERVAL: u64 = 1000;
+/// How HornetQ and Artemis 1.x named the addresses of queues and topics.
+const PREFIXES: [&str; 2] = ["jms.queue.", "jms.topic."];
+
+#[derive(Debug, clap::Subcommand)]
+pub enum Command {
+    /// Import all messages from an XML file into a running broker.
+    Imp(Box<ImportArguments>),
+    /// Rebuild the damaged journal of a stopped broker from its intact records, and list what is lost.
+    Recover(Box<recover::RecoverArguments>),
+}
+
+#[derive(Debug, Clone, clap::Args)]
+pub struct ImportArguments {
+    /// The file that `data exp` of an Artemis broker has written.
+    #[arg(long, default_value = "exp.dmp")]
+    input: PathBuf,
+    /// Keep the prefixes jms.queue. and jms.topic. of old exports.
+    #[arg(long)]
+    legacy_prefixes: bool,
+    /// Send the messages in the order of their ids; all of them are held in memory.
+    #[arg(long)]
+    sort: bool,
+    /// Print a summary as one JSON object, and nothing else.
+    #[arg(long)]
+    json: bool,
+    #[command(flatten)]
+    connect: connect::Arguments,
+}
+
+/// An import under way.
+struct Importer {
+    session: Session,
+    ids: Ids,
+    legacy_prefixes: bool,
+    /// Where each queue of the file is now: its address, and whether that is a topic.
+    queues: BTreeMap<String, Destination>,
+    producers: BTreeMap<String, Producer>,
+    sent: u64,
+}
+
+pub fn data(command: &Command) -> Outcome {
+    match command {
+        Command::Imp(arguments) => import(arguments),
+        Command::Recover(arguments) => recover::recover(arguments),
+    }
+}
+
+fn import(arguments: &ImportArguments) -> Outcome {
+    let mut file = Import::open(&arguments.input)?;
+    let session = arguments
+        .connect
+        .broker(arguments.json)?
+        .open(Mode::Transacted)?;
+    let mut importer = Importer {
+        session,
+        ids: Ids::new(),
+        legacy_prefixes: arguments.legacy_prefixes,
+        queues: BTreeMap::new(),
+        producers: BTreeMap::new(),
+        sent: 0,
+    };
+    let mut waiting = Vec::new();
+    while let Some(item) = file.next()? {
+        match item {
+            Item::Message(message) if arguments.sort => waiting.push(message),
+            Item::Message(message) => importer.send(&message)?,
+            Item::Address {
+                name,
+                routing_types,
+            } => importer.make_address(&name, &routing_types)?,
+            Item::Queue {
+                name,
+                address,
+                filter,
+                routing_type,
+            } => importer.bind(&name, &address, filter.as_deref(), &routing_type)?,
+        }
+    }
+    waiting.sort_by_key(|message| message.id);
+    for message in &waiting {
+        importer.send(message)?;
+    }
+    importer.session.commit()?;
+    importer.session.close()?;
+    if arguments.json {
+        return say_json(&[("imported", importer.sent.to_string())]);
+    }
+    say!("Imported {} messages", importer.sent);
+    Ok(())
+}
+
+impl Importer {
+    fn make_address(&mut self, name: &str, routing_types: &str) -> Outcome {
+        let types = ["MULTICAST", "ANYCAST"].map(|known| routing_types.contains(known));
+        let name = self.renamed(name);
+        Ok(create_address(&mut self.session, &name, types)?)
+    }
+
+    fn bind(
+        &mut self,
+        name: &str,
+        address: &str,
+        filter: Option<&str>,
+        routing_type: &str,
+    ) -> Outcome {
+        let topic = routing_type == "MULTICAST" || address.starts_with(PREFIXES[1]);
+        let (name, address) = (self.renamed(name), self.renamed(address));
+        let at = Destination {
+            name: address,
+            topic,
+        };
+        at.bind(&mut self.session, &name, filter)?;
+        self.queues.insert(name.clone(), at);
+        Ok(())
+    }
+
+    /// One copy for each queue that it was on, and for no other.
+    fn send(&mut self, message: &StoredMessage) -> Outcome {
+        for queue in &message.queues {
+            let queue = self.renamed(queue);
+            let to = match self.queues.get(&queue) {
+                Some(at) => Destination {
+                    name: format!("{}::{queue}", at.name),
+                    topic: at.topic,
+                },
+                None => {
+                    let to = Destination::queue(&queue);
+                    to.prepare(&mut self.session)?;
+                    to
+                }
+            };
+            let message: OutgoingMessage = message.to_outgoing(&to, &mut self.ids)?;
+            self.send_to(&to.name, message)?;
+        }
+        self.sent += 1;
+        if self.sent.is_multiple_of(COMMIT_INTERVAL) {
+            self.session.commit()?;
+        }
+        Ok(())
+    }
+
+    fn send_to(&mut self, address: &str, message: OutgoingMessage) -> Outcome {
+        if !self.producers.contains_key(address) {
+            let producer = Producer::open(&mut self.session, address)?;
+            self.producers.insert(address.to_owned(), producer);
+        }
+        let producer = self.producers.get_mut(address);
+        let producer = producer.ok_or_else(|| Failure::new("a producer is missing"))?;
+        Ok(producer.send(&mut self.session, message, None)?)
+    }
+
+    fn renamed(&self, name: &str) -> String {
+        let old = PREFIXES.iter().find_map(|prefix| name.strip_prefix(prefix));
+        old.filter(|_| !self.legacy_prefixes)
+            .unwrap_or(name)
+            .to_owned()
+    }
+}

@@ -1,0 +1,105 @@
+// SPDX-License-Identifier: Apache-2.0
+//! `data recover`: saves every intact message of a damaged data directory, and lists what is lost.
+
+use crate::commands::stop;
+use crate::failure::{Failure, Outcome};
+use crate::instance::Instance;
+use crate::instance::configuration::{Configuration, Overrides};
+use crate::say;
+use hind_acceptors::recovery::{self, Gap, Report};
+use hind_acceptors::startup::pairing;
+
+#[derive(Debug, clap::Args)]
+pub struct RecoverArguments {
+    /// Recover a broker of a replicated pair, because the other one is gone for good.
+    #[arg(long)]
+    force: bool,
+    #[command(flatten)]
+    broker: stop::Arguments,
+}
+
+pub fn recover(arguments: &RecoverArguments) -> Outcome {
+    let instance = Instance::find(&arguments.broker.instance)?;
+    let overrides = Overrides {
+        bootstrap: arguments.broker.configuration.as_deref(),
+        broker_xml: arguments.broker.broker.as_deref(),
+    };
+    let configuration = Configuration::load(&instance, overrides)
+        .map_err(|problems| Failure::remarks(&problems))?;
+    let settings = &configuration.loaded.settings;
+    if !settings.persistence_enabled {
+        return Err(Failure::new(
+            "persistence-enabled is false: this broker keeps no data to recover",
+        ));
+    }
+    if pairing::half(settings).is_some() && !arguments.force {
+        return Err(Failure::new(
+            "this broker is part of a replicated pair, and repairs itself when both brokers run. If the other one is gone \
+             for good, add --force; should it return with its data, its messages are delivered a second time",
+        ));
+    }
+    let report = recovery::recover(settings, &instance.directory);
+    print(&report.map_err(|error| Failure::new(format!("Cannot recover: {error}")))?)
+}
+
+fn print(report: &Report) -> Outcome {
+    match &report.damage {
+        Some(damage) => say!("Found: {damage}"),
+        None => say!("The journal is intact, and was not changed."),
+    }
+    for gap in &report.gaps {
+        say!("Lost: {}", describe(gap));
+    }
+    if !report.gaps.is_empty() {
+        say!(
+            "A lost record may be a message, an acknowledgement (its message is delivered again) or a setting."
+        );
+    }
+    for lost in &report.lost_messages {
+        let queue = lost.queue.as_ref().map_or(String::new(), |it| {
+            format!(" of queue {}", it.escape_debug())
+        });
+        say!(
+            "Lost: {} messages{queue} in {}: {}",
+            lost.count,
+            lost.file,
+            lost.why
+        );
+    }
+    for queue in &report.stand_ins {
+        say!(
+            "Lost: the definition of queue {}; it is now an anycast queue without filter or options",
+            queue.escape_debug()
+        );
+    }
+    for (queue, count) in report.queues.iter().filter(|(_, count)| *count > 0) {
+        let lost = report
+            .lost_messages
+            .iter()
+            .filter(|it| it.queue.as_ref() == Some(queue));
+        let kept = count.saturating_sub(lost.map(|it| it.count).sum());
+        say!("Kept: {kept} messages of queue {}", queue.escape_debug());
+    }
+    if let Some(directory) = &report.kept_in {
+        say!(
+            "The damaged journal is kept in {}; delete it when you no longer need it.",
+            directory.display()
+        );
+    }
+    say!("The broker can be started.");
+    Ok(())
+}
+
+fn describe(gap: &Gap) -> String {
+    let records = match gap.last {
+        Some(last) if last == gap.first => format!("journal record {last}"),
+        Some(last) => format!("journal records {} to {last}", gap.first),
+        None => format!("any journal records from {} on", gap.first),
+    };
+    match (gap.after_message, gap.before_message) {
+        (Some(after), Some(before)) => format!("{records}, between messages {after} and {before}"),
+        (Some(after), None) => format!("{records}, after message {after}"),
+        (None, Some(before)) => format!("{records}, before message {before}"),
+        (None, None) => records,
+    }
+}

@@ -1,0 +1,273 @@
+// SPDX-License-Identifier: Apache-2.0
+//! `run`: reads an instance and serves it until it is told to stop.
+
+mod log;
+mod reload;
+
+use crate::commands::user;
+use crate::failure::{Failure, Outcome};
+use crate::instance::broker_properties;
+use crate::instance::configuration::{Configuration, Overrides, Remark};
+use crate::instance::{Instance, InstanceArgument};
+use crate::say;
+use clap::ValueEnum;
+use hind_acceptors::auth::login::Authenticator;
+use hind_acceptors::auth::login_modules::{self, Open, RealmAuthenticator};
+use hind_acceptors::broker::{Broker, Ending};
+use hind_acceptors::logging::lines::Line;
+use hind_acceptors::network_check::wait_for_network;
+use hind_acceptors::options::{BrokerOptions, Watch};
+use hind_acceptors::startup::assembly;
+use hind_config::Level;
+use hind_config::security::login_config::Realm;
+use reload::{BrokerFiles, InForce, LogFiles};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex};
+
+#[derive(Debug, clap::Args)]
+pub struct Arguments {
+    /// The bootstrap file. Default: etc/bootstrap.xml of the instance.
+    #[arg(value_name = "configuration")]
+    pub configuration: Option<PathBuf>,
+    /// Let `kill` end this broker at once.
+    #[arg(long)]
+    pub allow_kill: bool,
+    /// Check the configuration as `check config` does, and do not run.
+    #[arg(long)]
+    pub check: bool,
+    /// How log lines look.
+    #[arg(long, value_name = "format", default_value = "text")]
+    pub log_format: LogFormat,
+    #[command(flatten)]
+    pub folders: FolderArguments,
+    /// Files of broker properties, parted by commas; of a path that ends in / all .properties and .json files. Default:
+    /// etc/broker.properties of the instance, if it is there.
+    #[arg(long)]
+    pub properties: Option<String>,
+    /// Print additional information.
+    #[arg(long)]
+    pub verbose: bool,
+    #[command(flatten)]
+    pub instance: InstanceArgument,
+}
+
+/// What is used in the place of the values of bootstrap.xml and broker.xml.
+#[derive(Debug, clap::Args)]
+pub struct FolderArguments {
+    /// The broker configuration to use instead of the one that bootstrap.xml names.
+    #[arg(long)]
+    broker: Option<PathBuf>,
+    /// The folder used for bindings. Default: read from broker.xml.
+    #[arg(long)]
+    bindings: Option<PathBuf>,
+    /// The folder used for messages. Default: read from broker.xml.
+    #[arg(long)]
+    journal: Option<PathBuf>,
+    /// The folder used for large messages. Default: read from broker.xml.
+    #[arg(long)]
+    large_messages: Option<PathBuf>,
+    /// The folder used for paged messages. Default: read from broker.xml.
+    #[arg(long)]
+    paging: Option<PathBuf>,
+}
+
+/// How log lines look.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
+pub enum LogFormat {
+    /// As log4j writes them.
+    Text,
+    /// One JSON object a line.
+    Json,
+}
+
+pub fn run(arguments: &Arguments) -> Outcome {
+    let mut instance = Instance::find(&arguments.instance)?;
+    if let Some(paths) = &arguments.properties {
+        broker_properties::name(&mut instance, paths);
+    }
+    let overrides = Overrides {
+        bootstrap: arguments.configuration.as_deref(),
+        broker_xml: arguments.folders.broker.as_deref(),
+    };
+    let mut notes = Vec::new();
+    let mut configuration = Configuration::examine(&instance, overrides, &mut notes)
+        .map_err(|errors| refusal(&errors, &notes))?;
+    if arguments.check {
+        let opened = configuration.try_key_stores();
+        opened.map_err(|errors| refusal(&errors, &notes))?;
+        warning_lines(&notes).for_each(crate::terminal::warn);
+        say!("{}: valid", configuration.broker_xml.display());
+        return Ok(());
+    }
+    arguments.folders.put_in(&mut configuration)?;
+    let json = arguments.log_format == LogFormat::Json;
+    log::install(&instance, &configuration.log, json)?;
+    notes.iter().for_each(log_remark);
+    if configuration.log.root.appenders.is_empty() {
+        // The log goes nowhere, and a warning may explain why.
+        warning_lines(&notes).for_each(crate::terminal::warn);
+    }
+    let mut options = broker_options(&instance, &configuration)?;
+    options.kill_allowed = arguments.allow_kill;
+    let doors = std::mem::take(&mut options.acceptors);
+    let in_force = Arc::new(InForce::new(configuration.loaded.settings.clone(), doors));
+    options.watches = watches(&instance, configuration, json, &in_force);
+    serve(&options, &in_force)
+}
+
+/// The errors that refuse the start, followed by the warnings.
+fn refusal(errors: &[Remark], notes: &[Remark]) -> Failure {
+    let errors = errors.iter().map(ToString::to_string);
+    let lines: Vec<String> = errors.chain(warning_lines(notes)).collect();
+    Failure::new(lines.join("\n"))
+}
+
+fn warning_lines(notes: &[Remark]) -> impl Iterator<Item = String> {
+    let warnings = notes.iter().filter(|note| note.is_warning());
+    warnings.map(|warning| format!("warn: {warning}"))
+}
+
+impl FolderArguments {
+    /// A relative folder is seen from where the command was given.
+    fn put_in(&self, configuration: &mut Configuration) -> Outcome {
+        let paths = &mut configuration.loaded.settings.paths;
+        let folders = [
+            (&self.bindings, &mut paths.bindings),
+            (&self.journal, &mut paths.journal),
+            (&self.large_messages, &mut paths.large_messages),
+            (&self.paging, &mut paths.paging),
+        ];
+        for (given, folder) in folders {
+            if let Some(given) = given {
+                let absolute = std::path::absolute(given)
+                    .map_err(|error| Failure::io("find", given, &error))?;
+                *folder = absolute.to_string_lossy().into_owned();
+            }
+        }
+        Ok(())
+    }
+}
+
+fn log_remark(remark: &Remark) {
+    match remark.level {
+        Level::Info => Line::server_info(remark.to_string()).say(),
+        Level::Warn => Line::server_warn(remark.to_string()).say(),
+    }
+}
+
+fn broker_options(
+    instance: &Instance,
+    configuration: &Configuration,
+) -> Result<BrokerOptions, Failure> {
+    let settings = &configuration.loaded.settings;
+    let authenticator = authenticator(instance, configuration)?;
+    let folder = configuration.broker_xml.parent().unwrap_or(Path::new("."));
+    let mut options = assembly::secured(settings, &instance.directory, authenticator, folder)
+        .map_err(|errors| {
+            let lines: Vec<String> = errors.iter().map(ToString::to_string).collect();
+            Failure::new(lines.join("\n"))
+        })?;
+    for realm in configuration.realms.iter().flat_map(|realms| &realms.doors) {
+        let modules = modules(instance, configuration, realm)?;
+        assembly::judge(&mut options, settings, &realm.name, modules);
+    }
+    assembly::warn_of_scram(&mut options, settings);
+    options.marker_directory = Some(folder.to_path_buf());
+    Ok(options)
+}
+
+/// The files that are read again when they change.
+fn watches(
+    instance: &Instance,
+    configuration: Configuration,
+    json: bool,
+    in_force: &Arc<InForce>,
+) -> Vec<Arc<dyn Watch>> {
+    let mut all: Vec<Arc<dyn Watch>> = Vec::new();
+    let periods = &configuration.loaded.settings.periods;
+    if let Some(period) = periods.configuration_file_refresh {
+        all.push(Arc::new(BrokerFiles {
+            instance: instance.clone(),
+            broker_xml: configuration.broker_xml,
+            files: Mutex::new(configuration.broker_files),
+            in_force: Arc::clone(in_force),
+            period,
+        }));
+    }
+    if let Some(period) = configuration.log.monitor_interval {
+        all.push(Arc::new(LogFiles {
+            instance: instance.clone(),
+            json,
+            files: Mutex::new(configuration.log_files),
+            in_force: Arc::clone(in_force),
+            period,
+        }));
+    }
+    all
+}
+
+/// Serves an instance until it ends.
+fn serve(options: &BrokerOptions, in_force: &InForce) -> Outcome {
+    let mut cut_off = false;
+    let ending = loop {
+        let may_start = wait_for_network(options, cut_off);
+        if !may_start.map_err(|error| Failure::new(format!("no threads: {error}")))? {
+            break Ending::Stopped;
+        }
+        let node = assembly::node(&in_force.settings())
+            .map_err(|error| Failure::new(format!("no randomness: {error}")))?;
+        let options = BrokerOptions {
+            acceptors: in_force.doors(),
+            ..options.clone()
+        };
+        let broker =
+            Broker::start(options, node).map_err(|error| Failure::new(error.to_string()))?;
+        match broker.wait() {
+            Ending::Again => cut_off = false,
+            Ending::CutOff => cut_off = true,
+            ending => break ending,
+        }
+    };
+    match ending {
+        Ending::Again | Ending::CutOff => unreachable!("the loop goes on"),
+        Ending::Stopped => {
+            say!("Server stopped!");
+            Ok(())
+        }
+        Ending::Killed => Err(Failure::new("killed by etc/KILL_ME")),
+        Ending::Failed => Err(Failure::new("the broker has failed; its log says why")),
+    }
+}
+
+/// The login modules of the realm that bootstrap.xml names.
+fn authenticator(
+    instance: &Instance,
+    configuration: &Configuration,
+) -> Result<Arc<dyn Authenticator>, Failure> {
+    let Some(realms) = &configuration.realms else {
+        return Ok(Arc::new(Open));
+    };
+    if let Some(users) = &configuration.bootstrap_users {
+        user::know(instance, users)?;
+    }
+    let others = modules(instance, configuration, &realms.first)?;
+    Ok(match &realms.certificates {
+        Some(certificates) => {
+            login_modules::dual(modules(instance, configuration, certificates)?, others)
+        }
+        None => others,
+    })
+}
+
+/// The login modules of a realm, with their files.
+fn modules(
+    instance: &Instance,
+    configuration: &Configuration,
+    realm: &Realm,
+) -> Result<Arc<dyn Authenticator>, Failure> {
+    let modules = RealmAuthenticator::open(realm.clone(), &instance.etc);
+    let modules = modules.map_err(|error| Failure::new(error.to_string()))?;
+    let realms = configuration.realms.as_ref();
+    let tls = realms.and_then(|realms| realms.directory_tls.clone());
+    Ok(Arc::new(modules.with_directory_tls(tls)))
+}

@@ -1,0 +1,218 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The files of an instance whose broker runs, read again when they change (manual, chapters Configuration Reload and Logging).
+
+use super::log;
+use crate::instance::Instance;
+use crate::instance::configuration::{self, Files, Remark};
+use hind_acceptors::acceptor::tls;
+use hind_acceptors::auth::login_modules::Open;
+use hind_acceptors::logging::lines::Line;
+use hind_acceptors::options::{AcceptorOptions, Input, News, Watch};
+use hind_acceptors::startup::assembly;
+use hind_config::broker::acceptors::Acceptor;
+use hind_config::{Loaded, Settings};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+/// What the broker goes by now.
+#[derive(Debug)]
+pub struct InForce {
+    settings: Mutex<Settings>,
+    doors: Mutex<Vec<AcceptorOptions>>,
+}
+
+impl InForce {
+    pub fn new(settings: Settings, doors: Vec<AcceptorOptions>) -> Self {
+        Self {
+            settings: Mutex::new(settings),
+            doors: Mutex::new(doors),
+        }
+    }
+
+    pub fn settings(&self) -> Settings {
+        locked(&self.settings).clone()
+    }
+
+    /// The acceptors.
+    pub fn doors(&self) -> Vec<AcceptorOptions> {
+        locked(&self.doors).clone()
+    }
+}
+
+/// What the node hears of them.
+fn heard(settings: &Settings) -> Input {
+    Input::Configuration(Box::new(settings.node().engine.into()))
+}
+
+fn locked<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+/// broker.xml and what it includes.
+#[derive(Debug)]
+pub struct BrokerFiles {
+    pub instance: Instance,
+    pub broker_xml: PathBuf,
+    pub files: Mutex<Files>,
+    pub in_force: Arc<InForce>,
+    pub period: Duration,
+}
+
+impl Watch for BrokerFiles {
+    fn period(&self) -> Duration {
+        self.period
+    }
+
+    fn look(&self) -> Option<News> {
+        let mut notes = Vec::new();
+        let loaded = read_anew(&self.files, |files| {
+            configuration::broker_of(Some(&self.instance), &self.broker_xml, files, &mut notes)
+        })?;
+        log_warnings(&notes);
+        match loaded.and_then(|loaded| self.take(&loaded)) {
+            Ok(news) => Some(news),
+            Err(problems) => {
+                let what =
+                    "AMQ224069: Change detected in broker configuration file, but reload failed";
+                Line::server_error(what.to_owned()).say();
+                say_all(&problems);
+                None
+            }
+        }
+    }
+}
+
+impl BrokerFiles {
+    fn take(&self, loaded: &Loaded) -> Result<News, Vec<Remark>> {
+        let mut settings = locked(&self.in_force.settings);
+        let reload = settings.reload(&loaded.settings, assembly::is_alone(&settings));
+        let gone = missing(&settings.acceptors, &reload.settings.acceptors);
+        let new = missing(&reload.settings.acceptors, &settings.acceptors);
+        let come = self.new_doors(&new, &reload.settings)?;
+        if !reload.waiting.is_empty() {
+            let text = format!(
+                "{}: what has changed in {} counts after a restart",
+                self.broker_xml.display(),
+                reload.waiting.join(", ")
+            );
+            Line::server_warn(text).say();
+        }
+        *settings = reload.settings;
+        let mut doors = locked(&self.in_force.doors);
+        doors.retain(|door| !gone.contains(&door.name));
+        // The files of keys may have changed with those of the broker.
+        let keys = doors.iter().filter_map(|it| Some((it, it.tls.as_ref()?)));
+        keys.for_each(|(door, keys)| tls::refresh(&door.name, keys));
+        doors.extend(come.iter().cloned());
+        let input = heard(&settings);
+        Ok(News { input, gone, come })
+    }
+
+    /// The acceptors of these names, which are not there yet, or not as they are written now.
+    fn new_doors(
+        &self,
+        names: &[String],
+        settings: &Settings,
+    ) -> Result<Vec<AcceptorOptions>, Vec<Remark>> {
+        if names.is_empty() {
+            return Ok(Vec::new());
+        }
+        let folder = self.broker_xml.parent().unwrap_or(Path::new("."));
+        let instance = &self.instance.directory;
+        let options = assembly::secured(settings, instance, Arc::new(Open), folder)
+            .map_err(|errors| errors.iter().map(Remark::of_parameter).collect::<Vec<_>>())?;
+        let mut doors = options.acceptors;
+        doors.retain(|door| names.contains(&door.name));
+        if settings.security.enabled {
+            doors.iter_mut().for_each(|door| self.judge(door));
+        }
+        Ok(doors)
+    }
+
+    /// Logins at an acceptor that names a domain are judged as at the others that name it.
+    fn judge(&self, door: &mut AcceptorOptions) {
+        let mut known = self.in_force.doors();
+        let mut unread = None;
+        for domain in door.domains() {
+            let mut known = known.iter_mut().flat_map(AcceptorOptions::domains);
+            match known.find(|it| it.name == domain.name) {
+                Some(known) => domain.desk.clone_from(&known.desk),
+                None => unread = Some(domain.name.clone()),
+            }
+        }
+        if let Some(name) = unread {
+            door.closed_reason = Some(format!("its domain {name} is read at the next start"));
+        }
+    }
+}
+
+/// The names of those that do not stand among the others as they are written.
+fn missing(these: &[Acceptor], others: &[Acceptor]) -> Vec<String> {
+    let is_missing = |it: &&Acceptor| !others.iter().any(|other| other.is_alike(it));
+    let missing = these.iter().filter(is_missing);
+    missing.map(|it| it.name.clone()).collect()
+}
+
+/// log4j2.properties.
+#[derive(Debug)]
+pub struct LogFiles {
+    pub instance: Instance,
+    pub json: bool,
+    pub files: Mutex<Files>,
+    pub in_force: Arc<InForce>,
+    pub period: Duration,
+}
+
+impl Watch for LogFiles {
+    fn period(&self) -> Duration {
+        self.period
+    }
+
+    fn look(&self) -> Option<News> {
+        let mut notes = Vec::new();
+        let settings = read_anew(&self.files, |files| {
+            configuration::log_settings(&self.instance, files, &mut notes)
+        })?;
+        log_warnings(&notes);
+        let settings = match settings {
+            Ok(settings) => settings,
+            Err(problems) => {
+                say_all(&problems);
+                return None;
+            }
+        };
+        if let Err(failure) = log::change(&self.instance, &settings, self.json) {
+            Line::server_error(failure.to_string()).say();
+            return None;
+        }
+        Line::server_info("log4j2.properties has changed, and rules from now on".to_owned()).say();
+        let audit = settings.audit();
+        let mut in_force = locked(&self.in_force.settings);
+        let is_other = in_force.audit != audit;
+        in_force.audit = audit;
+        is_other.then(|| heard(&in_force).into())
+    }
+}
+
+/// Reads files again if one of them has changed.
+fn read_anew<T>(files: &Mutex<Files>, read: impl FnOnce(&mut Files) -> T) -> Option<T> {
+    let mut files = locked(files);
+    files.have_changed().then(|| {
+        let mut anew = Files::default();
+        let found = read(&mut anew);
+        *files = anew;
+        found
+    })
+}
+
+fn log_warnings(notes: &[Remark]) {
+    let warnings = notes.iter().filter(|note| note.is_warning());
+    warnings.for_each(super::log_remark);
+}
+
+fn say_all(problems: &[Remark]) {
+    for problem in problems {
+        Line::server_error(problem.to_string()).say();
+    }
+}

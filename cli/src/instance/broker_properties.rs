@@ -1,0 +1,78 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Where an instance's broker properties are: the files of `run --properties` or `-Dbroker.properties`, else
+//! `etc/broker.properties`; and `-Dbrokerconfig.…` words.
+
+use crate::instance::Instance;
+use crate::instance::configuration::{Files, Remark};
+use hind_config::BrokerProperties;
+use hind_config::properties_file::PropertiesFile;
+use regex::Regex;
+use std::io;
+use std::path::Path;
+
+/// The system property that names the files.
+const NAMED: &str = "broker.properties";
+
+/// Which files of a folder are meant, if `?filter=` does not say so.
+const USUAL: &str = r".*\.(json|properties)";
+
+/// Has the files of `run --properties` read, unless the system property names others.
+pub fn name(instance: &mut Instance, paths: &str) {
+    instance.definitions.define_at_last(NAMED, paths);
+}
+
+/// All of them, in the order in which they count.
+pub fn read(instance: &Instance, files: &mut Files) -> Result<Vec<BrokerProperties>, Vec<Remark>> {
+    let mut all = Vec::new();
+    match instance.definitions.get(NAMED) {
+        Some(paths) => {
+            for path in paths.split(',').filter(|path| !path.is_empty()) {
+                read_path(path, files, &mut all)?;
+            }
+        }
+        None => {
+            let usual = instance.etc.join(NAMED);
+            if usual.exists() {
+                all.push(read_file(&usual, files)?);
+            }
+        }
+    }
+    let words = instance.definitions.all();
+    all.push(BrokerProperties::system("JAVA_ARGS", words));
+    Ok(all)
+}
+
+fn read_path(
+    path: &str,
+    files: &mut Files,
+    all: &mut Vec<BrokerProperties>,
+) -> Result<(), Vec<Remark>> {
+    let path = path.strip_prefix("file:").unwrap_or(path);
+    let (path, query) = path.split_once('?').unwrap_or((path, ""));
+    if !path.ends_with('/') {
+        all.push(read_file(Path::new(path), files)?);
+        return Ok(());
+    }
+    let mut parameters = query.split('&');
+    let filter = parameters.find_map(|it| it.strip_prefix("filter="));
+    let folder = Path::new(path);
+    let fail = |error: &io::Error| vec![Remark::unreadable(folder, error)];
+    let pattern = Regex::new(&format!("^(?:{})$", filter.unwrap_or(USUAL)));
+    let pattern = pattern.map_err(|error| fail(&io::Error::other(error)))?;
+    // A folder that is not there has no files, as in Artemis: whoever mounts it may have nothing to say.
+    let names = match files.names(folder) {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
+        names => names.map_err(|error| fail(&error))?,
+    };
+    for name in names.iter().filter(|name| pattern.is_match(name)) {
+        all.push(read_file(&folder.join(name), files)?);
+    }
+    Ok(())
+}
+
+fn read_file(path: &Path, files: &mut Files) -> Result<BrokerProperties, Vec<Remark>> {
+    let bytes = files.read(path);
+    let bytes = bytes.map_err(|error| vec![Remark::unreadable(path, &error)])?;
+    BrokerProperties::parse(&path.to_string_lossy(), &PropertiesFile::decode(&bytes))
+        .map_err(|errors| errors.iter().map(Remark::of_error).collect())
+}

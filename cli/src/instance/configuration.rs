@@ -1,0 +1,372 @@
+// SPDX-License-Identifier: Apache-2.0
+//! All of an instance's configuration, read at once, or everything that is wrong with it.
+
+use crate::instance::Instance;
+use crate::instance::broker_properties;
+use crate::instance::realms::{self, Realms};
+use crate::instance::variables;
+use hind_acceptors::auth::login_modules::Open;
+use hind_acceptors::startup::assembly::{self, BadParameter};
+use hind_config::encoding::decode_xml;
+use hind_config::file_error::FileError;
+use hind_config::logging::log4j2::LogSettings;
+use hind_config::properties_file::PropertiesFile;
+use hind_config::security::bootstrap::{Bootstrap, BootstrapUsers};
+use hind_config::{BrokerProperties, ConfigError, Level, Loaded, Note};
+use hind_tls::FileStamp;
+use std::collections::BTreeSet;
+use std::fmt;
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// An instance that may start.
+#[derive(Debug)]
+pub struct Configuration {
+    pub broker_xml: PathBuf,
+    pub loaded: Loaded,
+    /// Who judges logins; `None` while security is off.
+    pub realms: Option<Realms>,
+    /// Users that the basic security manager is to know.
+    pub bootstrap_users: Option<BootstrapUsers>,
+    pub log: LogSettings,
+    /// broker.xml, what it includes, and broker properties.
+    pub broker_files: Files,
+    /// log4j2.properties.
+    pub log_files: Files,
+}
+
+/// Files that have been read, and what shows that they have changed since.
+#[derive(Debug, Default)]
+pub struct Files(Vec<(PathBuf, Option<FileStamp>)>);
+
+impl Files {
+    pub fn read(&mut self, path: &Path) -> io::Result<Vec<u8>> {
+        // Before it is read: what is written meanwhile is a change.
+        self.0.push((path.to_path_buf(), FileStamp::of(path)));
+        fs::read(path)
+    }
+
+    /// The names in a folder, in order; another one among them is a change, too.
+    pub fn names(&mut self, folder: &Path) -> io::Result<Vec<String>> {
+        self.0.push((folder.to_path_buf(), FileStamp::of(folder)));
+        let mut names = Vec::new();
+        for entry in fs::read_dir(folder)? {
+            names.push(entry?.file_name().to_string_lossy().into_owned());
+        }
+        names.sort();
+        Ok(names)
+    }
+
+    /// One of them may say something else now. One that is gone is about to be replaced.
+    pub fn have_changed(&self) -> bool {
+        let differs = |(path, stamp): &(PathBuf, Option<FileStamp>)| {
+            let now = FileStamp::of(path);
+            now.is_some() && now != *stamp
+        };
+        self.0.iter().any(differs)
+    }
+}
+
+/// Something found in a file; a problem refuses the start, a remark does not.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct Remark {
+    pub file: String,
+    /// From 1; 0 for a file that cannot be read.
+    pub line: u32,
+    pub column: u32,
+    pub element: String,
+    pub text: String,
+    pub level: Level,
+}
+
+impl fmt::Display for Remark {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self.line {
+            0 => write!(f, "{}: {}", self.file, self.text),
+            line => write!(f, "{}:{line}:{}: {}", self.file, self.column, self.text),
+        }
+    }
+}
+
+/// What the command line puts in the place of an instance's own files.
+#[derive(Debug, Default, Clone, Copy)]
+pub struct Overrides<'a> {
+    pub bootstrap: Option<&'a Path>,
+    pub broker_xml: Option<&'a Path>,
+}
+
+impl Configuration {
+    /// Reads `bootstrap.xml` and all that it leads to.
+    pub fn load(instance: &Instance, overrides: Overrides<'_>) -> Result<Self, Vec<Remark>> {
+        Self::examine(instance, overrides, &mut Vec::new())
+    }
+
+    /// Like [`Self::load`]; appends the notes of all files to `notes`, whether or not there are errors.
+    pub fn examine(
+        instance: &Instance,
+        overrides: Overrides<'_>,
+        notes: &mut Vec<Remark>,
+    ) -> Result<Self, Vec<Remark>> {
+        let bootstrap_path = instance.bootstrap_path(overrides.bootstrap);
+        let bootstrap = bootstrap(instance, &bootstrap_path, notes)?;
+        notes.extend(Remark::of_file_all(&bootstrap_path, &bootstrap.notes));
+        let broker_xml = match overrides.broker_xml {
+            Some(path) => path.to_path_buf(),
+            None => instance.resolve(&bootstrap.configuration),
+        };
+        let (mut broker_files, mut log_files) = (Files::default(), Files::default());
+        let properties = broker_properties::read(instance, &mut broker_files)?;
+        let loaded = broker_with(
+            &properties,
+            Some(instance),
+            &broker_xml,
+            &mut broker_files,
+            notes,
+        );
+        // Where nobody logs in nothing is asked of login.config.
+        let open = loaded
+            .as_ref()
+            .is_ok_and(|loaded| !loaded.settings.security.enabled);
+        let login = if open {
+            Ok(None)
+        } else {
+            let doors = loaded.iter().flat_map(security_domains);
+            realms::load(instance, &properties, &bootstrap.security, doors, notes).map(Some)
+        };
+        let log = log_settings(instance, &mut log_files, notes);
+        let (mut loaded, realms, log) = match (loaded, login, log) {
+            (Ok(loaded), Ok(login), Ok(log)) => (loaded, login, log),
+            (loaded, login, log) => {
+                let problems = [loaded.err(), login.err(), log.err()];
+                return Err(problems.into_iter().flatten().flatten().collect());
+            }
+        };
+        loaded.settings.audit = log.audit();
+        Ok(Self {
+            broker_xml,
+            loaded,
+            realms,
+            bootstrap_users: bootstrap.security.users(),
+            log,
+            broker_files,
+            log_files,
+        })
+    }
+
+    /// Opens the key stores as a start does: only that shows whether they can be read.
+    pub fn try_key_stores(&self) -> Result<(), Vec<Remark>> {
+        let settings = &self.loaded.settings;
+        let folder = self.broker_xml.parent().unwrap_or(Path::new("."));
+        assembly::secured(settings, Path::new(""), Arc::new(Open), folder)
+            .map(drop)
+            .map_err(|errors| errors.iter().map(Remark::of_parameter).collect())
+    }
+}
+
+/// One broker.xml, alone or as an instance's.
+pub fn broker(instance: Option<&Instance>, path: &Path) -> Result<Loaded, Vec<Remark>> {
+    broker_of(instance, path, &mut Files::default(), &mut Vec::new())
+}
+
+/// The same; records the files that were read, and appends the notes whether or not there are errors.
+pub fn broker_of(
+    instance: Option<&Instance>,
+    path: &Path,
+    files: &mut Files,
+    notes: &mut Vec<Remark>,
+) -> Result<Loaded, Vec<Remark>> {
+    let properties = match instance {
+        Some(instance) => broker_properties::read(instance, files)?,
+        None => Vec::new(),
+    };
+    broker_with(&properties, instance, path, files, notes)
+}
+
+fn broker_with(
+    properties: &[BrokerProperties],
+    instance: Option<&Instance>,
+    path: &Path,
+    files: &mut Files,
+    notes: &mut Vec<Remark>,
+) -> Result<Loaded, Vec<Remark>> {
+    let mut read = |name: &str| {
+        let bytes = files
+            .read(Path::new(name))
+            .map_err(|error| error.to_string())?;
+        Ok(xml_text(Path::new(name), &bytes, notes))
+    };
+    let variable = |name: &str| match instance {
+        Some(instance) => variables::variable(instance, name),
+        None => variables::without_instance(name),
+    };
+    let loaded = hind_config::examine(&path.to_string_lossy(), properties, &mut read, &variable)
+        .map_err(|rejected| {
+            notes.extend(rejected.notes.iter().map(Remark::of_note));
+            rejected
+                .errors
+                .iter()
+                .map(Remark::of_error)
+                .collect::<Vec<_>>()
+        })?;
+    notes.extend(loaded.notes.iter().map(Remark::of_note));
+    // What the protocols say of their parameters; who logs in is not asked here.
+    assembly::options(&loaded.settings, Path::new(""), Arc::new(Open))
+        .map_err(|errors| errors.iter().map(Remark::of_parameter).collect::<Vec<_>>())?;
+    Ok(loaded)
+}
+
+/// Decodes an XML file, with a warning if its encoding had to be guessed.
+fn xml_text(path: &Path, bytes: &[u8], notes: &mut Vec<Remark>) -> String {
+    let decoded = decode_xml(bytes);
+    notes.extend(Remark::warnings(path, decoded.warning.as_slice()));
+    decoded.text
+}
+
+fn bootstrap(
+    instance: &Instance,
+    path: &Path,
+    notes: &mut Vec<Remark>,
+) -> Result<Bootstrap, Vec<Remark>> {
+    let bytes = fs::read(path).map_err(|error| vec![Remark::unreadable(path, &error)])?;
+    let text = xml_text(path, &bytes, notes);
+    let mut warnings = Vec::new();
+    let bootstrap = Bootstrap::examine(
+        &text,
+        &|name| variables::variable(instance, name),
+        &mut warnings,
+    );
+    notes.extend(Remark::warnings(path, &warnings));
+    bootstrap.map_err(|errors| Remark::of_file_all(path, &errors))
+}
+
+/// The domains that acceptors name for themselves, each once.
+fn security_domains(loaded: &Loaded) -> impl Iterator<Item = &str> {
+    let acceptors = loaded.settings.acceptors.iter();
+    let named = acceptors.flat_map(|it| [it.security_domain(), it.scram_domain()]);
+    let names: BTreeSet<&str> = named.flatten().collect();
+    names.into_iter()
+}
+
+fn log_path(instance: &Instance) -> PathBuf {
+    instance.etc.join("log4j2.properties")
+}
+
+/// Without the file everything from INFO up goes to standard output.
+pub fn log_settings(
+    instance: &Instance,
+    files: &mut Files,
+    notes: &mut Vec<Remark>,
+) -> Result<LogSettings, Vec<Remark>> {
+    const DEFAULT: &str = "rootLogger.level = INFO\nrootLogger.appenderRef.console.ref = console\n\
+        appender.console.type = Console\nappender.console.layout.pattern = %d %-5level [%logger] %msg%n\n";
+    let path = log_path(instance);
+    let text = match files.read(&path) {
+        Ok(bytes) => PropertiesFile::decode(&bytes),
+        Err(error) if error.kind() == std::io::ErrorKind::NotFound => DEFAULT.to_owned(),
+        Err(error) => return Err(vec![Remark::unreadable(&path, &error)]),
+    };
+    let mut warnings = Vec::new();
+    let settings = LogSettings::examine(
+        &text,
+        &|name| variables::variable(instance, name),
+        &mut warnings,
+    );
+    notes.extend(Remark::warnings(&path, &warnings));
+    notes.extend(
+        settings
+            .iter()
+            .flat_map(|it| Remark::of_file_all(&path, &it.notes)),
+    );
+    settings.map_err(|errors| Remark::of_file_all(&path, &errors))
+}
+
+impl Remark {
+    pub fn is_warning(&self) -> bool {
+        self.level == Level::Warn
+    }
+
+    pub fn of_file(path: &Path, error: &FileError) -> Self {
+        Self {
+            file: path.display().to_string(),
+            line: error.line,
+            column: error.column,
+            element: String::new(),
+            text: error.message.clone(),
+            level: Level::Info,
+        }
+    }
+
+    pub fn of_file_all(path: &Path, errors: &[FileError]) -> Vec<Self> {
+        let remarks = errors.iter().map(|error| Self::of_file(path, error));
+        remarks.collect()
+    }
+
+    fn warnings(path: &Path, warnings: &[FileError]) -> Vec<Self> {
+        let mut remarks = Self::of_file_all(path, warnings);
+        remarks.iter_mut().for_each(|it| it.level = Level::Warn);
+        remarks
+    }
+
+    pub fn of_error(error: &ConfigError) -> Self {
+        let place = format!("{}: ", error.position);
+        let text = error.to_string();
+        Self {
+            file: error.position.file.to_string(),
+            line: error.position.line,
+            column: error.position.column,
+            element: error.element.clone(),
+            text: text.strip_prefix(&place).unwrap_or(&text).to_owned(),
+            level: Level::Warn,
+        }
+    }
+
+    pub fn of_note(note: &Note) -> Self {
+        let place = format!("{}:{}: ", note.position.file, note.position.line);
+        let text = note.to_string();
+        Self {
+            file: note.position.file.to_string(),
+            line: note.position.line,
+            column: note.position.column,
+            element: note.element.clone(),
+            text: text.strip_prefix(&place).unwrap_or(&text).to_owned(),
+            level: note.level,
+        }
+    }
+
+    pub fn of_parameter(error: &BadParameter) -> Self {
+        Self {
+            file: error.position.file.to_string(),
+            line: error.position.line,
+            column: error.position.column,
+            element: "acceptor".to_owned(),
+            text: error.what.clone(),
+            level: Level::Warn,
+        }
+    }
+
+    pub fn unusable(path: &Path, user: &str) -> Self {
+        Self {
+            file: path.display().to_string(),
+            line: 0,
+            column: 0,
+            element: user.to_owned(),
+            text: format!(
+                "the password of {user} is ENC(…) but no hash: nobody can log in with it; write it by `user reset`"
+            ),
+            level: Level::Warn,
+        }
+    }
+
+    pub fn unreadable(path: &Path, error: &std::io::Error) -> Self {
+        Self {
+            file: path.display().to_string(),
+            line: 0,
+            column: 0,
+            element: String::new(),
+            text: format!("cannot be read: {error}"),
+            level: Level::Warn,
+        }
+    }
+}

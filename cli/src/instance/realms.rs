@@ -1,0 +1,204 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Who judges logins: the security domains that bootstrap.xml and the acceptors name, with their users' files.
+
+use crate::instance::Instance;
+use crate::instance::configuration::Remark;
+use crate::instance::directory_tls;
+use crate::instance::variables;
+use hind_config::BrokerProperties;
+use hind_config::file_error::FileError;
+use hind_config::properties_file::PropertiesFile;
+use hind_config::security::bootstrap::Security;
+use hind_config::security::login_config::{
+    ControlFlag, LoginConfig, LoginModule, PropertiesLogin, Realm, RealmEntry,
+};
+use hind_config::security::users::{UserFiles, UserTable};
+use std::fs;
+use std::io;
+use std::path::{Path, PathBuf};
+use std::sync::Arc;
+
+/// The realms of an instance.
+#[derive(Debug)]
+pub struct Realms {
+    /// For everybody for whom there is no other.
+    pub first: Realm,
+    /// For clients that have shown a certificate.
+    pub certificates: Option<Realm>,
+    /// For those who come through acceptors with a `securityDomain` or a `saslLoginConfigScope`.
+    pub doors: Vec<Realm>,
+    /// The stores for `ldaps://` connections; `None`: the system's trust store.
+    pub directory_tls: Option<hind_tls::Client>,
+}
+
+/// The realms that `security` and the acceptors (`doors`) name. Notes on their modules and users are appended to `remarks`.
+pub fn load<'a>(
+    instance: &Instance,
+    properties: &[BrokerProperties],
+    security: &Security,
+    doors: impl Iterator<Item = &'a str>,
+    remarks: &mut Vec<Remark>,
+) -> Result<Realms, Vec<Remark>> {
+    let Security::Domains {
+        domain,
+        certificate_domain,
+    } = security
+    else {
+        // It judges at every acceptor, whatever domain that names.
+        let realms = Realms {
+            first: basic(),
+            certificates: None,
+            doors: Vec::new(),
+            directory_tls: None,
+        };
+        return Ok(realms);
+    };
+    let path = instance.etc.join("login.config");
+    let bytes = fs::read(&path).map_err(|error| vec![Remark::unreadable(&path, &error)])?;
+    let text = PropertiesFile::decode(&bytes);
+    let config = LoginConfig::parse(&text, &|name| variables::variable(instance, name))
+        .map_err(|errors| Remark::of_file_all(&path, &errors))?;
+    let others =
+        LoginConfig::of_properties(properties, &|name| variables::variable(instance, name))
+            .map_err(|errors| errors.iter().map(Remark::of_error).collect::<Vec<_>>())?;
+    let place = |domain: &str| {
+        let is_there =
+            |it: &&(Arc<str>, LoginConfig)| it.1.realm_names().any(|name| name == domain);
+        let other = others.iter().find(is_there);
+        other.map_or((path.as_path(), &config), |(file, other)| {
+            (Path::new(&**file), other)
+        })
+    };
+    let mut problems = Vec::new();
+    let mut realm = |domain: &str| {
+        let (path, config) = place(domain);
+        let notes = config.notes(domain).into_iter();
+        let notes = notes.map(|(level, note)| Remark {
+            level,
+            ..Remark::of_file(path, &note)
+        });
+        let mut notes: Vec<Remark> = notes.collect();
+        let realm = config
+            .realm(domain)
+            .map_err(|errors| Remark::of_file_all(path, &errors));
+        let realm =
+            realm.and_then(|realm| check_users(instance, &realm, &mut notes).map(|()| realm));
+        // Acceptors may name the domain of bootstrap.xml again.
+        notes.retain(|note| !remarks.contains(note));
+        remarks.append(&mut notes);
+        realm.map_err(|found| problems.extend(found)).ok()
+    };
+    let first = realm(domain);
+    let certificates = certificate_domain.as_deref().and_then(&mut realm);
+    let doors: Vec<Realm> = doors.filter_map(&mut realm).collect();
+    let mut directory_tls = None;
+    if first
+        .iter()
+        .chain(&certificates)
+        .chain(&doors)
+        .any(Realm::uses_ldaps)
+    {
+        match directory_tls::open(instance, remarks) {
+            Ok(tls) => directory_tls = tls,
+            Err(problem) => problems.push(problem),
+        }
+    }
+    match first {
+        Some(first) if problems.is_empty() => Ok(Realms {
+            first,
+            certificates,
+            doors,
+            directory_tls,
+        }),
+        _ => Err(problems),
+    }
+}
+
+/// The users of the basic security manager. They stand in two files beside login.config, where Artemis has them in its
+/// bindings journal.
+pub fn basic() -> Realm {
+    let files = PropertiesLogin {
+        users_file: "basic-users.properties".to_owned(),
+        roles_file: "basic-roles.properties".to_owned(),
+        base_dir: None,
+        reload: true,
+        debug: false,
+    };
+    Realm {
+        name: "basic".to_owned(),
+        entries: vec![RealmEntry {
+            module: LoginModule::Properties(files),
+            flag: ControlFlag::Required,
+            line: 0,
+        }],
+    }
+}
+
+/// Reads the two files of a login module. A missing one counts as empty, as in Artemis.
+fn user_table(
+    instance: &Instance,
+    module: &PropertiesLogin,
+    notes: &mut Vec<Remark>,
+) -> Result<UserTable, Vec<Remark>> {
+    let (users_path, roles_path) = user_files(instance, module);
+    let mut text = |path: &Path| match fs::read(path) {
+        Ok(bytes) => Ok(PropertiesFile::decode(&bytes)),
+        Err(error) if error.kind() == io::ErrorKind::NotFound => {
+            notes.push(Remark {
+                text: "the file is missing and counts as empty; create it, or correct its name in login.config".to_owned(),
+                ..Remark::unreadable(path, &error)
+            });
+            Ok(String::new())
+        }
+        Err(error) => Err(vec![Remark::unreadable(path, &error)]),
+    };
+    let (users, roles) = (text(&users_path), text(&roles_path));
+    let (users, roles) = match (users, roles) {
+        (Ok(users), Ok(roles)) => (users, roles),
+        (users, roles) => {
+            return Err([users.err(), roles.err()]
+                .into_iter()
+                .flatten()
+                .flatten()
+                .collect());
+        }
+    };
+    let files = UserFiles::parse(&users, &roles).map_err(|(users, roles)| {
+        let of = |path: &Path, errors: &[FileError]| Remark::of_file_all(path, errors);
+        [of(&users_path, &users), of(&roles_path, &roles)].concat()
+    })?;
+    Ok(UserTable::new(&files))
+}
+
+/// The users file and the roles file of a login module.
+pub fn user_files(instance: &Instance, module: &PropertiesLogin) -> (PathBuf, PathBuf) {
+    let base = match &module.base_dir {
+        Some(base) => instance.etc.join(base),
+        None => instance.etc.clone(),
+    };
+    (base.join(&module.users_file), base.join(&module.roles_file))
+}
+
+/// Reads the users and roles files of a realm, and notes the passwords that cannot work.
+fn check_users(
+    instance: &Instance,
+    realm: &Realm,
+    notes: &mut Vec<Remark>,
+) -> Result<(), Vec<Remark>> {
+    let mut problems = Vec::new();
+    for module in realm.files().chain(realm.scram_logins()) {
+        match user_table(instance, module, notes) {
+            Ok(table) if realm.properties_logins().any(|it| it == module) => {
+                let (path, _) = user_files(instance, module);
+                notes.extend(table.unusable().map(|user| Remark::unusable(&path, user)));
+            }
+            Ok(_) => {}
+            Err(found) => problems.extend(found),
+        }
+    }
+    if problems.is_empty() {
+        Ok(())
+    } else {
+        Err(problems)
+    }
+}

@@ -1,0 +1,218 @@
+// SPDX-License-Identifier: Apache-2.0
+//! `<cluster-connections>` and what belongs to them: who else is there, and how a member proves that it belongs here.
+
+use hind_ha::cluster::{
+    Cluster, ClusterConnection, ClusterUser, DiscoveryGroup, MessageLoadBalancing, Peers,
+};
+use hind_model::address::settings::Factor;
+
+use crate::broker::connectors::Connectors;
+use crate::broker::udp_groups;
+use crate::error::{ConfigError, Findings, Level};
+use crate::nearest::nearest;
+use crate::security::secrets::Codec;
+use crate::value;
+use crate::xml::Element;
+use crate::xml::check::shown;
+use crate::xml::reader::Reader;
+
+/// What the Java broker takes when nothing is written, and everybody knows. Since 2.54 it lets nobody in by them.
+const KNOWN_TO_ALL: [&str; 2] = ["ACTIVEMQ.CLUSTER.ADMIN.USER", "CHANGE ME!!"];
+
+/// Reads everything about other brokers but the policy.
+pub(crate) fn read(
+    core: &Element,
+    connectors: &Connectors,
+    codec: &Codec,
+    findings: &mut Findings,
+) -> Cluster {
+    let groups = udp_groups::discovery(core, findings);
+    let named = udp_groups::named(core, "cluster-connections", "cluster-connection", findings);
+    let connections = named
+        .into_iter()
+        .filter_map(|(name, element)| connection(name, element, connectors, &groups, findings))
+        .collect();
+    Cluster {
+        user: user(core, codec, findings),
+        connections,
+        broadcast_groups: udp_groups::broadcast(core, connectors, findings),
+    }
+}
+
+/// Says that messages stay where they were sent. Of a pair nobody expects anything else.
+pub(crate) fn without_balancing(core: &Element, cluster: &Cluster, findings: &mut Findings) {
+    let balances = |it: &ClusterConnection| it.message_load_balancing != MessageLoadBalancing::Off;
+    if let Some(element) = core.child("cluster-connections")
+        && cluster.connections.iter().any(balances)
+    {
+        let text = "the nodes of a cluster know each other, but <message-load-balancing> is not built yet: messages stay \
+            where they were sent, and clients are told of their own node only";
+        let position = &element.position;
+        findings.note(Level::Warn, position, &element.name, text.to_owned());
+    }
+}
+
+fn user(core: &Element, codec: &Codec, findings: &mut Findings) -> Option<ClusterUser> {
+    let mut reader = Reader::new(Some(core), "", findings);
+    let name = reader.text("cluster-user", KNOWN_TO_ALL[0]);
+    let parse = |text: &str| codec.plain(text);
+    let password = reader.value(
+        "cluster-password",
+        KNOWN_TO_ALL[1].to_owned(),
+        parse,
+        |_| "****".to_owned(),
+    );
+    // Without security everybody is let in, whatever he says.
+    let open = core.child("security-enabled");
+    let open = open.is_some_and(|enabled| enabled.text == "false");
+    if open || [name.as_str(), &password] != KNOWN_TO_ALL {
+        return Some(ClusterUser { name, password });
+    }
+    if let Some(connections) = core.child("cluster-connections") {
+        let text = "AMQ222007: <cluster-user> and <cluster-password> have Artemis's well-known defaults, so no \
+            broker can join with them; set both to values of your own";
+        findings.note(
+            Level::Warn,
+            &connections.position,
+            "cluster-password",
+            text.to_owned(),
+        );
+    }
+    None
+}
+
+fn connection(
+    name: &str,
+    element: &Element,
+    connectors: &Connectors,
+    groups: &[(&str, Option<DiscoveryGroup>)],
+    findings: &mut Findings,
+) -> Option<ClusterConnection> {
+    // A missing one has been reported by the check.
+    let own = element.child("connector-ref")?;
+    let prefix = format!("cluster-connections[{name}]/");
+    let own = connectors.get(own, &prefix, findings)?;
+    let default = ClusterConnection::new(name.to_owned(), own);
+    let peers = peers(element, &prefix, connectors, groups, findings);
+    let mut reader = Reader::new(Some(element), prefix, findings);
+    let timed = patience(&mut reader, default);
+    let default = sizes(&mut reader, timed);
+    Some(ClusterConnection {
+        peers,
+        message_load_balancing: balancing(&mut reader),
+        address: reader.text("address", &default.address),
+        use_duplicate_detection: reader
+            .bool("use-duplicate-detection", default.use_duplicate_detection),
+        max_hops: reader.number("max-hops", default.max_hops),
+        client_id: reader.optional_text("client-id"),
+        ..default
+    })
+}
+
+/// Times and attempts.
+fn patience(reader: &mut Reader<'_>, default: ClusterConnection) -> ClusterConnection {
+    ClusterConnection {
+        check_period: reader.millis("check-period", default.check_period),
+        connection_ttl: reader.millis("connection-ttl", default.connection_ttl),
+        call_timeout: reader.millis("call-timeout", default.call_timeout),
+        call_failover_timeout: reader
+            .optional_millis("call-failover-timeout", default.call_failover_timeout),
+        retry_interval: reader.millis("retry-interval", default.retry_interval),
+        retry_interval_multiplier: reader.value(
+            "retry-interval-multiplier",
+            default.retry_interval_multiplier,
+            value::decimal,
+            Factor::to_string,
+        ),
+        max_retry_interval: reader.millis("max-retry-interval", default.max_retry_interval),
+        initial_connect_attempts: reader
+            .limit("initial-connect-attempts", default.initial_connect_attempts),
+        reconnect_attempts: reader.limit("reconnect-attempts", default.reconnect_attempts),
+        notification_interval: reader
+            .millis("notification-interval", default.notification_interval),
+        notification_attempts: reader
+            .number("notification-attempts", default.notification_attempts),
+        topology_scanner_attempts: reader.limit(
+            "topology-scanner-attempts",
+            default.topology_scanner_attempts,
+        ),
+        ..default
+    }
+}
+
+/// Numbers of bytes.
+fn sizes(reader: &mut Reader<'_>, default: ClusterConnection) -> ClusterConnection {
+    ClusterConnection {
+        min_large_message_size: reader
+            .bytes("min-large-message-size", default.min_large_message_size),
+        confirmation_window_size: reader
+            .bytes("confirmation-window-size", default.confirmation_window_size),
+        producer_window_size: reader
+            .byte_limit("producer-window-size", default.producer_window_size),
+        ..default
+    }
+}
+
+/// The older `forward-when-no-consumers` wins where both are written, as in the Java broker.
+fn balancing(reader: &mut Reader<'_>) -> MessageLoadBalancing {
+    let older = reader.given("forward-when-no-consumers", |reader, name| {
+        reader.bool(name, false)
+    });
+    match older {
+        Some(true) => MessageLoadBalancing::Strict,
+        Some(false) => MessageLoadBalancing::OnDemand,
+        None => reader.word(
+            "message-load-balancing",
+            MessageLoadBalancing::OnDemand,
+            MessageLoadBalancing::from_word,
+            MessageLoadBalancing::word,
+        ),
+    }
+}
+
+/// A discovery group wins where both are written, as in the Java broker.
+fn peers(
+    element: &Element,
+    prefix: &str,
+    connectors: &Connectors,
+    groups: &[(&str, Option<DiscoveryGroup>)],
+    findings: &mut Findings,
+) -> Peers {
+    if let Some(reference) = element.child("discovery-group-ref") {
+        return discovered(reference, prefix, groups, findings);
+    }
+    let Some(listed) = element.child("static-connectors") else {
+        return Peers::NONE;
+    };
+    let prefix = format!("{prefix}static-connectors/");
+    let connectors = connectors.refs(listed, &prefix, findings);
+    let mut reader = Reader::new(Some(listed), prefix, findings);
+    Peers::Static {
+        connectors,
+        allow_direct_connections_only: reader.bool("allow-direct-connections-only", false),
+    }
+}
+
+fn discovered(
+    reference: &Element,
+    prefix: &str,
+    groups: &[(&str, Option<DiscoveryGroup>)],
+    findings: &mut Findings,
+) -> Peers {
+    let mut reader = Reader::new(Some(reference), prefix, findings);
+    let wanted = reader.text("discovery-group-name", "");
+    if let Some((_, group)) = groups.iter().find(|(known, _)| *known == wanted) {
+        return group.clone().map_or(Peers::NONE, Peers::Discovered);
+    }
+    let name = reference.attribute("discovery-group-name");
+    let lost = findings.concern(&["discovery-groups", "discovery-group", "name"]);
+    if let Some(name) = name.filter(|_| !lost) {
+        let known = groups.iter().map(|(known, _)| *known);
+        let near = nearest(&wanted, known).map(str::to_owned);
+        let problem = format!("{} is no discovery group", shown(&wanted));
+        let error = ConfigError::new(&name.position, &name.name, problem);
+        let expected = "the name of a <discovery-group>";
+        findings.error(error.expected(expected).nearest(near));
+    }
+    Peers::NONE
+}

@@ -1,0 +1,326 @@
+// SPDX-License-Identifier: Apache-2.0
+//! `<ha-policy>`: how this broker stands to the other one of its pair, in today's words and in the older ones.
+
+use hind_ha::cluster::Cluster;
+use hind_ha::identity::NodeId;
+use hind_ha::policy::{
+    Arbiter, ArbiterLoss, HaPolicy, IsolationPolicy, MergePolicy, Replication, ReplicationRole,
+    SharedStore, SharedStoreRole, Standby, Vote,
+};
+
+use crate::broker::connectors::Connectors;
+use crate::broker::lock_service::{self, Surroundings};
+use crate::error::{ConfigError, Findings, Level};
+use crate::nearest::nearest;
+use crate::xml::Element;
+use crate::xml::check::shown;
+use crate::xml::reader::Reader;
+
+/// Older words and those that took their places.
+const RENAMED: [(&str, &str); 3] = [
+    ("master", "primary"),
+    ("slave", "backup"),
+    ("check-for-live-server", "check-for-active-server"),
+];
+
+/// What to add to a pair that has the default cluster credentials.
+const CLUSTER_CREDENTIALS: &str = "these two lines in <core> of both brokers, with a secret of your own:\n    \
+    <cluster-user>pair</cluster-user>\n    <cluster-password>YOUR-SECRET</cluster-password>";
+
+/// Reads the policy; one that this version does not serve is an error, so that nobody counts on it.
+pub(crate) fn read(
+    core: &Element,
+    cluster: &Cluster,
+    connectors: &Connectors,
+    around: Surroundings<'_>,
+    findings: &mut Findings,
+) -> HaPolicy {
+    let Some(kind) = core
+        .child("ha-policy")
+        .and_then(|all| choice(all, findings))
+    else {
+        return HaPolicy::PrimaryOnly;
+    };
+    let policy = match kind.name.as_str() {
+        "replication" => replication(kind, cluster, connectors, around, findings),
+        "shared-store" => shared_store(kind, findings),
+        _ => None,
+    };
+    policy.unwrap_or_default()
+}
+
+/// A pair keeps two copies of the journal: without one there would be two brokers that know nothing of each other.
+pub(crate) fn needs_persistence(core: &Element, findings: &mut Findings) {
+    if let Some(element) = core.child("persistence-enabled") {
+        let problem = "a replicated pair has nothing to replicate without a journal".to_owned();
+        let error = ConfigError::new(&element.position, &element.name, problem);
+        findings.error(error.expected("true"));
+    }
+}
+
+/// The only child of an element of which only one can be meant.
+fn choice<'a>(element: &'a Element, findings: &mut Findings) -> Option<&'a Element> {
+    if let Some(second) = element.children.get(1) {
+        let problem = format!(
+            "<{}> beside another choice in <{}>",
+            second.name, element.name
+        );
+        let error = ConfigError::new(&second.position, &second.name, problem);
+        findings.error(error.expected("one choice"));
+    }
+    element.children.first()
+}
+
+/// The role inside `kind`: its element, and whether it is the primary's. `None` where there is none, which is an error,
+/// or one that is refused by its name.
+fn role<'a>(kind: &'a Element, findings: &mut Findings) -> Option<(&'a Element, bool)> {
+    let Some(role) = choice(kind, findings) else {
+        let problem = format!(
+            "<{}> does not say which of the pair this broker is",
+            kind.name
+        );
+        let error = ConfigError::new(&kind.position, &kind.name, problem);
+        findings.error(error.expected("<primary/> or <backup/>"));
+        return None;
+    };
+    renamed(role, findings);
+    match role.name.as_str() {
+        "primary" | "master" => Some((role, true)),
+        "backup" | "slave" => Some((role, false)),
+        _ => None,
+    }
+}
+
+/// Says that a word is an older one.
+fn renamed(element: &Element, findings: &mut Findings) {
+    if let Some((older, newer)) = RENAMED.iter().find(|(older, _)| *older == element.name) {
+        let text = format!("AMQ221038: '{older}' is the older word for '{newer}'; write that");
+        findings.note(Level::Info, &element.position, older, text);
+    }
+}
+
+fn replication(
+    kind: &Element,
+    cluster: &Cluster,
+    connectors: &Connectors,
+    around: Surroundings<'_>,
+    findings: &mut Findings,
+) -> Option<HaPolicy> {
+    let (element, primary) = role(kind, findings)?;
+    let arbiter = arbiter(element, connectors, around, findings);
+    let mut reader = reader(kind, element, findings);
+    let role = if primary {
+        ReplicationRole::Primary {
+            check_for_active_server: check_for_active_server(element, &mut reader),
+            coordination_id: reader.optional_text("coordination-id"),
+        }
+    } else {
+        ReplicationRole::Backup(standby(&mut reader))
+    };
+    let default = Replication::new(role);
+    let policy = Replication {
+        group_name: reader.optional_text("group-name"),
+        cluster_name: reader.optional_text("cluster-name"),
+        max_saved_replicated_journals_size: reader.limit(
+            "max-saved-replicated-journals-size",
+            default.max_saved_replicated_journals_size,
+        ),
+        initial_replication_sync_timeout: reader.millis(
+            "initial-replication-sync-timeout",
+            default.initial_replication_sync_timeout,
+        ),
+        retry_replication_wait: reader
+            .millis("retry-replication-wait", default.retry_replication_wait),
+        arbiter,
+        arbiter_loss: reader.word(
+            "arbiter-loss",
+            default.arbiter_loss,
+            ArbiterLoss::from_word,
+            ArbiterLoss::word,
+        ),
+        min_in_sync: reader.number("min-in-sync", default.min_in_sync),
+        merge_policy: reader.word(
+            "merge-policy",
+            default.merge_policy,
+            MergePolicy::from_word,
+            MergePolicy::word,
+        ),
+        ..default
+    };
+    can_meet(element, &policy, cluster, findings);
+    can_compete(element, &policy, findings);
+    Some(HaPolicy::Replication(Box::new(policy)))
+}
+
+fn shared_store(kind: &Element, findings: &mut Findings) -> Option<HaPolicy> {
+    let (element, primary) = role(kind, findings)?;
+    let mut reader = reader(kind, element, findings);
+    let failover_on_shutdown = reader.bool("failover-on-shutdown", false);
+    let role = if primary {
+        SharedStoreRole::Primary {
+            wait_for_activation: reader.bool("wait-for-activation", true),
+        }
+    } else {
+        SharedStoreRole::Backup(standby(&mut reader))
+    };
+    Some(HaPolicy::SharedStore(SharedStore {
+        role,
+        failover_on_shutdown,
+    }))
+}
+
+fn reader<'a>(kind: &Element, role: &'a Element, findings: &'a mut Findings) -> Reader<'a> {
+    let prefix = format!("ha-policy/{}/{}/", kind.name, role.name);
+    Reader::new(Some(role), prefix, findings)
+}
+
+fn standby(reader: &mut Reader<'_>) -> Standby {
+    Standby {
+        allow_failback: reader.bool("allow-failback", Standby::DEFAULT.allow_failback),
+        restart_backup: reader.bool("restart-backup", Standby::DEFAULT.restart_backup),
+    }
+}
+
+/// The older word wins where both are written, as in the Java broker.
+fn check_for_active_server(primary: &Element, reader: &mut Reader<'_>) -> bool {
+    match primary.child("check-for-live-server") {
+        Some(older) => {
+            renamed(older, reader.findings);
+            reader.bool("check-for-live-server", false)
+        }
+        None => reader.bool("check-for-active-server", false),
+    }
+}
+
+/// Who is asked when the two do not see each other. The Java broker ignores `<manager>` under the older words; whoever
+/// wrote it did not mean that.
+fn arbiter(
+    role: &Element,
+    connectors: &Connectors,
+    around: Surroundings<'_>,
+    findings: &mut Findings,
+) -> Arbiter {
+    let manager = role.child("manager");
+    if let (Some(_), Some(witness)) = (manager, role.child("witness")) {
+        let problem = "<witness> beside <manager>: a pair asks one of them";
+        let error = ConfigError::new(&witness.position, "witness", problem);
+        findings.error(error.expected("one choice"));
+    }
+    let lock = manager.and_then(|manager| {
+        lock_service::read(manager, "ha-policy/replication/manager/", around, findings)
+    });
+    let prefix = format!("ha-policy/replication/{}/", role.name);
+    let mut witnesses = Vec::new();
+    for witness in role.all("witness") {
+        let Some(connector) = connectors.get(witness, &prefix, findings) else {
+            continue;
+        };
+        if witnesses.contains(&connector) {
+            let problem = format!("{} is named twice: it has one vote", shown(&connector.name));
+            let error = ConfigError::new(&witness.text_position, "witness", problem);
+            findings.error(error.expected("another <connector>"));
+        }
+        witnesses.push(connector);
+    }
+    if let [_, second] = witnesses.as_slice()
+        && let Some(element) = role.all("witness").nth(1)
+    {
+        let text = format!(
+            "of two witnesses both have to be there: without {} the other one is no help",
+            shown(&second.name)
+        );
+        findings.note(Level::Warn, &element.position, "witness", text);
+    }
+    match (lock, witnesses.is_empty()) {
+        (Some(lock), _) => Arbiter::Lock(lock),
+        (None, false) => Arbiter::Witnesses(witnesses),
+        (None, true) => Arbiter::Members(vote(role, findings)),
+    }
+}
+
+fn vote(role: &Element, findings: &mut Findings) -> Vote {
+    let default = Vote::DEFAULT;
+    let prefix = format!("ha-policy/replication/{}/", role.name);
+    let mut reader = Reader::new(Some(role), prefix, findings);
+    Vote {
+        isolation_policy: role.child("isolation-policy").map(|_| {
+            reader.word(
+                "isolation-policy",
+                IsolationPolicy::Safe,
+                IsolationPolicy::from_word,
+                IsolationPolicy::word,
+            )
+        }),
+        quorum_size: reader.limit("quorum-size", default.quorum_size),
+        // −1 is no vote at all, as in the Java broker.
+        vote_retries: reader
+            .limit("vote-retries", Some(default.vote_retries))
+            .unwrap_or(0),
+        vote_retry_wait: reader.millis("vote-retry-wait", default.vote_retry_wait),
+        quorum_vote_wait: reader.seconds("quorum-vote-wait", default.quorum_vote_wait),
+        vote_on_replication_failure: reader.bool(
+            "vote-on-replication-failure",
+            default.vote_on_replication_failure,
+        ),
+    }
+}
+
+/// Two primaries with one node id need somebody who says which of them serves.
+fn can_compete(role: &Element, policy: &Replication, findings: &mut Findings) {
+    let Some(element) = role.child("coordination-id") else {
+        return;
+    };
+    let position = &element.text_position;
+    if NodeId::named(&element.text).is_none() {
+        let problem = format!("{} is too long for a node id", shown(&element.text));
+        let error = ConfigError::new(position, "coordination-id", problem);
+        findings.error(error.expected("a UUID, or up to 16 bytes"));
+    }
+    if matches!(policy.arbiter, Arbiter::Members(_)) {
+        let problem = "two primaries that nobody decides between would both serve";
+        let error = ConfigError::new(position, "coordination-id", problem);
+        findings.error(error.expected("<manager> or <witness> beside it"));
+    }
+}
+
+/// A replicated pair meets by a cluster connection, and lets only those in that share its user.
+fn can_meet(role: &Element, policy: &Replication, cluster: &Cluster, findings: &mut Findings) {
+    let wanted = policy.cluster_name.as_deref();
+    if cluster.connection(wanted).is_some() {
+        if cluster.user.is_none() {
+            let problem = "a replicated pair cannot use Artemis's well-known cluster user and password, which would give \
+                any client access to the journal";
+            let error = ConfigError::new(&role.position, &role.name, problem);
+            findings.error(error.expected(CLUSTER_CREDENTIALS));
+        }
+        return;
+    }
+    let lost = [
+        "cluster-connections",
+        "cluster-connection",
+        "connector-ref",
+        "connectors",
+        "connector",
+        "name",
+    ];
+    if findings.concern(&lost) {
+        return;
+    }
+    let error = match role.child("cluster-name").zip(wanted) {
+        Some((written, wanted)) => {
+            let known = cluster.connections.iter().map(|known| known.name.as_str());
+            let near = nearest(wanted, known).map(str::to_owned);
+            let problem = format!("{} is no cluster connection", shown(wanted));
+            ConfigError::new(&written.text_position, &written.name, problem).nearest(near)
+        }
+        None => {
+            let problem =
+                "a replicated pair finds itself by a cluster connection, and there is none";
+            ConfigError::new(&role.position, &role.name, problem)
+        }
+    };
+    findings.error(error.expected("a <cluster-connection>"));
+}
+
+#[cfg(test)]
+mod tests;

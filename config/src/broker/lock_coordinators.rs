@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+//! `<lock-coordinators>`: locks that decide whether some acceptors are open.
+
+use std::time::Duration;
+
+use hind_ha::policy::LockService;
+
+use crate::broker::acceptors::{Acceptor, named};
+use crate::broker::lock_service::{self, Surroundings};
+use crate::error::{ConfigError, Findings};
+use crate::nearest::nearest;
+use crate::xml::Element;
+use crate::xml::check::shown;
+use crate::xml::reader::Reader;
+
+/// A lock that several brokers ask for, of which one at a time opens the acceptors bound to it.
+#[derive(Clone, PartialEq, Eq, Debug)]
+pub struct LockCoordinator {
+    /// Its name here.
+    pub name: String,
+    /// The lock's, the same for all that ask for it.
+    pub lock_id: String,
+    /// Who keeps it.
+    pub service: LockService,
+    /// How often it is asked for. Default 5 s.
+    pub check_period: Duration,
+    /// False: only when an operator says so. Default true.
+    pub auto_start: bool,
+}
+
+/// The lock coordinators of `<core>`, and whether every acceptor that names one names one of them.
+pub(crate) fn read(
+    core: &Element,
+    acceptors: &[Acceptor],
+    around: Surroundings<'_>,
+    findings: &mut Findings,
+) -> Vec<LockCoordinator> {
+    let elements = core.all("lock-coordinators");
+    let elements = elements.flat_map(|all| all.all("lock-coordinator"));
+    let locks: Vec<_> = elements
+        .filter_map(|it| one(it, around, findings))
+        .collect();
+    let names = || locks.iter().map(|lock| lock.name.as_str());
+    for acceptor in acceptors {
+        let Some((name, position)) = &acceptor.lock_coordinator else {
+            continue;
+        };
+        if !names().any(|known| known == name) {
+            let problem = format!("no <lock-coordinator> has the name {}", shown(name));
+            let error = ConfigError::new(position, "lock-coordinator", problem);
+            let near = nearest(name, names()).map(str::to_owned);
+            findings.error(error.nearest(near));
+        }
+    }
+    locks
+}
+
+fn one(
+    element: &Element,
+    around: Surroundings<'_>,
+    findings: &mut Findings,
+) -> Option<LockCoordinator> {
+    let name = named(element, None, findings)?;
+    let prefix = format!("lock-coordinators/{name}/");
+    let service = lock_service::read(element, &prefix, around, findings);
+    let mut reader = Reader::new(Some(element), prefix, findings);
+    let lock_id = reader.text("lock-id", &name);
+    let check_period = reader.millis("check-period", Duration::from_secs(5));
+    // It is the name of a file, or of a node among others.
+    if lock_id.is_empty() || lock_id.starts_with('.') || lock_id.contains('/') {
+        let position = element
+            .child("lock-id")
+            .map_or(&element.position, |it| &it.text_position);
+        let problem = format!("{} cannot be the name of a lock", shown(&lock_id));
+        let error = ConfigError::new(position, "lock-id", problem);
+        findings.error(error.expected("a name without / that does not begin with a dot"));
+        return None;
+    }
+    let auto_start = element.attribute("auto-start");
+    Some(LockCoordinator {
+        name,
+        lock_id,
+        service: service?,
+        check_period,
+        auto_start: auto_start.is_none_or(|it| it.value != "false"),
+    })
+}

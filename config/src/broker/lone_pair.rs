@@ -1,0 +1,83 @@
+// SPDX-License-Identifier: Apache-2.0
+//! A replicated pair without an arbiter or an `<isolation-policy>`: how it fails over, and the note that states the limits.
+
+use std::collections::BTreeSet;
+
+use hind_ha::cluster::{Cluster, ClusterConnection, Peers};
+use hind_ha::policy::{Arbiter, HaPolicy, Replication, Vote};
+
+use crate::broker::network_check::NetworkCheck;
+use crate::error::{Findings, Level};
+use crate::xml::Element;
+
+/// The [`Note::element`](crate::Note::element) of the note.
+pub const ELEMENT: &str = "replication";
+
+/// The fewest brokers that vote, whatever `quorum-size` says.
+const VOTERS_MIN: usize = 3;
+
+const NO_FAILOVER: &str = "the backup takes over when the active broker's process dies, but not when its host dies or \
+    is cut off. To fail over then too, add a <witness> (hind witness), a lock manager (<manager>), a network check on \
+    both brokers, or an <isolation-policy>; <isolation-policy>safe</isolation-policy> accepts the limit. A refused \
+    connection counts as proof that the peer is dead, so both brokers can become active behind a rejecting firewall, a \
+    proxy or a Kubernetes service address";
+
+const MAY_SPLIT: &str = "the network check decides a failover, provided that the peer has one too: a broker that loses \
+    its peer serves if its own check passes. If only the link between the brokers is cut, or the active broker hangs, \
+    both serve (split brain); their journals are merged when they meet, and messages can be delivered twice. To \
+    prevent that, add a <witness> (hind witness) or a lock manager (<manager>), or give up this failover with \
+    <isolation-policy>safe</isolation-policy>";
+
+/// Whether a broker with this policy and check lets the check decide a failover while its pair has no voters.
+pub(crate) fn uses_network_check(policy: &HaPolicy, check: Option<&NetworkCheck>) -> bool {
+    undecided(policy).is_some() && check.is_some_and(NetworkCheck::can_fail)
+}
+
+/// Notes the limits of such a pair: as a warning, unless the configuration names enough brokers to vote.
+pub(crate) fn note(
+    core: &Element,
+    policy: &HaPolicy,
+    cluster: &Cluster,
+    check: Option<&NetworkCheck>,
+    findings: &mut Findings,
+) {
+    let element = core.child("ha-policy").and_then(|it| it.child(ELEMENT));
+    let (Some(element), Some((replication, vote))) = (element, undecided(policy)) else {
+        return;
+    };
+    let voters = VOTERS_MIN.max(vote.quorum_size.unwrap_or_default() as usize);
+    let connection = cluster.connection(replication.cluster_name.as_deref());
+    let level = match connection.map_or(0, named_brokers) >= voters {
+        true => Level::Info,
+        false => Level::Warn,
+    };
+    let consequence = match uses_network_check(policy, check) {
+        true => MAY_SPLIT,
+        false => NO_FAILOVER,
+    };
+    let text = format!(
+        "this pair has no arbiter unless its cluster has at least {voters} Hind brokers to vote. Without one, {consequence}"
+    );
+    findings.note(level, &element.position, ELEMENT, text);
+}
+
+/// The settings of a pair that names neither an arbiter nor an isolation policy.
+fn undecided(policy: &HaPolicy) -> Option<(&Replication, &Vote)> {
+    let HaPolicy::Replication(replication) = policy else {
+        return None;
+    };
+    match &replication.arbiter {
+        Arbiter::Members(vote) if vote.isolation_policy.is_none() => Some((replication, vote)),
+        _ => None,
+    }
+}
+
+/// How many different brokers a cluster connection names, this one included.
+fn named_brokers(connection: &ClusterConnection) -> usize {
+    let Peers::Static { connectors, .. } = &connection.peers else {
+        return 1;
+    };
+    let all = connectors.iter().chain([&connection.connector]);
+    let addresses: BTreeSet<_> = all.map(|it| (&it.host, it.port)).collect();
+    addresses.len()
+}

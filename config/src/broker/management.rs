@@ -1,0 +1,179 @@
+// SPDX-License-Identifier: Apache-2.0
+//! What management shows of the configuration, under the names of Artemis's getters.
+
+use std::collections::BTreeMap;
+use std::time::Duration;
+
+use hind_engine::management::facts::{AcceptorFacts, BrokerFacts, LockFacts};
+use hind_engine::management::json::Json;
+use hind_ha::policy::{Arbiter, HaPolicy, ReplicationRole, SharedStoreRole};
+
+use crate::broker::acceptors::Acceptor;
+use crate::broker::lock_coordinators::LockCoordinator;
+use crate::settings::Settings;
+
+impl Settings {
+    /// What management is told. The version that clients see is the host's to say.
+    pub(crate) fn facts(&self) -> BrokerFacts {
+        BrokerFacts {
+            address: self.management.requests.as_str().into(),
+            notification_address: self.management.notifications.as_str().into(),
+            name: self.name.as_str().into(),
+            version: "".into(),
+            message_rbac: self.message_rbac.clone(),
+            acceptors: self.acceptors.iter().map(acceptor).collect(),
+            locks: self.lock_coordinators.iter().map(lock).collect(),
+            configuration: self.shown(),
+        }
+    }
+
+    fn shown(&self) -> BTreeMap<String, Json> {
+        let (paths, journal) = (&self.paths, &self.journal);
+        let connections = self.cluster.connections.iter();
+        let connections = connections.filter(|_| self.ha_policy.uses_cluster());
+        let connections: Vec<&str> = connections.map(|it| it.name.as_str()).collect();
+        let shown: [(&str, Json); 29] = [
+            ("getBindingsDirectory", paths.bindings.as_str().into()),
+            ("getJournalDirectory", paths.journal.as_str().into()),
+            (
+                "getLargeMessagesDirectory",
+                paths.large_messages.as_str().into(),
+            ),
+            ("getPagingDirectory", paths.paging.as_str().into()),
+            ("isCreateBindingsDir", paths.create_bindings.into()),
+            ("isCreateJournalDir", paths.create_journal.into()),
+            ("isPersistenceEnabled", self.persistence_enabled.into()),
+            ("getJournalType", journal.kind.word().into()),
+            ("getJournalFileSize", journal.file_size.into()),
+            ("getJournalMinFiles", journal.min_files.into()),
+            (
+                "getJournalPoolFiles",
+                or_none(journal.pool_files.map(u64::from)),
+            ),
+            ("getJournalBufferSize", journal.buffer_size.into()),
+            ("getJournalBufferTimeout", nanos(journal.buffer_timeout)),
+            ("getJournalMaxIO", journal.max_io.into()),
+            (
+                "getJournalCompactMinFiles",
+                journal.compact_min_files.into(),
+            ),
+            (
+                "getJournalCompactPercentage",
+                journal.compact_percentage.into(),
+            ),
+            (
+                "isJournalSyncTransactional",
+                journal.sync_transactional.into(),
+            ),
+            (
+                "isJournalSyncNonTransactional",
+                journal.sync_non_transactional.into(),
+            ),
+            (
+                "isPersistDeliveryCountBeforeDelivery",
+                self.ids.persist_delivery_count_before_delivery.into(),
+            ),
+            (
+                "getDiskScanPeriod",
+                self.limits
+                    .disk_scan_period
+                    .map_or(Json::Number(-1), millis),
+            ),
+            (
+                "getSecurityInvalidationInterval",
+                millis(self.security.invalidation_interval),
+            ),
+            (
+                "getTransactionTimeoutScanPeriod",
+                millis(self.periods.transaction_timeout_scan),
+            ),
+            (
+                "getConnectionTTLOverride",
+                self.periods
+                    .connection_ttl_override
+                    .map_or(Json::Number(-1), millis),
+            ),
+            ("getHAPolicy", words(&self.ha_policy).into()),
+            (
+                "isSharedStore",
+                matches!(self.ha_policy, HaPolicy::SharedStore(_)).into(),
+            ),
+            (
+                "isFailoverOnServerShutdown",
+                matches!(&self.ha_policy, HaPolicy::SharedStore(store) if store.failover_on_shutdown)
+                    .into(),
+            ),
+            ("isClustered", (!connections.is_empty()).into()),
+            ("getClusterConnectionNames", connections.into()),
+            ("isMessageCounterEnabled", false.into()),
+        ];
+        let shown = shown.into_iter();
+        shown
+            .map(|(getter, value)| (getter.to_owned(), value))
+            .collect()
+    }
+}
+
+/// As Artemis calls the policy.
+fn words(policy: &HaPolicy) -> &'static str {
+    match policy {
+        HaPolicy::PrimaryOnly => "Primary Only",
+        HaPolicy::Replication(it) => {
+            let voting = matches!(it.arbiter, Arbiter::Members(_));
+            match (&it.role, voting) {
+                (ReplicationRole::Primary { .. }, true) => "Replication Primary w/quorum voting",
+                (ReplicationRole::Primary { .. }, false) => "Replication Primary w/lock manager",
+                (ReplicationRole::Backup(_), true) => "Replication Backup w/quorum voting",
+                (ReplicationRole::Backup(_), false) => "Replication Backup w/lock manager",
+            }
+        }
+        HaPolicy::SharedStore(it) => match it.role {
+            SharedStoreRole::Primary { .. } => "Shared Store Primary",
+            SharedStoreRole::Backup(_) => "Shared Store Backup",
+        },
+    }
+}
+
+fn lock(lock: &LockCoordinator) -> LockFacts {
+    LockFacts {
+        name: lock.name.as_str().into(),
+        id: lock.lock_id.as_str().into(),
+    }
+}
+
+fn acceptor(acceptor: &Acceptor) -> AcceptorFacts {
+    let written = acceptor.parameters.iter();
+    let written = written.map(|it| {
+        let secret = it.name.to_lowercase().contains("password");
+        let value = if secret { "****" } else { &it.value };
+        (it.name.clone(), value.to_owned())
+    });
+    let mut parameters: BTreeMap<String, String> = written.collect();
+    parameters.insert("scheme".to_owned(), "tcp".to_owned());
+    parameters.insert("host".to_owned(), acceptor.hosts.join(","));
+    parameters.insert("port".to_owned(), acceptor.port.to_string());
+    AcceptorFacts {
+        name: acceptor.name.as_str().into(),
+        parameters,
+        lock: acceptor
+            .lock_coordinator
+            .as_ref()
+            .map(|(name, _)| name.as_str().into()),
+    }
+}
+
+fn or_none(number: Option<u64>) -> Json {
+    number.map_or(Json::Number(-1), Into::into)
+}
+
+fn millis(duration: Duration) -> Json {
+    u64::try_from(duration.as_millis())
+        .unwrap_or(u64::MAX)
+        .into()
+}
+
+fn nanos(duration: Duration) -> Json {
+    u64::try_from(duration.as_nanos())
+        .unwrap_or(u64::MAX)
+        .into()
+}

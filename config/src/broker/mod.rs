@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The sections of broker.xml, each read into its typed settings.
+
+pub mod acceptors;
+pub(crate) mod address_settings;
+pub mod addresses;
+pub(crate) mod cluster_connections;
+pub(crate) mod connectors;
+pub mod core;
+pub(crate) mod diverts;
+pub(crate) mod ha_policy;
+pub(crate) mod jms;
+pub mod journal;
+pub mod lock_coordinators;
+pub(crate) mod lock_service;
+pub mod lone_pair;
+pub(crate) mod management;
+pub mod network_check;
+pub(crate) mod node;
+pub mod paging;
+pub(crate) mod plugins;
+pub mod reload;
+pub mod resource_limits;
+pub mod security_settings;
+pub(crate) mod udp_groups;
