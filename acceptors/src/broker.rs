@@ -13,8 +13,8 @@ use tokio::sync::{mpsc, watch};
 use tokio::task::spawn_blocking;
 
 use crate::acceptor::tls;
-use crate::arbiter::vote_server::{Booth, BoothOptions};
-use crate::auth::login::LoginDesk;
+use crate::arbiter::vote_server::{VoteServer, VoteServerOptions};
+use crate::auth::login::LoginChecker;
 use crate::connection::reattach::Names;
 use crate::disk::store_lock::StoreLock;
 use crate::logging::lines::{self, Line};
@@ -22,14 +22,14 @@ use crate::logging::quota::Quota;
 use crate::options::{BrokerOptions, Watch};
 use crate::peer::Peers;
 use crate::peer::cluster;
-use crate::runtime::House;
+use crate::runtime::SharedContext;
 use crate::runtime::backlog::Backlog;
-use crate::runtime::parking::Reserve;
-use crate::runtime::turn::{Brain, DiskPort, Turn};
+use crate::runtime::parking::Parking;
+use crate::runtime::turn::{DiskPort, NodeInterface, Turn};
 use crate::startup::disks::{Disks, failing, prepare};
-use crate::supervisor::Caretaker;
+use crate::supervisor::Supervisor;
 use crate::supervisor::analyzer::{self, Ward};
-use crate::supervisor::deferred::{Chore, Chores};
+use crate::supervisor::deferred::{DeferredEffect, DeferredEffects};
 use crate::supervisor::signals::Signals;
 use crate::system::allocator;
 use crate::system::clock::Clock;
@@ -74,7 +74,10 @@ impl Broker {
     ///
     /// # Errors
     /// The data directory cannot be used, or the system refuses threads or signals.
-    pub fn start(options: BrokerOptions, node: Box<dyn Brain>) -> Result<BrokerHandle, StartError> {
+    pub fn start(
+        options: BrokerOptions,
+        node: Box<dyn NodeInterface>,
+    ) -> Result<BrokerHandle, StartError> {
         let began = Instant::now();
         if options.frugal {
             allocator::be_frugal();
@@ -83,51 +86,51 @@ impl Broker {
         if options.signals {
             raise_descriptor_limit();
         }
-        let reserve = Arc::new(Reserve::new(options.workers));
+        let reserve = Arc::new(Parking::new(options.workers));
         let runtime = runtime(&options, &reserve)?;
         let inside = runtime.enter();
         let signals = options.signals.then(Signals::new).transpose();
         let signals = signals.map_err(failing("cannot take signals"))?;
         let disks = Arc::new(Disks::new(&options, reserve));
-        let chores = Arc::new(Chores::default());
-        let house = Arc::new(house(&options, node, disks.port(&options), &chores));
-        let turn = Arc::clone(&house.turn);
+        let deferred = Arc::new(DeferredEffects::default());
+        let context = Arc::new(context(&options, node, disks.port(&options), &deferred));
+        let turn = Arc::clone(&context.turn);
         let store = store_lock(&options)?;
         if store.is_none() {
             disks.open(&options, &turn)?;
-            open_booth(&options, &house);
+            open_booth(&options, &context);
         }
 
         let (address_sender, addresses) = watch::channel(Vec::new());
         let (end_sender, ended) = watch::channel(None);
         let (stop, stopping) = mpsc::unbounded_channel();
-        let peers = Arc::clone(&house.peers);
+        let peers = Arc::clone(&context.peers);
         let cluster = options.cluster.clone();
         let dialer = options.dialer.clone();
-        let clock = house.clock;
+        let clock = context.clock;
         let kept = (Arc::clone(&disks), store.clone());
         if let Some(period) = options.refresh_period {
             tls::watch(&options.acceptors, period);
         }
         for watch in &options.watches {
             let (watch, turn) = (Arc::clone(watch), Arc::clone(&turn));
-            tokio::spawn(keep_looking(watch, turn, Arc::clone(&chores)));
+            tokio::spawn(keep_looking(watch, turn, Arc::clone(&deferred)));
         }
         if let Some(analyzer) = &options.critical_analyzer {
             let ward = Ward {
                 turn: Arc::downgrade(&turn),
                 disks: Arc::downgrade(&disks),
-                serves: house.serves.subscribe(),
+                serves: context.serves.subscribe(),
                 stop: stop.clone(),
             };
             let started = analyzer::start(analyzer, ward);
             started.map_err(failing("the critical analyzer cannot be started"))?;
         }
-        let caretaker = Caretaker::new(options, house, kept, address_sender, began);
+        let supervisor = Supervisor::new(options, context, kept, address_sender, began);
         let timer = Arc::clone(&turn);
         tokio::spawn(async move { timer.keep_time().await });
         tokio::spawn(async move {
-            let ending = caretaker.run(&chores, signals, stopping).await;
+            let ending = supervisor.run(&deferred, signals, stopping).await;
             end_sender.send_replace(Some(ending));
         });
         peers.start(&turn);
@@ -152,7 +155,7 @@ impl Broker {
     }
 }
 
-async fn keep_looking(watch: Arc<dyn Watch>, turn: Arc<Turn>, chores: Arc<Chores>) {
+async fn keep_looking(watch: Arc<dyn Watch>, turn: Arc<Turn>, deferred: Arc<DeferredEffects>) {
     loop {
         tokio::time::sleep(watch.period()).await;
         let watch = Arc::clone(&watch);
@@ -160,7 +163,7 @@ async fn keep_looking(watch: Arc<dyn Watch>, turn: Arc<Turn>, chores: Arc<Chores
         if let Ok(Some(news)) = spawn_blocking(move || watch.look()).await {
             turn.submit(news.input);
             if !(news.gone.is_empty() && news.come.is_empty()) {
-                chores.put(Chore::Rebuild(news.gone, news.come));
+                deferred.put(DeferredEffect::Rebuild(news.gone, news.come));
             }
         }
     }
@@ -182,12 +185,12 @@ fn raise_descriptor_limit() {
     }
 }
 
-fn house(
+fn context(
     options: &BrokerOptions,
-    node: Box<dyn Brain>,
+    node: Box<dyn NodeInterface>,
     disk: DiskPort,
-    chores: &Arc<Chores>,
-) -> House {
+    deferred: &Arc<DeferredEffects>,
+) -> SharedContext {
     let clock = Clock::start();
     let backlog = Arc::new(Backlog::new(options.backlog_limit));
     let peers = Peers::new(options.peers.clone(), options.dialer.clone());
@@ -196,18 +199,18 @@ fn house(
         node,
         clock,
         disk,
-        Arc::clone(chores),
+        Arc::clone(deferred),
         Arc::clone(&backlog),
         Arc::clone(&peers),
     );
-    House {
+    SharedContext {
         peers,
         booth: OnceLock::new(),
         serves: watch::Sender::new(false),
         clock,
         turn: Arc::new(turn),
         backlog,
-        login: Arc::new(LoginDesk::new(options.login.clone())),
+        login: Arc::new(LoginChecker::new(options.login.clone())),
         login_budget: Arc::default(),
         quota: Quota::default(),
         node_id: OnceLock::new(),
@@ -226,17 +229,17 @@ fn say_start(options: &BrokerOptions) {
 }
 
 /// Whoever cannot remember how he has voted does not vote; everything else goes on.
-fn open_booth(options: &BrokerOptions, house: &House) {
+fn open_booth(options: &BrokerOptions, context: &SharedContext) {
     let (Some(member), Some(_)) = (&options.voted_for, &options.journal) else {
         return;
     };
-    let options = BoothOptions {
+    let options = VoteServerOptions {
         path: options.directories.journal.join("votes.state"),
         member: Some(member.clone()),
     };
-    match Booth::open(options, house.clock) {
+    match VoteServer::open(options, context.clock) {
         // Once in the life of a broker.
-        Ok(booth) => drop(house.booth.set(Arc::new(booth))),
+        Ok(booth) => drop(context.booth.set(Arc::new(booth))),
         Err(error) => {
             Line::server_error(format!("this broker does not vote on other pairs: {error}")).say();
         }
@@ -256,7 +259,7 @@ fn store_lock(options: &BrokerOptions) -> Result<Option<Arc<StoreLock>>, StartEr
     Ok(Some(Arc::new(lock)))
 }
 
-fn runtime(options: &BrokerOptions, reserve: &Arc<Reserve>) -> Result<Runtime, StartError> {
+fn runtime(options: &BrokerOptions, reserve: &Arc<Parking>) -> Result<Runtime, StartError> {
     let reserve = Arc::clone(reserve);
     runtime::Builder::new_multi_thread()
         .worker_threads(options.workers.max(1))

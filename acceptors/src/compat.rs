@@ -46,8 +46,8 @@ pub(crate) mod root {
         pub use crate::logging::quota;
         #[deprecated(note = "use peer::discovery")]
         pub use crate::peer::discovery;
-        #[deprecated(note = "use runtime::House")]
-        pub use crate::runtime::House;
+        #[deprecated(note = "use runtime::SharedContext")]
+        pub use crate::runtime::SharedContext as House;
         #[deprecated(note = "use runtime::backlog")]
         pub use crate::runtime::backlog;
         #[deprecated(note = "use runtime::mailbox")]
@@ -85,4 +85,48 @@ pub(crate) mod acceptor {
 pub(crate) mod connection {
     #[deprecated(note = "use connection::reattach")]
     pub use crate::connection::reattach as succession;
+}
+
+pub(crate) mod turn {
+    #[deprecated(note = "use NodeInterface")]
+    pub use crate::runtime::turn::NodeInterface as Brain;
+}
+
+pub(crate) mod deferred {
+    #[deprecated(note = "use DeferredEffect")]
+    pub use crate::supervisor::deferred::DeferredEffect as Chore;
+    #[deprecated(note = "use DeferredEffects")]
+    pub use crate::supervisor::deferred::DeferredEffects as Chores;
+}
+
+pub(crate) mod parking {
+    #[deprecated(note = "use Parking")]
+    pub use crate::runtime::parking::Parking as Reserve;
+}
+
+pub(crate) mod arbiter {
+    #[deprecated(note = "use ArbiterClient")]
+    pub use crate::arbiter::ArbiterClient as Desk;
+    #[deprecated(note = "use VoterSearch")]
+    pub use crate::arbiter::VoterSearch as Electors;
+}
+
+pub(crate) mod login {
+    #[deprecated(note = "use LoginChecker")]
+    pub use crate::auth::login::LoginChecker as LoginDesk;
+}
+
+pub(crate) mod session_permits {
+    #[deprecated(note = "use SessionPermits")]
+    pub use crate::auth::session_permits::SessionPermits as Seats;
+}
+
+pub(crate) mod reattach {
+    #[deprecated(note = "use Reattachable")]
+    pub use crate::connection::reattach::Reattachable as Heir;
+}
+
+pub(crate) mod pattern {
+    #[deprecated(note = "use LogEvent")]
+    pub use crate::logging::log::pattern::LogEvent as Said;
 }

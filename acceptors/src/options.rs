@@ -20,8 +20,8 @@ use hind_model::security::exchange::Method;
 use hind_model::time::Now;
 
 use crate::arbiter::{ArbiterOptions, CoordinatorOptions};
-use crate::auth::login::{Authenticator, LoginDesk};
-use crate::auth::session_permits::Seats;
+use crate::auth::login::{Authenticator, LoginChecker};
+use crate::auth::session_permits::SessionPermits;
 use crate::connector::dialer::Dialer;
 use crate::disk::usage::{FreeSpaceLimit, Fullest};
 use crate::logging::lines::Line;
@@ -272,7 +272,7 @@ pub struct LoginOptions {
     /// Checks that may run at once.
     pub concurrency: usize,
     /// Who may have how many sessions.
-    pub seats: Arc<Seats>,
+    pub seats: Arc<SessionPermits>,
 }
 
 impl LoginOptions {
@@ -382,7 +382,7 @@ pub struct Domain {
     /// Its name.
     pub name: String,
     /// Its modules at work; `None` where login.config is not asked.
-    pub desk: Option<Arc<LoginDesk>>,
+    pub desk: Option<Arc<LoginChecker>>,
 }
 
 impl Domain {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Whoever looks after a running broker: doors, log lines, signals, marker files, the disk's fill, slow turns.
+//! The supervisor of a running broker: acceptors, log lines, signals, marker files, disk usage and slow turns.
 
 pub mod analyzer;
 pub mod deferred;
@@ -14,9 +14,9 @@ use std::time::{Duration, Instant};
 
 use hind_engine::management::facts::LockState;
 use hind_engine::notice::Notice;
-use hind_ha::effect::Door;
+use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
-use hind_ha::pair::Turning;
+use hind_ha::pair::HaEvent;
 use hind_ha::shared_store::{StoreEvent, StoreRequest};
 use tokio::sync::{Notify, mpsc, watch};
 use tokio::time::MissedTickBehavior;
@@ -24,33 +24,33 @@ use tokio_util::task::TaskTracker;
 
 use crate::acceptor::registry::Acceptors;
 use crate::acceptor::tls;
-use crate::arbiter::{Coordinators, Desk};
+use crate::arbiter::{ArbiterClient, Coordinators};
 use crate::broker::Ending;
 use crate::disk::store_lock::StoreLock;
 use crate::logging::lines::{self, Announcer, Line};
 use crate::logging::pair_lines;
 use crate::network_check;
 use crate::options::{AcceptorOptions, BrokerOptions};
-use crate::runtime::House;
+use crate::runtime::SharedContext;
 use crate::startup::disks::Disks;
-use crate::supervisor::deferred::{Chore, Chores};
+use crate::supervisor::deferred::{DeferredEffect, DeferredEffects};
 use crate::supervisor::markers::Marker;
 use crate::supervisor::signals::Signals;
 use crate::supervisor::watchdog::Watchdog;
 use crate::system::allocator;
 
-/// Does what turns leave to be done, and looks after the process.
+/// Carries out the deferred effects of turns, and watches the process.
 #[derive(Debug)]
-pub struct Caretaker {
+pub struct Supervisor {
     options: BrokerOptions,
-    house: Arc<House>,
+    context: Arc<SharedContext>,
     acceptors: Acceptors,
     coordinators: Coordinators,
     connections: TaskTracker,
     announcer: Announcer,
     watchdog: Watchdog,
     disks: Arc<Disks>,
-    arbiter: Option<Desk>,
+    arbiter: Option<ArbiterClient>,
     store: Option<Arc<StoreLock>>,
     addresses: watch::Sender<Vec<(String, SocketAddr)>>,
     began: Instant,
@@ -65,11 +65,11 @@ pub struct Caretaker {
     abandoned: Arc<Notify>,
 }
 
-impl Caretaker {
-    /// Nothing is done before [`Caretaker::run`]. The doors' addresses are told to `addresses` when they open.
+impl Supervisor {
+    /// Nothing is done before [`Supervisor::run`]. The doors' addresses are told to `addresses` when they open.
     pub fn new(
         mut options: BrokerOptions,
-        house: Arc<House>,
+        context: Arc<SharedContext>,
         (disks, store): (Arc<Disks>, Option<Arc<StoreLock>>),
         addresses: watch::Sender<Vec<(String, SocketAddr)>>,
         began: Instant,
@@ -85,8 +85,9 @@ impl Caretaker {
         }
         let arbiter = options.arbiter.as_ref();
         Self {
-            arbiter: arbiter.map(|arbiter| Desk::open(arbiter, &options.dialer, &house.turn)),
-            acceptors: Acceptors::new(acceptors, &house, &connections),
+            arbiter: arbiter
+                .map(|arbiter| ArbiterClient::open(arbiter, &options.dialer, &context.turn)),
+            acceptors: Acceptors::new(acceptors, &context, &connections),
             coordinators: Coordinators::default(),
             announcer: Announcer {
                 name: options.name.clone(),
@@ -97,7 +98,7 @@ impl Caretaker {
             connections,
             watchdog: Watchdog::default(),
             options,
-            house,
+            context,
             disks,
             store,
             addresses,
@@ -113,12 +114,12 @@ impl Caretaker {
     /// Runs until the broker ends.
     pub async fn run(
         mut self,
-        chores: &Arc<Chores>,
+        deferred: &Arc<DeferredEffects>,
         mut signals: Option<Signals>,
         mut stopping: mpsc::UnboundedReceiver<()>,
     ) -> Ending {
         let coordinators = std::mem::take(&mut self.options.coordinators);
-        self.coordinators = Coordinators::new(coordinators, chores);
+        self.coordinators = Coordinators::new(coordinators, deferred);
         let mut markers = every(
             self.options
                 .marker_directory
@@ -134,8 +135,8 @@ impl Caretaker {
         let disks = Arc::clone(&self.disks);
         let ending = loop {
             tokio::select! {
-                chore = chores.next() => {
-                    if let Some(ending) = self.carry_out(chore).await {
+                effect = deferred.next() => {
+                    if let Some(ending) = self.carry_out(effect).await {
                         break ending;
                     }
                 }
@@ -146,7 +147,7 @@ impl Caretaker {
                     Some(Marker::Kill) => return Ending::Killed,
                     Some(Marker::Stop) => self.ask_to_stop(&mut last_moment).await,
                     Some(Marker::Activate) => {
-                        self.house.turn.submit(Input::Operator(Operation::Force));
+                        self.context.turn.submit(Input::Operator(Operation::Force));
                     }
                     None => {}
                 },
@@ -174,56 +175,59 @@ impl Caretaker {
     }
 
     /// One chore. `Some` when it is the last one.
-    async fn carry_out(&mut self, chore: Chore) -> Option<Ending> {
-        match chore {
-            Chore::Notice(Notice::Active) => self.announce_active(),
-            Chore::Notice(notice) => self.notice(notice),
-            Chore::Lost(lines) => {
+    async fn carry_out(&mut self, effect: DeferredEffect) -> Option<Ending> {
+        match effect {
+            DeferredEffect::Notice(Notice::Active) => self.announce_active(),
+            DeferredEffect::Notice(notice) => self.notice(notice),
+            DeferredEffect::Lost(lines) => {
                 Line::server_warn(format!("{lines} lines came too fast to be logged")).say();
             }
-            Chore::Turning(Turning::BackupServes) => self.takes_over = true,
+            DeferredEffect::Turning(HaEvent::BackupServes) => self.takes_over = true,
             // Scripts wait for these lines, and this broker is about to exit.
-            Chore::Turning(Turning::StandsBy | Turning::InSync | Turning::AwaitsLock { .. })
-                if self.failed => {}
-            Chore::Turning(turning) => self.log_turning(&turning),
-            Chore::Arbiter(asked) => {
+            DeferredEffect::Turning(
+                HaEvent::StandsBy | HaEvent::InSync | HaEvent::AwaitsLock { .. },
+            ) if self.failed => {}
+            DeferredEffect::Turning(turning) => self.log_turning(&turning),
+            DeferredEffect::Arbiter(asked) => {
                 if let Some(arbiter) = &self.arbiter {
                     arbiter.ask(asked);
                 }
             }
-            Chore::Store(request) => self.at_store(request),
-            Chore::Door(Door::Ajar) => self.open_doors(false),
-            Chore::Door(Door::Open) => self.open_doors(true),
-            Chore::Door(Door::Again) => return Some(Ending::Again),
-            Chore::Door(Door::Close) => {
-                self.house.serves.send_replace(false);
+            DeferredEffect::Store(request) => self.at_store(request),
+            DeferredEffect::Door(HostCommand::Ajar) => self.open_doors(false),
+            DeferredEffect::Door(HostCommand::Open) => self.open_doors(true),
+            DeferredEffect::Door(HostCommand::Again) => return Some(Ending::Again),
+            DeferredEffect::Door(HostCommand::Close) => {
+                self.context.serves.send_replace(false);
                 self.acceptors.close().await;
                 self.acceptors.hurry_after(self.options.stop_grace);
             }
-            Chore::Door(Door::Start(acceptor)) => {
+            DeferredEffect::Door(HostCommand::Start(acceptor)) => {
                 let said = self.acceptors.start(&acceptor);
                 let lines = said.unwrap_or_else(|line| vec![line]);
                 lines.iter().for_each(Line::say);
                 self.addresses.send_replace(self.acceptors.addresses());
             }
-            Chore::Door(Door::Stop(acceptor)) => {
+            DeferredEffect::Door(HostCommand::Stop(acceptor)) => {
                 /// Whoever has asked for it over this very acceptor may hear that it is done.
                 const GRACE: Duration = Duration::from_millis(100);
                 let said = self.acceptors.stop(&acceptor, GRACE).await;
                 said.iter().for_each(Line::say);
                 self.addresses.send_replace(self.acceptors.addresses());
             }
-            Chore::Door(Door::Lock(name, wanted)) => self.coordinators.want(&name, wanted),
-            Chore::Rebuild(gone, come) => self.rebuild(&gone, come).await,
-            Chore::Lock(name, state, done) => {
+            DeferredEffect::Door(HostCommand::Lock(name, wanted)) => {
+                self.coordinators.want(&name, wanted)
+            }
+            DeferredEffect::Rebuild(gone, come) => self.rebuild(&gone, come).await,
+            DeferredEffect::Lock(name, state, done) => {
                 self.obey_lock(&name, state).await;
-                self.house.turn.submit(Input::Lock(name, state));
+                self.context.turn.submit(Input::Lock(name, state));
                 // Whoever has asked may be gone with the broker.
                 let _ = done.send(());
             }
-            Chore::Door(Door::Exit(true)) => return Some(Ending::Stopped),
-            Chore::Door(Door::Exit(false)) => return Some(Ending::Failed),
-            Chore::NodeBroke => {
+            DeferredEffect::Door(HostCommand::Exit(true)) => return Some(Ending::Stopped),
+            DeferredEffect::Door(HostCommand::Exit(false)) => return Some(Ending::Failed),
+            DeferredEffect::NodeBroke => {
                 Line::server_error(
                     "a fault in the broker: it ends now, what was acknowledged is on disk"
                         .to_owned(),
@@ -239,7 +243,7 @@ impl Caretaker {
         match &notice {
             Notice::Identified { node_id } => {
                 // Said once in the life of a broker.
-                let _ = self.house.node_id.set(node_id.as_str().into());
+                let _ = self.context.node_id.set(node_id.as_str().into());
             }
             Notice::DiskFull(_) => self.is_disk_full = true,
             Notice::DiskFree(_) => self.is_disk_full = false,
@@ -255,13 +259,13 @@ impl Caretaker {
             return;
         }
         if takes_over {
-            self.log_turning(&Turning::BackupServes);
+            self.log_turning(&HaEvent::BackupServes);
         }
         self.notice(Notice::Active);
         allocator::give_back();
     }
 
-    fn log_turning(&self, turning: &Turning) {
+    fn log_turning(&self, turning: &HaEvent) {
         let Announcer {
             version, node_id, ..
         } = &self.announcer;
@@ -273,7 +277,7 @@ impl Caretaker {
     fn open_doors(&mut self, to_clients: bool) {
         // The node ignores measurements until it serves, and needs one before the first producer.
         self.scan();
-        self.house.serves.send_replace(to_clients);
+        self.context.serves.send_replace(to_clients);
         if to_clients {
             self.coordinators.begin();
         }
@@ -286,7 +290,7 @@ impl Caretaker {
                 Err(line) => {
                     line.say();
                     self.failed = true;
-                    self.house.turn.submit(Input::Operator(Operation::Stop));
+                    self.context.turn.submit(Input::Operator(Operation::Stop));
                 }
             }
         }
@@ -303,7 +307,9 @@ impl Caretaker {
             tls::watch(&come, period);
         }
         for acceptor in come {
-            let said = self.acceptors.add(acceptor, &self.house, &self.connections);
+            let said = self
+                .acceptors
+                .add(acceptor, &self.context, &self.connections);
             let lines = said.unwrap_or_else(|line| vec![line]);
             lines.iter().for_each(Line::say);
         }
@@ -335,13 +341,13 @@ impl Caretaker {
         match request {
             StoreRequest::Open => {
                 store.keep();
-                let (options, turn) = (&self.options, &self.house.turn);
+                let (options, turn) = (&self.options, &self.context.turn);
                 let opened =
                     tokio::task::block_in_place(|| self.disks.open_shared(options, turn, store));
                 if let Err(error) = opened {
                     Line::server_error(error.to_string()).say();
                     self.failed = true;
-                    self.house.turn.submit(Input::Operator(Operation::Stop));
+                    self.context.turn.submit(Input::Operator(Operation::Stop));
                 }
             }
             StoreRequest::LetGo => store.let_go(),
@@ -350,7 +356,7 @@ impl Caretaker {
                     Ok(()) => StoreEvent::Signed(signature.legacy),
                     Err(error) => StoreEvent::Lost(format!("the lock cannot be written: {error}")),
                 };
-                self.house.turn.submit(Input::Store(event));
+                self.context.turn.submit(Input::Store(event));
             }
         }
     }
@@ -362,14 +368,14 @@ impl Caretaker {
         }
         *last_moment = Some(tokio::time::Instant::now() + self.options.stop_timeout);
         // Clients that are told to go come back at once, and are not to be cut off in the middle of a question.
-        if self.house.peers.may_come() || self.store.is_some() {
+        if self.context.peers.may_come() || self.store.is_some() {
             // The other half takes closed doors for a dead process. So they stay open, and whoever comes is held until the other
             // one serves, and sent on to it; or until the doors close, and sent away.
-            self.house.serves.send_replace(false);
+            self.context.serves.send_replace(false);
         } else {
             self.acceptors.close().await;
         }
-        self.house.turn.submit(Input::Operator(Operation::Stop));
+        self.context.turn.submit(Input::Operator(Operation::Stop));
     }
 
     /// The first time that it is asked to stop, a broker that is to wait for its clients does (`graceful-shutdown-enabled`);
@@ -378,7 +384,7 @@ impl Caretaker {
         let Some(patience) = self.options.patience.take() else {
             return false;
         };
-        if self.house.peers.may_come() || self.store.is_some() {
+        if self.context.peers.may_come() || self.store.is_some() {
             return false;
         }
         self.acceptors.close().await;
@@ -402,7 +408,7 @@ impl Caretaker {
 
     fn state(&self) -> String {
         let (uptime, acceptors) = (self.began.elapsed(), self.acceptors.addresses());
-        state_report::state(&self.house, uptime, &acceptors, self.connections.len())
+        state_report::state(&self.context, uptime, &acceptors, self.connections.len())
     }
 
     fn look_for_markers(&self) -> Option<Marker> {
@@ -413,7 +419,7 @@ impl Caretaker {
     }
 
     fn watch(&mut self) {
-        if let Some(line) = self.watchdog.look(&self.house.turn) {
+        if let Some(line) = self.watchdog.look(&self.context.turn) {
             line.say();
         }
         if self.is_disk_full {
@@ -423,7 +429,7 @@ impl Caretaker {
 
     fn scan(&mut self) {
         if let Err(error) = self.report_disk()
-            && self.house.quota.admits("", "disk-scan", 1).is_some()
+            && self.context.quota.admits("", "disk-scan", 1).is_some()
         {
             Line::server_warn(format!("the disk cannot be measured: {error}")).say();
         }
@@ -442,7 +448,7 @@ impl Caretaker {
             .disk_scan_period
             .map(|_| Input::DiskUsage(usage));
         let inputs = usage.into_iter().chain([Input::DiskSpace(space)]);
-        self.house.turn.submit_all(inputs);
+        self.context.turn.submit_all(inputs);
         Ok(())
     }
 

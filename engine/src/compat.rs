@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Deprecated paths of what has moved to [`hind_model`], so that programs written for version 0.1.0 still compile.
+//! Deprecated paths of what has moved to [`hind_model`] or was renamed, so that programs written for version 0.1.0 still compile.
 //!
 //! Each module here is re-exported by the engine's module of the same name. The workspace itself uses the new paths.
 
@@ -37,4 +37,9 @@ pub(crate) mod terminus {
 pub(crate) mod xa {
     #[deprecated(note = "use hind_model::id::Xid and hind_model::xa::XaError")]
     pub use hind_model::{id::Xid, xa::XaError};
+}
+
+pub(crate) mod facts {
+    #[deprecated(note = "use NodeRequest")]
+    pub use crate::management::facts::NodeRequest as Errand;
 }

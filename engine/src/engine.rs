@@ -22,8 +22,8 @@ use crate::client_session::Claims;
 use crate::gate::{Gate, Held};
 use crate::large_message::LargeMessages;
 use crate::management::Management;
-use crate::management::facts::Errand;
-use crate::notice::{Notice, Spell};
+use crate::management::facts::NodeRequest;
+use crate::notice::{Notice, RateLimitedCondition};
 use crate::queue::browse::Browsing;
 use crate::queue::consumer::ConsumerKey;
 use crate::queue::settle::Departure;
@@ -31,8 +31,8 @@ use crate::queue::slow_consumer::SlowChecks;
 use crate::recent_map::RecentMap;
 use crate::retained::Copies;
 use crate::session::blocks::Blocks;
-use crate::session::metadata::Said;
-use crate::session::room::Rooms;
+use crate::session::metadata::MetadataCounts;
+use crate::session::producer_credit::CreditRequests;
 use crate::session::{Client, Session};
 use crate::settings::Settings;
 use crate::state::State;
@@ -93,15 +93,15 @@ pub struct Engine {
     /// Full addresses for which somebody waits.
     pub(crate) blocking: BTreeMap<AddressId, Arc<str>>,
     /// Producers that wait for room.
-    pub(crate) rooms: Rooms,
+    pub(crate) rooms: CreditRequests,
     /// What sessions say of themselves.
-    pub(crate) said: Said,
+    pub(crate) said: MetadataCounts,
     /// Consumers that want to hear when they have been given everything there is.
     pub(crate) flushes: Vec<(ConsumerKey, Ticket)>,
     /// Browsers that have more to look at.
     pub(crate) browsing: Browsing,
     /// All addresses together have as much in memory as they may.
-    pub(crate) global_limit: Spell,
+    pub(crate) global_limit: RateLimitedCondition,
     pub(crate) page_work: PageWork,
     /// Queues that are still to be given copies of retained messages.
     pub(crate) copies: Copies,
@@ -139,11 +139,11 @@ impl Engine {
             disk_budget: DiskBudget::default(),
             blocks: Blocks::default(),
             blocking: BTreeMap::new(),
-            rooms: Rooms::default(),
-            said: Said::default(),
+            rooms: CreditRequests::default(),
+            said: MetadataCounts::default(),
             flushes: Vec::new(),
             browsing: Browsing::default(),
-            global_limit: Spell::default(),
+            global_limit: RateLimitedCondition::default(),
             page_work: PageWork::default(),
             copies: Copies::default(),
             management: Management::default(),
@@ -253,7 +253,7 @@ impl Engine {
             Command::Terminus(id, command) => self.terminus((from, id), command, turn),
             Command::Transaction(id, command) => self.transaction(from, id, command, turn),
             Command::Xa(session, command, ticket) => self.xa(from, session, command, ticket, turn),
-            Command::Meet(member) => self.management.errands.push(Errand::Meet(member)),
+            Command::Meet(member) => self.management.errands.push(NodeRequest::Meet(member)),
             Command::Resource(session, resource, ticket) => {
                 self.resource(from, session, &resource, ticket, turn)
             }

@@ -281,16 +281,15 @@ pub enum Notice {
     },
 }
 
-/// Something that comes and goes, perhaps many times a second, and is said to the log when it comes and when it has
-/// gone, but not more often than the log can bear.
+/// A condition that may start and end many times a second. Both are logged, at a limited rate.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Spell {
+pub(crate) struct RateLimitedCondition {
     lasts: bool,
     said: bool,
     next: Option<Instant>,
 }
 
-impl Spell {
+impl RateLimitedCondition {
     /// It is there. Whether that is to be said: when it has just come, and the last time it was said is `pause` ago.
     pub fn begins(&mut self, now: Instant, pause: Duration) -> bool {
         if std::mem::replace(&mut self.lasts, true) {
@@ -373,7 +372,7 @@ mod tests {
 
     #[test]
     fn what_comes_and_goes_is_said_once_in_a_while_and_its_end_only_if_its_beginning_was() {
-        let (mut spell, pause) = (Spell::default(), Duration::from_nanos(10));
+        let (mut spell, pause) = (RateLimitedCondition::default(), Duration::from_nanos(10));
         let at = Instant::from_nanos;
         assert!(!spell.ends(), "it never came");
         assert!(spell.begins(at(1), pause));

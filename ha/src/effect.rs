@@ -10,9 +10,12 @@ use hind_model::id::ConnectionId;
 use hind_model::topology::Topology;
 
 use crate::arbiter::Asked;
-use crate::pair::Turning;
+use crate::pair::HaEvent;
 use crate::peer::PeerRequest;
 use crate::shared_store::StoreRequest;
+
+#[doc(hidden)]
+pub use crate::compat::effect::*;
 
 /// What a turn wants done, appended by the node and drained by the host, each list in order.
 #[derive(Debug, Default)]
@@ -28,18 +31,18 @@ pub struct Effects {
     /// What is to be done about the lock of a shared store.
     pub store: Vec<StoreRequest>,
     /// What an operator should know of the pair.
-    pub turnings: Vec<Turning>,
+    pub turnings: Vec<HaEvent>,
     /// What clients are to know now about where the node is served.
     pub topology: Option<Topology>,
     /// Doors to open or close.
-    pub doors: Vec<Door>,
+    pub doors: Vec<HostCommand>,
     /// For the log.
     pub notices: Vec<Notice>,
 }
 
-/// What happens at the doors of the broker.
+/// What the node asks of its host: to open or close the acceptors, to restart or to stop.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Door {
+pub enum HostCommand {
     /// Accept clients: the node serves.
     Open,
     /// Listen, for peers only: the node does not serve, and whoever asks is told so.

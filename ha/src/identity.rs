@@ -12,6 +12,9 @@ use hind_engine::storage::history::{History, last_common};
 use hind_engine::storage::layout::{Reader, Sink};
 use hind_engine::storage::{Branch, Position};
 
+#[doc(hidden)]
+pub use crate::compat::identity::*;
+
 const MAGIC: [u8; 8] = *b"HINDNODE";
 /// The first one had no [`HistoryEntry::highest_id`], the second not where the peer was.
 const VERSION: u32 = 3;
@@ -132,9 +135,9 @@ pub struct Promise {
     pub candidate: BrokerId,
 }
 
-/// Which brokers vote on who serves a node id.
+/// The brokers that vote on which broker of a node id is active.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Electorate {
+pub struct VoterSet {
     /// Counts up with every change, which only a broker makes that serves alone.
     pub version: u64,
     /// Where they are (`host:port`), in order; none: nobody of the cluster votes.
@@ -187,7 +190,7 @@ pub struct NodeState {
     /// What it has promised, if anything.
     pub promise: Option<Promise>,
     /// Who votes on its node id.
-    pub electorate: Electorate,
+    pub electorate: VoterSet,
     /// Its tails, oldest first.
     pub set_aside: Vec<SetAside>,
     /// Where the other half of its pair was last (`host:port`).
@@ -237,7 +240,7 @@ impl NodeState {
             history: Vec::new(),
             mark: Mark::Sole,
             promise: None,
-            electorate: Electorate::default(),
+            electorate: VoterSet::default(),
             set_aside: Vec::new(),
             peer: None,
             stop: StopMark::Running,
@@ -361,7 +364,7 @@ impl NodeState {
             },
             promise: decode_promise(from)?,
             history: list(from, HistoryEntry::BYTES_MIN, entry)?,
-            electorate: Electorate::decode(from)?,
+            electorate: VoterSet::decode(from)?,
             set_aside: list(from, SetAside::BYTES_MIN, SetAside::decode)?,
             peer: match has_peer {
                 true => Some(from.shared_text()?).filter(|peer| !peer.is_empty()),
@@ -471,7 +474,7 @@ impl HistoryEntry {
     }
 }
 
-impl Electorate {
+impl VoterSet {
     pub(crate) fn encode(&self, out: &mut BytesMut) {
         out.u64(self.version);
         out.count(self.seats.len());

@@ -7,6 +7,7 @@
 pub mod activation;
 pub mod arbiter;
 pub mod cluster;
+mod compat;
 pub mod connector;
 pub mod effect;
 pub mod identity;

@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use hind_engine::engine::{Engine, Turn};
-use hind_engine::management::facts::Errand;
+use hind_engine::management::facts::NodeRequest;
 use hind_engine::notice::Notice;
 use hind_engine::settings::Settings as EngineSettings;
 use hind_engine::storage::record::BranchStart;
@@ -15,14 +15,14 @@ use hind_model::event::Event;
 use hind_model::time::{Instant, Now};
 
 use crate::activation::stage::Stage;
-use crate::effect::{Door, Effects};
+use crate::effect::{Effects, HostCommand};
 use crate::identity::NodeState;
 use crate::input::{Input, Operation};
 use crate::integrity::{Checkpoint, Integrity, Scrub, Startup};
 use crate::members::Members;
 use crate::pair::{Pair, PairSettings, Role};
 use crate::policy::HaPolicy;
-use crate::replication::Half;
+use crate::replication::Replication;
 use crate::shared_store::{Store, StoreSettings};
 
 /// Everything a node is told at start.
@@ -66,7 +66,7 @@ pub struct Node {
     /// Who waits for `node.state` to be written, in order.
     writers: VecDeque<Writer>,
     /// What it has if it is half of a pair.
-    pub(crate) half: Option<Half>,
+    pub(crate) half: Option<Replication>,
     /// What it has if it shares its disk with another one.
     pub(crate) store: Option<Store>,
     /// The other nodes of its cluster.
@@ -101,7 +101,9 @@ impl Node {
             activation: Stage::Idle,
             writers: VecDeque::new(),
             half: settings.pair.clone().map(|pair| {
-                Half::new(Pair::new(pair).with_network_check(settings.fails_over_by_network_check))
+                Replication::new(
+                    Pair::new(pair).with_network_check(settings.fails_over_by_network_check),
+                )
             }),
             store: settings.store.clone().map(Store::new),
             members: Members::default(),
@@ -132,7 +134,7 @@ impl Node {
         effects: &mut Effects,
     ) {
         // A process that was held up may have lost its right to serve meanwhile: nothing is done before that is known.
-        let is_over = |half: &Half| half.machine.is_over(now.monotonic);
+        let is_over = |half: &Replication| half.machine.is_over(now.monotonic);
         if self.half.as_ref().is_some_and(is_over) {
             self.decide(now, effects, Pair::tick);
         }
@@ -151,20 +153,20 @@ impl Node {
     }
 
     /// Does what operators have asked of the engine, and is not the engine's to do.
-    fn run(&mut self, errands: Vec<Errand>, now: Now, effects: &mut Effects) {
+    fn run(&mut self, errands: Vec<NodeRequest>, now: Now, effects: &mut Effects) {
         for errand in errands {
             match errand {
-                Errand::StartAcceptor(name) => effects.doors.push(Door::Start(name)),
-                Errand::StopAcceptor(name) => effects.doors.push(Door::Stop(name)),
-                Errand::StartLock(name) => effects.doors.push(Door::Lock(name, true)),
-                Errand::StopLock(name) => effects.doors.push(Door::Lock(name, false)),
-                Errand::FailOver => {
+                NodeRequest::StartAcceptor(name) => effects.doors.push(HostCommand::Start(name)),
+                NodeRequest::StopAcceptor(name) => effects.doors.push(HostCommand::Stop(name)),
+                NodeRequest::StartLock(name) => effects.doors.push(HostCommand::Lock(name, true)),
+                NodeRequest::StopLock(name) => effects.doors.push(HostCommand::Lock(name, false)),
+                NodeRequest::FailOver => {
                     if let Some(store) = &mut self.store {
                         store.leave_to_other();
                     }
                     self.stop(now, effects);
                 }
-                Errand::Meet(member) => self.meet(member, effects),
+                NodeRequest::Meet(member) => self.meet(member, effects),
             }
         }
     }
@@ -252,7 +254,7 @@ impl Node {
 
     /// When [`Input::Time`] is due at the latest, as things stand at `now`.
     pub fn deadline(&self, now: Now) -> Option<Instant> {
-        let frozen = self.half.as_ref().is_some_and(Half::is_frozen);
+        let frozen = self.half.as_ref().is_some_and(Replication::is_frozen);
         let serves = self.activation.serves() && !frozen;
         let engine = serves.then(|| self.engine.deadline(now)).flatten();
         let pair = self.half.as_ref().and_then(|half| half.machine.deadline());
@@ -369,7 +371,7 @@ impl Node {
                 return;
             }
         }
-        let frozen = self.half.as_ref().is_some_and(Half::is_frozen);
+        let frozen = self.half.as_ref().is_some_and(Replication::is_frozen);
         loop {
             if !frozen {
                 self.engine
@@ -402,7 +404,7 @@ impl Node {
     /// Up to where what has happened may be seen.
     pub(crate) fn durable(&self) -> Position {
         let stored = self.storage.stored();
-        let bound = self.half.as_ref().and_then(Half::bound);
+        let bound = self.half.as_ref().and_then(Replication::bound);
         bound.map_or(stored, |bound| bound.min(stored))
     }
 
@@ -559,7 +561,7 @@ impl Node {
         self.sign(effects);
         self.present_itself(branch.epoch, effects);
         effects.notices.push(Notice::Active);
-        effects.doors.push(Door::Open);
+        effects.doors.push(HostCommand::Open);
     }
 }
 

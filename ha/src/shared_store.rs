@@ -21,9 +21,9 @@ use hind_model::time::{Instant, Now};
 use hind_model::topology::Topology;
 
 use crate::activation::stage::Stage;
-use crate::effect::{Door, Effects};
+use crate::effect::{Effects, HostCommand};
 use crate::node::Node;
-use crate::pair::Turning;
+use crate::pair::HaEvent;
 use crate::policy::Standby;
 
 /// What the configuration says of this half of the pair.
@@ -122,7 +122,7 @@ pub(crate) struct Store {
     told: Option<Topology>,
     changes: u32,
     /// What was logged last, while it waits.
-    said: Option<Turning>,
+    said: Option<HaEvent>,
 }
 
 impl Store {
@@ -167,7 +167,7 @@ impl Store {
 
     /// Whether it serves as soon as the lock is free.
     pub fn may_take_over(&self) -> bool {
-        self.said != Some(Turning::LeftToPrimary)
+        self.said != Some(HaEvent::LeftToPrimary)
     }
 
     /// Whoever waits takes over when this one stops, whatever the configuration says.
@@ -180,7 +180,7 @@ impl Store {
         self.gives_way && self.settings.standby.restart_backup
     }
 
-    fn say(&mut self, turning: Turning, effects: &mut Effects) {
+    fn say(&mut self, turning: HaEvent, effects: &mut Effects) {
         if self.said.as_ref() != Some(&turning) {
             self.said = Some(turning.clone());
             effects.turnings.push(turning);
@@ -229,7 +229,7 @@ impl Node {
                 store.tell(epoch, false, effects);
                 let primary = store.settings.primary;
                 let node_id = Arc::clone(&store.signature.node_id);
-                store.say(Turning::AwaitsLock { primary, node_id }, effects);
+                store.say(HaEvent::AwaitsLock { primary, node_id }, effects);
             }
             StoreEvent::Locked(signature, other)
                 if matches!(self.activation, Stage::AwaitingLock) =>
@@ -243,12 +243,12 @@ impl Node {
                 if !may_serve {
                     effects.store.push(StoreRequest::LetGo);
                     if !other.waits {
-                        store.say(Turning::LeftToPrimary, effects);
+                        store.say(HaEvent::LeftToPrimary, effects);
                     }
                     return;
                 }
                 let primary = store.settings.primary;
-                store.say(Turning::HasLock { primary }, effects);
+                store.say(HaEvent::HasLock { primary }, effects);
                 effects.store.push(StoreRequest::Open);
                 self.activation = Stage::ReadingState;
                 effects.disk.push(Request::ReadState);
@@ -267,7 +267,7 @@ impl Node {
                 store.tell(epoch, true, effects);
                 if other.waits && !store.settings.primary && store.settings.standby.allow_failback {
                     store.gives_way = true;
-                    store.say(Turning::PrimaryReturns, effects);
+                    store.say(HaEvent::PrimaryReturns, effects);
                     self.stop_alone(now, effects);
                 }
             }
@@ -288,7 +288,7 @@ impl Node {
     /// Comes up beside its store: nothing is read before the lock is there.
     pub(crate) fn await_lock(&mut self, effects: &mut Effects) {
         self.activation = Stage::AwaitingLock;
-        effects.doors.push(Door::Ajar);
+        effects.doors.push(HostCommand::Ajar);
     }
 
     /// It serves from now on: whoever waits for the lock, and every client, may know.
@@ -307,7 +307,7 @@ impl Node {
             .push(StoreRequest::Sign(store.signature.clone()));
         store.tell(identity.epoch, true, effects);
         if !store.settings.primary {
-            effects.turnings.push(Turning::BackupServes);
+            effects.turnings.push(HaEvent::BackupServes);
         }
     }
 

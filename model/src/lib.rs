@@ -7,6 +7,7 @@
 pub mod address;
 pub mod client_session;
 pub mod command;
+mod compat;
 pub mod event;
 pub mod id;
 pub mod message;

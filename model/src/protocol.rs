@@ -23,6 +23,9 @@ pub use conversion::{INFLATED_MAX, InflationFailure, Measured, Transcoder};
 pub use download::Download;
 pub use text::{CoreText, Utf8Validator, Utf16Decoder};
 
+#[doc(hidden)]
+pub use crate::compat::protocol::*;
+
 /// One connection's protocol machine: no socket, no clock, no thread inside.
 ///
 /// The host hands in what arrives and carries out what was appended to [`Outbound`]. It calls [`receive`] again after
@@ -56,7 +59,7 @@ pub trait Connection: Send + fmt::Debug {
     fn paused(&self) -> bool;
 
     /// The socket has broken. Whether the machine goes on without one, for a client that comes back over another
-    /// ([`Succession`]); until then it hears events and deadlines as ever, and what it says goes nowhere. It closes itself
+    /// ([`Reattachment`]); until then it hears events and deadlines as ever, and what it says goes nowhere. It closes itself
     /// when nobody has come in time.
     fn disconnected(&mut self, now: Now, out: &mut Outbound) -> bool {
         let _ = (now, out);
@@ -69,15 +72,15 @@ pub trait Connection: Send + fmt::Debug {
         let _ = (now, out);
     }
 
-    /// Nobody has the name it wanted ([`Succession::Wanted`]): it goes on by itself.
+    /// Nobody has the name it wanted ([`Reattachment::Wanted`]): it goes on by itself.
     fn unknown(&mut self, now: Now, out: &mut Outbound) {
         let _ = (now, out);
     }
 }
 
-/// How a client that has lost its connection finds the machine it had: by a name that only the two of them know.
+/// How a client that has lost its connection finds its state machine again: by a name that only the two know.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Succession {
+pub enum Reattachment {
     /// Whoever wants this name is to be given this machine.
     Known(Arc<str>),
     /// No more.
@@ -95,7 +98,7 @@ pub struct Outbound {
     /// Commands for the engine, in order.
     pub commands: Vec<Command>,
     /// Names by which clients find this machine again, or another one.
-    pub succession: Vec<Succession>,
+    pub succession: Vec<Reattachment>,
     /// Credentials to check; answered by `Event::LoggedIn` or `Event::Refused` with the ticket.
     pub login: Option<Login>,
     /// Close the connection after everything above has gone out.

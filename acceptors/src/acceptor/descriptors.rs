@@ -60,7 +60,7 @@ impl Acceptor {
     /// Handles a connection for which no [`ClientPermit`] is left. Peers and voters use the clients' ports, so it is closed
     /// only when it turns out to be neither. Waits while too many others are being examined.
     pub(super) async fn screen(self: &Arc<Self>, socket: TcpStream, peer: SocketAddr) {
-        if let Some(left_out) = self.house.quota.admits("", "descriptors", 1) {
+        if let Some(left_out) = self.context.quota.admits("", "descriptors", 1) {
             let limit = descriptor_limit();
             let refused = match left_out {
                 0 => String::new(),
@@ -78,7 +78,7 @@ impl Acceptor {
         let slot = SCREENING.acquire().await;
         // A socket that is gone already fails at the first read.
         let _ = socket.set_nodelay(self.options.tcp_no_delay);
-        let socket = Metered::new(socket, self.house.login_budget.open());
+        let socket = Metered::new(socket, self.context.login_budget.open());
         let acceptor = Arc::clone(self);
         tokio::spawn(async move {
             let never = CancellationToken::new();

@@ -33,13 +33,13 @@ use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
 use crate::acceptor::registry::Closing;
-use crate::auth::login::LoginDesk;
+use crate::auth::login::LoginChecker;
 use crate::connection::login_budget::{self, Metered};
 use crate::connection::wire::Wire;
 use crate::connection::{Connection, End, Entrance, Handshake};
 use crate::logging::lines::Line;
 use crate::options::{AcceptorOptions, Opening, Protocol};
-use crate::runtime::House;
+use crate::runtime::SharedContext;
 use crate::socket::Socket;
 use crate::system::entropy;
 use descriptors::ClientPermit;
@@ -69,9 +69,9 @@ enum Admission {
 struct Acceptor {
     options: AcceptorOptions,
     spoken: Vec<Protocol>,
-    house: Arc<House>,
+    context: Arc<SharedContext>,
     /// Who checks the logins of those who come through it.
-    login: Arc<LoginDesk>,
+    login: Arc<LoginChecker>,
     connections: TaskTracker,
     connected: AtomicUsize,
     /// An operator has stopped it. It may go on listening, for peers.
@@ -157,7 +157,7 @@ impl Acceptor {
 
     /// Lets a connection begin, and run to its end. What its beginning needs is given back before it may be idle for long.
     async fn serve(&self, socket: TcpStream, peer: SocketAddr, silent: CancellationToken) {
-        let account = self.house.login_budget.open();
+        let account = self.context.login_budget.open();
         let socket = Metered::new(socket, Arc::clone(&account));
         let entering = Box::pin(self.enter(socket, peer, silent, Admission::All));
         if let Some((connection, peer)) = entering.await {
@@ -207,7 +207,7 @@ impl Acceptor {
     /// The time for a handshake that begins now.
     fn handshake(&self) -> Option<Handshake> {
         self.options.handshake_timeout.map(|timeout| Handshake {
-            until: self.house.clock.monotonic().after(timeout),
+            until: self.context.clock.monotonic().after(timeout),
             timeout,
         })
     }
@@ -221,7 +221,7 @@ impl Acceptor {
         peer: SocketAddr,
         silent: &CancellationToken,
     ) -> Option<T> {
-        let until = handshake.map(|handshake| self.house.clock.at(handshake.until));
+        let until = handshake.map(|handshake| self.context.clock.at(handshake.until));
         tokio::select! {
             biased;
             done = step => Some(done),
@@ -281,14 +281,14 @@ impl Acceptor {
                         return None;
                     }
                     // This broker may have taken over while it looked for the active one.
-                    if *self.house.serves.borrow() {
+                    if *self.context.serves.borrow() {
                         let machine = (id, machine);
                         return Some(
                             self.connection(wire, protocol, machine, read, origin, handshake),
                         );
                     }
                 }
-                standby::send_on(&self.house, wire, machine, topology, read).await;
+                standby::send_on(&self.context, wire, machine, topology, read).await;
                 None
             }
         }
@@ -302,13 +302,13 @@ impl Acceptor {
             .find_map(|served| served.machine.as_ref())?;
         let scram = self.options.scram.as_ref().and_then(|it| it.desk.as_ref());
         let exchanges = scram.filter(|_| protocol == Protocol::Amqp);
-        let id = self.house.connection_id();
+        let id = self.context.connection_id();
         let opening = Opening {
             id,
             peer,
             seed: entropy::seed().unwrap_or(id.0),
-            now: self.house.clock.now(),
-            node_id: self.house.node_id.get().cloned().unwrap_or_default(),
+            now: self.context.clock.now(),
+            node_id: self.context.node_id.get().cloned().unwrap_or_default(),
             methods: exchanges.unwrap_or(&self.login).methods(),
         };
         Some((id, machine(&opening)))
@@ -323,10 +323,10 @@ impl Acceptor {
         origin: Origin,
         handshake: Option<Handshake>,
     ) -> Box<Connection> {
-        if let Some(topology) = self.house.turn.topology() {
+        if let Some(topology) = self.context.turn.topology() {
             // It has nothing to say before it has heard anything.
             let event = Event::Topology(topology);
-            machine.event(self.house.clock.now(), event, &mut Outbound::default());
+            machine.event(self.context.clock.now(), event, &mut Outbound::default());
         }
         let facts = ConnectionFacts {
             protocol: protocol.word(),
@@ -334,13 +334,13 @@ impl Acceptor {
             local: wire.local(),
             proxy: origin.proxy,
         };
-        let house = Arc::clone(&self.house);
+        let context = Arc::clone(&self.context);
         let entrance = Entrance {
             desk: Arc::clone(&self.login),
             certificate: wire.socket().and_then(Socket::certificate).map(Arc::new),
             handshake: handshake.filter(|_| !protocol.opens_sessions_later()),
         };
-        Connection::begin(house, id, wire, machine, read, facts, entrance)
+        Connection::begin(context, id, wire, machine, read, facts, entrance)
     }
 
     /// Reads until it is clear what is spoken. `None` when the connection is over.
@@ -364,12 +364,12 @@ impl Acceptor {
                 Detected::Peer => {
                     // Peers and voters have 4 KiB for their greeting, which carries their credentials.
                     socket.exempt();
-                    tokio::spawn(Arc::clone(&self.house.peers).admit(socket, read));
+                    tokio::spawn(Arc::clone(&self.context.peers).admit(socket, read));
                     return None;
                 }
                 Detected::Voter => {
                     socket.exempt();
-                    if let Some(booth) = self.house.booth.get() {
+                    if let Some(booth) = self.context.booth.get() {
                         tokio::spawn(Arc::clone(booth).vote(socket, read));
                     }
                     return None;
@@ -441,7 +441,7 @@ impl Acceptor {
     /// Logs what a client can provoke, within the quota.
     fn say(&self, kind: &'static str, per_minute: u32, line: impl FnOnce() -> Line) {
         if let Some(left_out) = self
-            .house
+            .context
             .quota
             .admits(&self.options.name, kind, per_minute)
         {

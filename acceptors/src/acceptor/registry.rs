@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The doors of a broker: all its acceptors, opened and closed together, or one of them by an operator.
+//! All acceptors of a broker. They open and close together, or one at a time on an operator's request.
 
 use std::io;
 use std::net::{SocketAddr, ToSocketAddrs};
@@ -18,7 +18,7 @@ use super::Acceptor;
 use super::relay::Relays;
 use crate::logging::lines::{self, Line};
 use crate::options::AcceptorOptions;
-use crate::runtime::House;
+use crate::runtime::SharedContext;
 
 /// All acceptors of a broker.
 #[derive(Debug)]
@@ -72,11 +72,11 @@ impl Acceptors {
     /// Acceptors that are closed. Their connections are counted by `connections`.
     pub fn new(
         options: Vec<AcceptorOptions>,
-        house: &Arc<House>,
+        context: &Arc<SharedContext>,
         connections: &TaskTracker,
     ) -> Self {
         let ports = Relays::core_ports(options.iter());
-        let acceptor = |options| Acceptor::closed(options, &ports, house, connections);
+        let acceptor = |options| Acceptor::closed(options, &ports, context, connections);
         Self {
             all: options.into_iter().map(acceptor).collect(),
             open: Vec::new(),
@@ -92,12 +92,12 @@ impl Acceptors {
     pub fn add(
         &mut self,
         options: AcceptorOptions,
-        house: &Arc<House>,
+        context: &Arc<SharedContext>,
         connections: &TaskTracker,
     ) -> Result<Vec<Line>, Line> {
         let (name, lock) = (options.name.clone(), options.lock.clone());
         let ports = Relays::core_ports(self.all.iter().map(|it| &it.options).chain([&options]));
-        let acceptor = Acceptor::closed(options, &ports, house, connections);
+        let acceptor = Acceptor::closed(options, &ports, context, connections);
         acceptor.stopped.store(lock.is_some(), Ordering::Relaxed);
         self.all.push(acceptor);
         match lock {
@@ -184,7 +184,7 @@ impl Acceptors {
         closing.silent.cancel();
         closing.hurry_after(grace);
         // A peer that is refused would take this broker for dead: then the socket stays, and clients are turned away.
-        if !acceptor.house.peers.may_come() {
+        if !acceptor.context.peers.may_come() {
             self.shut(name).await;
         }
         Some(lines::acceptor_stopped(name))
@@ -251,16 +251,16 @@ impl Acceptor {
     fn closed(
         options: AcceptorOptions,
         core_ports: &Arc<[u16]>,
-        house: &Arc<House>,
+        context: &Arc<SharedContext>,
         connections: &TaskTracker,
     ) -> Arc<Self> {
         let own = options.login.as_ref().and_then(|it| it.desk.as_ref());
-        let login = own.unwrap_or(&house.login);
+        let login = own.unwrap_or(&context.login);
         Arc::new(Self {
             spoken: options.protocols.iter().map(|it| it.protocol).collect(),
             login: Arc::clone(login),
             options,
-            house: Arc::clone(house),
+            context: Arc::clone(context),
             connections: connections.clone(),
             connected: AtomicUsize::new(0),
             stopped: AtomicBool::new(false),

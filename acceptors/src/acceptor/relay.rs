@@ -133,8 +133,8 @@ impl Acceptor {
                 self.options.name, upstream.active.address
             ))
         });
-        let sequence = (self.house.connection_id().0 << 2) % 1024;
-        let event = i64::try_from(self.house.clock.now().wall << 10 | sequence).unwrap_or(0);
+        let sequence = (self.context.connection_id().0 << 2) % 1024;
+        let event = i64::try_from(self.context.clock.now().wall << 10 | sequence).unwrap_or(0);
         let handshake = RelayHandshake::new(upstream.active, event);
         tokio::select! {
             // An error means that one side is gone; the other learns it from the closed connection.
@@ -149,7 +149,7 @@ impl Acceptor {
         match request {
             FirstRequest::Topology => true,
             FirstRequest::FailoverCheck if topology.active.is_some() => {
-                let now = self.house.clock.monotonic();
+                let now = self.context.clock.monotonic();
                 self.relays.turned_away.lock().visit(host, now)
             }
             FirstRequest::FailoverCheck | FirstRequest::Other => false,
@@ -162,7 +162,7 @@ impl Acceptor {
         let is_core = |it: &Protocol| matches!(it, Protocol::Core | Protocol::HornetQ);
         self.options.tls.is_some()
             && self.spoken.iter().any(is_core)
-            && !self.house.peers.dialer().has_tls()
+            && !self.context.peers.dialer().has_tls()
     }
 
     async fn upstream(&self, topology: &Topology) -> Option<Upstream<'_>> {
@@ -186,7 +186,7 @@ impl Acceptor {
 
     /// Connects with TLS exactly if this acceptor has it.
     async fn connect(&self, address: &str) -> io::Result<Socket> {
-        let dialer = self.house.peers.dialer();
+        let dialer = self.context.peers.dialer();
         if self.options.tls.is_none() {
             let socket = dialer.resolver().connect(address).await?;
             socket.set_nodelay(true)?;
@@ -200,7 +200,7 @@ impl Acceptor {
 
     /// The counterpart of this acceptor at the peer, if the peer is active.
     async fn active_broker(&self, topology: &Topology) -> Option<ActiveBroker> {
-        let clock = &self.house.clock;
+        let clock = &self.context.clock;
         let mut probed = self.relays.probed.lock().await;
         if let Some((at, found)) = &*probed
             && clock.monotonic().since(*at) < PROBE_VALIDITY
@@ -215,7 +215,7 @@ impl Acceptor {
 
     async fn locate(&self, topology: &Topology) -> Option<ActiveBroker> {
         let address = topology.worth_a_try()?;
-        let socket = self.house.peers.dialer().connect(address).await.ok()?;
+        let socket = self.context.peers.dialer().connect(address).await.ok()?;
         let mut active = probe(socket, Dialect::Artemis, &topology.node_id).await?;
         if topology.active.is_some() {
             // The peer may have another backup than this broker.
@@ -245,8 +245,8 @@ impl Acceptor {
             loop {
                 tokio::time::sleep(PERIOD).await;
                 let (now, heard) = (
-                    self.house.clock.monotonic(),
-                    self.house.turn.served_elsewhere(),
+                    self.context.clock.monotonic(),
+                    self.context.turn.served_elsewhere(),
                 );
                 let is_heard = heard.is_some_and(|heard| now <= heard.after(2 * PERIOD));
                 if !is_heard && Box::pin(self.active_broker(topology)).await.is_none() {
@@ -254,7 +254,7 @@ impl Acceptor {
                 }
             }
         };
-        let mut serves = self.house.serves.subscribe();
+        let mut serves = self.context.serves.subscribe();
         tokio::select! {
             () = watching => {}
             _ = serves.wait_for(|serves| *serves) => {}

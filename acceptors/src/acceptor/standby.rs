@@ -16,7 +16,7 @@ use super::{Acceptor, Speaker};
 use crate::connection::farewell;
 use crate::connection::outbox::Outbox;
 use crate::connection::wire::Wire;
-use crate::runtime::House;
+use crate::runtime::SharedContext;
 
 /// Where a client is served.
 pub(super) enum Served {
@@ -33,16 +33,16 @@ impl Acceptor {
         const HOLD: [Duration; 2] = [Duration::from_secs(5), Duration::from_secs(1)];
         /// How often it is asked whether another one does.
         const LOOK: Duration = Duration::from_millis(50);
-        let mut serves = self.house.serves.subscribe();
-        let arrived = self.house.clock.monotonic();
+        let mut serves = self.context.serves.subscribe();
+        let arrived = self.context.clock.monotonic();
         while !*serves.borrow_and_update() {
-            let elsewhere = self.house.turn.served_elsewhere();
-            let topology = self.house.turn.topology().unwrap_or_default();
+            let elsewhere = self.context.turn.served_elsewhere();
+            let topology = self.context.turn.topology().unwrap_or_default();
             if elsewhere.is_some_and(|asked| asked > arrived) && !topology.is_here {
                 return Served::Elsewhere(topology);
             }
-            let hold = HOLD[usize::from(!self.house.turn.may_serve_soon())];
-            if closing.is_cancelled() || self.house.clock.monotonic().since(arrived) > hold {
+            let hold = HOLD[usize::from(!self.context.turn.may_serve_soon())];
+            if closing.is_cancelled() || self.context.clock.monotonic().since(arrived) > hold {
                 return Served::Elsewhere(Arc::new(topology.without_active()));
             }
             // Whichever comes first; the loop looks at all of them.
@@ -58,7 +58,7 @@ impl Acceptor {
 
 /// Tells a client in its protocol's way where it is served, and lets it go. The node does not hear of it.
 pub(super) async fn send_on(
-    house: &House,
+    context: &SharedContext,
     wire: Wire,
     machine: Speaker,
     topology: Arc<Topology>,
@@ -66,22 +66,22 @@ pub(super) async fn send_on(
 ) {
     /// How long a client may take to say who it is and to hear the answer.
     const PATIENCE: Duration = Duration::from_secs(10);
-    let answered = answer(house, wire, machine, topology, read);
+    let answered = answer(context, wire, machine, topology, read);
     // Whoever has not heard it by then tries again, or does not care.
     let _ = tokio::time::timeout(PATIENCE, answered).await;
 }
 
 async fn answer(
-    house: &House,
+    context: &SharedContext,
     mut wire: Wire,
     mut machine: Speaker,
     topology: Arc<Topology>,
     mut read: BytesMut,
 ) -> io::Result<()> {
     let (mut out, mut outbox) = (Outbound::default(), Outbox::default());
-    machine.event(house.clock.now(), Event::Topology(topology), &mut out);
+    machine.event(context.clock.now(), Event::Topology(topology), &mut out);
     loop {
-        let heard = machine.receive(house.clock.now(), &mut read, &mut out);
+        let heard = machine.receive(context.clock.now(), &mut read, &mut out);
         outbox.take(&mut out.bytes);
         if heard.is_err() || out.close.is_some() {
             return farewell(wire, outbox).await;

@@ -15,7 +15,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
 
 use super::lock::{LockOptions, Manager, Request};
-use crate::supervisor::deferred::{Chore, Chores};
+use crate::supervisor::deferred::{DeferredEffect, DeferredEffects};
 use crate::system::clock::Clock;
 use crate::system::entropy;
 
@@ -47,12 +47,12 @@ pub struct Coordinators(Vec<Coordinator>);
 struct Coordinator {
     name: Arc<str>,
     auto_start: bool,
-    wish: watch::Sender<Wish>,
+    wish: watch::Sender<LockRequest>,
 }
 
 /// What is to become of a lock.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Wish {
+enum LockRequest {
     /// Nobody asks for it.
     Rest,
     /// It is to be held.
@@ -63,9 +63,9 @@ enum Wish {
 
 impl Coordinators {
     /// None of them asks yet. Must be called inside a runtime.
-    pub fn new(options: Vec<CoordinatorOptions>, chores: &Arc<Chores>) -> Self {
+    pub fn new(options: Vec<CoordinatorOptions>, deferred: &Arc<DeferredEffects>) -> Self {
         let all = options.into_iter().map(|options| {
-            let (wish, news) = watch::channel(Wish::Rest);
+            let (wish, news) = watch::channel(LockRequest::Rest);
             let (name, auto_start) = (Arc::clone(&options.name), options.auto_start);
             // A broker without randomness does not start at all.
             let me = entropy::node_seed().unwrap_or_default();
@@ -74,7 +74,7 @@ impl Coordinators {
                 options,
                 clock: Clock::start(),
                 me: BrokerId(me.to_be_bytes()),
-                chores: Arc::clone(chores),
+                deferred: Arc::clone(deferred),
                 wish: news,
             };
             tokio::spawn(keeper.run());
@@ -90,13 +90,17 @@ impl Coordinators {
     /// The broker serves.
     pub fn begin(&self) {
         for one in self.0.iter().filter(|one| one.auto_start) {
-            one.wish.send_replace(Wish::Hold);
+            one.wish.send_replace(LockRequest::Hold);
         }
     }
 
     /// An operator wants this one to ask for its lock, or to let go of it.
     pub fn want(&self, name: &str, wanted: bool) {
-        let wish = if wanted { Wish::Hold } else { Wish::Rest };
+        let wish = if wanted {
+            LockRequest::Hold
+        } else {
+            LockRequest::Rest
+        };
         for one in self.0.iter().filter(|one| &*one.name == name) {
             one.wish.send_replace(wish);
         }
@@ -105,7 +109,7 @@ impl Coordinators {
     /// The broker ends, and its acceptors are closed: others may have their locks.
     pub async fn end(&mut self) {
         for one in self.0.drain(..) {
-            one.wish.send_replace(Wish::End);
+            one.wish.send_replace(LockRequest::End);
             // The other end goes when the lock is free, or cannot be let go of.
             let _ = timeout(AGAIN * 4, one.wish.closed()).await;
         }
@@ -118,15 +122,15 @@ struct Keeper {
     options: CoordinatorOptions,
     clock: Clock,
     me: BrokerId,
-    chores: Arc<Chores>,
-    wish: watch::Receiver<Wish>,
+    deferred: Arc<DeferredEffects>,
+    wish: watch::Receiver<LockRequest>,
 }
 
 impl Keeper {
     async fn run(mut self) {
-        while self.becomes(|wish| wish != Wish::Rest).await == Wish::Hold {
+        while self.becomes(|wish| wish != LockRequest::Rest).await == LockRequest::Hold {
             self.tell(LockState::Unlocked).await;
-            while *self.wish.borrow() == Wish::Hold {
+            while *self.wish.borrow() == LockRequest::Hold {
                 if let Some((register, until)) = self.claim().await {
                     self.tell(LockState::Locked).await;
                     let lost = self.hold(&register, until).await;
@@ -136,16 +140,16 @@ impl Keeper {
                     }
                 }
                 let period = self.options.check_period;
-                let _ = timeout(period, self.becomes(|wish| wish != Wish::Hold)).await;
+                let _ = timeout(period, self.becomes(|wish| wish != LockRequest::Hold)).await;
             }
             self.tell(LockState::Stopped).await;
         }
     }
 
     /// The wish as soon as it is such a one.
-    async fn becomes(&mut self, is: impl Fn(Wish) -> bool) -> Wish {
+    async fn becomes(&mut self, is: impl Fn(LockRequest) -> bool) -> LockRequest {
         let wish = self.wish.wait_for(|wish| is(*wish)).await;
-        wish.map_or(Wish::End, |wish| *wish)
+        wish.map_or(LockRequest::End, |wish| *wish)
     }
 
     async fn ask(&mut self, question: Question) -> Option<Answer> {
@@ -193,7 +197,7 @@ impl Keeper {
                 .check_period
                 .min(until.since(clock.monotonic()) / 3);
             let renewal = async {
-                let changes = self.becomes(|wish| wish != Wish::Hold);
+                let changes = self.becomes(|wish| wish != LockRequest::Hold);
                 if timeout(pause, changes).await.is_ok() {
                     return ControlFlow::Break(false);
                 }
@@ -239,12 +243,12 @@ impl Keeper {
 
     /// Has the acceptors opened or closed, and returns when that is done.
     async fn tell(&self, state: LockState) {
-        if *self.wish.borrow() == Wish::End {
+        if *self.wish.borrow() == LockRequest::End {
             return;
         }
         let (done, told) = oneshot::channel();
         let name = Arc::clone(&self.options.name);
-        self.chores.put(Chore::Lock(name, state, done));
+        self.deferred.put(DeferredEffect::Lock(name, state, done));
         // A broker that ends closes them by itself.
         let _ = told.await;
     }

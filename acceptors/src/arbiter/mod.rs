@@ -17,14 +17,14 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 pub use hind_ha::arbiter::{Answer, Asked, Question, Register};
-use hind_ha::identity::{BrokerId, Electorate, NodeId};
+use hind_ha::identity::{BrokerId, NodeId, VoterSet};
 use hind_ha::input::Input;
 use hind_ha::peer::codec::Greeting;
 use hind_model::time::Instant;
 use tokio::runtime::Builder;
 use tokio::sync::mpsc;
 
-pub use crate::arbiter::voter_set::Electors;
+pub use crate::arbiter::voter_set::VoterSearch;
 use crate::connector::dialer::Dialer;
 use crate::runtime::turn::Turn;
 use crate::system::entropy;
@@ -32,6 +32,9 @@ pub use coordinator::{CoordinatorOptions, Coordinators};
 pub(crate) use file::replace;
 pub use lock::LockOptions;
 use lock::Manager;
+
+#[doc(hidden)]
+pub use crate::compat::arbiter::*;
 
 /// How long those who vote may take. What is given up may still be done.
 const PATIENCE: Duration = Duration::from_millis(500);
@@ -47,7 +50,7 @@ pub enum ArbiterOptions {
         member: Greeting,
     },
     /// The brokers of the cluster, as soon as there are enough; nobody before that.
-    Cluster(Electors),
+    Cluster(VoterSearch),
     /// A lock manager.
     Lock(LockOptions),
 }
@@ -62,9 +65,9 @@ impl ArbiterOptions {
     }
 }
 
-/// Asks the arbiter, one question after the other.
+/// Sends requests to the arbiter, one at a time.
 #[derive(Debug)]
-pub struct Desk {
+pub struct ArbiterClient {
     questions: mpsc::UnboundedSender<Asked>,
 }
 
@@ -104,7 +107,7 @@ pub fn look(
     options: &ArbiterOptions,
     dialer: &Dialer,
     node: NodeId,
-    electorate: Electorate,
+    electorate: VoterSet,
 ) -> io::Result<Option<Answer>> {
     // In nobody's name: a broker that runs may be asking at the same time.
     let asked = Asked {
@@ -121,7 +124,7 @@ pub fn look(
     Ok(answer.filter(|answer| *answer != Answer::Unknown))
 }
 
-impl Desk {
+impl ArbiterClient {
     /// One for this arbiter; `turn` hears of every answer. Must be called inside a runtime.
     pub fn open(options: &ArbiterOptions, dialer: &Dialer, turn: &Arc<Turn>) -> Self {
         if let ArbiterOptions::Cluster(electors) = options {
@@ -162,7 +165,7 @@ mod tests {
         let options = ArbiterOptions::Lock(LockOptions::Files(folder.path().to_owned()));
         let node = NodeId([9; 16]);
         let look =
-            || look(&options, &Dialer::default(), node, Electorate::default()).expect("a runtime");
+            || look(&options, &Dialer::default(), node, VoterSet::default()).expect("a runtime");
         let stands = |register| {
             let leased = None;
             Some(Answer::Stands { register, leased })

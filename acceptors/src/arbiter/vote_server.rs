@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Where a process votes: its [seat](Seat), the file in which it remembers, and those who ask.
+//! The vote server of a broker or witness: its [`Voter`], the file with its state, and its connections.
 //!
 //! Nothing is answered before it is on the disk.
 
@@ -13,7 +13,7 @@ use bytes::{Bytes, BytesMut};
 use hind_ha::arbiter::codec::{
     decode_file, decode_question, encode_file, encode_reply, take_frame, take_greeting,
 };
-use hind_ha::arbiter::seat::{Seat, Vote};
+use hind_ha::arbiter::voter::{Vote, Voter};
 use hind_ha::identity::NodeId;
 use hind_ha::peer::codec::Greeting;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
@@ -33,30 +33,30 @@ const CONNECTIONS_MAX: usize = 1_000;
 
 /// What a process needs to vote.
 #[derive(Clone, Debug)]
-pub struct BoothOptions {
+pub struct VoteServerOptions {
     /// The file in which it remembers; its folder exists.
     pub path: PathBuf,
     /// The `cluster-user` and `cluster-password` of those who may ask; `None`: anybody.
     pub member: Option<Greeting>,
 }
 
-/// A seat and its file.
+/// A voter and the file that stores its state.
 #[derive(Debug)]
-pub struct Booth {
-    options: BoothOptions,
+pub struct VoteServer {
+    options: VoteServerOptions,
     clock: Clock,
     /// `None`: the disk has failed, and what is on it is not known any more.
-    seat: Mutex<Option<Seat>>,
+    seat: Mutex<Option<Voter>>,
     places: Arc<Semaphore>,
 }
 
-impl Booth {
+impl VoteServer {
     /// Opens it with what was written down.
     ///
     /// # Errors
     /// That cannot be read, or is damaged.
-    pub fn open(options: BoothOptions, clock: Clock) -> io::Result<Self> {
-        let seat = Seat::recovered(read(&options.path)?, clock.monotonic());
+    pub fn open(options: VoteServerOptions, clock: Clock) -> io::Result<Self> {
+        let seat = Voter::recovered(read(&options.path)?, clock.monotonic());
         Ok(Self {
             options,
             clock,

@@ -9,7 +9,7 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use hind_ha::arbiter::codec::encode_question;
-use hind_ha::arbiter::seat::{Ask, Asker};
+use hind_ha::arbiter::voter::{Ask, Asker};
 use hind_ha::identity::{BrokerId, NodeId};
 use hind_ha::input::Input;
 use hind_ha::peer::codec::Greeting;
@@ -28,9 +28,9 @@ const SETTLED: Duration = Duration::from_secs(3);
 /// When they are asked again: one may have gone, or come back as a broker that votes.
 const AGAIN: Duration = Duration::from_secs(10);
 
-/// Whom to ask.
+/// Finds the brokers of the cluster that can vote on this pair.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Electors {
+pub struct VoterSearch {
     /// `cluster-user` and `cluster-password`.
     pub member: Greeting,
     /// So many have to answer, or nobody votes; `None`: nobody is to.
@@ -38,7 +38,7 @@ pub struct Electors {
 }
 
 /// Looks for them from now on, whenever this broker serves.
-pub(super) fn look(options: Electors, dialer: Dialer, turn: &Arc<Turn>) {
+pub(super) fn look(options: VoterSearch, dialer: Dialer, turn: &Arc<Turn>) {
     let topology = turn.topology_news();
     tokio::spawn(keep_looking(
         options,
@@ -49,7 +49,7 @@ pub(super) fn look(options: Electors, dialer: Dialer, turn: &Arc<Turn>) {
 }
 
 async fn keep_looking(
-    options: Electors,
+    options: VoterSearch,
     dialer: Dialer,
     mut topology: watch::Receiver<Option<Arc<Topology>>>,
     turn: Weak<Turn>,

@@ -8,7 +8,7 @@ use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use hind_ha::arbiter::codec::{decode_reply, encode_question, greeting, take_frame};
-use hind_ha::arbiter::seat::{Asker, Reply};
+use hind_ha::arbiter::voter::{Asker, Reply};
 use hind_ha::arbiter::voters::{Next, Voters};
 use hind_ha::arbiter::{Answer, Asked, Question};
 use hind_ha::peer::codec::Greeting;

@@ -15,7 +15,7 @@ use tokio::runtime;
 use tokio::sync::mpsc;
 
 use crate::acceptor::tls;
-use crate::arbiter::vote_server::{Booth, BoothOptions, about};
+use crate::arbiter::vote_server::{VoteServer, VoteServerOptions, about};
 use crate::disk::data_directory;
 use crate::disk::lock_file::LockFile;
 use crate::logging::lines::Line;
@@ -45,7 +45,7 @@ pub fn run(options: WitnessOptions) -> io::Result<()> {
     let _lock = LockFile::lock_at(&options.data.join("witness.lock"))?;
     let path = options.data.join("witness.state");
     let member = options.member;
-    let booth = Booth::open(BoothOptions { path, member }, Clock::start())?;
+    let booth = VoteServer::open(VoteServerOptions { path, member }, Clock::start())?;
     let runtime = runtime::Builder::new_current_thread()
         .max_blocking_threads(1)
         .enable_all()
@@ -73,7 +73,11 @@ pub fn run(options: WitnessOptions) -> io::Result<()> {
 }
 
 /// Lets everybody in until the disk fails.
-async fn accept(listener: &TcpListener, booth: Arc<Booth>, tls: Option<Arc<Server>>) -> io::Error {
+async fn accept(
+    listener: &TcpListener,
+    booth: Arc<VoteServer>,
+    tls: Option<Arc<Server>>,
+) -> io::Error {
     let (failed, mut failure) = mpsc::unbounded_channel();
     loop {
         let accepted = tokio::select! {

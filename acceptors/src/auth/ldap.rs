@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Asks an LDAP directory who somebody is (manual, chapter Authentication & Authorization, LDAPLoginModule).
+//! Authenticates users and reads their roles in an LDAP directory (manual, chapter Authentication & Authorization).
 //!
 //! One connection for each login that is not remembered: a directory that has come back is found at once, and none is kept busy by
 //! brokers that ask nothing.

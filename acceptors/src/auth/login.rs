@@ -20,6 +20,9 @@ use tokio::sync::Semaphore;
 use crate::options::LoginOptions;
 use crate::runtime::mailbox::Mailbox;
 
+#[doc(hidden)]
+pub use crate::compat::login::*;
+
 /// Somebody who wants to log in: what he says of himself, and what his connection says of him.
 #[derive(Clone, Default, Debug)]
 pub struct Applicant {
@@ -59,14 +62,14 @@ pub struct Rejected;
 
 /// Takes logins, has a bounded number of them checked at a time, remembers the successful ones for a while and makes
 /// the others wait.
-pub struct LoginDesk {
+pub struct LoginChecker {
     options: LoginOptions,
     methods: Arc<[Arc<dyn Method>]>,
     slots: Semaphore,
     known: Mutex<Known>,
 }
 
-impl fmt::Debug for LoginDesk {
+impl fmt::Debug for LoginChecker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("LoginDesk")
             .field("options", &self.options)
@@ -74,7 +77,7 @@ impl fmt::Debug for LoginDesk {
     }
 }
 
-impl LoginDesk {
+impl LoginChecker {
     /// A desk that knows nobody yet.
     pub fn new(options: LoginOptions) -> Self {
         Self {
@@ -289,7 +292,7 @@ mod tests {
     async fn a_queued_login_is_not_checked_after_its_connection_has_ended() {
         let recording = Arc::new(Recording::default());
         let options = crate::options::BrokerOptions::new("b", Arc::<Recording>::clone(&recording));
-        let desk = Arc::new(LoginDesk::new(options.login));
+        let desk = Arc::new(LoginChecker::new(options.login));
         let (rejections, mut rejected) = tokio::sync::mpsc::unbounded_channel();
         let open = Arc::new(Mailbox::default());
         for (user, mailbox) in [("gone", Arc::default()), ("ann", Arc::clone(&open))] {

@@ -5,12 +5,15 @@ use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
 
 use hind_model::event::Refusal;
-use hind_model::security::user::{Identity, Seat};
+use hind_model::security::user::{Identity, SessionPermit};
 use parking_lot::Mutex;
 
-/// The seats of all users who have only so many, taken by their sessions.
+#[doc(hidden)]
+pub use crate::compat::session_permits::*;
+
+/// The session permits of all users who have a `max-sessions` limit.
 #[derive(Debug, Default)]
-pub struct Seats {
+pub struct SessionPermits {
     by_user: BTreeMap<Arc<str>, Row>,
 }
 
@@ -18,10 +21,10 @@ pub struct Seats {
 struct Row {
     allowed: u32,
     /// Never more than allowed; some may be free again.
-    taken: Mutex<Vec<Weak<Seat>>>,
+    taken: Mutex<Vec<Weak<SessionPermit>>>,
 }
 
-impl Seats {
+impl SessionPermits {
     /// So many for each of these users, and any number for everybody else.
     pub fn new(allowed: impl IntoIterator<Item = (Arc<str>, u32)>) -> Self {
         let row = |allowed| Row {
@@ -63,7 +66,7 @@ impl Seats {
                     allowed: row.allowed,
                 });
             }
-            let seat = Arc::new(Seat {
+            let seat = Arc::new(SessionPermit {
                 client_id: takes_over,
             });
             taken.push(Arc::downgrade(&seat));
@@ -86,7 +89,7 @@ mod tests {
 
     #[test]
     fn a_seat_is_free_again_when_its_session_is_gone() {
-        let seats = Seats::new([("ann".into(), 2)]);
+        let seats = SessionPermits::new([("ann".into(), 2)]);
         let first = seats.take(ann(), None).expect("one of two");
         let _second = seats.take(ann(), None).expect("two of two");
         let refused = seats.take(ann(), None).expect_err("a third");
@@ -104,7 +107,7 @@ mod tests {
 
     #[test]
     fn whoever_takes_a_client_id_over_takes_its_seat() {
-        let seats = Seats::new([("ann".into(), 1)]);
+        let seats = SessionPermits::new([("ann".into(), 1)]);
         let first = seats.take(ann(), Some("c".into())).expect("the only one");
         assert!(seats.take(ann(), Some("d".into())).is_err());
         let second = seats.take(ann(), Some("c".into())).expect("the same seat");

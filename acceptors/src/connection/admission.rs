@@ -30,7 +30,7 @@ impl Connection {
             self.admission = Admission::AwaitingVerdict;
         }
         let mailbox = Arc::clone(&self.member.mailbox);
-        let (turn, id) = (Arc::clone(&self.member.house.turn), self.member.id);
+        let (turn, id) = (Arc::clone(&self.member.context.turn), self.member.id);
         // Queued credentials can outlive the connection. They stay charged until the check ends.
         let account = self.wire.account().cloned();
         let rejected = move |user| {

@@ -89,7 +89,7 @@ impl Connection {
         let has_finished = error.kind() == io::ErrorKind::BrokenPipe;
         let is_wanted = has_finished || self.admission == Admission::Admitted;
         // A client that can reattach resends what the broker has not confirmed.
-        if !is_wanted || self.heir.is_some() {
+        if !is_wanted || self.reattachable.is_some() {
             return Err(gone(error));
         }
         let until = now.monotonic.after(DRAIN);

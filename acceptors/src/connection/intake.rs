@@ -66,11 +66,11 @@ impl Connection {
     }
 
     fn may_read(&mut self, cx: &Context<'_>) -> bool {
-        let house = &self.member.house;
+        let context = &self.member.context;
         !self.outbox.is_full()
             && !self.permits.exhausted()
             && !self.machine.paused()
-            && house
+            && context
                 .backlog
                 .poll_open(cx, &mut self.backlog_asked)
                 .is_ready()

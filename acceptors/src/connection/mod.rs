@@ -36,10 +36,10 @@ use hind_model::protocol::{self, Close, Outbound, PeerViolation, Segments};
 use hind_model::time::{Instant, Now};
 use hind_tls::Certificate;
 
-use crate::auth::login::LoginDesk;
-use crate::connection::reattach::Heir;
+use crate::auth::login::LoginChecker;
+use crate::connection::reattach::Reattachable;
 use crate::options::Protocol;
-use crate::runtime::House;
+use crate::runtime::SharedContext;
 use crate::runtime::mailbox::Mailbox;
 use admission::Admission;
 use alarm::Alarm;
@@ -110,7 +110,7 @@ pub struct Connection {
     probe: Option<Instant>,
     drain: Drain,
     /// There is one as soon as the machine has a name by which clients find it again.
-    heir: Option<Box<Heir>>,
+    reattachable: Option<Box<Reattachable>>,
     /// The machine wants its client to be given another, of that name.
     wanted: Option<Arc<str>>,
 }
@@ -128,7 +128,7 @@ pub struct Handshake {
 #[derive(Clone, Debug)]
 pub struct Entrance {
     /// Who checks its login.
-    pub desk: Arc<LoginDesk>,
+    pub desk: Arc<LoginChecker>,
     /// The certificate that it has shown, if it has.
     pub certificate: Option<Arc<Certificate>>,
     /// How long it may take until it has a session; `None`: for ever.
@@ -140,19 +140,19 @@ pub struct Entrance {
 struct Member {
     id: ConnectionId,
     mailbox: Arc<Mailbox>,
-    house: Arc<House>,
+    context: Arc<SharedContext>,
 }
 
 impl Drop for Member {
     fn drop(&mut self) {
-        self.house.turn.leave(self.id);
+        self.context.turn.leave(self.id);
     }
 }
 
 impl Connection {
     /// Joins the node. `read` holds the bytes that have been read to recognise the protocol.
     pub fn begin(
-        house: Arc<House>,
+        context: Arc<SharedContext>,
         id: ConnectionId,
         wire: Wire,
         machine: Box<dyn protocol::Connection>,
@@ -164,11 +164,15 @@ impl Connection {
         let protocol = Protocol::ALL
             .into_iter()
             .find(|it| it.word() == facts.protocol);
-        house.turn.join(id, Arc::clone(&mailbox), facts);
+        context.turn.join(id, Arc::clone(&mailbox), facts);
         Box::new(Self {
             wire,
             machine,
-            member: Member { id, mailbox, house },
+            member: Member {
+                id,
+                mailbox,
+                context,
+            },
             entrance,
             admission: Admission::AwaitingCredentials,
             may_stay_anonymous: protocol.is_some_and(Protocol::opens_sessions_later),
@@ -182,7 +186,7 @@ impl Connection {
             arrival: Arrival::new(id),
             probe: None,
             drain: Drain::default(),
-            heir: None,
+            reattachable: None,
             wanted: None,
         })
     }
@@ -202,8 +206,8 @@ impl Connection {
             end = poll_fn(|cx| self.poll(cx)).await;
         }
         self.submit();
-        if let Some(heir) = &mut self.heir {
-            heir.end(&self.member.house.names);
+        if let Some(reattachable) = &mut self.reattachable {
+            reattachable.end(&self.member.context.names);
         }
         let is_there = !matches!(self.wire, Wire::Lost);
         let is_heard = is_there && !matches!(end, End::Gone(Some(_)));
@@ -224,7 +228,7 @@ impl Connection {
     }
 
     fn now(&self) -> Now {
-        self.member.house.clock.now()
+        self.member.context.clock.now()
     }
 
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<End> {
@@ -322,13 +326,13 @@ impl Connection {
         let deadline = self.machine.deadline().into_iter().chain(others).min();
         if self
             .alarm
-            .poll(cx, self.member.house.clock, deadline)
+            .poll(cx, self.member.context.clock, deadline)
             .is_pending()
         {
             return Ok(false);
         }
         let now = Now {
-            monotonic: self.member.house.clock.monotonic(),
+            monotonic: self.member.context.clock.monotonic(),
             ..now
         };
         self.drain.check(now)?;
@@ -396,7 +400,7 @@ impl Connection {
         if !self.commands.is_empty() {
             let commands = std::mem::take(&mut self.commands);
             let input = Input::Client(self.member.id, commands);
-            self.member.house.turn.submit(input);
+            self.member.context.turn.submit(input);
         }
     }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Clients that come back: their new socket finds the machine that they had behind the old one.
+//! Session reattach: a client's new socket is connected to the state machine behind its old one.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -7,13 +7,16 @@ use std::task::{Context, Poll};
 
 use bytes::BytesMut;
 use hind_model::id::ConnectionId;
-use hind_model::protocol::Succession;
+use hind_model::protocol::Reattachment;
 use hind_model::time::Now;
 use tokio::sync::mpsc;
 
 use super::outbox::Outbox;
 use super::wire::Wire;
 use super::{Connection, End};
+
+#[doc(hidden)]
+pub use crate::compat::reattach::*;
 
 /// A socket on its way to another machine.
 #[derive(Debug)]
@@ -49,16 +52,16 @@ impl Names {
     }
 }
 
-/// The names of one machine, and the sockets that come for it.
+/// The names under which a client can reattach to one state machine, and the sockets that arrive for it.
 #[derive(Debug)]
-pub struct Heir {
+pub struct Reattachable {
     id: ConnectionId,
     names: Vec<Arc<str>>,
     way: mpsc::UnboundedSender<Arrival>,
     arrivals: mpsc::UnboundedReceiver<Arrival>,
 }
 
-impl Heir {
+impl Reattachable {
     /// Without a name yet.
     pub fn new(id: ConnectionId) -> Self {
         let (way, arrivals) = mpsc::unbounded_channel();
@@ -120,7 +123,11 @@ impl Connection {
 
     /// Another socket has come for the machine.
     pub(super) fn arrive(&mut self, cx: &mut Context<'_>, now: Now) -> Result<bool, End> {
-        let Some(Poll::Ready(arrival)) = self.heir.as_mut().map(|heir| heir.poll(cx)) else {
+        let Some(Poll::Ready(arrival)) = self
+            .reattachable
+            .as_mut()
+            .map(|reattachable| reattachable.poll(cx))
+        else {
             return Ok(false);
         };
         self.settle_in(arrival);
@@ -145,7 +152,7 @@ impl Connection {
                 input: std::mem::take(&mut self.input),
                 outbox: std::mem::take(&mut self.outbox),
             };
-            match self.member.house.names.send(&name, arrival) {
+            match self.member.context.names.send(&name, arrival) {
                 Ok(()) => return Err(End::Moved),
                 Err(back) => self.settle_in(*back),
             }
@@ -155,21 +162,23 @@ impl Connection {
         Ok(())
     }
 
-    pub(super) fn succeed(&mut self, said: &mut Vec<Succession>) {
-        let names = &self.member.house.names;
+    pub(super) fn succeed(&mut self, said: &mut Vec<Reattachment>) {
+        let names = &self.member.context.names;
         for succession in said.drain(..) {
             match succession {
-                Succession::Known(name) => {
+                Reattachment::Known(name) => {
                     let id = self.member.id;
-                    let heir = self.heir.get_or_insert_with(|| Box::new(Heir::new(id)));
-                    heir.take(name, names);
+                    let reattachable = self
+                        .reattachable
+                        .get_or_insert_with(|| Box::new(Reattachable::new(id)));
+                    reattachable.take(name, names);
                 }
-                Succession::Forgotten(name) => {
-                    if let Some(heir) = &mut self.heir {
-                        heir.give_up(&name, names);
+                Reattachment::Forgotten(name) => {
+                    if let Some(reattachable) = &mut self.reattachable {
+                        reattachable.give_up(&name, names);
                     }
                 }
-                Succession::Wanted(name) => self.wanted = Some(name),
+                Reattachment::Wanted(name) => self.wanted = Some(name),
             }
         }
     }

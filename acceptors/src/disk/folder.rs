@@ -16,7 +16,7 @@ use super::idle::Idle;
 use super::{During, Fault, is_linked, write_gathered};
 use crate::disk::data_directory;
 use crate::disk::lock_file::LockFile;
-use crate::disk::pending_deletion::Doomed;
+use crate::disk::pending_deletion::PendingDeletions;
 
 /// What is behind the name of a file that was set aside.
 const ASIDE: &str = ".damaged";
@@ -36,7 +36,7 @@ pub struct Folder {
     lock: Option<LockFile>,
     begun: bool,
     idle: Idle,
-    doomed: Doomed,
+    doomed: PendingDeletions,
     open: BTreeMap<u64, Open>,
     /// Counts uses, to know the oldest.
     uses: u64,
@@ -81,7 +81,7 @@ impl Folder {
             lock: None,
             begun: false,
             idle: Idle::new(path, idle_max),
-            doomed: Doomed::new(path),
+            doomed: PendingDeletions::new(path),
             open: BTreeMap::new(),
             uses: 0,
             unsynced: false,
@@ -235,7 +235,11 @@ impl Folder {
             let name = entry.file_name();
             let name = name.to_str().unwrap_or_default();
             let page = self.number(name).is_some();
-            if page || Idle::number(name).or(Doomed::number(name)).is_some() {
+            if page
+                || Idle::number(name)
+                    .or(PendingDeletions::number(name))
+                    .is_some()
+            {
                 self.hold()?;
             }
             let path = entry.path();

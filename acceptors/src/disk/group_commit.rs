@@ -10,7 +10,7 @@
 //! does. Its sockets wait meanwhile; if that takes unexpectedly long, the disk thread, which then looks on, has another
 //! worker see to them.
 //!
-//! *While one worker has everything* (much is written, and the [`Reserve`] keeps the others) it is that worker too, but
+//! *While one worker has everything* (much is written, and the [`Parking`] keeps the others) it is that worker too, but
 //! only in a lull: when it has seen to all its sockets. So a sync is shared by whatever they bring, and no thread is woken
 //! for it that would take turns with the worker.
 //!
@@ -32,7 +32,7 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::bulk::BulkQueue;
 use super::pace::Pace;
-use crate::runtime::parking::Reserve;
+use crate::runtime::parking::Parking;
 
 /// Carries out all requests of a list, in order, and returns the answers.
 pub type Executor = Box<dyn FnMut(&mut Vec<Request>) -> Vec<Completion> + Send>;
@@ -47,12 +47,12 @@ const ABSENCE: Duration = Duration::from_millis(10);
 /// told to call [`DiskQueue::serve_in_lull`], or the disk thread is awake or waits for company until a certain time.
 #[derive(Debug)]
 pub struct DiskQueue {
-    desk: Mutex<Desk>,
+    inner: Mutex<Inner>,
     called: Condvar,
     /// Where what is not the journal's goes.
     bulk: Arc<BulkQueue>,
     /// Knows whether one worker has everything.
-    reserve: Arc<Reserve>,
+    reserve: Arc<Parking>,
 }
 
 /// What is left to do for whoever has called [`DiskQueue::serve`].
@@ -64,7 +64,7 @@ pub enum Left {
     Lull,
 }
 
-struct Desk {
+struct Inner {
     requests: Vec<Request>,
     /// How many of them demand a sync.
     demanding: usize,
@@ -102,7 +102,7 @@ struct Taken {
     demanding: usize,
 }
 
-impl fmt::Debug for Desk {
+impl fmt::Debug for Inner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Desk")
             .field("waiting", &self.requests.len())
@@ -133,7 +133,7 @@ fn is_light(requests: &[Request]) -> bool {
     requests.iter().map(size).sum::<u64>() <= LIGHT
 }
 
-impl Desk {
+impl Inner {
     /// Whether what waits is little enough for a worker, and the times are calm. A worker that is `awaited` by tasks it
     /// has woken itself does not sync.
     fn suits_worker(&self, awaited: bool) -> bool {
@@ -174,7 +174,7 @@ impl DiskQueue {
     /// likely to take less than `fast`, most often [`Pace::FAST`]; zero if there is no other worker to see to the sockets.
     pub fn new(longest_wait: Duration, fast: Duration) -> Self {
         Self {
-            desk: Mutex::new(Desk {
+            inner: Mutex::new(Inner {
                 requests: Vec::new(),
                 demanding: 0,
                 disk: None,
@@ -187,7 +187,7 @@ impl DiskQueue {
             }),
             called: Condvar::new(),
             bulk: Arc::default(),
-            reserve: Arc::new(Reserve::new(1)),
+            reserve: Arc::new(Parking::new(1)),
         }
     }
 
@@ -199,87 +199,87 @@ impl DiskQueue {
 
     /// The same, for the workers that `reserve` knows.
     #[must_use]
-    pub fn served_by(self, reserve: Arc<Reserve>) -> Self {
+    pub fn served_by(self, reserve: Arc<Parking>) -> Self {
         Self { reserve, ..self }
     }
 
     /// Queues requests, in order. [`DiskQueue::serve`] must follow.
     pub fn push(&self, requests: &mut Vec<Request>) {
         self.bulk.take_from(requests);
-        let mut desk = self.desk.lock();
-        desk.demanding += requests.iter().filter(|it| demands_sync(it)).count();
-        desk.requests.append(requests);
+        let mut inner = self.inner.lock();
+        inner.demanding += requests.iter().filter(|it| demands_sync(it)).count();
+        inner.requests.append(requests);
     }
 
     /// Sees to it that what is queued is carried out: here and now, giving `answer` the completions, or by the disk
     /// thread, or in a lull. A worker that is `awaited` by tasks it has woken itself does not sync.
     pub fn serve(&self, awaited: bool, mut answer: impl FnMut(Vec<Completion>)) -> Left {
-        let mut desk = self.desk.lock();
-        while desk.suits_worker(awaited)
-            && let Some(taken) = desk.take()
+        let mut inner = self.inner.lock();
+        while inner.suits_worker(awaited)
+            && let Some(taken) = inner.take()
         {
-            desk = self.help(desk, taken, &mut answer);
+            inner = self.help(inner, taken, &mut answer);
         }
-        if self.reserve.is_complete() && desk.suits_lull() {
+        if self.reserve.is_complete() && inner.suits_lull() {
             return Left::Lull;
         }
-        self.call(&mut desk);
+        self.call(&mut inner);
         Left::Nothing
     }
 
     /// Carries out what is queued, here and now, unless somebody else does.
     pub fn serve_in_lull(&self, mut answer: impl FnMut(Vec<Completion>)) {
-        let mut desk = self.desk.lock();
-        if let Some(taken) = desk.take() {
+        let mut inner = self.inner.lock();
+        if let Some(taken) = inner.take() {
             self.reserve.count_round();
-            desk = self.help(desk, taken, &mut answer);
+            inner = self.help(inner, taken, &mut answer);
         }
-        self.call(&mut desk);
+        self.call(&mut inner);
     }
 
     /// For how long somebody has been carrying out what is carried out now.
     pub fn busy_for(&self) -> Option<Duration> {
-        self.desk.lock().taken.map(|taken| taken.elapsed())
+        self.inner.lock().taken.map(|taken| taken.elapsed())
     }
 
     /// Ends the disk thread once everything queued is done.
     pub fn close(&self) {
-        self.desk.lock().closed = true;
+        self.inner.lock().closed = true;
         self.called.notify_all();
     }
 
     /// Has the disk thread see to what waits, if it does not anyway.
-    fn call(&self, desk: &mut Desk) {
-        let due = match desk.sleeper {
+    fn call(&self, inner: &mut Inner) {
+        let due = match inner.sleeper {
             Sleeper::None => false,
-            Sleeper::Crowd(crowd) => desk.demanding >= crowd,
+            Sleeper::Crowd(crowd) => inner.demanding >= crowd,
             // While the disk is away, whoever has it looks again.
             Sleeper::Anything | Sleeper::Call => {
-                desk.disk.is_some() && (!desk.requests.is_empty() || desk.closed) || desk.broken
+                inner.disk.is_some() && (!inner.requests.is_empty() || inner.closed) || inner.broken
             }
         };
         if due {
-            self.wake(desk);
+            self.wake(inner);
         }
     }
 
-    fn wake(&self, desk: &mut Desk) {
-        desk.sleeper = Sleeper::None;
+    fn wake(&self, inner: &mut Inner) {
+        inner.sleeper = Sleeper::None;
         self.called.notify_one();
     }
 
     /// A worker carries out what it has taken, and the disk thread looks on.
     fn help<'a>(
         &'a self,
-        mut desk: MutexGuard<'a, Desk>,
+        mut inner: MutexGuard<'a, Inner>,
         taken: Taken,
         answer: &mut impl FnMut(Vec<Completion>),
-    ) -> MutexGuard<'a, Desk> {
-        desk.helped += 1;
-        if desk.sleeper == Sleeper::Anything {
-            self.wake(&mut desk);
+    ) -> MutexGuard<'a, Inner> {
+        inner.helped += 1;
+        if inner.sleeper == Sleeper::Anything {
+            self.wake(&mut inner);
         }
-        drop(desk);
+        drop(inner);
         self.carry_out(taken, answer)
     }
 
@@ -288,7 +288,7 @@ impl DiskQueue {
         &self,
         mut taken: Taken,
         answer: &mut impl FnMut(Vec<Completion>),
-    ) -> MutexGuard<'_, Desk> {
+    ) -> MutexGuard<'_, Inner> {
         let light = is_light(&taken.requests);
         let began = Instant::now();
         let round = AssertUnwindSafe(|| (taken.disk)(&mut taken.requests));
@@ -300,53 +300,53 @@ impl DiskQueue {
         if !completions.is_empty() {
             answer(completions);
         }
-        let mut desk = self.desk.lock();
-        let waiting = desk.demanding;
-        desk.pace.learn(taken.demanding, waiting, took);
+        let mut inner = self.inner.lock();
+        let waiting = inner.demanding;
+        inner.pace.learn(taken.demanding, waiting, took);
         if !light {
-            desk.pace.disturb();
+            inner.pace.disturb();
         }
-        desk.broken = broken;
-        desk.taken = None;
-        desk.disk = (!broken).then_some(taken.disk);
+        inner.broken = broken;
+        inner.taken = None;
+        inner.disk = (!broken).then_some(taken.disk);
         // The list is kept for its memory.
-        if desk.requests.is_empty() && !broken {
-            desk.requests = taken.requests;
+        if inner.requests.is_empty() && !broken {
+            inner.requests = taken.requests;
         }
-        desk
+        inner
     }
 
     /// Waits until there is something for the disk thread, then for company as the pace advises, and takes everything.
     /// `None` when closed and done.
     fn take(&self, look_on: &mut LookOn) -> Option<Taken> {
-        let mut desk = self.desk.lock();
+        let mut inner = self.inner.lock();
         loop {
-            if desk.broken {
+            if inner.broken {
                 return None;
             }
-            if desk.disk.is_some() && !desk.requests.is_empty() {
-                self.await_company(&mut desk);
+            if inner.disk.is_some() && !inner.requests.is_empty() {
+                self.await_company(&mut inner);
                 // Nobody else takes the disk when a crowd is expected, nor without one while this thread is awake.
-                if let Some(taken) = desk.take() {
+                if let Some(taken) = inner.take() {
                     return Some(taken);
                 }
-            } else if desk.closed && desk.disk.is_some() {
-                desk.disk = None;
+            } else if inner.closed && inner.disk.is_some() {
+                inner.disk = None;
                 return None;
             } else {
-                look_on.sleep(self, &mut desk);
+                look_on.sleep(self, &mut inner);
             }
         }
     }
 
-    fn await_company(&self, desk: &mut MutexGuard<'_, Desk>) {
-        if let Some((crowd, patience)) = desk.pace.advice()
-            && (1..crowd).contains(&desk.demanding)
-            && !desk.closed
+    fn await_company(&self, inner: &mut MutexGuard<'_, Inner>) {
+        if let Some((crowd, patience)) = inner.pace.advice()
+            && (1..crowd).contains(&inner.demanding)
+            && !inner.closed
         {
-            desk.sleeper = Sleeper::Crowd(crowd);
-            self.called.wait_for(desk, patience);
-            desk.sleeper = Sleeper::None;
+            inner.sleeper = Sleeper::Crowd(crowd);
+            self.called.wait_for(inner, patience);
+            inner.sleeper = Sleeper::None;
         }
     }
 }
@@ -361,19 +361,19 @@ struct LookOn {
 
 impl LookOn {
     /// Sleeps until called, or for a while when workers have been at the disk since it last looked.
-    fn sleep(&mut self, queue: &DiskQueue, desk: &mut MutexGuard<'_, Desk>) {
-        if desk.disk.is_some() && desk.helped == self.seen {
-            desk.sleeper = Sleeper::Anything;
-            queue.called.wait(desk);
+    fn sleep(&mut self, queue: &DiskQueue, inner: &mut MutexGuard<'_, Inner>) {
+        if inner.disk.is_some() && inner.helped == self.seen {
+            inner.sleeper = Sleeper::Anything;
+            queue.called.wait(inner);
         } else {
-            self.seen = desk.helped;
-            desk.sleeper = Sleeper::Call;
-            let slept = queue.called.wait_for(desk, ABSENCE);
-            if slept.timed_out() && desk.disk.is_none() && desk.helped == self.seen {
-                MutexGuard::unlocked(desk, || (self.relieve)());
+            self.seen = inner.helped;
+            inner.sleeper = Sleeper::Call;
+            let slept = queue.called.wait_for(inner, ABSENCE);
+            if slept.timed_out() && inner.disk.is_none() && inner.helped == self.seen {
+                MutexGuard::unlocked(inner, || (self.relieve)());
             }
         }
-        desk.sleeper = Sleeper::None;
+        inner.sleeper = Sleeper::None;
     }
 }
 
@@ -388,7 +388,7 @@ pub fn start(
     mut answer: impl FnMut(Vec<Completion>) + Send + 'static,
     relieve: impl Fn() + Send + 'static,
 ) -> io::Result<JoinHandle<()>> {
-    queue.desk.lock().disk = Some(disk);
+    queue.inner.lock().disk = Some(disk);
     thread::Builder::new()
         .name("hind-disk".to_owned())
         .stack_size(512 * 1024)

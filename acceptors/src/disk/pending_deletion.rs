@@ -8,9 +8,9 @@ use std::fs::{self, OpenOptions};
 use std::io;
 use std::path::{Path, PathBuf};
 
-/// Doomed files of one directory, named `hind-doomed-<n>.tmp`.
+/// The files of one directory that wait to be deleted, named `hind-doomed-<n>.tmp`.
 #[derive(Debug)]
-pub(super) struct Doomed {
+pub(super) struct PendingDeletions {
     directory: PathBuf,
     /// Path and length that is left, oldest first.
     files: VecDeque<(PathBuf, u64)>,
@@ -18,7 +18,7 @@ pub(super) struct Doomed {
     next: u64,
 }
 
-impl Doomed {
+impl PendingDeletions {
     /// A file no longer than this is deleted at once.
     pub const SMALL: u64 = 1 << 20;
     /// Bytes that are given back at once.

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 use hind_config::logging::log4j2::Rollover;
 use jiff::Zoned;
 use parking_lot::Mutex;
-use pattern::{Pattern, Said};
+use pattern::{LogEvent, Pattern};
 use rolling_file::RollingFile;
 use tracing::field::{Field, Visit};
 pub use tracing::level_filters::LevelFilter;
@@ -199,7 +199,7 @@ impl Log {
         matching.map_or(self.options.root, |(_, level)| *level)
     }
 
-    fn write(&self, outputs: &mut [Box<dyn Output>], place: usize, said: &Said<'_>) {
+    fn write(&self, outputs: &mut [Box<dyn Output>], place: usize, said: &LogEvent<'_>) {
         let line = match self.options.json {
             true => json_line(said),
             false => self.patterns[place].write(said),
@@ -248,7 +248,7 @@ impl<S: Subscriber> Layer<S> for Log {
         if !is_own && !self.of_libraries.lock().is_news(Instant::now(), &message.0) {
             return;
         }
-        let said = Said {
+        let said = LogEvent {
             now: &now,
             level: *meta.level(),
             logger: meta.target(),
@@ -259,7 +259,7 @@ impl<S: Subscriber> Layer<S> for Log {
             self.write(&mut outputs, place, &said);
             // Not through `tracing`, which drops an event that is raised inside another.
             if let Some(problem) = outputs[place].take_problem() {
-                let warning = Said {
+                let warning = LogEvent {
                     level: Level::WARN,
                     logger: SERVER,
                     message: &problem,
@@ -287,8 +287,8 @@ impl Visit for Message {
     }
 }
 
-fn json_line(said: &Said<'_>) -> String {
-    let Said {
+fn json_line(said: &LogEvent<'_>) -> String {
+    let LogEvent {
         now,
         level,
         logger,
@@ -337,7 +337,7 @@ mod tests {
     #[test]
     fn json_lines_carry_the_id_apart() {
         let now = "2026-11-22T03:04:05.006+01:00[Europe/Vienna]";
-        let said = Said {
+        let said = LogEvent {
             now: &now.parse().expect("a moment"),
             level: Level::WARN,
             logger: "a.b",

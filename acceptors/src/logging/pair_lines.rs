@@ -3,22 +3,22 @@
 
 use hind_engine::merge::Taken;
 use hind_engine::storage::Level;
-use hind_ha::pair::Turning;
+use hind_ha::pair::HaEvent;
 
 use super::lines::Line;
 
 /// The lines for a turn in the life of a pair.
-pub fn lines(turning: &Turning, version: &str, node_id: &str) -> Vec<Line> {
+pub fn lines(turning: &HaEvent, version: &str, node_id: &str) -> Vec<Line> {
     let info = |text: &str| vec![Line::server_info(text.to_owned())];
     let warn = |text: &str| vec![Line::server_warn(text.to_owned())];
     match turning {
-        Turning::StandsBy => info(&stands_by(version, node_id)),
-        Turning::WaitsForPeer { epoch } => warn(&format!(
+        HaEvent::StandsBy => info(&stands_by(version, node_id)),
+        HaEvent::WaitsForPeer { epoch } => warn(&format!(
             "waiting for the other broker of this pair: it may hold newer messages (epoch {epoch} is the last one known \
              here). Start it."
         )),
-        Turning::Follows => info("replication has begun: reading what the active server holds"),
-        Turning::InSync => [
+        HaEvent::Follows => info("replication has begun: reading what the active server holds"),
+        HaEvent::InSync => [
             format!(
                 "AMQ221024: Backup server is synchronized with primary server, nodeID={node_id}."
             ),
@@ -26,41 +26,41 @@ pub fn lines(turning: &Turning, version: &str, node_id: &str) -> Vec<Line> {
         ]
         .map(Line::server_info)
         .into(),
-        Turning::Integrity(event) => vec![super::integrity_lines::line(event)],
-        Turning::Level(level) => info(&pair_level(*level)),
-        Turning::ReplicaLost { orderly: true } => {
+        HaEvent::Integrity(event) => vec![super::integrity_lines::line(event)],
+        HaEvent::Level(level) => info(&pair_level(*level)),
+        HaEvent::ReplicaLost { orderly: true } => {
             warn("AMQ222091: The backup node has been shut-down, replication will now stop")
         }
-        Turning::ReplicaLost { orderly: false } => warn(
+        HaEvent::ReplicaLost { orderly: false } => warn(
             "AMQ222092: Connection to the backup node failed, removing replication now; acknowledgements wait until it \
              cannot take over any more",
         ),
-        Turning::ServesAlone { epoch } => info(&format!(
+        HaEvent::ServesAlone { epoch } => info(&format!(
             "serving alone since epoch {epoch}: messages are on this server only"
         )),
-        Turning::TakesOver => info(&format!("AMQ221037: {node_id} to become 'active'")),
-        Turning::MayNotTakeOver => warn(
+        HaEvent::TakesOver => info(&format!("AMQ221037: {node_id} to become 'active'")),
+        HaEvent::MayNotTakeOver => warn(
             "the active server is out of reach, and nothing shows that it is dead: this one does not take over",
         ),
-        Turning::Forced { epoch } => warn(&format!(
+        HaEvent::Forced { epoch } => warn(&format!(
             "activation forced by an operator: what the other server has acknowledged since epoch {epoch} is not served \
              until it returns"
         )),
-        Turning::NotForced => {
+        HaEvent::NotForced => {
             warn("activation is not forced: this server serves, or follows one that does")
         }
-        Turning::ArbiterSilent
-        | Turning::ArbiterAnswers
-        | Turning::LeaseOver
-        | Turning::Votes { .. }
-        | Turning::AnswersAgain => vec![with_arbiter(turning)],
-        Turning::NetworkCheck(event) => vec![super::network_check_lines::line(*event)],
-        Turning::HandsOver => info("handing over to the other broker of this pair"),
-        Turning::GivesWay { epoch } => warn(&format!(
+        HaEvent::ArbiterSilent
+        | HaEvent::ArbiterAnswers
+        | HaEvent::LeaseOver
+        | HaEvent::Votes { .. }
+        | HaEvent::AnswersAgain => vec![with_arbiter(turning)],
+        HaEvent::NetworkCheck(event) => vec![super::network_check_lines::line(*event)],
+        HaEvent::HandsOver => info("handing over to the other broker of this pair"),
+        HaEvent::GivesWay { epoch } => warn(&format!(
             "AMQ222294: There is a possible split brain on nodeID {node_id}: another server serves in epoch {epoch}. This \
              one gives way"
         )),
-        Turning::SetAside {
+        HaEvent::SetAside {
             directory,
             records,
             branch,
@@ -68,48 +68,48 @@ pub fn lines(turning: &Turning, version: &str, node_id: &str) -> Vec<Line> {
             "AMQ222162: Moving {records} records of epoch {} that the active server does not have to {directory}",
             branch.epoch
         )),
-        Turning::AwaitsLock { .. }
-        | Turning::HasLock { .. }
-        | Turning::LeftToPrimary
-        | Turning::BackupServes
-        | Turning::PrimaryReturns => of_shared_store(turning, version),
-        Turning::Dropped { directory } => info(&dropped(directory)),
-        Turning::Refused(why) => warn(&format!(
+        HaEvent::AwaitsLock { .. }
+        | HaEvent::HasLock { .. }
+        | HaEvent::LeftToPrimary
+        | HaEvent::BackupServes
+        | HaEvent::PrimaryReturns => of_shared_store(turning, version),
+        HaEvent::Dropped { directory } => info(&dropped(directory)),
+        HaEvent::Refused(why) => warn(&format!(
             "a broker was turned away as the other half of this pair: {why}"
         )),
-        Turning::MayNotServe => {
+        HaEvent::MayNotServe => {
             warn("the backup is out of reach and may serve by now: this server stops serving")
         }
-        Turning::MeetsNobody => warn(
+        HaEvent::MeetsNobody => warn(
             "the other broker of this pair does not answer: this one serves (isolation-policy available)",
         ),
-        Turning::Merges { after } => info(&merges(after.0)),
-        Turning::Merged { left_out } => vec![merged(*left_out)],
-        Turning::TookOver(taken) => info(&took_over(taken)),
+        HaEvent::Merges { after } => info(&merges(after.0)),
+        HaEvent::Merged { left_out } => vec![merged(*left_out)],
+        HaEvent::TookOver(taken) => info(&took_over(taken)),
     }
 }
 
 /// The lines of a pair that shares a store.
-fn of_shared_store(turning: &Turning, version: &str) -> Vec<Line> {
+fn of_shared_store(turning: &HaEvent, version: &str) -> Vec<Line> {
     let info = |text: &str| vec![Line::server_info(text.to_owned())];
     let warn = |text: &str| vec![Line::server_warn(text.to_owned())];
     match turning {
-        Turning::AwaitsLock { primary: true, .. } => {
+        HaEvent::AwaitsLock { primary: true, .. } => {
             info("AMQ221034: Waiting indefinitely to obtain primary lock")
         }
-        Turning::AwaitsLock { node_id, .. } => backup_awaits_lock(version, node_id),
-        Turning::HasLock { primary: true } => {
+        HaEvent::AwaitsLock { node_id, .. } => backup_awaits_lock(version, node_id),
+        HaEvent::HasLock { primary: true } => {
             info("AMQ221035: Primary Server Obtained primary lock")
         }
-        Turning::HasLock { primary: false } => {
+        HaEvent::HasLock { primary: false } => {
             info("the lock of the shared store is free: this server takes over")
         }
-        Turning::LeftToPrimary => warn(
+        HaEvent::LeftToPrimary => warn(
             "the server that used this store last has stopped and left it to the primary: start the primary, or run \
              `artemis activation force`",
         ),
-        Turning::BackupServes => info("AMQ221010: Backup Server is now active"),
-        Turning::PrimaryReturns => {
+        HaEvent::BackupServes => info("AMQ221010: Backup Server is now active"),
+        HaEvent::PrimaryReturns => {
             info("AMQ221008: primary server wants to restart, restarting server in backup")
         }
         _ => Vec::new(),
@@ -117,23 +117,23 @@ fn of_shared_store(turning: &Turning, version: &str) -> Vec<Line> {
 }
 
 /// What a third party has to do with it.
-fn with_arbiter(turning: &Turning) -> Line {
+fn with_arbiter(turning: &HaEvent) -> Line {
     match turning {
-        Turning::ArbiterSilent => Line::server_warn(
+        HaEvent::ArbiterSilent => Line::server_warn(
             "Quorum UNAVAILABLE: who decides on this pair does not answer: its witness, most of its voters or its lock manager"
                 .to_owned(),
         ),
-        Turning::ArbiterAnswers => {
+        HaEvent::ArbiterAnswers => {
             Line::server_info("Quorum AVAILABLE: it answers again".to_owned())
         }
-        Turning::LeaseOver => Line::server_warn(
+        HaEvent::LeaseOver => Line::server_warn(
             "nobody promises any more that no other server is active: this one answers no clients until somebody does"
                 .to_owned(),
         ),
-        Turning::Votes { seats } if seats.is_empty() => Line::server_info(
+        HaEvent::Votes { seats } if seats.is_empty() => Line::server_info(
             "no other brokers vote on this pair any more: it keeps to its isolation-policy".to_owned(),
         ),
-        Turning::Votes { seats } => Line::server_info(format!(
+        HaEvent::Votes { seats } => Line::server_info(format!(
             "from now on these brokers vote on which of this pair serves, and most of them decide: {}",
             seats.join(", ")
         )),

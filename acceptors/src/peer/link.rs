@@ -23,13 +23,13 @@ const READ: usize = 256 * 1024;
 /// Where the node leaves what is to be sent.
 #[derive(Debug, Default)]
 pub(super) struct Outlet {
-    said: Mutex<Said>,
+    said: Mutex<Outgoing>,
     wake: Notify,
     ended: CancellationToken,
 }
 
 #[derive(Debug, Default)]
-struct Said {
+struct Outgoing {
     /// Whole messages, in order.
     messages: VecDeque<Vec<Bytes>>,
     /// Questions whether the other side is there, and answers: they do not wait behind a log on its way.
@@ -37,7 +37,7 @@ struct Said {
     over: bool,
 }
 
-impl Said {
+impl Outgoing {
     /// The next messages to be written: as many as the connection is to take at once.
     fn take(&mut self, outbox: &mut Outbox) {
         while !outbox.is_full()

@@ -12,8 +12,8 @@ use std::sync::{Arc, OnceLock};
 use hind_model::id::ConnectionId;
 use tokio::sync::watch;
 
-use crate::arbiter::vote_server::Booth;
-use crate::auth::login::LoginDesk;
+use crate::arbiter::vote_server::VoteServer;
+use crate::auth::login::LoginChecker;
 use crate::connection::login_budget::LoginBudget;
 use crate::connection::reattach::Names;
 use crate::logging::quota::Quota;
@@ -24,7 +24,7 @@ use turn::Turn;
 
 /// What all connections of a broker share.
 #[derive(Debug)]
-pub struct House {
+pub struct SharedContext {
     /// The clock.
     pub clock: Clock,
     /// The way to the node.
@@ -32,13 +32,13 @@ pub struct House {
     /// The other brokers of the cluster.
     pub peers: Arc<Peers>,
     /// Where this broker votes on other pairs, if it does.
-    pub(crate) booth: OnceLock<Arc<Booth>>,
+    pub(crate) booth: OnceLock<Arc<VoteServer>>,
     /// Whether clients are served here.
     pub serves: watch::Sender<bool>,
     /// Whether sockets may be read.
     pub backlog: Arc<Backlog>,
     /// Who checks logins.
-    pub login: Arc<LoginDesk>,
+    pub login: Arc<LoginChecker>,
     /// The memory of connections that have not logged in.
     pub(crate) login_budget: Arc<LoginBudget>,
     /// How often the same thing is logged.
@@ -51,7 +51,7 @@ pub struct House {
     pub next_connection: AtomicU64,
 }
 
-impl House {
+impl SharedContext {
     /// A number for a new connection, never given twice.
     pub fn connection_id(&self) -> ConnectionId {
         ConnectionId(self.next_connection.fetch_add(1, Ordering::Relaxed))

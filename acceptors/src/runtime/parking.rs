@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Workers that are not needed, kept out of the way of the one that is.
+//! Parks idle workers under write load, so that they do not compete with the one that runs the turn.
 //!
 //! Two workers that share a load cost more than one that has all of it: each wakes the other for half of a batch, and frees
 //! what the other has allocated. So while much is written and one worker can bear it, the others wait here. In a calm they
@@ -13,6 +13,9 @@ use std::time::{Duration, Instant};
 use parking_lot::{Condvar, Mutex};
 use tokio::runtime::Handle;
 
+#[doc(hidden)]
+pub use crate::compat::parking::*;
+
 /// How often whoever waits looks on.
 const TICK: Duration = Duration::from_millis(50);
 /// So many rounds of the disk in one tick are much.
@@ -23,7 +26,7 @@ const REST: Duration = Duration::from_secs(1);
 /// All workers but one.
 ///
 /// *Invariant*: no more of them are kept, or on their way here, than there are beside the first.
-pub struct Reserve {
+pub struct Parking {
     /// How many there are.
     others: usize,
     /// How often a worker has run out of work.
@@ -32,12 +35,12 @@ pub struct Reserve {
     rounds: AtomicU64,
     /// All of them are kept.
     is_complete: AtomicBool,
-    desk: Mutex<Desk>,
+    inner: Mutex<Inner>,
     /// Whoever is kept may go.
     dismissed: Condvar,
 }
 
-struct Desk {
+struct Inner {
     /// When the count of rounds was looked at last, and what it was.
     looked: (Instant, u64),
     /// Those who are kept, and those on their way here.
@@ -47,22 +50,22 @@ struct Desk {
     rests_until: Option<Instant>,
 }
 
-impl fmt::Debug for Reserve {
+impl fmt::Debug for Parking {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.debug_struct("Reserve")
-            .field("kept", &self.desk.lock().kept)
+            .field("kept", &self.inner.lock().kept)
             .finish_non_exhaustive()
     }
 }
 
-impl Desk {
+impl Inner {
     /// Whether nobody is kept at this time.
     fn rests(&self, now: Instant) -> bool {
         self.rests_until.is_some_and(|until| now < until)
     }
 }
 
-impl Reserve {
+impl Parking {
     /// Of so many workers.
     pub fn new(workers: usize) -> Self {
         Self {
@@ -70,7 +73,7 @@ impl Reserve {
             parks: AtomicU64::new(0),
             rounds: AtomicU64::new(0),
             is_complete: AtomicBool::new(false),
-            desk: Mutex::new(Desk {
+            inner: Mutex::new(Inner {
                 looked: (Instant::now(), 0),
                 called: 0,
                 kept: 0,
@@ -101,18 +104,18 @@ impl Reserve {
         if self.others == 0 || self.is_complete() {
             return;
         }
-        let mut desk = self.desk.lock();
-        let (since, before) = desk.looked;
+        let mut inner = self.inner.lock();
+        let (since, before) = inner.looked;
         let now = Instant::now();
         if now.duration_since(since) > TICK {
-            desk.looked = (now, rounds);
+            inner.looked = (now, rounds);
             return;
         }
-        if rounds - before < BUSY || desk.called > 0 || desk.rests(now) {
+        if rounds - before < BUSY || inner.called > 0 || inner.rests(now) {
             return;
         }
-        desk.called = self.others;
-        drop(desk);
+        inner.called = self.others;
+        drop(inner);
         for _ in 0..self.others {
             let reserve = Arc::clone(self);
             runtime.spawn(async move {
@@ -126,9 +129,9 @@ impl Reserve {
 
     /// The one worker is kept by the disk: whoever is here, or on his way, is needed now.
     pub fn dismiss(&self) {
-        let mut desk = self.desk.lock();
-        if desk.called > 0 {
-            desk.rests_until = Some(Instant::now() + REST);
+        let mut inner = self.inner.lock();
+        if inner.called > 0 {
+            inner.rests_until = Some(Instant::now() + REST);
             self.dismissed.notify_all();
         }
     }
@@ -136,7 +139,7 @@ impl Reserve {
     /// Keeps the worker that calls this, until it is needed or little is written again. It looks on of itself, so that a runtime
     /// that ends need not know of it, and waits for a tick at most.
     fn keep(&self) {
-        self.count(|desk| desk.kept += 1);
+        self.count(|inner| inner.kept += 1);
         let look = || {
             let parks = self.parks.load(Ordering::Relaxed);
             (parks, self.rounds.load(Ordering::Relaxed))
@@ -148,11 +151,11 @@ impl Reserve {
             // Whoever is left has not had a moment's rest.
             let is_needed = now.0 == parks;
             if is_dismissed || is_needed || now.1 - rounds < BUSY {
-                return self.count(|desk| {
-                    desk.kept -= 1;
-                    desk.called -= 1;
+                return self.count(|inner| {
+                    inner.kept -= 1;
+                    inner.called -= 1;
                     if is_needed {
-                        desk.rests_until = Some(Instant::now() + REST);
+                        inner.rests_until = Some(Instant::now() + REST);
                     }
                 });
             }
@@ -162,17 +165,17 @@ impl Reserve {
 
     /// Waits for a tick, or until nobody is kept any longer; says whether it is so.
     fn wait(&self) -> bool {
-        let mut desk = self.desk.lock();
-        if !desk.rests(Instant::now()) {
-            self.dismissed.wait_for(&mut desk, TICK);
+        let mut inner = self.inner.lock();
+        if !inner.rests(Instant::now()) {
+            self.dismissed.wait_for(&mut inner, TICK);
         }
-        desk.rests(Instant::now())
+        inner.rests(Instant::now())
     }
 
-    fn count(&self, change: impl FnOnce(&mut Desk)) {
-        let mut desk = self.desk.lock();
-        change(&mut desk);
-        let is_complete = desk.kept == self.others;
+    fn count(&self, change: impl FnOnce(&mut Inner)) {
+        let mut inner = self.inner.lock();
+        change(&mut inner);
+        let is_complete = inner.kept == self.others;
         self.is_complete.store(is_complete, Ordering::Relaxed);
     }
 }
@@ -185,8 +188,8 @@ mod tests {
 
     use super::*;
 
-    fn two_workers() -> (Arc<Reserve>, Runtime) {
-        let reserve = Arc::new(Reserve::new(2));
+    fn two_workers() -> (Arc<Parking>, Runtime) {
+        let reserve = Arc::new(Parking::new(2));
         let told = Arc::clone(&reserve);
         let runtime = Builder::new_multi_thread()
             .worker_threads(2)
@@ -198,7 +201,7 @@ mod tests {
     }
 
     /// The disk thread goes on as it does when much is written, and each of its rounds gives a worker a moment's work.
-    fn write_until(is_complete: bool, reserve: &Arc<Reserve>, runtime: &Runtime) {
+    fn write_until(is_complete: bool, reserve: &Arc<Parking>, runtime: &Runtime) {
         while reserve.is_complete() != is_complete {
             reserve.round(runtime.handle());
             runtime.spawn(std::future::ready(()));

@@ -34,11 +34,14 @@ use super::mailbox::Mailbox;
 use crate::disk::group_commit::{DiskQueue, Left};
 use crate::disk::volatile::VolatileDisk;
 use crate::peer::Peers;
-use crate::supervisor::deferred::Chores;
+use crate::supervisor::deferred::DeferredEffects;
 use crate::system::clock::Clock;
 
-/// The broker as one value: told what arrived, it appends what must happen.
-pub trait Brain: Send {
+#[doc(hidden)]
+pub use crate::compat::turn::*;
+
+/// The node as the runtime sees it: it takes inputs and appends effects.
+pub trait NodeInterface: Send {
     /// What arrived, in order: one turn.
     fn handle(&mut self, now: Now, inputs: &mut dyn Iterator<Item = Input>, effects: &mut Effects);
     /// When [`Input::Time`] must come at the latest, as things stand at `now`.
@@ -55,7 +58,7 @@ pub trait Brain: Send {
     }
 }
 
-impl Brain for Node {
+impl NodeInterface for Node {
     fn handle(&mut self, now: Now, inputs: &mut dyn Iterator<Item = Input>, effects: &mut Effects) {
         self.handle_all(now, inputs, effects);
     }
@@ -96,23 +99,23 @@ pub enum DiskPort {
 /// *Invariants*: inputs are handled in the order in which they were submitted; effects leave in the order in which the
 /// node appended them; when the inbox is not empty, somebody holds the lock or is about to try.
 pub struct Turn {
-    seat: Mutex<Seat>,
+    seat: Mutex<LockedNode>,
     inbox: Mutex<Inbox>,
     clock: Clock,
     disk: DiskPort,
-    chores: Arc<Chores>,
+    deferred: Arc<DeferredEffects>,
     backlog: Arc<Backlog>,
     peers: Arc<Peers>,
-    bell: Bell,
+    timer: Timer,
     /// Wakes the task that goes on where a worker left off.
     relief: Notify,
     /// Wakes the task that sees to the disk when the sockets have been seen to.
     lull: Notify,
     /// When the running turn began, in nanoseconds of the clock; 0 between turns.
     began: AtomicU64,
-    /// What [`Brain::served_elsewhere`] says, in nanoseconds of the clock; 0: nothing.
+    /// What [`NodeInterface::served_elsewhere`] says, in nanoseconds of the clock; 0: nothing.
     elsewhere: AtomicU64,
-    /// What [`Brain::may_serve_soon`] says.
+    /// What [`NodeInterface::may_serve_soon`] says.
     soon: AtomicBool,
     /// Where the node is served, if it has a peer or is in a cluster.
     topology: watch::Sender<Option<Arc<Topology>>>,
@@ -120,8 +123,8 @@ pub struct Turn {
     broken: AtomicBool,
 }
 
-struct Seat {
-    node: Box<dyn Brain>,
+struct LockedNode {
+    node: Box<dyn NodeInterface>,
     effects: Effects,
     mailboxes: FxHashMap<ConnectionId, Arc<Mailbox>>,
     /// What the turn has taken from the inbox.
@@ -204,15 +207,15 @@ impl fmt::Debug for Turn {
 impl Turn {
     /// A node that has not been told anything yet.
     pub fn new(
-        node: Box<dyn Brain>,
+        node: Box<dyn NodeInterface>,
         clock: Clock,
         disk: DiskPort,
-        chores: Arc<Chores>,
+        deferred: Arc<DeferredEffects>,
         backlog: Arc<Backlog>,
         peers: Arc<Peers>,
     ) -> Self {
         Self {
-            seat: Mutex::new(Seat {
+            seat: Mutex::new(LockedNode {
                 node,
                 effects: Effects::default(),
                 mailboxes: FxHashMap::default(),
@@ -222,10 +225,10 @@ impl Turn {
             inbox: Mutex::new(Inbox::default()),
             clock,
             disk,
-            chores,
+            deferred,
             backlog,
             peers,
-            bell: Bell::default(),
+            timer: Timer::default(),
             relief: Notify::new(),
             lull: Notify::new(),
             began: AtomicU64::new(0),
@@ -270,7 +273,7 @@ impl Turn {
         }
     }
 
-    /// What [`Brain::served_elsewhere`] said at the end of the last turn.
+    /// What [`NodeInterface::served_elsewhere`] said at the end of the last turn.
     pub fn served_elsewhere(&self) -> Option<Instant> {
         match self.elsewhere.load(Ordering::Relaxed) {
             0 => None,
@@ -278,7 +281,7 @@ impl Turn {
         }
     }
 
-    /// What [`Brain::may_serve_soon`] said at the end of the last turn.
+    /// What [`NodeInterface::may_serve_soon`] said at the end of the last turn.
     pub fn may_serve_soon(&self) -> bool {
         self.soon.load(Ordering::Relaxed)
     }
@@ -322,7 +325,7 @@ impl Turn {
             woken.drain(..).for_each(Waker::wake);
             if round.is_err() {
                 self.broken.store(true, Ordering::Release);
-                self.chores.node_broke();
+                self.deferred.node_broke();
             }
         }
         self.relief.notify_one();
@@ -330,7 +333,7 @@ impl Turn {
 
     /// One turn: a bounded part of the inbox, one reading of the clock, then all effects. Whether tasks are woken for
     /// them: the runtime may have bound them to this worker.
-    fn round(&self, seat: &mut Seat) -> bool {
+    fn round(&self, seat: &mut LockedNode) -> bool {
         self.take(seat);
         if self.broken.load(Ordering::Acquire) {
             seat.inputs.clear();
@@ -344,8 +347,8 @@ impl Turn {
         let mut inputs = seat.inputs.drain(..);
         seat.node.handle(now, &mut inputs, &mut seat.effects);
         drop(inputs);
-        let chores = self.release(seat);
-        let moved = self.bell.ring_at(seat.node.deadline(now));
+        let deferred = self.release(seat);
+        let moved = self.timer.ring_at(seat.node.deadline(now));
         let elsewhere = seat.node.served_elsewhere();
         self.elsewhere
             .store(elsewhere.map_or(0, Instant::as_nanos), Ordering::Relaxed);
@@ -353,11 +356,11 @@ impl Turn {
             .store(seat.node.may_serve_soon(), Ordering::Relaxed);
         let waiting = self.inbox.lock().size;
         self.backlog.set(seat.node.backlog() + waiting);
-        chores || moved || !seat.woken.is_empty()
+        deferred || moved || !seat.woken.is_empty()
     }
 
     /// Moves a bounded part of the inbox to the seat, and keeps the list of mailboxes on the way.
-    fn take(&self, seat: &mut Seat) {
+    fn take(&self, seat: &mut LockedNode) {
         let mut inbox = self.inbox.lock();
         let mut weight = 0;
         while weight < TURN_COMMANDS
@@ -385,7 +388,7 @@ impl Turn {
     }
 
     /// Lets the effects of a turn go, each kind in order. Whether there are chores.
-    fn release(&self, seat: &mut Seat) -> bool {
+    fn release(&self, seat: &mut LockedNode) -> bool {
         let effects = &mut seat.effects;
         if !effects.disk.is_empty() {
             self.ask_disk(effects);
@@ -402,15 +405,15 @@ impl Turn {
             self.topology.send_replace(Some(topology));
         }
         post(&mut effects.events, &seat.mailboxes, &mut seat.woken);
-        let chores = !effects.doors.is_empty()
+        let deferred = !effects.doors.is_empty()
             || !effects.notices.is_empty()
             || !effects.turnings.is_empty()
             || !effects.arbiter.is_empty()
             || !effects.store.is_empty();
-        if chores {
-            self.chores.add(effects);
+        if deferred {
+            self.deferred.add(effects);
         }
-        chores
+        deferred
     }
 
     fn ask_disk(&self, effects: &mut Effects) {
@@ -457,13 +460,13 @@ impl Turn {
     /// Tells the node the time whenever its deadline has come, and goes on where workers leave off. Never ends.
     pub async fn keep_time(&self) {
         loop {
-            let deadline = self.bell.await_for();
+            let deadline = self.timer.await_for();
             tokio::select! {
                 () = sleep_until(self.clock, deadline) => {
-                    self.bell.rang();
+                    self.timer.rang();
                     self.submit(Input::Time);
                 }
-                () = self.bell.moved.notified() => {}
+                () = self.timer.moved.notified() => {}
                 () = self.relief.notified() => self.run(),
                 () = self.lull.notified() => self.serve_disk_in_lull().await,
             }
@@ -500,13 +503,13 @@ fn post(
 /// The timer sleeps towards a moment; it is disturbed only if an earlier one is asked for, because a later one costs
 /// nothing more than waking once in vain.
 #[derive(Debug)]
-struct Bell {
+struct Timer {
     wanted: AtomicU64,
     awaited: AtomicU64,
     moved: Notify,
 }
 
-impl Default for Bell {
+impl Default for Timer {
     fn default() -> Self {
         Self {
             wanted: AtomicU64::new(u64::MAX),
@@ -516,7 +519,7 @@ impl Default for Bell {
     }
 }
 
-impl Bell {
+impl Timer {
     /// Whether the timer is disturbed.
     fn ring_at(&self, deadline: Option<Instant>) -> bool {
         let wanted = deadline.map_or(u64::MAX, Instant::as_nanos);

@@ -12,16 +12,16 @@ use hind_config::{Position, Settings};
 use hind_ha::{Node, Seed};
 
 use crate::arbiter::ArbiterOptions;
-use crate::auth::login::{Authenticator, LoginDesk};
+use crate::auth::login::{Authenticator, LoginChecker};
 use crate::auth::login_modules;
-use crate::auth::session_permits::Seats;
+use crate::auth::session_permits::SessionPermits;
 use crate::disk::usage::{FreeSpaceLimit, Fullest};
 use crate::logging::lines::Line;
 use crate::options::{
     AcceptorOptions, BrokerOptions, Directories, Domain, JournalOptions, LoginOptions, Machine,
     Opening, Protocol, Served,
 };
-use crate::runtime::turn::Brain;
+use crate::runtime::turn::NodeInterface;
 use crate::startup::global_max_size::GlobalMaxSize;
 use crate::startup::pairing;
 use crate::system::allocator::LITTLE;
@@ -123,7 +123,7 @@ pub fn options(
     options.login.cache_for = settings.security.invalidation_interval;
     let limits = settings.security.limits.iter();
     let limits = limits.filter_map(|(user, of)| Some((user.as_str().into(), of.max_sessions?)));
-    options.login.seats = Arc::new(Seats::new(limits));
+    options.login.seats = Arc::new(SessionPermits::new(limits));
     Ok(options)
 }
 
@@ -153,7 +153,7 @@ pub fn is_alone(settings: &Settings) -> bool {
 ///
 /// # Errors
 /// The system gives no randomness.
-pub fn node(settings: &Settings) -> io::Result<Box<dyn Brain>> {
+pub fn node(settings: &Settings) -> io::Result<Box<dyn NodeInterface>> {
     let seed = Seed(entropy::node_seed()?);
     let mut node = settings.node();
     node.pair = pairing::half(settings);
@@ -172,7 +172,7 @@ pub fn judge(
     authenticator: Arc<dyn Authenticator>,
 ) {
     let member = settings.cluster.user.as_ref();
-    let desk = Arc::new(LoginDesk::new(LoginOptions {
+    let desk = Arc::new(LoginChecker::new(LoginOptions {
         authenticator: login_modules::with_members(member, authenticator),
         ..options.login.clone()
     }));

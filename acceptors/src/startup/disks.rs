@@ -27,7 +27,7 @@ use crate::disk::store_lock::StoreLock;
 use crate::disk::volatile::VolatileDisk;
 use crate::logging::lines::Line;
 use crate::options::{BrokerOptions, Directories};
-use crate::runtime::parking::Reserve;
+use crate::runtime::parking::Parking;
 use crate::runtime::turn::{DiskPort, Turn};
 
 /// Why a broker does not start.
@@ -57,7 +57,7 @@ pub(crate) fn failing(what: &'static str) -> impl Fn(io::Error) -> StartError {
 pub struct Disks {
     queue: Arc<DiskQueue>,
     bulk: Arc<BulkQueue>,
-    reserve: Arc<Reserve>,
+    reserve: Arc<Parking>,
     opened: Mutex<Opened>,
     /// The free space and the reserves of their file systems.
     pub(crate) space: Space,
@@ -82,7 +82,7 @@ impl fmt::Debug for Disks {
 
 impl Disks {
     /// None is open yet; what is asked of them waits. Of much writing they tell the `reserve`.
-    pub fn new(options: &BrokerOptions, reserve: Arc<Reserve>) -> Self {
+    pub fn new(options: &BrokerOptions, reserve: Arc<Parking>) -> Self {
         let journal = options.journal.as_ref();
         let longest = journal.map_or(Duration::ZERO, |journal| journal.buffer_timeout);
         let fast = if options.workers > 1 {
@@ -265,7 +265,7 @@ fn start_disk(
     mut disk: Disk,
     fence: Option<Arc<Fence>>,
     queue: &Arc<DiskQueue>,
-    reserve: &Arc<Reserve>,
+    reserve: &Arc<Parking>,
     turn: &Arc<Turn>,
 ) -> Result<JoinHandle<()>, StartError> {
     let (turn, reserve) = (Arc::clone(turn), Arc::clone(reserve));

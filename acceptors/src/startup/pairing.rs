@@ -19,7 +19,7 @@ use hind_ha::shared_store::StoreSettings;
 use hind_model::topology;
 use hind_tls::Client;
 
-use crate::arbiter::{ArbiterOptions, CoordinatorOptions, Electors, LockOptions};
+use crate::arbiter::{ArbiterOptions, CoordinatorOptions, LockOptions, VoterSearch};
 use crate::connector::dialer::Dialer;
 use crate::options::{Dials, PeerOptions};
 use crate::peer::cluster::ClusterOptions;
@@ -68,7 +68,7 @@ pub fn arbiter(settings: &Settings, instance: &Path) -> Option<ArbiterOptions> {
             member: member(settings)?,
         }),
         Arbiter::Lock(service) => Some(ArbiterOptions::Lock(lock(service, instance))),
-        Arbiter::Members(vote) => Some(ArbiterOptions::Cluster(Electors {
+        Arbiter::Members(vote) => Some(ArbiterOptions::Cluster(VoterSearch {
             member: member(settings)?,
             enough: enough(vote),
         })),

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a turn leaves to be done beside it: doors to open and close, lines to log. Done in order by one task.
+//! Effects that one task carries out after a turn, in order: opening and closing acceptors, and logging.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -7,23 +7,26 @@ use std::sync::Arc;
 use hind_engine::management::facts::LockState;
 use hind_engine::notice::Notice;
 use hind_ha::arbiter::Asked;
-use hind_ha::effect::{Door, Effects};
-use hind_ha::pair::Turning;
+use hind_ha::effect::{Effects, HostCommand};
+use hind_ha::pair::HaEvent;
 use hind_ha::shared_store::StoreRequest;
 use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
 use crate::options::AcceptorOptions;
 
-/// One thing to do.
+#[doc(hidden)]
+pub use crate::compat::deferred::*;
+
+/// An effect of a turn that the supervisor carries out after it.
 #[derive(Debug)]
-pub enum Chore {
+pub enum DeferredEffect {
     /// Something at the doors.
-    Door(Door),
+    Door(HostCommand),
     /// Something to log.
     Notice(Notice),
     /// Something to log about the pair.
-    Turning(Turning),
+    Turning(HaEvent),
     /// Something to ask the arbiter.
     Arbiter(Asked),
     /// How it stands with the lock of a coordinator; to be answered when its acceptors are open or closed.
@@ -38,20 +41,20 @@ pub enum Chore {
     NodeBroke,
 }
 
-/// The list of chores.
+/// The queue of deferred effects.
 #[derive(Debug, Default)]
-pub struct Chores {
+pub struct DeferredEffects {
     list: Mutex<List>,
     added: Notify,
 }
 
 #[derive(Debug, Default)]
 struct List {
-    chores: VecDeque<Chore>,
+    deferred: VecDeque<DeferredEffect>,
     lost: u64,
 }
 
-impl Chores {
+impl DeferredEffects {
     /// Notices that may wait to be logged.
     const NOTICES_MAX: usize = 10_000;
 
@@ -61,57 +64,60 @@ impl Chores {
         let (doors, notices) = (&mut effects.doors, &mut effects.notices);
         let mut list = self.list.lock();
         // A backup, too, is announced only after its acceptors have opened.
-        if matches!(doors.first(), Some(Door::Ajar)) {
-            list.chores.push_back(Chore::Door(doors.remove(0)));
+        if matches!(doors.first(), Some(HostCommand::Ajar)) {
+            list.deferred
+                .push_back(DeferredEffect::Door(doors.remove(0)));
         }
-        list.chores
-            .extend(effects.turnings.drain(..).map(Chore::Turning));
-        list.chores
-            .extend(effects.arbiter.drain(..).map(Chore::Arbiter));
+        list.deferred
+            .extend(effects.turnings.drain(..).map(DeferredEffect::Turning));
+        list.deferred
+            .extend(effects.arbiter.drain(..).map(DeferredEffect::Arbiter));
         // A broker that ends has written what it leaves before it lets go.
-        list.chores
-            .extend(effects.store.drain(..).map(Chore::Store));
+        list.deferred
+            .extend(effects.store.drain(..).map(DeferredEffect::Store));
         for notice in notices.drain(..) {
             if matches!(notice, Notice::Active) {
-                list.chores.extend(doors.drain(..).map(Chore::Door));
+                list.deferred
+                    .extend(doors.drain(..).map(DeferredEffect::Door));
             }
-            if list.chores.len() < Self::NOTICES_MAX {
-                list.chores.push_back(Chore::Notice(notice));
+            if list.deferred.len() < Self::NOTICES_MAX {
+                list.deferred.push_back(DeferredEffect::Notice(notice));
             } else {
                 list.lost += 1;
             }
         }
-        list.chores.extend(doors.drain(..).map(Chore::Door));
+        list.deferred
+            .extend(doors.drain(..).map(DeferredEffect::Door));
         drop(list);
         self.added.notify_one();
     }
 
     /// Adds one that no turn has left.
-    pub fn put(&self, chore: Chore) {
-        self.list.lock().chores.push_back(chore);
+    pub fn put(&self, effect: DeferredEffect) {
+        self.list.lock().deferred.push_back(effect);
         self.added.notify_one();
     }
 
     /// The node panicked: the process has to end.
     pub fn node_broke(&self) {
-        self.put(Chore::NodeBroke);
+        self.put(DeferredEffect::NodeBroke);
     }
 
     /// The next chore, waiting for one. For one task only.
-    pub async fn next(&self) -> Chore {
+    pub async fn next(&self) -> DeferredEffect {
         loop {
-            if let Some(chore) = self.pop() {
-                return chore;
+            if let Some(effect) = self.pop() {
+                return effect;
             }
             self.added.notified().await;
         }
     }
 
-    fn pop(&self) -> Option<Chore> {
+    fn pop(&self) -> Option<DeferredEffect> {
         let mut list = self.list.lock();
-        let next = list.chores.pop_front();
+        let next = list.deferred.pop_front();
         if next.is_none() && list.lost > 0 {
-            return Some(Chore::Lost(std::mem::take(&mut list.lost)));
+            return Some(DeferredEffect::Lost(std::mem::take(&mut list.lost)));
         }
         next
     }

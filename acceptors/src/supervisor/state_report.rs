@@ -4,20 +4,20 @@
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use crate::runtime::House;
+use crate::runtime::SharedContext;
 
 /// One line about the broker. Takes no lock of the node, so it also works while a turn hangs.
 pub(crate) fn state(
-    house: &House,
+    context: &SharedContext,
     uptime: Duration,
     acceptors: &[(String, SocketAddr)],
     connections: usize,
 ) -> String {
-    let serving = match *house.serves.borrow() {
+    let serving = match *context.serves.borrow() {
         true => "serving clients",
         false => "not serving clients",
     };
-    let turn = house.turn.running_for().map_or_else(
+    let turn = context.turn.running_for().map_or_else(
         || "no turn running".to_owned(),
         |running| format!("turn running for {} ms", running.as_millis()),
     );
@@ -25,19 +25,22 @@ pub(crate) fn state(
         .iter()
         .map(|(name, at)| format!("{name} at {at}"))
         .collect();
-    let pair = house.turn.topology().map_or_else(String::new, |topology| {
-        format!(
-            ", active broker {}, backup {}, other cluster nodes {}",
-            topology.active.as_deref().unwrap_or("unknown"),
-            topology.backup.as_deref().unwrap_or("none"),
-            topology.members.len()
-        )
-    });
+    let pair = context
+        .turn
+        .topology()
+        .map_or_else(String::new, |topology| {
+            format!(
+                ", active broker {}, backup {}, other cluster nodes {}",
+                topology.active.as_deref().unwrap_or("unknown"),
+                topology.backup.as_deref().unwrap_or("none"),
+                topology.members.len()
+            )
+        });
     format!(
         "node {}, up {} s, {serving}, {turn}{pair}; acceptors [{}], connections {connections}, login budget in use {} bytes",
-        house.node_id.get().map_or("unknown", |id| id),
+        context.node_id.get().map_or("unknown", |id| id),
         uptime.as_secs(),
         acceptors.join(", "),
-        house.login_budget.used()
+        context.login_budget.used()
     )
 }

@@ -6,7 +6,7 @@ use std::sync::atomic::Ordering;
 use std::sync::{Arc, Condvar, Mutex, PoisonError};
 use std::time::Duration;
 
-use crate::toy::{Client, Doorman, Seen, ToyNode, acceptor, address};
+use crate::toy::{Client, Seen, ToyAuthenticator, ToyNode, acceptor, address};
 use hind_acceptors::auth::login::{Applicant, Authenticator, Rejected};
 use hind_acceptors::broker::BrokerHandle;
 use hind_acceptors::options::BrokerOptions;
@@ -29,7 +29,7 @@ impl Gatekeeper {
 
 impl Authenticator for Gatekeeper {
     fn check(&self, applicant: &Applicant) -> Result<Identity, Rejected> {
-        let answer = Doorman(Arc::clone(&self.seen)).check(applicant);
+        let answer = ToyAuthenticator(Arc::clone(&self.seen)).check(applicant);
         let is_open = self.is_open.lock().unwrap_or_else(PoisonError::into_inner);
         let wait = self.opened.wait_while(is_open, |is_open| !*is_open);
         drop(wait);

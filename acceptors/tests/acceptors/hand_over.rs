@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use hind_acceptors::disk::group_commit::{self, DiskQueue, Left};
 use hind_acceptors::disk::pace::Pace;
-use hind_acceptors::runtime::parking::Reserve;
+use hind_acceptors::runtime::parking::Parking;
 use hind_engine::storage::Position;
 use hind_engine::storage::request::{Batch, Completion, Request, Segment, Write};
 use parking_lot::Mutex;
@@ -175,14 +175,14 @@ fn fast() -> Script {
 
 /// Two workers of which one is kept, because much is written; so the other has everything.
 struct OneWorker {
-    reserve: Arc<Reserve>,
+    reserve: Arc<Parking>,
     over: Arc<AtomicBool>,
     writing: Option<JoinHandle<Runtime>>,
 }
 
 impl OneWorker {
     fn new() -> Self {
-        let reserve = Arc::new(Reserve::new(2));
+        let reserve = Arc::new(Parking::new(2));
         let over = Arc::new(AtomicBool::new(false));
         let runtime = Builder::new_multi_thread().worker_threads(1).build();
         let runtime = runtime.expect("a runtime");

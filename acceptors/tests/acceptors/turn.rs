@@ -10,13 +10,13 @@ use hind_acceptors::auth::login::{Applicant, Authenticator, Rejected};
 use hind_acceptors::broker::{Broker, Ending};
 use hind_acceptors::options::BrokerOptions;
 use hind_acceptors::runtime::backlog::Backlog;
-use hind_acceptors::runtime::turn::{Brain, DiskPort, Turn};
-use hind_acceptors::supervisor::deferred::Chores;
+use hind_acceptors::runtime::turn::{DiskPort, NodeInterface, Turn};
+use hind_acceptors::supervisor::deferred::DeferredEffects;
 use hind_acceptors::supervisor::watchdog::Watchdog;
 use hind_acceptors::system::clock::Clock;
 use hind_engine::storage::Position;
 use hind_engine::storage::request::{Batch, Completion, Request};
-use hind_ha::effect::{Door, Effects};
+use hind_ha::effect::{Effects, HostCommand};
 use hind_ha::input::Input;
 use hind_model::command::{Command, TransactionCommand};
 use hind_model::id::{ConnectionId, Ticket, TransactionId};
@@ -27,7 +27,7 @@ use parking_lot::Mutex;
 /// A node that calls a closure for every turn.
 struct Scripted<F>(F);
 
-impl<F: FnMut(Now, Vec<Input>, &mut Effects) + Send> Brain for Scripted<F> {
+impl<F: FnMut(Now, Vec<Input>, &mut Effects) + Send> NodeInterface for Scripted<F> {
     fn handle(&mut self, now: Now, inputs: &mut dyn Iterator<Item = Input>, effects: &mut Effects) {
         (self.0)(now, inputs.collect(), effects);
     }
@@ -46,7 +46,7 @@ fn turn(node: impl FnMut(Now, Vec<Input>, &mut Effects) + Send + 'static) -> Tur
         Box::new(Scripted(node)),
         Clock::start(),
         DiskPort::Volatile(Mutex::default()),
-        Arc::new(Chores::default()),
+        Arc::new(DeferredEffects::default()),
         Arc::new(Backlog::new(u64::MAX)),
         Arc::default(),
     )
@@ -232,7 +232,7 @@ fn a_node_that_panics_ends_the_broker_and_is_not_asked_again() {
     let kept = Arc::clone(&asked);
     let node = Scripted(move |_, _: Vec<Input>, effects: &mut Effects| {
         *kept.lock() += 1;
-        effects.doors.push(Door::Open);
+        effects.doors.push(HostCommand::Open);
         panic!("the node was told to");
     });
     let broker = Broker::start(

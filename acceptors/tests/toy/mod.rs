@@ -19,11 +19,11 @@ use hind_acceptors::broker::{Broker, BrokerHandle};
 use hind_acceptors::options::{
     AcceptorOptions, BrokerOptions, Directories, JournalOptions, Machine, Opening, Protocol, Served,
 };
-use hind_acceptors::runtime::turn::Brain;
+use hind_acceptors::runtime::turn::NodeInterface;
 use hind_engine::notice::Notice;
 use hind_engine::storage::Position;
 use hind_engine::storage::request::{Batch, Completion, Request, Segment, Write};
-use hind_ha::effect::{Door, Effects};
+use hind_ha::effect::{Effects, HostCommand};
 use hind_ha::input::{Input, Operation};
 use hind_model::command::{
     Command, ConsumerCommand, ConsumerOpen, Credit, Send, SessionCommand, Settling, Subscription,
@@ -117,7 +117,7 @@ impl ToyNode {
 
     fn end_if_stopped(&self, effects: &mut Effects) {
         if self.stopping && self.connected.is_empty() {
-            effects.doors.push(Door::Exit(true));
+            effects.doors.push(HostCommand::Exit(true));
         }
     }
 
@@ -126,8 +126,8 @@ impl ToyNode {
         let ticket = send.ticket.expect("every toy send has one");
         if !send.message.durable {
             match send.message.body.inline().expect("in memory").as_ref() {
-                b"now start" => effects.doors.push(Door::Start("other".into())),
-                b"now stop" => effects.doors.push(Door::Stop("other".into())),
+                b"now start" => effects.doors.push(HostCommand::Start("other".into())),
+                b"now stop" => effects.doors.push(HostCommand::Stop("other".into())),
                 _ => {}
             }
             effects.events.push((from, Event::Done(ticket)));
@@ -169,7 +169,7 @@ impl ToyNode {
     fn step(&mut self, now: Now, input: Input, effects: &mut Effects) {
         match input {
             Input::Start => {
-                effects.doors.push(Door::Open);
+                effects.doors.push(HostCommand::Open);
                 effects.notices.push(Notice::Active);
             }
             Input::Connected(id) => {
@@ -205,7 +205,7 @@ impl ToyNode {
             Input::Disk(Completion::Stored(position)) => self.stored(position, effects),
             Input::Disk(Completion::Failed(why)) => {
                 effects.notices.push(Notice::StorageFailed(why));
-                effects.doors.push(Door::Exit(false));
+                effects.doors.push(HostCommand::Exit(false));
             }
             Input::Disk(other) => panic!("the toy node did not ask for {other:?}"),
             Input::DiskUsage(_) => {
@@ -214,7 +214,7 @@ impl ToyNode {
             Input::Operator(Operation::Stop) => {
                 let stopping = |id: &ConnectionId| (*id, Event::Stopping);
                 effects.events.extend(self.connected.iter().map(stopping));
-                effects.doors.push(Door::Close);
+                effects.doors.push(HostCommand::Close);
                 self.stopping = true;
                 self.end_if_stopped(effects);
             }
@@ -228,7 +228,7 @@ impl ToyNode {
     }
 }
 
-impl Brain for ToyNode {
+impl NodeInterface for ToyNode {
     fn handle(&mut self, now: Now, inputs: &mut dyn Iterator<Item = Input>, effects: &mut Effects) {
         for input in inputs {
             self.step(now, input, effects);
@@ -428,9 +428,9 @@ impl Connection for ToyMachine {
 
 /// Lets everybody in but `eve`, slowly.
 #[derive(Debug)]
-pub struct Doorman(pub Arc<Seen>);
+pub struct ToyAuthenticator(pub Arc<Seen>);
 
-impl Authenticator for Doorman {
+impl Authenticator for ToyAuthenticator {
     fn check(&self, applicant: &Applicant) -> Result<Identity, Rejected> {
         self.0.logins.fetch_add(1, Ordering::SeqCst);
         match applicant.credentials.user.as_deref() {
@@ -468,7 +468,7 @@ pub fn acceptor(seen: &Arc<Seen>) -> AcceptorOptions {
 
 /// Options of a broker that keeps nothing.
 pub fn options(seen: &Arc<Seen>) -> BrokerOptions {
-    let mut options = BrokerOptions::new("toy", Arc::new(Doorman(Arc::clone(seen))));
+    let mut options = BrokerOptions::new("toy", Arc::new(ToyAuthenticator(Arc::clone(seen))));
     options.acceptors.push(acceptor(seen));
     options
 }

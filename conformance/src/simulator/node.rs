@@ -14,9 +14,9 @@ use bytes::{Bytes, BytesMut};
 use hind_engine::notice::Notice;
 use hind_engine::storage::request::{Completion, Request};
 use hind_ha::arbiter::Asked;
-use hind_ha::effect::{Door, Effects};
+use hind_ha::effect::{Effects, HostCommand};
 use hind_ha::input::{DiskUsage, Input, Operation};
-use hind_ha::pair::{PairSettings, Turning};
+use hind_ha::pair::{HaEvent, PairSettings};
 use hind_ha::peer::PeerRequest;
 use hind_ha::{Node, Seed, Settings};
 use hind_model::command::Command;
@@ -60,7 +60,7 @@ pub enum Deed {
     /// Asks the arbiter of its pair.
     Arbiter(Asked),
     /// Says something about its pair to the log.
-    Turning(Turning),
+    Turning(HaEvent),
 }
 
 /// What the client at the other end of a link speaks.
@@ -411,11 +411,14 @@ impl Process {
             .extend(disk.into_iter().flatten().map(Deed::Disk));
         for door in effects.doors {
             match door {
-                Door::Open => self.deeds.push_back(Deed::Open),
-                Door::Exit(success) => self.deeds.push_back(Deed::Exit(success)),
-                Door::Again => self.deeds.push_back(Deed::Again),
-                Door::Ajar => self.is_ajar = true,
-                Door::Close | Door::Start(_) | Door::Stop(_) | Door::Lock(..) => {}
+                HostCommand::Open => self.deeds.push_back(Deed::Open),
+                HostCommand::Exit(success) => self.deeds.push_back(Deed::Exit(success)),
+                HostCommand::Again => self.deeds.push_back(Deed::Again),
+                HostCommand::Ajar => self.is_ajar = true,
+                HostCommand::Close
+                | HostCommand::Start(_)
+                | HostCommand::Stop(_)
+                | HostCommand::Lock(..) => {}
             }
         }
     }

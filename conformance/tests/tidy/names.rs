@@ -8,6 +8,38 @@ const EMPTY_MODULES: &[&str] = &[
     "helpers", "helper", "utils", "util", "common", "misc", "types", "impls", "stuff",
 ];
 const EMPTY_ENDINGS: &[&str] = &["Impl", "Manager", "Helper", "Utils"];
+/// Metaphors for which the field has a term, such as `Caretaker` for a supervisor.
+const PRIVATE_NOUNS: &[&str] = &[
+    "Bell",
+    "Booth",
+    "Brain",
+    "Caretaker",
+    "Chore",
+    "Desk",
+    "Doomed",
+    "Door",
+    "Electorate",
+    "Elector",
+    "Errand",
+    "Farewell",
+    "Gift",
+    "Heir",
+    "Hoard",
+    "Home",
+    "House",
+    "Lending",
+    "Muster",
+    "Parting",
+    "Said",
+    "Seam",
+    "Seat",
+    "Spell",
+    "Succession",
+    "Sweep",
+    "Talk",
+    "Turning",
+    "Wish",
+];
 const PRODUCT: &str = "Hind";
 const TYPE_WORDS: &[&str] = &["struct", "enum", "trait", "type", "union"];
 
@@ -39,6 +71,9 @@ pub fn findings(files: &[File]) -> Vec<String> {
 }
 
 fn module_name(path: &str) -> Option<String> {
+    if let Some(noun) = private_noun(path.trim_end_matches(".rs")) {
+        return Some(format!("{path}: use the standard term for `{noun}`"));
+    }
     let parts = path.trim_end_matches(".rs").split('/');
     let empty = parts
         .into_iter()
@@ -46,7 +81,32 @@ fn module_name(path: &str) -> Option<String> {
     Some(format!("{path}: `{empty}` says nothing; name the noun"))
 }
 
+/// The private noun that is a word of this name, in the singular or the plural and in any letter case.
+fn private_noun(name: &str) -> Option<&'static str> {
+    let spaced: String = name
+        .chars()
+        .flat_map(|letter| {
+            letter
+                .is_uppercase()
+                .then_some(' ')
+                .into_iter()
+                .chain([letter])
+        })
+        .collect();
+    let mut words = spaced.split([' ', '_', '/']);
+    words.find_map(|word| {
+        let word = word.strip_suffix('s').unwrap_or(word);
+        PRIVATE_NOUNS
+            .iter()
+            .copied()
+            .find(|noun| noun.eq_ignore_ascii_case(word))
+    })
+}
+
 fn type_name(name: &str) -> Option<String> {
+    if let Some(noun) = private_noun(name) {
+        return Some(format!("{name}: use the standard term for `{noun}`"));
+    }
     let ending = EMPTY_ENDINGS
         .iter()
         .find(|ending| name.ends_with(**ending) && name != **ending);
@@ -115,6 +175,8 @@ mod tests {
             file("engine/tests/issue_3.rs", ""),
             file("engine/tests/stomp/case12.rs", ""),
             file("engine/src/b2.rs", ""),
+            file("engine/src/d.rs", "struct LoginDesk;"),
+            file("engine/src/open_doors.rs", ""),
         ];
         assert_eq!(
             findings(&empty).len(),

@@ -12,7 +12,7 @@ use rustc_hash::FxHashMap;
 
 use super::ledger::Ledger;
 use super::paging::Paging;
-use crate::notice::Spell;
+use crate::notice::RateLimitedCondition;
 use crate::recent_map::RecentMap;
 use crate::routing::wildcard::AddressTree;
 use crate::storage::record::AddressRecord;
@@ -58,7 +58,7 @@ pub struct Address {
     /// Whether it pages, and into which page.
     pub paging: Paging,
     /// Whoever sends to it waits.
-    pub(crate) blocked: Spell,
+    pub(crate) blocked: RateLimitedCondition,
 }
 
 impl Address {
@@ -204,7 +204,7 @@ impl Addresses {
             large_bytes: 0,
             holders: FxHashMap::default(),
             paging: Paging::default(),
-            blocked: Spell::default(),
+            blocked: RateLimitedCondition::default(),
         };
         self.by_id.insert(id, address);
     }

@@ -23,7 +23,7 @@ use hind_model::id::{ConnectionId, LargeId, UploadId};
 
 use crate::engine::{Engine, Turn};
 use crate::gate::Held;
-use crate::notice::{Notice, Spell};
+use crate::notice::{Notice, RateLimitedCondition};
 use crate::storage::request::{LargeCompletion, LargeRequest, Request};
 use download::Read;
 
@@ -39,7 +39,7 @@ pub(crate) struct LargeMessages {
     /// Bytes of memory in which uploads collect what is not enough for the disk yet.
     collecting: u64,
     /// Limits the rate of [`Notice::NotInflated`].
-    not_inflated: Spell,
+    not_inflated: RateLimitedCondition,
 }
 
 impl Engine {

@@ -4,7 +4,7 @@
 
 use std::sync::Arc;
 
-use super::facts::{AcceptorFacts, Errand, LockState};
+use super::facts::{AcceptorFacts, LockState, NodeRequest};
 use super::json::Json;
 use super::operation::{Attribute, Call, Failure, Operation, Outcome};
 
@@ -69,7 +69,7 @@ impl Call<'_, '_> {
         }
         let management = &mut self.engine.management;
         // Also of one that is started as far as is known here: its socket may have been taken by somebody else.
-        let errand = Errand::StartAcceptor(Arc::clone(&name));
+        let errand = NodeRequest::StartAcceptor(Arc::clone(&name));
         management.errands.push(errand);
         if management.stopped_acceptors.remove(&name) {
             self.engine.notify_of_acceptor(place, true, self.turn);
@@ -81,7 +81,7 @@ impl Call<'_, '_> {
         let name = self.acceptor(place)?;
         let management = &mut self.engine.management;
         if management.stopped_acceptors.insert(Arc::clone(&name)) {
-            management.errands.push(Errand::StopAcceptor(name));
+            management.errands.push(NodeRequest::StopAcceptor(name));
             self.engine.notify_of_acceptor(place, false, self.turn);
         }
         Ok(Json::Null)

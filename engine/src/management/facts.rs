@@ -9,6 +9,9 @@ use hind_model::topology::Member;
 
 use super::json::Json;
 
+#[doc(hidden)]
+pub use crate::compat::facts::*;
+
 /// What is known of the broker when it starts.
 #[derive(Clone, PartialEq, Debug)]
 pub struct BrokerFacts {
@@ -120,9 +123,9 @@ pub enum Backup {
     Waiting,
 }
 
-/// What an operator asks of management and the engine cannot do.
+/// A management request that the node or the host carries out, not the engine.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Errand {
+pub enum NodeRequest {
     /// Clients are to come through the acceptor of this name again.
     StartAcceptor(Arc<str>),
     /// They are not to come through it any more, and those who have are to go.

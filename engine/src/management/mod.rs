@@ -11,6 +11,7 @@ mod acceptor;
 mod address;
 pub(crate) mod address_settings;
 mod broker;
+mod bulk_operation;
 pub(crate) mod divert;
 pub mod facts;
 pub mod json;
@@ -22,7 +23,6 @@ pub mod request;
 mod resource;
 pub(crate) mod security_settings;
 mod send;
-mod sweep;
 mod view;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -37,10 +37,10 @@ use hind_model::topology::Topology;
 
 use crate::audit::management::End;
 use crate::engine::{Engine, Turn, Unit};
-use facts::{Backup, Errand, LockState};
+use crate::management::bulk_operation::{BulkOperation, Pending};
+use facts::{Backup, LockState, NodeRequest};
 use operation::{Failure, Outcome};
 use request::{Ask, Reply, Request};
-use sweep::{Pending, Sweep};
 
 /// What management remembers for itself while the broker runs.
 #[derive(Debug, Default)]
@@ -62,7 +62,7 @@ pub(crate) struct Management {
     /// How it stands with the locks of coordinators.
     pub locks: BTreeMap<Arc<str>, LockState>,
     /// What others are to do, until somebody does.
-    pub errands: Vec<Errand>,
+    pub errands: Vec<NodeRequest>,
     /// What the disk holds in all and what is free of it, in bytes.
     pub disk: (u64, u64),
     /// What users were not allowed to do, until it is notified of: whose, what, on which address.
@@ -103,7 +103,7 @@ impl Engine {
     }
 
     /// What operators have asked for and somebody else has to do.
-    pub fn errands(&mut self) -> Vec<Errand> {
+    pub fn errands(&mut self) -> Vec<NodeRequest> {
         std::mem::take(&mut self.management.errands)
     }
 
@@ -185,7 +185,7 @@ impl Engine {
         session: SessionId,
         request: &Request,
         turn: &mut Turn<'_>,
-    ) -> (Outcome, Option<Sweep>, bool) {
+    ) -> (Outcome, Option<BulkOperation>, bool) {
         let is_heard = self.settings.audit.base || self.settings.audit.resource;
         if is_heard {
             self.audit_request(from, request, turn);

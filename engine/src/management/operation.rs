@@ -9,8 +9,8 @@ use hind_model::id::{ConnectionId, SessionId};
 use hind_model::time::Now;
 
 use super::json::Json;
-use super::sweep::Sweep;
 use crate::engine::{Engine, Turn};
+use crate::management::bulk_operation::BulkOperation;
 
 /// Why something was not done, as the client is told; `None`: no reason is given.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -117,7 +117,7 @@ pub struct Call<'a, 't> {
     pub(crate) from: ConnectionId,
     pub(crate) session: SessionId,
     /// What goes on after this turn; the outcome is to wait for it.
-    pub(super) later: Option<Sweep>,
+    pub(super) later: Option<BulkOperation>,
     /// A limit has cut the result short.
     pub(super) is_truncated: bool,
 }

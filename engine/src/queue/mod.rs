@@ -7,7 +7,10 @@ mod browse_pages;
 pub mod consumer;
 mod create;
 mod credit;
+mod deleted_backlog;
+mod depage_limit;
 pub mod dispatch;
+mod dispatch_delay;
 mod exclusive;
 mod give;
 pub mod group;
@@ -17,7 +20,6 @@ mod intake;
 mod invariants;
 mod last_value;
 mod line_up;
-mod muster;
 mod non_destructive;
 pub(crate) mod overview;
 pub mod page_cursor;
@@ -31,11 +33,9 @@ mod reads_held;
 pub mod ready;
 pub(crate) mod redelivery;
 pub(crate) mod relocate;
-mod remains;
 mod reserved;
 mod resume;
 mod ring;
-mod room;
 pub(crate) mod settle;
 pub(crate) mod slow_consumer;
 mod subscribe;
@@ -52,12 +52,12 @@ use hind_model::message::Message;
 use hind_model::selector::Selector;
 
 use crate::client_session::ClientSessions;
+use crate::queue::dispatch_delay::DispatchDelay;
 use crate::storage::record::{PagePlace, QueueRecord};
 use browse::Browser;
 use consumer::{Consumer, ConsumerKey};
 use group::Groups;
 use last_value::Values;
-use muster::Muster;
 use page_cursor::PageCursor;
 use pause::Pauses;
 use ready::Ready;
@@ -144,7 +144,7 @@ pub struct Queue {
     /// How far it has read in pages.
     pub cursor: PageCursor,
     pub(crate) pauses: Pauses,
-    muster: Muster,
+    muster: DispatchDelay,
     /// The consumer that is given everything.
     exclusive: Option<ConsumerKey>,
     groups: Option<Box<Groups>>,
@@ -202,7 +202,7 @@ impl Queue {
             alarm: None,
             cursor: PageCursor::default(),
             pauses: Pauses::default(),
-            muster: Muster::default(),
+            muster: DispatchDelay::default(),
             exclusive: None,
             groups: None,
             values: None,

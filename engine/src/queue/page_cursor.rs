@@ -11,8 +11,8 @@ use super::Queue;
 use super::ahead::Ahead;
 use super::consumer::ConsumerKey;
 use super::reserved::Reserved;
-use super::room::Window;
 use crate::address::ledger::Ledger;
+use crate::queue::depage_limit::Window;
 use crate::storage::record::PagePlace;
 
 /// A place in a page from which messages are read.

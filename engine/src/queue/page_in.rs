@@ -13,9 +13,9 @@ use bytes::Bytes;
 use hind_model::id::{MessageId, PageId, QueueId};
 
 use super::page_cursor::{Place, Purpose};
-use super::room::Window;
 use crate::address::pages::{Page, Stage};
 use crate::engine::{Engine, Turn};
+use crate::queue::depage_limit::Window;
 use crate::storage::page::Entries;
 use crate::storage::record::{LastAddress, MessageRecord};
 use crate::storage::request::{PageRequest, Request};

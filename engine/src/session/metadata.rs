@@ -20,11 +20,11 @@ const SIZE_MAX: usize = 64 * 1024;
 ///
 /// *Invariant*: counts what is in `metadata` of all sessions; no count is 0.
 #[derive(Debug, Default)]
-pub(crate) struct Said {
+pub(crate) struct MetadataCounts {
     counts: BTreeMap<(Arc<str>, Arc<str>), usize>,
 }
 
-impl Said {
+impl MetadataCounts {
     fn count(&self, key: &Arc<str>, value: &Arc<str>) -> usize {
         let said = (key.clone(), value.clone());
         self.counts.get(&said).copied().unwrap_or(0)

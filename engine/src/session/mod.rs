@@ -5,7 +5,7 @@ pub(crate) mod blocks;
 mod connection;
 mod executor;
 pub(crate) mod metadata;
-pub(crate) mod room;
+pub(crate) mod producer_credit;
 mod steer;
 mod temporary;
 

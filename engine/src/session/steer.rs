@@ -5,7 +5,7 @@ use hind_model::command::SessionCommand;
 use hind_model::id::{ConnectionId, SessionId};
 
 use crate::engine::{Engine, Turn};
-use crate::session::room::Asked;
+use crate::session::producer_credit::Asked;
 
 impl Engine {
     /// A client steers a session that is open.

@@ -5,7 +5,7 @@ use hind_engine::storage::request::Request;
 use hind_model::time::Now;
 
 use super::stage::Stage;
-use crate::effect::{Door, Effects};
+use crate::effect::{Effects, HostCommand};
 use crate::identity::StopMark;
 use crate::node::{Node, Writer, turn};
 use crate::pair::Pair;
@@ -38,7 +38,7 @@ impl Node {
             Stage::Serving => {
                 if !self.point_to_other(effects) {
                     self.activation = Stage::Stopping;
-                    effects.doors.push(Door::Close);
+                    effects.doors.push(HostCommand::Close);
                     self.farewell(now, effects);
                 }
             }
@@ -83,7 +83,7 @@ impl Node {
     pub(crate) fn end(&mut self, success: bool, effects: &mut Effects) {
         if !matches!(self.activation, Stage::Ended) {
             if matches!(self.activation, Stage::Serving) {
-                effects.doors.push(Door::Close);
+                effects.doors.push(HostCommand::Close);
             }
             if matches!(self.activation, Stage::Marking) && success {
                 self.leave_store(effects);
@@ -91,8 +91,8 @@ impl Node {
             self.activation = Stage::Ended;
             let anew = success && self.store.as_ref().is_some_and(Store::begins_anew);
             effects.doors.push(match anew {
-                true => Door::Again,
-                false => Door::Exit(success),
+                true => HostCommand::Again,
+                false => HostCommand::Exit(success),
             });
         }
     }

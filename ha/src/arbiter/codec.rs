@@ -19,7 +19,7 @@ use bytes::{Buf, Bytes, BytesMut};
 use hind_engine::storage::layout::{Reader, Sink};
 
 use super::Register;
-use super::seat::{Ask, Asker, Ballot, Reply, Vote};
+use crate::arbiter::voter::{Ask, Asker, Ballot, Reply, Vote};
 use crate::identity::{BrokerId, NodeId, list};
 use crate::peer::codec::{Greeting, Malformed};
 

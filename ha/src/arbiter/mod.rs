@@ -8,14 +8,17 @@
 pub mod codec;
 #[cfg(test)]
 mod sample;
-pub mod seat;
+pub mod voter;
 pub mod voters;
 
 use std::time::Duration;
 
 use hind_model::time::Instant;
 
-use crate::identity::{BrokerId, Electorate, NodeId};
+use crate::identity::{BrokerId, NodeId, VoterSet};
+
+#[doc(hidden)]
+pub use crate::compat::arbiter::*;
 
 /// Who serves a node id, and who could. Never changed but as a whole, by somebody who knew what stood there.
 ///
@@ -75,7 +78,7 @@ pub struct Asked {
     /// Who asks.
     pub broker: BrokerId,
     /// Which brokers vote, if they do.
-    pub electorate: Electorate,
+    pub electorate: VoterSet,
     /// What.
     pub question: Question,
 }

@@ -4,7 +4,7 @@
 use hind_model::time::Instant;
 
 use super::Register;
-use super::seat::Asker;
+use crate::arbiter::voter::Asker;
 use crate::identity::{BrokerId, NodeId};
 
 pub const NODE: NodeId = NodeId([9; 16]);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! One register over several [voters](super::seat): its value is what a majority accepted. `docs/ha-protocol.md`, §7.
+//! One register over several [voters](crate::arbiter::voter): its value is what a majority accepted. `docs/ha-protocol.md`, §7.
 //!
 //! ```text
 //! to read     Look: most have accepted the same ────────────────────────────────▶ that stands there
@@ -13,8 +13,8 @@
 
 use std::time::Duration;
 
-use super::seat::{Ask, Ballot, Reply};
 use super::{Answer, Asked, Question, Register};
+use crate::arbiter::voter::{Ask, Ballot, Reply};
 use crate::pair::HELD;
 
 /// How often an attempt begins anew in a higher ballot before the question is given up.
@@ -298,9 +298,9 @@ fn accepted_in(reply: &Reply) -> Option<Ballot> {
 #[cfg(test)]
 mod tests {
     use super::super::sample::{A, B, NODE, asker, at, held_by};
-    use super::super::seat::Seat;
     use super::*;
-    use crate::identity::{BrokerId, Electorate};
+    use crate::arbiter::voter::Voter;
+    use crate::identity::{BrokerId, VoterSet};
 
     fn set(expected: Option<Register>, value: Register) -> Question {
         Question::Set { expected, value }
@@ -317,7 +317,7 @@ mod tests {
 
     /// Asks those seats that are within reach.
     fn ask(
-        seats: &mut [Seat; 3],
+        seats: &mut [Voter; 3],
         reach: [bool; 3],
         now: u64,
         voters: &mut Voters,
@@ -328,7 +328,7 @@ mod tests {
             at: at(now),
             node: NODE,
             broker,
-            electorate: Electorate::default(),
+            electorate: VoterSet::default(),
             question,
         });
         let asker = asker(broker, 0);
@@ -350,7 +350,7 @@ mod tests {
 
     #[test]
     fn what_most_seats_have_accepted_is_found_by_whoever_asks_others() {
-        let mut seats = <[Seat; 3]>::default();
+        let mut seats = <[Voter; 3]>::default();
         let (mut a, mut b) = (Voters::new(3), Voters::new(3));
         let first = held_by(A, 1);
         let begin = set(None, first.clone());
@@ -383,7 +383,7 @@ mod tests {
 
     #[test]
     fn without_a_majority_nothing_is_known() {
-        let mut seats = <[Seat; 3]>::default();
+        let mut seats = <[Voter; 3]>::default();
         let mut a = Voters::new(3);
         let begin = set(None, held_by(A, 1));
         assert_eq!(
@@ -405,7 +405,7 @@ mod tests {
 
     #[test]
     fn what_only_one_seat_has_accepted_is_void_or_stands_but_never_comes_back() {
-        let mut seats = <[Seat; 3]>::default();
+        let mut seats = <[Voter; 3]>::default();
         let (mut a, mut b) = (Voters::new(3), Voters::new(3));
         let first = held_by(A, 1);
         ask(
@@ -422,7 +422,7 @@ mod tests {
             at: at(2_000),
             node: NODE,
             broker: B,
-            electorate: Electorate::default(),
+            electorate: VoterSet::default(),
             question,
         };
         let promise = b.begin(asked);

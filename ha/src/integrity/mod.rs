@@ -21,10 +21,10 @@ pub(crate) use scrub::Scrub;
 pub(crate) use startup::Startup;
 
 use crate::effect::Effects;
-use crate::pair::Turning;
+use crate::pair::HaEvent;
 
 impl Integrity {
     pub(crate) fn log(self, effects: &mut Effects) {
-        effects.turnings.push(Turning::Integrity(self));
+        effects.turnings.push(HaEvent::Integrity(self));
     }
 }

@@ -4,10 +4,10 @@
 use hind_engine::storage::{Branch, Position};
 use hind_model::time::Instant;
 
-use super::order::{Order, Turning, View};
-use super::{Farewell, Pair, Role, Then, say};
+use super::order::{HaEvent, Order, View};
+use super::{AfterHandOver, Pair, Role, Then, say};
 use crate::identity::Mark;
-use crate::peer::{Message, Said};
+use crate::peer::{Message, PeerRole};
 
 /// What the one that serves knows of its replica.
 #[derive(Clone, Copy, Debug, Default)]
@@ -160,7 +160,7 @@ impl Pair {
             return;
         };
         active.progress = Progress::In;
-        view.orders.push(Order::Tell(Turning::InSync));
+        view.orders.push(Order::Tell(HaEvent::InSync));
         self.report_level(view);
         self.report_check(view);
         self.fail_back_if_due(view);
@@ -175,9 +175,9 @@ impl Pair {
             return;
         };
         if self.stopping {
-            self.freeze(Farewell::Stop, view);
+            self.freeze(AfterHandOver::Stop, view);
         } else if hello.primary && self.settings.allow_failback && self.arbiter_answers() {
-            self.freeze(Farewell::Follow, view);
+            self.freeze(AfterHandOver::Follow, view);
         }
     }
 
@@ -204,7 +204,7 @@ impl Pair {
         if progress != Progress::None {
             view.orders.push(Order::EndFeed);
             view.orders
-                .push(Order::Tell(Turning::ReplicaLost { orderly }));
+                .push(Order::Tell(HaEvent::ReplicaLost { orderly }));
         }
     }
 
@@ -234,7 +234,7 @@ impl Pair {
         view.orders.push(Order::GoOn(branch));
         let epoch = branch.epoch;
         view.orders
-            .push(Order::Tell(Turning::ServesAlone { epoch }));
+            .push(Order::Tell(HaEvent::ServesAlone { epoch }));
         // Who waits because it knew a higher epoch may follow now.
         self.introduce(view);
         if self.stopping {
@@ -243,10 +243,10 @@ impl Pair {
     }
 
     /// S7: first everything has to be on both sides.
-    pub(super) fn freeze(&mut self, then: Farewell, view: &mut View<'_>) {
+    pub(super) fn freeze(&mut self, then: AfterHandOver, view: &mut View<'_>) {
         if let Role::Active(active) = self.role {
             self.role = Role::Frozen { active, then };
-            view.orders.push(Order::Tell(Turning::HandsOver));
+            view.orders.push(Order::Tell(HaEvent::HandsOver));
             view.orders.push(Order::Freeze);
         }
     }
@@ -279,10 +279,10 @@ impl Pair {
     }
 
     /// The other one serves, or will have to find out by itself.
-    pub(super) fn leave(&mut self, then: Farewell, view: &mut View<'_>) {
+    pub(super) fn leave(&mut self, then: AfterHandOver, view: &mut View<'_>) {
         match then {
-            Farewell::Stop => self.end(view),
-            Farewell::Follow => {
+            AfterHandOver::Stop => self.end(view),
+            AfterHandOver::Follow => {
                 self.role = Role::Starting;
                 view.orders.push(Order::StartAgain);
             }
@@ -298,7 +298,7 @@ impl Pair {
             return self.doubt();
         }
         if let Some(epoch) = self.surpassed_by(view) {
-            view.orders.push(Order::Tell(Turning::GivesWay { epoch }));
+            view.orders.push(Order::Tell(HaEvent::GivesWay { epoch }));
             view.orders.push(Order::Cease);
             self.give_way(view);
         }
@@ -309,7 +309,7 @@ impl Pair {
         let other = self.links.get(&self.partner?)?.hello.as_ref()?;
         let theirs = (other.epoch, other.primary);
         let is_above = theirs > (view.state.epoch, self.settings.primary);
-        (other.role == Said::Active && is_above).then_some(other.epoch)
+        (other.role == PeerRole::Active && is_above).then_some(other.epoch)
     }
 
     /// Begins anew, and not by serving, as whoever was alone does.

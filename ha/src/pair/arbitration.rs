@@ -10,12 +10,12 @@ use std::time::Duration;
 use hind_model::time::Instant;
 
 use super::beats::GRANTED;
-use super::order::{Order, Turning, View};
+use super::order::{HaEvent, Order, View};
 use super::{Active, Pair, Progress, Role, Then, say};
 use crate::arbiter::{Answer, Question, Register};
 use crate::identity::{BrokerId, Mark};
 use crate::integrity::Integrity;
-use crate::peer::{Message, Rank, Said};
+use crate::peer::{Message, PeerRole, Rank};
 
 /// The pause after a question that was not answered.
 const AGAIN: Duration = Duration::from_millis(250);
@@ -105,7 +105,7 @@ impl Pair {
     pub(super) fn appeal(&mut self, view: &mut View<'_>) {
         self.granted_until = view.now.after(GRANTED);
         if view.state.mark != Mark::Sole {
-            view.orders.push(Order::Tell(Turning::StandsBy));
+            view.orders.push(Order::Tell(HaEvent::StandsBy));
         }
         self.introduce(view);
         self.meet(view);
@@ -307,7 +307,7 @@ impl Pair {
         self.arbitration.renew_at = again;
         if !self.arbitration.silent {
             self.arbitration.silent = true;
-            view.orders.push(Order::Tell(Turning::ArbiterSilent));
+            view.orders.push(Order::Tell(HaEvent::ArbiterSilent));
         }
         if purpose == Purpose::HandOver {
             self.resign(view);
@@ -317,7 +317,7 @@ impl Pair {
     fn heard_arbiter(&mut self, view: &mut View<'_>) {
         if self.arbitration.silent {
             self.arbitration.silent = false;
-            view.orders.push(Order::Tell(Turning::ArbiterAnswers));
+            view.orders.push(Order::Tell(HaEvent::ArbiterAnswers));
         }
     }
 
@@ -330,7 +330,7 @@ impl Pair {
                 if forced && let Some(entry) = view.state.history.last_mut() {
                     entry.forced = true;
                     view.orders
-                        .push(Order::Tell(Turning::Forced { epoch: before }));
+                        .push(Order::Tell(HaEvent::Forced { epoch: before }));
                 }
             }
             Purpose::GoAlone if matches!(self.role, Role::Active(_)) => {
@@ -396,7 +396,7 @@ impl Pair {
         let stands_in = !may && self.stands_in(known.map_or(&[], |it| &it.in_sync), view);
         if stands_in && !std::mem::replace(&mut self.arbitration.stands_in, true) {
             view.orders
-                .push(Order::Tell(Turning::Integrity(Integrity::PeerLostData)));
+                .push(Order::Tell(HaEvent::Integrity(Integrity::PeerLostData)));
         }
         if !may && !stands_in && !self.arbitration.forced {
             self.role = Role::Idle;
@@ -430,7 +430,8 @@ impl Pair {
     fn outranks_other(&self, view: &View<'_>) -> bool {
         let peer = self.partner.and_then(|link| self.links.get(&link));
         let hello = peer.and_then(|peer| peer.hello.as_ref());
-        let hello = hello.filter(|hello| hello.role == Said::Idle && view.state.mark == Mark::In);
+        let hello =
+            hello.filter(|hello| hello.role == PeerRole::Idle && view.state.mark == Mark::In);
         hello.is_some_and(|hello| {
             let theirs = Rank {
                 mark: hello.mark as u8,
@@ -449,7 +450,7 @@ impl Pair {
             if !view.is_blank() {
                 let epoch = self.registered_epoch();
                 view.orders
-                    .push(Order::Tell(Turning::WaitsForPeer { epoch }));
+                    .push(Order::Tell(HaEvent::WaitsForPeer { epoch }));
             }
         }
     }
@@ -464,7 +465,7 @@ impl Pair {
             && register.holder != me
         {
             let epoch = register.epoch;
-            view.orders.push(Order::Tell(Turning::GivesWay { epoch }));
+            view.orders.push(Order::Tell(HaEvent::GivesWay { epoch }));
             view.orders.push(Order::Cease);
             match &mut self.writing {
                 Some(then) => {
@@ -552,7 +553,7 @@ impl Pair {
         };
         let link = self.partner.filter(|_| active.progress == Progress::None)?;
         let hello = self.links.get(&link)?.hello.as_ref()?;
-        let is_below = hello.role == Said::Idle && hello.epoch > view.state.epoch;
+        let is_below = hello.role == PeerRole::Idle && hello.epoch > view.state.epoch;
         (is_below && !active.may_be_in).then_some(hello.epoch)
     }
 }

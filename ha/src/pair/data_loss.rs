@@ -6,11 +6,11 @@ use std::sync::Arc;
 
 use hind_engine::storage::{Level, PeerSynced, Position};
 
-use super::order::{Order, Turning, View};
+use super::order::{HaEvent, Order, View};
 use super::{Pair, Role, Then, say};
-use crate::identity::{BrokerId, Electorate, HistoryEntry, Mark, NodeId};
+use crate::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet};
 use crate::integrity::Integrity;
-use crate::peer::{Hello, LinkId, Message, Said};
+use crate::peer::{Hello, LinkId, Message, PeerRole};
 
 /// What is known of this broker's damaged journal. To its peer and the arbiter, the broker appears empty.
 #[derive(Clone, Copy, Debug)]
@@ -30,7 +30,7 @@ fn standing(broker: BrokerId, history: &[HistoryEntry], end: Position) -> Option
 }
 
 fn tell(event: Integrity, view: &mut View<'_>) {
-    view.orders.push(Order::Tell(Turning::Integrity(event)));
+    view.orders.push(Order::Tell(HaEvent::Integrity(event)));
 }
 
 impl Pair {
@@ -106,8 +106,9 @@ impl Pair {
         let is_better = own.is_some()
             && (own, self.settings.primary, view.state.broker_id)
                 > (theirs, hello.primary, hello.broker);
-        let may_serve =
-            !view.state.is_new() && hello.role == Said::Idle && self.is_former_peer(hello, view);
+        let may_serve = !view.state.is_new()
+            && hello.role == PeerRole::Idle
+            && self.is_former_peer(hello, view);
         (may_serve && is_better).then_some(hello)
     }
 
@@ -158,7 +159,7 @@ impl Pair {
     ) -> bool {
         let mut history = view.state.history.iter();
         let is_replacement = hello.primary
-            && hello.role == Said::Active
+            && hello.role == PeerRole::Active
             && hello.node.is_some_and(|node| node != view.state.node_id)
             && hello.group == self.settings.group
             && hello.isolation == self.settings.isolation
@@ -177,7 +178,7 @@ impl Pair {
         self.role = Role::Starting;
         view.state.node_id = NodeId::NONE;
         view.state.mark = Mark::Out;
-        view.state.electorate = Electorate::default();
+        view.state.electorate = VoterSet::default();
         self.write(Then::GiveWay, view);
         true
     }

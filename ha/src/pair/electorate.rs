@@ -9,9 +9,9 @@ use std::time::Duration;
 
 use hind_engine::storage::Level;
 
-use super::order::{Order, Turning, View};
+use super::order::{HaEvent, Order, View};
 use super::{Arbitration, HELD, Pair, Progress, Role, Then, say};
-use crate::identity::Electorate;
+use crate::identity::VoterSet;
 use crate::peer::Message;
 
 /// A broker that votes and has not answered for so long is gone for good.
@@ -61,7 +61,7 @@ impl Pair {
     }
 
     /// Whom to ask.
-    pub fn electorate(&self) -> &Electorate {
+    pub fn electorate(&self) -> &VoterSet {
         &self.electorate
     }
 
@@ -77,7 +77,7 @@ impl Pair {
     }
 
     /// The list that this one wants: another one than the present, or one above that which the other broker knows.
-    fn wanted(&self) -> Option<Electorate> {
+    fn wanted(&self) -> Option<VoterSet> {
         let present = &self.electorate;
         let is_news = |it: &&Proposal| {
             it.ends_others || it.seats.iter().any(|seat| !present.seats.contains(seat))
@@ -89,7 +89,7 @@ impl Pair {
         let hello = peer.and_then(|peer| peer.hello.as_ref());
         let known = hello.map_or(0, |hello| hello.electorate.version);
         let is_due = *seats != present.seats || known > present.version;
-        is_due.then(|| Electorate {
+        is_due.then(|| VoterSet {
             version: known.max(present.version) + 1,
             seats: seats.clone(),
         })
@@ -126,7 +126,7 @@ impl Pair {
         self.lacking_since = None;
         self.arbitration.hold(view.now.after(HELD));
         let seats = self.electorate.seats.clone();
-        view.orders.push(Order::Tell(Turning::Votes { seats }));
+        view.orders.push(Order::Tell(HaEvent::Votes { seats }));
         self.introduce(view);
     }
 
@@ -158,7 +158,7 @@ impl Pair {
             self.settings.primary,
         );
         if own < (hello.electorate.version, epoch, hello.primary) {
-            view.orders.push(Order::Tell(Turning::GivesWay { epoch }));
+            view.orders.push(Order::Tell(HaEvent::GivesWay { epoch }));
             view.orders.push(Order::Cease);
             self.give_way(view);
         }

@@ -8,7 +8,7 @@ use hind_engine::storage::Level;
 use hind_model::random::Random;
 use hind_model::time::Instant;
 
-use super::order::{Order, Turning, View};
+use super::order::{HaEvent, Order, View};
 use super::{Pair, Role, say};
 use crate::identity::{Mark, NodeId};
 use crate::integrity::Integrity;
@@ -71,7 +71,7 @@ impl Pair {
             match node {
                 Some(node) => {
                     view.state.node_id = node;
-                    view.orders.push(Order::Tell(Turning::Integrity(
+                    view.orders.push(Order::Tell(HaEvent::Integrity(
                         Integrity::JoinsExistingNode,
                     )));
                 }

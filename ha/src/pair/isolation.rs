@@ -16,7 +16,7 @@ use std::time::Duration;
 use hind_model::time::Instant;
 
 use super::beats::{GRANTED, HELD, SILENCE};
-use super::order::{Order, Turning, View};
+use super::order::{HaEvent, Order, View};
 use super::{Pair, Peer, Progress, Role, Then, say};
 use crate::identity::Mark;
 use crate::peer::{LinkId, Loss, Message};
@@ -99,7 +99,7 @@ impl Pair {
             .and_then(|peer| peer.beats.holds_until(view.now));
         if lease.is_some() || self.isolation != Some(Safe) {
             self.owes_counted = false;
-            view.orders.push(Order::Tell(Turning::InSync));
+            view.orders.push(Order::Tell(HaEvent::InSync));
             self.report_level(view);
             self.report_check(view);
             say(link, Message::Counted, view);
@@ -136,11 +136,11 @@ impl Pair {
 
     /// The replica may serve by now: clients are sent away, and this one begins anew.
     pub(super) fn stop_serving(&mut self, view: &mut View<'_>) {
-        self.stop_serving_for(Turning::MayNotServe, view);
+        self.stop_serving_for(HaEvent::MayNotServe, view);
     }
 
     /// As [`Pair::stop_serving`], with this reason for the log.
-    pub(super) fn stop_serving_for(&mut self, reason: Turning, view: &mut View<'_>) {
+    pub(super) fn stop_serving_for(&mut self, reason: HaEvent, view: &mut View<'_>) {
         self.role = Role::Starting;
         view.orders.push(Order::Tell(reason));
         view.orders.push(Order::Cease);
@@ -214,10 +214,10 @@ impl Pair {
         self.probe = None;
         if self.isolation == Some(Safe) && self.check.is_none() {
             self.role = Role::Idle;
-            view.orders.push(Order::Tell(Turning::MayNotTakeOver));
+            view.orders.push(Order::Tell(HaEvent::MayNotTakeOver));
             self.introduce(view);
         } else {
-            view.orders.push(Order::Tell(Turning::TakesOver));
+            view.orders.push(Order::Tell(HaEvent::TakesOver));
             let seen = view.state.epoch;
             self.claim(seen, view);
         }
@@ -245,7 +245,7 @@ impl Pair {
         let until = *self.lonely_until.get_or_insert(view.now.after(SILENCE));
         if until <= view.now {
             self.lonely_until = None;
-            view.orders.push(Order::Tell(Turning::MeetsNobody));
+            view.orders.push(Order::Tell(HaEvent::MeetsNobody));
             let seen = view.state.epoch;
             self.claim(seen, view);
         }

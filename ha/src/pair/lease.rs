@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use hind_model::time::Instant;
 
-use super::order::{Order, Turning, View};
+use super::order::{HaEvent, Order, View};
 use super::{Pair, Progress, Role};
 use crate::policy::ArbiterLoss;
 
@@ -46,8 +46,8 @@ impl Pair {
         };
         active.mute = over.then_some(now);
         let (order, turning) = match over {
-            true => (Order::Mute, Turning::LeaseOver),
-            false => (Order::Unmute, Turning::AnswersAgain),
+            true => (Order::Mute, HaEvent::LeaseOver),
+            false => (Order::Unmute, HaEvent::AnswersAgain),
         };
         view.orders.push(order);
         view.orders.push(Order::Tell(turning));

@@ -4,7 +4,7 @@
 use hind_engine::storage::Level;
 
 use super::Pair;
-use super::order::{Order, Turning, View};
+use super::order::{HaEvent, Order, View};
 use crate::peer::LinkId;
 
 impl Pair {
@@ -29,7 +29,7 @@ impl Pair {
             return;
         };
         if std::mem::replace(&mut self.reported_level, level) != level {
-            view.orders.push(Order::Tell(Turning::Level(level)));
+            view.orders.push(Order::Tell(HaEvent::Level(level)));
         }
     }
 }

@@ -2,8 +2,8 @@
 //! How a broker of a pair starts and stops, and how an operator forces it to serve.
 
 use super::inquiry::take_node_id;
-use super::order::{Order, Turning, View};
-use super::{Farewell, Pair, Progress, Role, say};
+use super::order::{HaEvent, Order, View};
+use super::{AfterHandOver, Pair, Progress, Role, say};
 use crate::identity::Mark;
 use crate::integrity::Integrity;
 use crate::peer::Message;
@@ -32,13 +32,13 @@ impl Pair {
             self.claim(seen, view);
             return;
         }
-        view.orders.push(Order::Tell(Turning::StandsBy));
+        view.orders.push(Order::Tell(HaEvent::StandsBy));
         // An empty or damaged primary that has met its peer is about to copy it, and has logged why.
         let is_explained = self.damage.is_some() || view.is_blank() && self.partner.is_some();
         if !is_explained && (view.state.mark == Mark::In || self.settings.primary) {
             let epoch = view.state.epoch;
             view.orders
-                .push(Order::Tell(Turning::WaitsForPeer { epoch }));
+                .push(Order::Tell(HaEvent::WaitsForPeer { epoch }));
         }
         self.introduce(view);
         self.meet(view);
@@ -54,15 +54,15 @@ impl Pair {
         }
         match &self.role {
             Role::Active(active) if active.progress == Progress::In => {
-                self.freeze(Farewell::Stop, view);
+                self.freeze(AfterHandOver::Stop, view);
             }
             // It would have to ask its peer when it comes up again: it goes on alone first, which takes no long time.
             Role::Active(active) if active.may_be_in => {}
-            Role::HandedOver(_) => self.role = Role::HandedOver(Farewell::Stop),
+            Role::HandedOver(_) => self.role = Role::HandedOver(AfterHandOver::Stop),
             Role::Frozen { active, .. } => {
                 self.role = Role::Frozen {
                     active: *active,
-                    then: Farewell::Stop,
+                    then: AfterHandOver::Stop,
                 }
             }
             Role::Replica { .. } | Role::Joining { .. } => {
@@ -78,12 +78,12 @@ impl Pair {
     /// S8: an operator says that the other one is dead, or that what it holds may wait.
     pub fn force(&mut self, view: &mut View<'_>) {
         if self.damage.is_some() {
-            let refused = Turning::Integrity(Integrity::DamagedNotForced);
+            let refused = HaEvent::Integrity(Integrity::DamagedNotForced);
             return view.orders.push(Order::Tell(refused));
         }
         let alone = matches!(self.role, Role::Idle | Role::Probing { .. });
         if !alone || self.writing.is_some() {
-            view.orders.push(Order::Tell(Turning::NotForced));
+            view.orders.push(Order::Tell(HaEvent::NotForced));
             return;
         }
         take_node_id(view);
@@ -95,6 +95,6 @@ impl Pair {
         if let Some(entry) = view.state.history.last_mut() {
             entry.forced = true;
         }
-        view.orders.push(Order::Tell(Turning::Forced { epoch }));
+        view.orders.push(Order::Tell(HaEvent::Forced { epoch }));
     }
 }

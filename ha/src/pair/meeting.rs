@@ -3,10 +3,10 @@
 
 use std::sync::Arc;
 
-use super::order::{Order, Turning, View};
+use super::order::{HaEvent, Order, View};
 use super::{Pair, Role, say};
 use crate::identity::{BrokerId, Mark};
-use crate::peer::{Hello, LinkId, Loss, Message, PeerRequest, Said};
+use crate::peer::{Hello, LinkId, Loss, Message, PeerRequest, PeerRole};
 
 impl Pair {
     /// The other side has said who it is, or that it does something else now.
@@ -28,7 +28,7 @@ impl Pair {
         self.announced.met(&hello.address);
         // Written with the next change: a broker that comes up cut off can tell its clients where else to go.
         // Between two idle brokers it stays what it was: it shows who the former peer is.
-        if view.state.peer.is_none() || self.serves() || hello.role == Said::Active {
+        if view.state.peer.is_none() || self.serves() || hello.role == PeerRole::Active {
             view.state.peer = Some(Arc::clone(&hello.address));
         }
         let before = self.partner.filter(|before| *before != link);
@@ -56,7 +56,7 @@ impl Pair {
         // In a cluster of several pairs everybody knocks everywhere.
         let is_complete = self.partner.is_some_and(|partner| partner != link);
         if !is_complete && self.refused.insert(why) {
-            view.orders.push(Order::Tell(Turning::Refused(why)));
+            view.orders.push(Order::Tell(HaEvent::Refused(why)));
         }
         view.orders.push(Order::Peer(PeerRequest::HangUp(link)));
         self.lost(link, Loss::Closed, view);
@@ -103,18 +103,18 @@ impl Pair {
         };
         match (&self.role, hello.role) {
             // Others vote by now than those whom this one asks, who may be gone for good: what it claims there is void.
-            (Role::Petitioning, Said::Active)
+            (Role::Petitioning, PeerRole::Active)
                 if hello.electorate.version > self.electorate.version =>
             {
                 self.arbitration.give_up();
                 self.role = Role::Idle;
                 self.follow(&hello, view);
             }
-            (Role::Idle | Role::Probing { .. }, Said::Active) => {
+            (Role::Idle | Role::Probing { .. }, PeerRole::Active) => {
                 self.role = Role::Idle;
                 self.follow(&hello, view);
             }
-            (Role::Idle | Role::Probing { .. }, Said::Idle) => {
+            (Role::Idle | Role::Probing { .. }, PeerRole::Idle) => {
                 self.role = Role::Idle;
                 if view.state.mark == Mark::In && !self.is_arbitrated() {
                     let rank = self.rank(view);
@@ -123,8 +123,8 @@ impl Pair {
                     self.claim_if_both_out(view);
                 }
             }
-            (Role::Active(_) | Role::Frozen { .. }, Said::Active) => self.met_active(view),
-            (Role::HandedOver(then), Said::Active) => self.leave(*then, view),
+            (Role::Active(_) | Role::Frozen { .. }, PeerRole::Active) => self.met_active(view),
+            (Role::HandedOver(then), PeerRole::Active) => self.leave(*then, view),
             _ => {}
         }
     }
@@ -145,10 +145,10 @@ impl Pair {
             primary: self.settings.primary,
             isolation: self.settings.isolation,
             role: match self.role {
-                Role::Active(_) | Role::Frozen { .. } => Said::Active,
-                Role::Replica { .. } | Role::Joining { .. } => Said::Replica,
-                Role::Idle => Said::Idle,
-                _ => Said::Busy,
+                Role::Active(_) | Role::Frozen { .. } => PeerRole::Active,
+                Role::Replica { .. } | Role::Joining { .. } => PeerRole::Replica,
+                Role::Idle => PeerRole::Idle,
+                _ => PeerRole::Busy,
             },
             epoch: view.state.epoch,
             mark: view.state.mark,

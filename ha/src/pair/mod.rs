@@ -41,7 +41,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use hind_engine::storage::{Branch, Level, PeerSynced, Position};
 use hind_model::time::Instant;
 
-use crate::identity::Electorate;
+use crate::identity::VoterSet;
 use crate::peer::{Hello, LinkId, Loss, Message, PeerEvent, PeerRequest};
 use crate::policy::IsolationPolicy;
 pub use active::{Active, Progress};
@@ -52,11 +52,14 @@ use data_loss::Damage;
 use electorate::Proposal;
 use network_check::Check;
 pub use network_check::CheckEvent;
-pub use order::{Order, Turning, View};
+pub use order::{HaEvent, Order, View};
 use probe::Probe;
-pub use role::{Farewell, Role};
+pub use role::{AfterHandOver, Role};
 pub use settings::PairSettings;
 use topology::Announced;
+
+#[doc(hidden)]
+pub use crate::compat::pair::*;
 
 /// What is done when `node.state` is durable.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -106,7 +109,7 @@ pub struct Pair {
     /// Who goes on when the two cannot see each other; `None`: an arbiter decides, or brokers that vote.
     isolation: Option<IsolationPolicy>,
     /// The brokers that vote, as it is durable.
-    electorate: Electorate,
+    electorate: VoterSet,
     /// Those that would.
     proposed: Option<Proposal>,
     /// Since when somebody has not answered who votes.
@@ -145,7 +148,7 @@ impl Pair {
             announced: Announced::new(settings.peer_address.clone()),
             isolation: settings.isolation,
             settings,
-            electorate: Electorate::default(),
+            electorate: VoterSet::default(),
             proposed: None,
             lacking_since: None,
             steps_out: false,

@@ -10,7 +10,7 @@ use std::time::Duration;
 use hind_engine::storage::Level;
 use hind_model::time::Instant;
 
-use super::order::{Order, Turning, View};
+use super::order::{HaEvent, Order, View};
 use super::{Pair, Peer, Progress, Role, say};
 use crate::peer::{LinkId, Message, PeerRequest};
 
@@ -151,7 +151,7 @@ impl Pair {
                 if !has_failed {
                     return;
                 }
-                self.stop_serving_for(Turning::NetworkCheck(CheckEvent::ActiveFailed), view);
+                self.stop_serving_for(HaEvent::NetworkCheck(CheckEvent::ActiveFailed), view);
             }
             _ => {}
         }
@@ -160,5 +160,5 @@ impl Pair {
 }
 
 fn report(event: CheckEvent, view: &mut View<'_>) {
-    view.orders.push(Order::Tell(Turning::NetworkCheck(event)));
+    view.orders.push(Order::Tell(HaEvent::NetworkCheck(event)));
 }

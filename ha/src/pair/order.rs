@@ -80,12 +80,12 @@ pub enum Order {
     /// Let clients go, and end.
     Stop,
     /// For the log.
-    Tell(Turning),
+    Tell(HaEvent),
 }
 
-/// What an operator should know of a pair.
+/// An event of a replicated pair that the host logs.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub enum Turning {
+pub enum HaEvent {
     /// A passive broker has come up and waits for its peer (AMQ221109).
     StandsBy,
     /// It may be that the other one holds newer messages: this one waits for it.

@@ -4,7 +4,7 @@
 use hind_engine::merge::Tail;
 use hind_engine::storage::{Branch, Position};
 
-use super::order::{Order, Turning, View};
+use super::order::{HaEvent, Order, View};
 use super::{Active, Pair, Peer, Role, Then, say};
 use crate::identity::{HistoryEntry, Mark, Promise, TailState, common_end};
 use crate::integrity::Integrity;
@@ -87,7 +87,7 @@ impl Pair {
         let has_lost = common < end && self.has_lost_records(active, common, view);
         if has_lost {
             view.orders
-                .push(Order::Tell(Turning::Integrity(Integrity::PeerLostRecords)));
+                .push(Order::Tell(HaEvent::Integrity(Integrity::PeerLostRecords)));
         }
         if !has_lost && last.is_some_and(|entry| entry.in_sync.contains(&active.broker)) {
             let tail = self.damage.map_or(TailState::Parked, |_| TailState::Merged);
@@ -103,7 +103,7 @@ impl Pair {
             return self.end_merge(0, view);
         }
         view.orders
-            .push(Order::Tell(Turning::Merges { after: common }));
+            .push(Order::Tell(HaEvent::Merges { after: common }));
         let tail = tail_behind(common, &view.state.history, &active.history);
         view.orders.push(Order::Merge(tail));
     }
@@ -139,7 +139,7 @@ impl Pair {
     /// The active one has everything for good that only this one had, but for so many things.
     pub fn merged(&mut self, left_out: u64, view: &mut View<'_>) {
         if matches!(self.role, Role::Merging { .. }) {
-            view.orders.push(Order::Tell(Turning::Merged { left_out }));
+            view.orders.push(Order::Tell(HaEvent::Merged { left_out }));
             self.end_merge(left_out, view);
         }
     }
@@ -158,7 +158,7 @@ impl Pair {
         };
         if first == from.next() || from == Position(0) {
             self.role = Role::Replica { counted: false };
-            view.orders.push(Order::Tell(Turning::Follows));
+            view.orders.push(Order::Tell(HaEvent::Follows));
         } else {
             self.role = Role::Starting;
             view.orders.push(Order::Clear);
@@ -277,7 +277,7 @@ impl Pair {
                     self.ask_system(link, peer, view);
                 }
             }
-            _ if counted => view.orders.push(Order::Tell(Turning::MayNotTakeOver)),
+            _ if counted => view.orders.push(Order::Tell(HaEvent::MayNotTakeOver)),
             _ => {}
         }
         // If the other one has come back before the old link was known to be lost it takes this one for a replica still.

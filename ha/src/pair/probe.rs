@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use hind_model::time::Instant;
 
-use super::order::{Order, Turning, View};
+use super::order::{HaEvent, Order, View};
 use super::{Pair, Peer, Role};
 use crate::peer::{LinkId, PeerRequest};
 
@@ -66,7 +66,7 @@ impl Pair {
         let needs_check = self.stop_awaiting_reconnect(view.now);
         match &self.role {
             Role::Probing { until } if view.now < *until && !needs_check => {
-                view.orders.push(Order::Tell(Turning::TakesOver));
+                view.orders.push(Order::Tell(HaEvent::TakesOver));
                 let seen = view.state.epoch;
                 self.claim(seen, view);
             }

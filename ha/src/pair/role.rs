@@ -44,17 +44,17 @@ pub enum Role {
         /// What it was.
         active: Active,
         /// Why.
-        then: Farewell,
+        then: AfterHandOver,
     },
     /// The other to serve.
-    HandedOver(Farewell),
+    HandedOver(AfterHandOver),
     /// Nothing more.
     Ended,
 }
 
-/// What comes after a hand-over.
+/// What the broker does after a hand-over.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Farewell {
+pub enum AfterHandOver {
     /// The process ends.
     Stop,
     /// It follows the other one.

@@ -17,8 +17,8 @@ use hind_engine::storage::record::PagePlace;
 use hind_engine::storage::{Branch, Level, Position};
 use hind_model::id::{MessageId, PageId};
 
-use super::{FileMessage, Hello, Message, Rank, Said};
-use crate::identity::{BrokerId, Electorate, HistoryEntry, Mark, NodeId, list};
+use super::{FileMessage, Hello, Message, PeerRole, Rank};
+use crate::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet, list};
 use crate::policy::IsolationPolicy;
 
 /// What a peer's connection begins with.
@@ -381,10 +381,10 @@ fn decode_hello(from: &mut Reader<'_>) -> Option<Hello> {
             _ => return None,
         },
         role: match from.u8()? {
-            0 => Said::Busy,
-            1 => Said::Idle,
-            2 => Said::Active,
-            3 => Said::Replica,
+            0 => PeerRole::Busy,
+            1 => PeerRole::Idle,
+            2 => PeerRole::Active,
+            3 => PeerRole::Replica,
             _ => return None,
         },
         epoch: from.u64()?,
@@ -392,7 +392,7 @@ fn decode_hello(from: &mut Reader<'_>) -> Option<Hello> {
         history: list(from, HistoryEntry::BYTES_MIN, HistoryEntry::decode)?,
         end: Position(from.u64()?),
         address: from.shared_text()?,
-        electorate: Electorate::decode(from)?,
+        electorate: VoterSet::decode(from)?,
     })
 }
 
@@ -409,7 +409,7 @@ mod tests {
             group: "pair".into(),
             primary: true,
             isolation: Some(IsolationPolicy::SafeStandby),
-            role: Said::Active,
+            role: PeerRole::Active,
             epoch: 7,
             mark: Mark::In,
             history: vec![HistoryEntry {
@@ -424,7 +424,7 @@ mod tests {
             }],
             end: Position(9),
             address: "host:61616".into(),
-            electorate: Electorate {
+            electorate: VoterSet {
                 version: 2,
                 seats: vec!["a:1".into(), "b:1".into(), "c:1".into()],
             },

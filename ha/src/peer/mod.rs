@@ -14,9 +14,12 @@ use hind_engine::merge::{Progress, Tail};
 use hind_engine::storage::file::File;
 use hind_engine::storage::{Level, Position};
 
-use crate::identity::{BrokerId, Electorate, HistoryEntry, Mark, NodeId};
+use crate::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet};
 use crate::policy::IsolationPolicy;
 pub use file::{FileMessage, PIECE};
+
+#[doc(hidden)]
+pub use crate::compat::peer::*;
 
 /// One link to a peer, for as long as it lasts; numbers are never used again.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
@@ -84,7 +87,7 @@ pub struct Hello {
     /// What it does when it cannot see the other one; `None`: an arbiter decides.
     pub isolation: Option<IsolationPolicy>,
     /// What it does.
-    pub role: Said,
+    pub role: PeerRole,
     /// The highest epoch it has entered.
     pub epoch: u64,
     /// What it holds.
@@ -96,13 +99,13 @@ pub struct Hello {
     /// Where its clients and peers reach it (`host:port`).
     pub address: Arc<str>,
     /// Who votes on this node id, as far as it knows.
-    pub electorate: Electorate,
+    pub electorate: VoterSet,
 }
 
-/// What a broker does, as far as its peer has to know.
+/// A broker's role, as it reports it to its peer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
-pub enum Said {
+pub enum PeerRole {
     /// Nothing that matters to others: it starts, or is about to do something else.
     Busy,
     /// Nothing: it looks for the active one.

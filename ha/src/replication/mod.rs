@@ -6,7 +6,7 @@
 
 mod copies;
 mod feed;
-mod lending;
+mod file_replication;
 mod merging;
 mod rejoin;
 mod standby;
@@ -20,23 +20,23 @@ use hind_model::time::Now;
 
 use crate::activation::stage::Stage;
 use crate::arbiter::Asked;
-use crate::effect::{Door, Effects};
+use crate::effect::{Effects, HostCommand};
 use crate::identity::TailState;
 use crate::input::Input;
 use crate::integrity::Repairs;
 use crate::node::Node;
-use crate::pair::{Order, Pair, Role, Turning, View};
+use crate::pair::{HaEvent, Order, Pair, Role, View};
 use crate::peer::{FileMessage, LinkId, Message, PeerEvent};
+pub(crate) use crate::replication::file_replication::Reader;
+use crate::replication::file_replication::Reads;
 pub(crate) use feed::Feed;
-pub(crate) use lending::Reader;
-use lending::Reads;
-use merging::{Gift, Merge};
+use merging::{Merge, OutgoingMerge};
 pub use rejoin::Tail;
 use standby::Stream;
 
-/// What a node has that is half of a pair.
+/// The state of a node that is one broker of a replicated pair.
 #[derive(Debug)]
-pub(crate) struct Half {
+pub(crate) struct Replication {
     pub machine: Pair,
     /// Its log, on the way to the other half.
     pub feed: Option<Feed>,
@@ -60,12 +60,12 @@ pub(crate) struct Half {
     /// Files that are to go when the other half has everything up to there.
     doomed: VecDeque<(Position, Request)>,
     /// What this one has alone, if it gives way.
-    gift: Option<Gift>,
+    gift: Option<OutgoingMerge>,
     /// What the other one has alone, if this one serves.
     merge: Option<Merge>,
 }
 
-impl Half {
+impl Replication {
     pub fn new(machine: Pair) -> Self {
         Self {
             machine,
@@ -252,7 +252,7 @@ impl Node {
     /// The log is recovered: the machine of the pair hears what has happened, and decides.
     pub(crate) fn stand_by(&mut self, now: Now, effects: &mut Effects) {
         self.activation = Stage::Standing;
-        effects.doors.push(Door::Ajar);
+        effects.doors.push(HostCommand::Ajar);
         let early = self.half.as_mut().and_then(|half| half.early.take());
         for (link, event) in early.into_iter().flatten() {
             self.peer(now, link, event, effects);
@@ -300,7 +300,7 @@ impl Node {
                 _ => self.stop_alone(now, effects),
             },
             Order::Tell(turning) => {
-                if turning == Turning::Follows {
+                if turning == HaEvent::Follows {
                     // It may have become part of a node id just now.
                     self.identified(effects);
                 }
@@ -320,7 +320,7 @@ impl Node {
         }
     }
 
-    fn hold(&mut self, now: Now, effects: &mut Effects, change: impl FnOnce(&mut Half)) {
+    fn hold(&mut self, now: Now, effects: &mut Effects, change: impl FnOnce(&mut Replication)) {
         let kept = self.half.as_mut().map(|half| {
             change(half);
             half.hold()
@@ -342,7 +342,7 @@ impl Node {
     /// Another broker serves: clients are told, and when they have left this one ends or begins anew.
     fn part(&mut self, now: Now, again: bool, effects: &mut Effects) {
         self.activation = Stage::Parting { again };
-        effects.doors.push(Door::Close);
+        effects.doors.push(HostCommand::Close);
         self.farewell(now, effects);
         self.end_if_left(effects);
     }
@@ -357,7 +357,7 @@ impl Node {
         }
         if again {
             self.activation = Stage::Ended;
-            effects.doors.push(Door::Again);
+            effects.doors.push(HostCommand::Again);
         } else {
             self.mark_clean(effects);
         }
@@ -367,6 +367,6 @@ impl Node {
     fn clear_log(&mut self, effects: &mut Effects) {
         effects.disk.extend(self.storage.clearing());
         self.activation = Stage::Ended;
-        effects.doors.push(Door::Again);
+        effects.doors.push(HostCommand::Again);
     }
 }

@@ -10,11 +10,11 @@ use hind_engine::storage::request::{Request, Segment};
 use hind_engine::storage::{Content, Manifest, Position};
 
 use crate::activation::stage::Stage;
-use crate::effect::{Door, Effects};
+use crate::effect::{Effects, HostCommand};
 use crate::identity::{Mark, SetAside, TailState};
 use crate::integrity::Integrity;
 use crate::node::{Node, Writer};
-use crate::pair::Turning;
+use crate::pair::HaEvent;
 
 /// The name of the directories, as in Artemis.
 const DIRECTORY: &str = "oldreplica";
@@ -112,11 +112,11 @@ impl Node {
             .max(self.storage.oldest())
             .min(last.next());
         effects.turnings.push(match tail.is_everything() {
-            true => Turning::Integrity(Integrity::StoreSetAside {
+            true => HaEvent::Integrity(Integrity::StoreSetAside {
                 directory: directory.clone(),
                 is_needed: tail.state == TailState::Cut,
             }),
-            false => Turning::SetAside {
+            false => HaEvent::SetAside {
                 directory: directory.clone(),
                 records: last.0 - tail.after.0,
                 branch,
@@ -137,7 +137,7 @@ impl Node {
         let dropped = tail.dropped.iter().cloned();
         effects
             .turnings
-            .extend(dropped.map(|directory| Turning::Dropped { directory }));
+            .extend(dropped.map(|directory| HaEvent::Dropped { directory }));
         let manifest = if tail.is_everything() {
             // Under its old id, an arbiter or the peer could still take it for a broker that holds everything.
             state.broker_id = new_id;
@@ -167,7 +167,7 @@ impl Node {
     pub(crate) fn tail_cut(&mut self, effects: &mut Effects) {
         if matches!(self.activation, Stage::Rejoining(_)) {
             self.activation = Stage::Ended;
-            effects.doors.push(Door::Again);
+            effects.doors.push(HostCommand::Again);
         }
     }
 }

@@ -17,7 +17,7 @@ use super::copies::Copies;
 use crate::activation::stage::Stage;
 use crate::effect::Effects;
 use crate::node::Node;
-use crate::pair::{Role, Turning};
+use crate::pair::{HaEvent, Role};
 use crate::peer::{FileMessage, LinkId, Loss, Message, PeerEvent, PeerRequest};
 
 /// What comes from the active one, and how much of it has been taken.
@@ -240,7 +240,7 @@ impl Node {
 
     fn refuse_stream(&mut self, now: Now, link: LinkId, effects: &mut Effects) {
         let why = "its records do not follow";
-        effects.turnings.push(Turning::Refused(why));
+        effects.turnings.push(HaEvent::Refused(why));
         effects.peers.push(PeerRequest::HangUp(link));
         let lost = PeerEvent::Lost(Loss::Broken);
         self.decide(now, effects, |pair, view| pair.peer(link, lost, view));

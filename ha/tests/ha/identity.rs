@@ -3,8 +3,8 @@
 
 use hind_engine::storage::{Branch, Position};
 use hind_ha::identity::{
-    BrokerId, Electorate, HistoryEntry, Mark, NodeId, NodeState, Promise, SetAside, StateError,
-    StopMark, TailState,
+    BrokerId, HistoryEntry, Mark, NodeId, NodeState, Promise, SetAside, StateError, StopMark,
+    TailState, VoterSet,
 };
 
 const ME: BrokerId = BrokerId([0x11; 16]);
@@ -55,7 +55,7 @@ fn full() -> NodeState {
             epoch: 12,
             candidate: PEER,
         }),
-        electorate: Electorate {
+        electorate: VoterSet {
             version: 3,
             seats: vec!["a:61616".into(), "b:61616".into()],
         },

@@ -5,6 +5,9 @@ use std::collections::BTreeSet;
 use std::fmt;
 use std::sync::Arc;
 
+#[doc(hidden)]
+pub use crate::compat::user::*;
+
 /// What a client said about itself; checked by the host's login modules, outside the turn.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct Credentials {
@@ -33,12 +36,12 @@ pub struct Identity {
     /// It is another broker of the cluster: it may do anything.
     pub is_member: bool,
     /// Held by whoever may have only so many sessions.
-    pub seat: Option<Arc<Seat>>,
+    pub seat: Option<Arc<SessionPermit>>,
 }
 
-/// One of the sessions that a user may have at a time: free again when nobody holds it any more.
+/// One of the sessions that a user may have at a time. It is free again when its last holder drops it.
 #[derive(PartialEq, Eq, Debug)]
-pub struct Seat {
+pub struct SessionPermit {
     /// Connections of this client id, of which each takes the place of the one before, share it.
     pub client_id: Option<Arc<str>>,
 }

@@ -19,14 +19,14 @@ use hind_model::selector::no_local;
 use hind_model::terminus::{End, Expiry, Resumed};
 
 use crate::codec::{self, Map, Performative, Role, Symbols, TargetOrCoordinator, Value};
+use crate::context::Context;
 use crate::fault::{Fault, Scope, condition};
 use crate::filter::Filters;
 use crate::receiver::Receiver;
 use crate::refusal;
 use crate::resume;
-use crate::sender::{Sender, Wish};
+use crate::sender::{RequestedCredit, Sender};
 use crate::subscription;
-use crate::talk::Talk;
 use crate::terminus::{Node, wanted_routing};
 use crate::ticket::Asked;
 pub(crate) use answer::say_refused;
@@ -41,7 +41,7 @@ pub(crate) struct Attaching {
     said: Bytes,
     step: Step,
     /// Credit that came with it.
-    pub wish: Option<Wish>,
+    pub wish: Option<RequestedCredit>,
     /// It has been detached since: whether with its terminus.
     pub leaves: Option<bool>,
     /// The transaction that its messages are to be acquired in.
@@ -128,12 +128,12 @@ impl Attaching {
         said: &[u8],
         attach: &codec::Attach<'_>,
         place: Place,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<(Self, Option<Attached>), Fault> {
         check(attach, place.handle)?;
         let mut attaching = Self {
             said: Bytes::copy_from_slice(said),
-            step: Step::Target(Node::named("", talk.options)),
+            step: Step::Target(Node::named("", cx.options)),
             wish: None,
             leaves: None,
             acquires: None,
@@ -143,11 +143,11 @@ impl Attaching {
             resumed: None,
         };
         match attach.role {
-            Role::Sender => attaching.begin_receiver(attach, place, talk)?,
-            Role::Receiver => attaching.begin_sender(attach, place, talk)?,
+            Role::Sender => attaching.begin_receiver(attach, place, cx)?,
+            Role::Receiver => attaching.begin_sender(attach, place, cx)?,
         }
         let attached = match &attaching.step {
-            Step::Target(node) if node.address.is_empty() => attaching.done(place, talk),
+            Step::Target(node) if node.address.is_empty() => attaching.done(place, cx),
             _ => None,
         };
         Ok((attaching, attached))
@@ -158,7 +158,7 @@ impl Attaching {
         &mut self,
         attach: &codec::Attach<'_>,
         place: Place,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
         if attach.initial_delivery_count.is_none() {
             let detail = "a sender does not say where it counts from";
@@ -182,7 +182,7 @@ impl Attaching {
             target.address,
             target.dynamic_node_properties,
         );
-        if self.makes_node(dynamic, &target.capabilities, place, talk)? {
+        if self.makes_node(dynamic, &target.capabilities, place, cx)? {
             let node = Node {
                 address: self.dynamic.clone().unwrap_or_default(),
                 routing: wanted_routing(&target.capabilities).or(Some(RoutingType::Anycast)),
@@ -192,13 +192,13 @@ impl Attaching {
             return Ok(());
         }
         if let Some(address) = target.address {
-            let node = Node::read(address, &target.capabilities, talk.options, place.handle)?;
+            let node = Node::read(address, &target.capabilities, cx.options, place.handle)?;
             if !node.address.is_empty() {
                 let probe = ResourceCommand::Target {
                     address: Arc::clone(&node.address),
                     routing: node.routing,
                 };
-                talk.resource(place.session, probe, place.asked());
+                cx.resource(place.session, probe, place.asked());
             }
             self.step = Step::Target(node);
         }
@@ -210,13 +210,13 @@ impl Attaching {
         &mut self,
         attach: &codec::Attach<'_>,
         place: Place,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
         let mut open = Box::new(consumer(attach, place));
         let Some(source) = &attach.source else {
-            let queue = subscription::recovered(attach, talk);
+            let queue = subscription::recovered(attach, cx);
             self.step = Step::Lookup(open);
-            talk.resource(
+            cx.resource(
                 place.session,
                 ResourceCommand::QueryQueue { queue },
                 place.asked(),
@@ -233,7 +233,7 @@ impl Attaching {
             source.address,
             source.dynamic_node_properties,
         );
-        if self.makes_node(dynamic, &source.capabilities, place, talk)? {
+        if self.makes_node(dynamic, &source.capabilities, place, cx)? {
             open.address = self.dynamic.clone().unwrap_or_default();
             open.subscription = match wanted_routing(&source.capabilities) {
                 Some(RoutingType::Multicast) => Subscription::Temporary,
@@ -246,12 +246,12 @@ impl Attaching {
             let detail = "a source has neither an address nor asks for one";
             return Err(invalid(place.handle, "AMQP 3.5.3 address", detail));
         };
-        let node = Node::read(address, &source.capabilities, talk.options, place.handle)?;
+        let node = Node::read(address, &source.capabilities, cx.options, place.handle)?;
         open.address = node.address;
         open.routing = node.routing;
         open.priority = priority(attach).or(node.priority).unwrap_or(0);
         open.no_local = Filters::of(source).no_local;
-        open.subscription = subscription::of(attach, source, talk);
+        open.subscription = subscription::of(attach, source, cx);
         if !matches!(open.subscription, Subscription::Temporary) {
             // Who subscribes does not look on.
             open.browse = false;
@@ -259,10 +259,10 @@ impl Attaching {
         if open.routing.is_some() && !open.address.contains(QUALIFIER) {
             let address = Arc::clone(&open.address);
             let query = ResourceCommand::QueryAddress { address };
-            talk.resource(place.session, query, place.asked());
+            cx.resource(place.session, query, place.asked());
             self.step = Step::Address(open);
         } else {
-            self.open(open, true, place, talk);
+            self.open(open, true, place, cx);
         }
         Ok(())
     }
@@ -273,7 +273,7 @@ impl Attaching {
         (is_wanted, address, properties): (bool, Option<Value<'_>>, Option<Map<'_>>),
         capabilities: &Symbols<'_>,
         place: Place,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<bool, Fault> {
         if !is_wanted {
             let detail = "properties of a node that nobody asks for";
@@ -290,7 +290,7 @@ impl Attaching {
             let detail = "the address of a dynamic node is the broker's to give";
             return Err(invalid(place.handle, "AMQP 3.5.3 address", detail));
         }
-        let name: Arc<str> = talk.new_name().into();
+        let name: Arc<str> = cx.new_name().into();
         let routing = wanted_routing(capabilities).unwrap_or(RoutingType::Anycast);
         let create = CreateQueue {
             queue: Arc::clone(&name),
@@ -308,7 +308,7 @@ impl Attaching {
         };
         self.dynamic = Some(name);
         let create = ResourceCommand::CreateQueue(Box::new(create));
-        talk.resource(place.session, create, place.asked());
+        cx.resource(place.session, create, place.asked());
         Ok(true)
     }
 
@@ -317,44 +317,44 @@ impl Attaching {
         open: Box<ConsumerOpen>,
         may_replace: bool,
         place: Place,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) {
         // Who browses takes nothing that could be kept for him.
         match self.expiry.filter(|_| !open.browse) {
-            Some(expiry) => self.resume(End::Source(open.clone()), expiry, place, talk),
-            None => talk.ask_of(place.consumer(), ConsumerCommand::Open(open.clone())),
+            Some(expiry) => self.resume(End::Source(open.clone()), expiry, place, cx),
+            None => cx.ask_of(place.consumer(), ConsumerCommand::Open(open.clone())),
         }
         self.step = Step::Open(open, may_replace);
     }
 
-    fn resume(&self, end: End, expiry: Expiry, place: Place, talk: &mut Talk<'_>) {
-        resume::ask(&read(&self.said), self.said.len(), end, expiry, place, talk);
+    fn resume(&self, end: End, expiry: Expiry, place: Place, cx: &mut Context<'_>) {
+        resume::ask(&read(&self.said), self.said.len(), end, expiry, place, cx);
     }
 
     /// The engine has done the last step. The link, if that was all.
-    pub fn done(&mut self, place: Place, talk: &mut Talk<'_>) -> Option<Attached> {
-        let step = std::mem::replace(&mut self.step, Step::Target(Node::named("", talk.options)));
+    pub fn done(&mut self, place: Place, cx: &mut Context<'_>) -> Option<Attached> {
+        let step = std::mem::replace(&mut self.step, Step::Target(Node::named("", cx.options)));
         match step {
             Step::Target(node) if let Some(expiry) = self.expiry => {
-                self.resume(End::Target(Arc::clone(&node.address)), expiry, place, talk);
+                self.resume(End::Target(Arc::clone(&node.address)), expiry, place, cx);
                 self.step = Step::KeptTarget(node);
                 None
             }
             Step::Target(node) | Step::KeptTarget(node) | Step::DynamicTarget(node) => {
-                Some(self.receiver(node, place, talk))
+                Some(self.receiver(node, place, cx))
             }
             Step::Address(open) => {
-                self.open(open, true, place, talk);
+                self.open(open, true, place, cx);
                 None
             }
             Step::DynamicSource(open)
             | Step::Lookup(open)
             | Step::Compare(open)
             | Step::Replace(open) => {
-                self.open(open, false, place, talk);
+                self.open(open, false, place, cx);
                 None
             }
-            Step::Open(open, _) => Some(self.sender(&open, place, talk)),
+            Step::Open(open, _) => Some(self.sender(&open, place, cx)),
         }
     }
 
@@ -366,7 +366,7 @@ impl Attaching {
         &mut self,
         queue: &QueueFacts,
         place: Place,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<Option<Attached>, Fault> {
         match &mut self.step {
             Step::Lookup(_) if !queue.exists => {
@@ -388,7 +388,7 @@ impl Attaching {
                         "Unable to recreate subscription, consumers already exist",
                     ));
                 }
-                let container = &talk.terms.container_id;
+                let container = &cx.terms.container_id;
                 let (selector, no_local) = no_local::split(&queue.filter, container);
                 if (selector, no_local) != (&*open.selector, open.no_local)
                     || queue.address != open.address
@@ -397,14 +397,14 @@ impl Attaching {
                     let delete = ResourceCommand::DeleteQueue {
                         queue: Arc::clone(&queue.name),
                     };
-                    talk.resource(place.session, delete, place.asked());
+                    cx.resource(place.session, delete, place.asked());
                     self.step = Step::Replace(open.clone());
                     return Ok(None);
                 }
             }
             _ => {}
         }
-        Ok(self.done(place, talk))
+        Ok(self.done(place, cx))
     }
 
     /// The engine says what an address is.
@@ -415,7 +415,7 @@ impl Attaching {
         &mut self,
         address: &AddressFacts,
         place: Place,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<Option<Attached>, Fault> {
         if let Step::Address(open) = &self.step
             && let Some(routing) = open.routing
@@ -434,18 +434,18 @@ impl Attaching {
             let scope = Scope::Link(place.handle);
             return Err(Fault::refused(scope, condition::ILLEGAL_STATE, detail));
         }
-        Ok(self.done(place, talk))
+        Ok(self.done(place, cx))
     }
 
     /// The engine has refused the last step. Whether there is another way.
-    pub fn refused(&mut self, refusal: &Refusal, place: Place, talk: &mut Talk<'_>) -> bool {
+    pub fn refused(&mut self, refusal: &Refusal, place: Place, cx: &mut Context<'_>) -> bool {
         let (Step::Open(open, true), Refusal::SubscriptionInUse(queue)) = (&self.step, refusal)
         else {
             return false;
         };
         let queue = Arc::clone(queue);
         let query = ResourceCommand::QueryQueue { queue };
-        talk.resource(place.session, query, place.asked());
+        cx.resource(place.session, query, place.asked());
         self.step = Step::Compare(open.clone());
         true
     }

@@ -15,7 +15,7 @@ use crate::codec::{self, Descriptor, Encoder};
 use crate::delivery::Rest;
 use crate::native;
 use crate::native::streaming::{Compound, Object};
-use crate::seams::Seams;
+use crate::section_boundaries::SectionBoundaries;
 
 const DATA: Descriptor<'static> = Descriptor::Code(0x75);
 const SEQUENCE: Descriptor<'static> = Descriptor::Code(0x76);
@@ -136,7 +136,7 @@ fn former_section(message: &Message) -> Option<i64> {
 /// The section boundaries of a streamed body: the length of each part but the last, and the bytes that follow that part.
 pub(crate) fn seams(message: &Message) -> VecDeque<(u64, Bytes)> {
     if let Some(original) = &message.original {
-        return Seams::read(original.seams());
+        return SectionBoundaries::read(original.seams());
     }
     let mut seams = VecDeque::new();
     let mut left = match message.kind {

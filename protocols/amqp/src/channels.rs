@@ -13,13 +13,13 @@ use hind_model::security::user::Identity;
 use hind_model::time::{Instant, Now};
 
 use crate::codec::{Begin, End, Performative, Transfer};
+use crate::context::{Context, Names, say};
 use crate::fault::{Fault, Scope, condition};
-use crate::hoard::Hoard;
 use crate::open::Terms;
 use crate::options::Options;
+use crate::partial_budget::PartialBudget;
 use crate::payload::Payload;
 use crate::session::Session;
-use crate::talk::{Names, Talk, say};
 use crate::ticket::Asked;
 use crate::transactions::{self, Ended, Transactions};
 
@@ -37,7 +37,7 @@ pub(crate) struct Channels {
     transactions: Transactions,
     names: Names,
     alarm: Option<Instant>,
-    hoard: Hoard,
+    partial_budget: PartialBudget,
     /// By the broker's channels.
     all: Vec<Option<Channel>>,
     /// Those by the client's.
@@ -75,7 +75,7 @@ impl Channels {
             transactions: Transactions::default(),
             names: Names::new(seed),
             alarm: None,
-            hoard: Hoard::default(),
+            partial_budget: PartialBudget::default(),
             all: Vec::new(),
             remote: BTreeMap::new(),
             early: None,
@@ -88,22 +88,22 @@ impl Channels {
         channel: u16,
         now: Now,
         out: &mut Outbound,
-        act: impl FnOnce(&mut Session, &mut Talk<'_>) -> T,
+        act: impl FnOnce(&mut Session, &mut Context<'_>) -> T,
     ) -> Option<T> {
         let Some(Some(Channel::Open(session))) = self.all.get_mut(usize::from(channel)) else {
             return None;
         };
-        let mut talk = Talk {
+        let mut cx = Context {
             now,
             options: &self.options,
             terms: &self.terms,
             transactions: &mut self.transactions,
             names: &mut self.names,
             alarm: &mut self.alarm,
-            hoard: &self.hoard,
+            partial_budget: &self.partial_budget,
             out,
         };
-        let done = act(session, &mut talk);
+        let done = act(session, &mut cx);
         if self.transactions.have_ended() {
             self.conclude(now, out);
         }
@@ -114,7 +114,7 @@ impl Channels {
     fn conclude(&mut self, now: Now, out: &mut Outbound) {
         for Ended { id, end, channels } in self.transactions.take_ended() {
             for channel in channels {
-                self.on(channel, now, out, |it, talk| it.conclude(id, end, talk));
+                self.on(channel, now, out, |it, cx| it.conclude(id, end, cx));
             }
             if let transactions::End::RolledBack(ticket) = end {
                 let undo = TransactionCommand::Rollback(Some(ticket));
@@ -160,8 +160,8 @@ impl Channels {
             self.early = Some((remote, Bytes::copy_from_slice(frame)));
             return Ok(());
         }
-        let end = self.on(channel, now, out, |session, talk| {
-            session.frame(performative, frame, payload, talk)
+        let end = self.on(channel, now, out, |session, cx| {
+            session.frame(performative, frame, payload, cx)
         });
         match end {
             Some(Err(fault)) => self.fault(now, channel, fault, out),
@@ -230,17 +230,17 @@ impl Channels {
             return refused(condition::NOT_ALLOWED, "AMQP 2.7.1 channel-max", detail);
         };
         let identity = self.identity.clone();
-        let mut talk = Talk {
+        let mut cx = Context {
             now,
             options: &self.options,
             terms: &self.terms,
             transactions: &mut self.transactions,
             names: &mut self.names,
             alarm: &mut self.alarm,
-            hoard: &self.hoard,
+            partial_budget: &self.partial_budget,
             out,
         };
-        let session = Session::begin(channel, remote, begin, identity, &mut talk);
+        let session = Session::begin(channel, remote, begin, identity, &mut cx);
         if free == self.all.len() {
             self.all.push(None);
         }
@@ -252,8 +252,8 @@ impl Channels {
     /// The client ends a session.
     fn end(&mut self, now: Now, channel: u16, out: &mut Outbound) {
         let asked = Asked::End(channel);
-        self.on(channel, now, out, |session, talk| {
-            session.end(Some(asked), talk)
+        self.on(channel, now, out, |session, cx| {
+            session.end(Some(asked), cx)
         });
         match self.all.get_mut(usize::from(channel)) {
             Some(slot @ Some(Channel::Open(_))) => *slot = Some(Channel::Ending(true)),
@@ -282,14 +282,14 @@ impl Channels {
     ) -> Result<(), Fault> {
         match fault.scope {
             Scope::Link(handle) => {
-                self.on(channel, now, out, |session, talk| {
-                    session.break_link(handle, &fault, talk);
+                self.on(channel, now, out, |session, cx| {
+                    session.break_link(handle, &fault, cx);
                 });
                 Ok(())
             }
             Scope::Session => {
                 let asked = Some(Asked::End(channel));
-                self.on(channel, now, out, |session, talk| session.end(asked, talk));
+                self.on(channel, now, out, |session, cx| session.end(asked, cx));
                 let end = End {
                     error: Some(fault.error()),
                 };
@@ -321,9 +321,9 @@ impl Channels {
             self.transactions.answered(answer.is_ok());
             self.conclude(now, out);
         }
-        self.on(channel, now, out, |session, talk| match answer {
-            Ok(answer) => session.done(asked, answer, talk),
-            Err(refusal) => session.refused(asked, &refusal, talk),
+        self.on(channel, now, out, |session, cx| match answer {
+            Ok(answer) => session.done(asked, answer, cx),
+            Err(refusal) => session.refused(asked, &refusal, cx),
         });
         self.retry_early(now, out);
     }
@@ -348,20 +348,20 @@ impl Channels {
         match event {
             Event::Deliver(delivery) => {
                 let channel = of(delivery.consumer.0);
-                self.on(channel, now, out, |it, talk| it.deliver(delivery, talk));
+                self.on(channel, now, out, |it, cx| it.deliver(delivery, cx));
             }
             Event::Uploaded(id, bytes) => {
                 self.on(of(id.0), now, out, |it, _| it.written(id, bytes));
             }
             Event::Window(id, window) => {
-                self.on(of(id.0), now, out, |it, talk| it.window(id, window, talk));
+                self.on(of(id.0), now, out, |it, cx| it.window(id, window, cx));
             }
             Event::DownloadFailed(id) => {
-                self.on(of(id.0), now, out, |it, talk| it.download_failed(id, talk));
+                self.on(of(id.0), now, out, |it, cx| it.download_failed(id, cx));
             }
             Event::Detached(consumer, refusal) => {
-                self.on(of(consumer.0), now, out, |it, talk| {
-                    it.detached(consumer, &refusal, talk);
+                self.on(of(consumer.0), now, out, |it, cx| {
+                    it.detached(consumer, &refusal, cx);
                 });
                 self.retry_early(now, out);
             }
@@ -393,14 +393,15 @@ impl Channels {
             Channel::Ending(_) | Channel::Broken(_) => false,
         };
         // Asked before and after every word: what is waited for holds a share of the hoard.
-        self.early.is_some() || !self.hoard.is_empty() && self.all.iter().flatten().any(must_wait)
+        self.early.is_some()
+            || !self.partial_budget.is_empty() && self.all.iter().flatten().any(must_wait)
     }
 
     /// The client closes everything. Answered when all that it has said before is done.
     pub fn close(&mut self, now: Now, out: &mut Outbound) {
         for channel in 0..self.all.len() {
             let channel = u16::try_from(channel).unwrap_or(u16::MAX);
-            self.on(channel, now, out, |session, talk| session.end(None, talk));
+            self.on(channel, now, out, |session, cx| session.end(None, cx));
         }
         let close = SessionCommand::Close(Some(Asked::Close.ticket()));
         out.commands.push(Command::Session(SessionId(0), close));

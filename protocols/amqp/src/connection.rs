@@ -21,13 +21,13 @@ use crate::channels::Channels;
 use crate::codec::{
     self, Close, ErrorCondition, Frame, FrameKind, Performative, ProtocolHeader, Symbol,
 };
+use crate::context::say;
 use crate::failover;
 use crate::fault::{Fault, Scope, condition};
 use crate::idle::Idle;
 use crate::open::{self, Terms};
 use crate::options::Options;
 use crate::payload::Payload;
-use crate::talk::say;
 use crate::ticket::Asked;
 
 /// The session of the connection itself: its number is lower than those of all channels.

@@ -10,9 +10,9 @@ use crate::codec::{
     self, Body, Composite, Coordinator as Capabilities, Declare, DeliveryState, Discharge, Flow,
     Outcome, Role, Sections, Symbols, TargetOrCoordinator, Transfer, Value,
 };
+use crate::context::Context;
 use crate::fault::{Fault, Scope, condition};
 use crate::settle::say_outcome;
-use crate::talk::Talk;
 use crate::ticket::Asked;
 use crate::transactions;
 
@@ -41,7 +41,7 @@ pub(crate) struct Coordinator {
 
 impl Coordinator {
     /// Attaches one, and tells the client so.
-    pub fn attach(attach: &codec::Attach<'_>, place: Place, talk: &mut Talk<'_>) -> Self {
+    pub fn attach(attach: &codec::Attach<'_>, place: Place, cx: &mut Context<'_>) -> Self {
         let outcomes = attach.source.as_ref().map(|source| &source.outcomes.0);
         let count = attach.initial_delivery_count.unwrap_or(0);
         let coordinator = Self {
@@ -68,7 +68,7 @@ impl Coordinator {
             properties: None,
             ..attach.clone()
         };
-        talk.say(place.channel, &answer);
+        cx.say(place.channel, &answer);
         coordinator
     }
 
@@ -101,7 +101,7 @@ impl Coordinator {
         payload: &[u8],
         arriving: &[TransactionId],
         place: Place,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
         self.count = self.count.wrapping_add(1);
         let scope = Scope::Link(place.handle);
@@ -125,13 +125,13 @@ impl Coordinator {
                 detail,
             ));
         }
-        match self.request(transfer, payload, arriving, number, place, talk) {
+        match self.request(transfer, payload, arriving, number, place, cx) {
             Ok(()) => Ok(()),
             Err(fault)
                 if self.knows_rejected && fault.condition != condition::TRANSACTION_ROLLBACK =>
             {
                 let rejected = DeliveryState::Outcome(Outcome::Rejected(Some(fault.error())));
-                say_outcome(place.channel, number, true, &rejected, talk);
+                say_outcome(place.channel, number, true, &rejected, cx);
                 Ok(())
             }
             Err(fault) => Err(fault),
@@ -145,7 +145,7 @@ impl Coordinator {
         arriving: &[TransactionId],
         number: u32,
         place: Place,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
         let refused =
             |condition, detail| Err(Fault::refused(Scope::Link(place.handle), condition, detail));
@@ -166,22 +166,22 @@ impl Coordinator {
                     let detail = "distributed transactions are not spoken of in AMQP here";
                     return refused(condition::NOT_IMPLEMENTED, detail);
                 }
-                let Some((id, begin)) = talk.transactions.declare(place.session) else {
+                let Some((id, begin)) = cx.transactions.declare(place.session) else {
                     return refused(
                         condition::RESOURCE_LIMIT_EXCEEDED,
                         "too many transactions are open",
                     );
                 };
-                talk.ask(begin);
+                cx.ask(begin);
                 self.declared.insert(id);
                 let name = transactions::name(id);
                 let declared = DeliveryState::Outcome(Outcome::Declared(&name));
-                say_outcome(place.channel, number, true, &declared, talk);
+                say_outcome(place.channel, number, true, &declared, cx);
                 Ok(())
             }
             Some(Discharge::CODE) => {
                 let discharge = Discharge::of(&request)?;
-                let Some(id) = talk.transactions.named(discharge.txn_id) else {
+                let Some(id) = cx.transactions.named(discharge.txn_id) else {
                     return Err(transactions::unknown(Scope::Link(place.handle)));
                 };
                 if !discharge.fail && arriving.contains(&id) {
@@ -194,8 +194,8 @@ impl Coordinator {
                     self.discharging.insert(number);
                 }
                 let ticket = Asked::Discharge(place.channel, number).ticket();
-                let end = talk.transactions.discharge(id, discharge.fail, ticket);
-                talk.out.commands.extend(end);
+                let end = cx.transactions.discharge(id, discharge.fail, ticket);
+                cx.out.commands.extend(end);
                 Ok(())
             }
             _ => refused(
@@ -212,9 +212,9 @@ impl Coordinator {
     }
 
     /// The link goes: what has been begun on it and not ended is undone.
-    pub fn leave(&mut self, talk: &mut Talk<'_>) {
+    pub fn leave(&mut self, cx: &mut Context<'_>) {
         for id in std::mem::take(&mut self.declared) {
-            talk.out.commands.extend(talk.transactions.lose(id));
+            cx.out.commands.extend(cx.transactions.lose(id));
         }
     }
 }

@@ -8,10 +8,10 @@ use bytes::BytesMut;
 use hind_model::topology::Topology;
 
 use crate::codec::{self, Encoder, Items, Map, Symbols, Value};
+use crate::context::say;
 use crate::failover;
 use crate::fault::{Fault, Scope, condition};
 use crate::options::Options;
-use crate::talk::say;
 
 /// The client wants to be the only one of its container.
 const SOLE_CONNECTION: &str = "sole-connection-for-container";

@@ -10,8 +10,8 @@ use hind_model::id::{DeliveryId, DownloadId, TransactionId};
 use hind_model::protocol::Download;
 
 use crate::codec::{Composite, DeliveryState, Encoder, Frame, FrameKind, Received, Transfer};
+use crate::context::Context;
 use crate::settle::decide;
-use crate::talk::Talk;
 use crate::{body, delivery, transactions};
 
 /// What a transfer needs beside its payload at most, in bytes.
@@ -146,10 +146,10 @@ impl Outbox {
     }
 
     /// Sends a message, or begins to.
-    pub fn send(&mut self, delivery: Delivery, way: Way, talk: &mut Talk<'_>) -> Sent {
+    pub fn send(&mut self, delivery: Delivery, way: Way, cx: &mut Context<'_>) -> Sent {
         let number = self.next_delivery;
         self.next_delivery = number.wrapping_add(1);
-        if !way.is_converted && self.window > 0 && self.send_whole(&delivery, way, number, talk) {
+        if !way.is_converted && self.window > 0 && self.send_whole(&delivery, way, number, cx) {
             return Sent::Whole(number);
         }
         let mut sending = Sending {
@@ -165,20 +165,20 @@ impl Outbox {
             tail: None,
         };
         if way.is_converted {
-            let id = DownloadId(talk.names.next_body(self.channel));
+            let id = DownloadId(cx.names.next_body(self.channel));
             let transcoder = body::transcoder(&delivery.message);
-            let commands = &mut talk.out.commands;
+            let commands = &mut cx.out.commands;
             sending.download = Some(Download::converting(id, delivery, transcoder, commands));
         } else {
-            sending.prepare(&delivery, talk);
+            sending.prepare(&delivery, cx);
             if let Some(body) = delivery.message.body.large() {
-                let id = DownloadId(talk.names.next_body(self.channel));
-                let commands = &mut talk.out.commands;
+                let id = DownloadId(cx.names.next_body(self.channel));
+                let commands = &mut cx.out.commands;
                 sending.download = Some(Download::begin(id, delivery, body, commands));
             }
         }
         self.current = Some(Box::new(sending));
-        self.go_on(talk);
+        self.go_on(cx);
         Sent::Begun(number)
     }
 
@@ -188,17 +188,17 @@ impl Outbox {
         delivery: &Delivery,
         way: Way,
         number: u32,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> bool {
         if delivery.message.body.inline().is_none() {
             return false;
         }
-        let frame_max = talk.terms.frame_size_max;
-        let head = talk.out.bytes.head();
+        let frame_max = cx.terms.frame_size_max;
+        let head = cx.out.bytes.head();
         let start = head.len();
         frame_head(self.channel, head);
         transfer(way, number, true, false, head);
-        let rest = delivery::write(delivery, talk.now, head);
+        let rest = delivery::write(delivery, cx.now, head);
         let length = head.len() - start + rest.len();
         if length > frame_max {
             head.truncate(start);
@@ -206,10 +206,10 @@ impl Outbox {
         }
         frame_length(start, length, head);
         if let Some(body) = rest.body {
-            talk.out.bytes.payload(body);
+            cx.out.bytes.payload(body);
         }
         if let Some(tail) = rest.tail {
-            talk.out.bytes.head().put_slice(tail);
+            cx.out.bytes.head().put_slice(tail);
         }
         self.count();
         true
@@ -226,18 +226,18 @@ impl Outbox {
         &mut self,
         id: DownloadId,
         window: Bytes,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Option<(u32, u64)> {
         let sending = self.current.as_mut()?;
         let download = sending.download.as_mut().filter(|it| it.is(id))?;
-        let part = download.convert(window, &mut talk.out.commands)?;
+        let part = download.convert(window, &mut cx.out.commands)?;
         sending.windows.push_back(part);
         if !std::mem::take(&mut sending.is_measuring) {
             return None;
         }
         let converted = download.converted().clone();
-        sending.prepare(&converted, talk);
-        Some((sending.way.handle, delivery::length(&converted, talk.now)))
+        sending.prepare(&converted, cx);
+        Some((sending.way.handle, delivery::length(&converted, cx.now)))
     }
 
     /// A body cannot be read on: the client is told, as soon as it has room for that, that nothing more comes. The number of
@@ -250,41 +250,41 @@ impl Outbox {
     }
 
     /// A transaction is undone: the same for a message that was acquired in it and has not gone out whole [AMQP 4.4.3].
-    pub fn abort(&mut self, transaction: TransactionId, talk: &mut Talk<'_>) -> Option<u32> {
+    pub fn abort(&mut self, transaction: TransactionId, cx: &mut Context<'_>) -> Option<u32> {
         let sending = self.current.as_mut();
         let sending = sending.filter(|it| it.way.transaction == Some(transaction))?;
         if let Some(download) = sending.download.take() {
-            talk.ask(download.close());
+            cx.ask(download.close());
         }
         sending.is_lost = true;
         Some(sending.number)
     }
 
     /// Sends what can be sent of the message that goes out in parts.
-    pub fn go_on(&mut self, talk: &mut Talk<'_>) {
+    pub fn go_on(&mut self, cx: &mut Context<'_>) {
         while self.window > 0
             && let Some(sending) = &mut self.current
         {
-            let Some(is_last) = sending.write(self.channel, talk) else {
+            let Some(is_last) = sending.write(self.channel, cx) else {
                 return;
             };
             if is_last && let Some(sent) = self.current.take() {
-                sent.end(talk);
+                sent.end(cx);
             }
             self.count();
         }
     }
 
     /// The session is over: nothing more is read for it.
-    pub fn close(&mut self, talk: &mut Talk<'_>) {
+    pub fn close(&mut self, cx: &mut Context<'_>) {
         let current = self.current.take();
         if let Some(download) = current.and_then(|sending| sending.download) {
-            talk.ask(download.close());
+            cx.ask(download.close());
         }
     }
 
     /// A link is gone: nothing more goes out on it.
-    pub fn forget(&mut self, handle: u32, is_of: impl Fn(&Delivery) -> bool, talk: &mut Talk<'_>) {
+    pub fn forget(&mut self, handle: u32, is_of: impl Fn(&Delivery) -> bool, cx: &mut Context<'_>) {
         self.waiting.retain(|next| match next {
             Next::Message(delivery) => !is_of(delivery),
             Next::Stopped(link) => *link != handle,
@@ -297,16 +297,16 @@ impl Outbox {
             self.next_delivery = sending.number;
         }
         if let Some(download) = &sending.download {
-            talk.ask(download.close());
+            cx.ask(download.close());
         }
     }
 }
 
 impl Sending {
     /// Encodes all of the message but a body that streams.
-    fn prepare(&mut self, delivery: &Delivery, talk: &Talk<'_>) {
+    fn prepare(&mut self, delivery: &Delivery, cx: &Context<'_>) {
         let mut head = BytesMut::new();
-        let rest = delivery::write(delivery, talk.now, &mut head);
+        let rest = delivery::write(delivery, cx.now, &mut head);
         self.ready.push_back(head.freeze());
         self.ready.extend(rest.body.cloned());
         self.tail = rest.tail.map(Bytes::copy_from_slice);
@@ -317,7 +317,7 @@ impl Sending {
     }
 
     /// Appends the next transfer. `None`: there is nothing to be sent yet; `true`: it is the last one.
-    fn write(&mut self, channel: u16, talk: &mut Talk<'_>) -> Option<bool> {
+    fn write(&mut self, channel: u16, cx: &mut Context<'_>) -> Option<bool> {
         if self.is_lost {
             // Also if nothing of it has gone out: clients take no gap between the numbers of deliveries.
             let aborted = Transfer {
@@ -325,13 +325,13 @@ impl Sending {
                 ..Transfer::default()
             };
             let number = (!self.has_begun).then_some(self.number);
-            Frame::write(FrameKind::Amqp, channel, talk.out.bytes.head(), |out| {
+            Frame::write(FrameKind::Amqp, channel, cx.out.bytes.head(), |out| {
                 self.way.write(number, &aborted, out)
             });
             return Some(true);
         }
-        self.look_ahead(talk);
-        let room = talk.terms.frame_size_max - HEAD_MAX;
+        self.look_ahead(cx);
+        let room = cx.terms.frame_size_max - HEAD_MAX;
         let mut parts = Vec::new();
         let mut length = 0;
         while length < room
@@ -343,33 +343,33 @@ impl Sending {
             }
             length += part.len();
             parts.push(part);
-            self.look_ahead(talk);
+            self.look_ahead(cx);
         }
         let is_last = self.ready.is_empty() && self.is_read();
         if length == 0 && !is_last {
             return None;
         }
-        let head = talk.out.bytes.head();
+        let head = cx.out.bytes.head();
         let start = head.len();
         frame_head(channel, head);
         transfer(self.way, self.number, !self.has_begun, !is_last, head);
         frame_length(start, head.len() - start + length, head);
         self.has_begun = true;
         for part in &parts {
-            talk.out.bytes.payload(part);
+            cx.out.bytes.payload(part);
         }
         Some(is_last)
     }
 
     /// All of it has gone out. A body that is read keeps its message on the queue until somebody settles it, which a client
     /// does not for whom messages are settled.
-    fn end(self, talk: &mut Talk<'_>) {
+    fn end(self, cx: &mut Context<'_>) {
         let is_due = self.way.is_settled && self.way.transaction.is_none();
         if let Some(Download { delivery, .. }) = self.download.filter(|_| is_due)
             && delivery.delivery != DeliveryId(0)
         {
             let accept = decide(delivery.delivery, Outcome::Accepted, None);
-            talk.ask_of(delivery.consumer, accept);
+            cx.ask_of(delivery.consumer, accept);
         }
     }
 
@@ -380,14 +380,14 @@ impl Sending {
     }
 
     /// Takes the next window in hand when nothing else is ready, so that no more are asked for than go out.
-    fn look_ahead(&mut self, talk: &mut Talk<'_>) {
+    fn look_ahead(&mut self, cx: &mut Context<'_>) {
         let Some(download) = &mut self.download else {
             return;
         };
         while self.ready.is_empty()
             && let Some(mut window) = self.windows.pop_front()
         {
-            download.pass(&window, &mut talk.out.commands);
+            download.pass(&window, &mut cx.out.commands);
             while let Some((left, _)) = self.seams.front_mut() {
                 if *left > window.len() as u64 {
                     *left -= window.len() as u64;

@@ -8,10 +8,10 @@ use hind_model::id::{SessionId, TransactionId, UploadId};
 use hind_model::message::{ApplicationProperties, Kind, Message, Original};
 
 use crate::codec::{BodyHead, Sections, Transfer};
+use crate::context::Context;
 use crate::convert::{self, JAVA_OBJECT, Target, Unfit};
-use crate::hoard::Share;
-use crate::seams::Seams;
-use crate::talk::Talk;
+use crate::partial_budget::Share;
+use crate::section_boundaries::SectionBoundaries;
 use crate::ticket::Asked;
 
 /// A message of which not all has come.
@@ -59,9 +59,9 @@ impl Partial {
     }
 
     /// Nothing more comes of it.
-    pub fn abort(&self, talk: &mut Talk<'_>) {
+    pub fn abort(&self, cx: &mut Context<'_>) {
         if let Content::Upload(upload) = &self.content {
-            upload.abort(talk);
+            upload.abort(cx);
         }
     }
 }
@@ -94,7 +94,7 @@ pub(crate) struct Upload {
     is_data: bool,
     /// What has come behind it.
     behind: BytesMut,
-    seams: Seams,
+    seams: SectionBoundaries,
     /// Bytes that the engine has not said are on the disk.
     unwritten: u64,
     has_ended: bool,
@@ -114,7 +114,7 @@ impl Upload {
         id: UploadId,
         session: SessionId,
         asked: Asked,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<Option<Box<Self>>, Unfit> {
         let Some(body) = BodyHead::find(came) else {
             return Ok(None);
@@ -127,7 +127,7 @@ impl Upload {
             // To others it is something else than the bytes.
             return Ok(None);
         }
-        let (mut message, routing) = convert::envelope(&sections, target, talk.options, talk.now)?;
+        let (mut message, routing) = convert::envelope(&sections, target, cx.options, cx.now)?;
         message.kind = match body.is_text {
             true => Kind::Text,
             false => Kind::Bytes,
@@ -143,7 +143,7 @@ impl Upload {
             routing,
             ticket: Some(asked.ticket()),
         };
-        talk.ask(Command::Upload(id, UploadCommand::Begin(Box::new(begin))));
+        cx.ask(Command::Upload(id, UploadCommand::Begin(Box::new(begin))));
         let rest = came.split_off(body.content).freeze();
         let mut upload = Box::new(Self {
             id,
@@ -154,16 +154,16 @@ impl Upload {
             section: (body.length, body.length),
             is_data: body.is_data,
             behind: BytesMut::new(),
-            seams: Seams::default(),
+            seams: SectionBoundaries::default(),
             unwritten: 0,
             has_ended: false,
         });
-        upload.append(rest, talk);
+        upload.append(rest, cx);
         Ok(Some(upload))
     }
 
     /// More of the message has come. `false`: it has too many sections, or too much stands behind them.
-    pub fn append(&mut self, mut payload: Bytes, talk: &mut Talk<'_>) -> bool {
+    pub fn append(&mut self, mut payload: Bytes, cx: &mut Context<'_>) -> bool {
         while !payload.is_empty() {
             let (whole, left) = self.section;
             if left > 0 {
@@ -171,7 +171,7 @@ impl Upload {
                 let part = payload.split_to(length.min(payload.len()));
                 self.section.1 -= part.len() as u64;
                 self.unwritten += part.len() as u64;
-                talk.ask(Command::Upload(self.id, UploadCommand::Append(part)));
+                cx.ask(Command::Upload(self.id, UploadCommand::Append(part)));
                 continue;
             }
             if self.behind.len() + payload.len() > Self::BEHIND_MAX {
@@ -203,11 +203,11 @@ impl Upload {
     }
 
     /// That was all.
-    pub fn end(&mut self, asked: Asked, talk: &mut Talk<'_>) {
+    pub fn end(&mut self, asked: Asked, cx: &mut Context<'_>) {
         self.has_ended = true;
         let durable = self.message.durable;
         let ticket = asked.ticket();
-        talk.ask(Command::Upload(
+        cx.ask(Command::Upload(
             self.id,
             UploadCommand::End { durable, ticket },
         ));
@@ -234,8 +234,8 @@ impl Upload {
     }
 
     /// Nothing is to be sent with it.
-    pub fn abort(&self, talk: &mut Talk<'_>) {
-        talk.ask(Command::Upload(self.id, UploadCommand::Abort));
+    pub fn abort(&self, cx: &mut Context<'_>) {
+        cx.ask(Command::Upload(self.id, UploadCommand::Abort));
     }
 
     /// The body is on the disk: what is sent.

@@ -11,12 +11,12 @@ use hind_model::time::Instant;
 
 use crate::attach::Place;
 use crate::codec::{Flow, Transfer};
+use crate::context::Context;
 use crate::convert::Target;
 use crate::delivery_tag::DeliveryTag;
 use crate::fault::{Fault, Scope, condition};
 use crate::options::Options;
 use crate::partial::Partial;
-use crate::talk::Talk;
 use crate::ticket::Asked;
 
 /// Bytes that the messages may come to for which a client has credit: with larger ones it gets less of it.
@@ -154,11 +154,11 @@ impl Receiver {
         is_settled: bool,
         mut send: Send,
         place: Place,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) {
         let is_awaited = !is_settled || self.reports_presettled(send.transaction);
         send.ticket = is_awaited.then(|| Asked::Transfer(place.channel, number).ticket());
-        self.ask_for_room(place.channel, place.handle, place.session, talk);
+        self.ask_for_room(place.channel, place.handle, place.session, cx);
         if let Some(remembered) = &mut self.remembered
             && let Some(tag) = remembered.arriving.take()
             && !is_settled
@@ -166,16 +166,16 @@ impl Receiver {
         {
             remembered.unsettled.insert(number, tag.clone());
             let send = TerminusCommand::Send(place.session, tag, Box::new(send));
-            return talk.ask(Command::Terminus(place.consumer(), send));
+            return cx.ask(Command::Terminus(place.consumer(), send));
         }
-        talk.ask(Command::Send(place.session, send));
+        cx.ask(Command::Send(place.session, send));
     }
 
     /// The message of this number is settled: nobody will ask about its tag.
-    pub fn forget(&mut self, number: u32, place: Place, talk: &mut Talk<'_>) {
+    pub fn forget(&mut self, number: u32, place: Place, cx: &mut Context<'_>) {
         let remembered = self.remembered.as_mut();
         if let Some(tag) = remembered.and_then(|it| it.unsettled.remove(&number)) {
-            talk.ask(Command::Terminus(
+            cx.ask(Command::Terminus(
                 place.consumer(),
                 TerminusCommand::Settle(tag),
             ));
@@ -206,7 +206,7 @@ impl Receiver {
         channel: u16,
         handle: u32,
         session: SessionId,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) {
         if self.drain.is_some() {
             if self.credit > 0 {
@@ -216,18 +216,18 @@ impl Receiver {
         }
         let left = u64::from(self.credit) + u64::from(self.unanswered);
         // No window is larger than `credits`: while there is more than this, nothing need be worked out.
-        if self.asked || left > u64::from(talk.options.low_credits) {
+        if self.asked || left > u64::from(cx.options.low_credits) {
             return;
         }
-        let window = self.window(talk.options);
-        let low = u64::from(window) * u64::from(talk.options.low_credits)
-            / u64::from(talk.options.credits);
+        let window = self.window(cx.options);
+        let low =
+            u64::from(window) * u64::from(cx.options.low_credits) / u64::from(cx.options.credits);
         if left <= low {
-            self.ask(channel, handle, session, talk);
+            self.ask(channel, handle, session, cx);
         }
     }
 
-    fn ask(&mut self, channel: u16, handle: u32, session: SessionId, talk: &mut Talk<'_>) {
+    fn ask(&mut self, channel: u16, handle: u32, session: SessionId, cx: &mut Context<'_>) {
         self.asked = true;
         let address = match (self.full.take(), &self.target) {
             (Some(full), _) => full,
@@ -240,7 +240,7 @@ impl Receiver {
             patient: true,
             ticket: Asked::Room(channel, handle).ticket(),
         };
-        talk.ask(Command::Session(session, room));
+        cx.ask(Command::Session(session, room));
     }
 
     /// A message was refused, because that address is full: its client is to give back what credit it has, and gets new credit
@@ -251,21 +251,21 @@ impl Receiver {
         channel: u16,
         handle: u32,
         session: SessionId,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> bool {
         self.full = Some(Arc::clone(full));
         if self.drain.is_some() || self.credit == 0 {
             return false;
         }
-        let limit = talk.options.drain_time_out;
-        let until = limit.map(|limit| talk.now.monotonic.after(limit));
+        let limit = cx.options.drain_time_out;
+        let until = limit.map(|limit| cx.now.monotonic.after(limit));
         if let Some(until) = until {
-            talk.wake_at(until);
+            cx.wake_at(until);
         }
         self.drain = Some(until);
         // There are clients that do not answer: they, too, go on when there is room.
         if !self.asked {
-            self.ask(channel, handle, session, talk);
+            self.ask(channel, handle, session, cx);
         }
         true
     }
@@ -281,13 +281,13 @@ impl Receiver {
     }
 
     /// Whether the client has had its time for that.
-    pub fn is_overdue(&self, talk: &mut Talk<'_>) -> bool {
+    pub fn is_overdue(&self, cx: &mut Context<'_>) -> bool {
         let Some(Some(until)) = self.drain else {
             return false;
         };
-        let is_over = until <= talk.now.monotonic;
+        let is_over = until <= cx.now.monotonic;
         if !is_over {
-            talk.wake_at(until);
+            cx.wake_at(until);
         }
         is_over
     }

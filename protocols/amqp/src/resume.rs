@@ -17,9 +17,9 @@ use crate::codec::{
     Attach, DeliveryState, Encoder, Field, Items, Map, Outcome, Role, Symbol, TargetOrCoordinator,
     Value,
 };
+use crate::context::Context;
 use crate::options::Options;
 use crate::settle::Ruling;
-use crate::talk::Talk;
 
 /// Seconds for which messages are kept from others at most.
 const TIMEOUT_MAX: u32 = 3600;
@@ -77,22 +77,22 @@ pub(crate) fn ask(
     end: End,
     expiry: Expiry,
     place: Place,
-    talk: &mut Talk<'_>,
+    cx: &mut Context<'_>,
 ) {
     let beside_map = length - attach.unsettled.map_or(0, |map| map.0.encoded.len());
-    let room = talk.terms.frame_size_max.saturating_sub(beside_map + ADDED);
+    let room = cx.terms.frame_size_max.saturating_sub(beside_map + ADDED);
     let attach = TerminusAttach {
         session: place.session,
         link: attach.name.into(),
         end,
         expiry,
-        unsettled: unsettled(attach, talk.options),
+        unsettled: unsettled(attach, cx.options),
         is_incomplete: attach.incomplete_unsettled,
         room: (room / ENTRY).max(1),
         ticket: place.asked().ticket(),
     };
     let attach = TerminusCommand::Attach(Box::new(attach));
-    talk.ask(Command::Terminus(place.consumer(), attach));
+    cx.ask(Command::Terminus(place.consumer(), attach));
 }
 
 /// Whether the client's map has tags for keys and nothing else [AMQP 2.7.3].

@@ -8,8 +8,8 @@ use hind_model::id::{ConsumerId, DeliveryId, TransactionId};
 use hind_model::terminus::Tags;
 
 use crate::codec::{Flow, Value};
+use crate::context::Context;
 use crate::fault::{Fault, Scope};
-use crate::talk::Talk;
 use crate::ticket::{Asked, Verdict};
 use crate::transactions;
 
@@ -36,7 +36,7 @@ pub(crate) struct Sender {
     left: i64,
     stop: Stop,
     /// What the client has said since it has asked for that.
-    next: Option<Wish>,
+    next: Option<RequestedCredit>,
 }
 
 /// What the engine has to do before the client is told how things are.
@@ -51,16 +51,16 @@ enum Stop {
     Ebbing,
 }
 
-/// What a client has last said of credit.
+/// The link credit that the client's latest flow frame has set.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Wish {
+pub(crate) struct RequestedCredit {
     count: Option<u32>,
     credit: u32,
     drain: bool,
     echo: bool,
 }
 
-impl Wish {
+impl RequestedCredit {
     /// What a flow says of its link; `None`: nothing that changes anything.
     pub fn of(flow: &Flow<'_>) -> Option<Self> {
         Some(Self {
@@ -97,20 +97,26 @@ impl Sender {
     }
 
     /// What goes out from now on is acquired in this transaction, if the client has named one.
-    pub fn acquire(&mut self, transaction: Option<TransactionId>, talk: &mut Talk<'_>) {
+    pub fn acquire(&mut self, transaction: Option<TransactionId>, cx: &mut Context<'_>) {
         if let Some(transaction) = transaction
             && self.acquires.replace(transaction).is_none()
             && self.is_settled
         {
             // A rollback has to find the messages on their queue.
-            talk.ask_of(self.consumer, ConsumerCommand::SettleByDelivery);
+            cx.ask_of(self.consumer, ConsumerCommand::SettleByDelivery);
         }
     }
 
     /// The client gives credit, or takes it back. Whether it is to be told how things are now.
     ///
     /// What it says counts from the messages that it has seen: those under way are of its credit already.
-    pub fn flow(&mut self, wish: Wish, channel: u16, handle: u32, talk: &mut Talk<'_>) -> bool {
+    pub fn flow(
+        &mut self,
+        wish: RequestedCredit,
+        channel: u16,
+        handle: u32,
+        cx: &mut Context<'_>,
+    ) -> bool {
         if self.stop != Stop::No {
             // Looked at when that has ended.
             self.next = Some(wish);
@@ -121,7 +127,7 @@ impl Sender {
         let left = i64::from(wish.credit) - i64::from(unseen.cast_signed());
         let more = left - std::mem::replace(&mut self.left, left);
         if more != 0 {
-            give(self.consumer, more, talk);
+            give(self.consumer, more, cx);
         }
         if wish.drain || (wish.echo && more < 0) {
             self.stop = if wish.drain {
@@ -129,19 +135,19 @@ impl Sender {
             } else {
                 Stop::Ebbing
             };
-            flush(self.consumer, channel, handle, talk);
+            flush(self.consumer, channel, handle, cx);
             return false;
         }
         wish.echo
     }
 
     /// Everything that there was has been delivered. Whether the client is to be told, behind all of that.
-    pub fn flushed(&mut self, channel: u16, handle: u32, talk: &mut Talk<'_>) -> bool {
+    pub fn flushed(&mut self, channel: u16, handle: u32, cx: &mut Context<'_>) -> bool {
         if self.stop == Stop::Draining {
             // What comes now is not to go out behind the answer.
             let none = ConsumerCommand::SetCredit(Credit::messages(0));
-            talk.ask_of(self.consumer, none);
-            flush(self.consumer, channel, handle, talk);
+            cx.ask_of(self.consumer, none);
+            flush(self.consumer, channel, handle, cx);
             self.stop = Stop::Drained;
             return false;
         }
@@ -149,7 +155,7 @@ impl Sender {
     }
 
     /// What the client is told then, and what it has said meanwhile.
-    pub fn stopped(&mut self, handle: u32) -> (Flow<'static>, Option<Wish>) {
+    pub fn stopped(&mut self, handle: u32) -> (Flow<'static>, Option<RequestedCredit>) {
         let is_drained = self.stop == Stop::Drained;
         if is_drained {
             self.count = self.count.wrapping_add(self.credit());
@@ -184,21 +190,21 @@ impl Sender {
 pub(crate) fn acquisition(
     flow: &Flow<'_>,
     handle: u32,
-    talk: &Talk<'_>,
+    cx: &Context<'_>,
 ) -> Result<Option<TransactionId>, Fault> {
     match flow.properties.and_then(|all| all.get("txn-id")) {
         None | Some(Value::Null) => Ok(None),
-        Some(Value::Binary(name)) if let Some(id) = talk.transactions.named(name) => Ok(Some(id)),
+        Some(Value::Binary(name)) if let Some(id) = cx.transactions.named(name) => Ok(Some(id)),
         Some(_) => Err(transactions::unknown(Scope::Link(handle))),
     }
 }
 
-fn give(consumer: ConsumerId, messages: i64, talk: &mut Talk<'_>) {
+fn give(consumer: ConsumerId, messages: i64, cx: &mut Context<'_>) {
     let credit = Credit { messages, bytes: 0 };
-    talk.ask_of(consumer, ConsumerCommand::Credit(credit));
+    cx.ask_of(consumer, ConsumerCommand::Credit(credit));
 }
 
-fn flush(consumer: ConsumerId, channel: u16, handle: u32, talk: &mut Talk<'_>) {
+fn flush(consumer: ConsumerId, channel: u16, handle: u32, cx: &mut Context<'_>) {
     let ticket = Asked::Drain(channel, handle).ticket();
-    talk.ask_of(consumer, ConsumerCommand::Flush(ticket));
+    cx.ask_of(consumer, ConsumerCommand::Flush(ticket));
 }

@@ -19,6 +19,7 @@ use std::sync::Arc;
 
 use crate::attach::{self, Attached, Attaching, Place};
 use crate::codec::{self, Begin, Detach, Flow, Performative, Role, Symbols, TargetOrCoordinator};
+use crate::context::Context;
 use crate::coordinator::Coordinator;
 use crate::deliveries::Deliveries;
 use crate::delivery_tag::DeliveryTag;
@@ -27,9 +28,8 @@ use crate::outbox::{Next, Outbox};
 use crate::payload::Payload;
 use crate::receiver::Receiver;
 use crate::refusal;
-use crate::sender::{Sender, Wish, acquisition};
+use crate::sender::{RequestedCredit, Sender, acquisition};
 use crate::settle::Accepted;
-use crate::talk::Talk;
 use crate::ticket::Asked;
 use enlisted::Part;
 
@@ -118,14 +118,14 @@ impl Session {
         remote_channel: u16,
         begin: &Begin<'_>,
         identity: Identity,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Self {
         let id = SessionId(u64::from(channel) + 1);
         let open = SessionCommand::Open {
             identity,
-            client_id: Some(Arc::clone(&talk.terms.container_id)),
+            client_id: Some(Arc::clone(&cx.terms.container_id)),
         };
-        talk.ask(Command::Session(id, open));
+        cx.ask(Command::Session(id, open));
         let answer = Begin {
             remote_channel: Some(remote_channel),
             next_outgoing_id: 0,
@@ -136,7 +136,7 @@ impl Session {
             desired_capabilities: Symbols::default(),
             properties: None,
         };
-        talk.say(channel, &answer);
+        cx.say(channel, &answer);
         Self {
             channel,
             id,
@@ -182,14 +182,14 @@ impl Session {
         performative: &Performative<'_>,
         frame: &[u8],
         payload: Payload<'_>,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
         match performative {
-            Performative::Transfer(transfer) => self.transfer(transfer, payload, talk),
-            Performative::Disposition(disposition) => self.disposition(disposition, talk),
-            Performative::Flow(flow) => self.flow(flow, talk),
-            Performative::Attach(attach) => self.attach(attach, frame, talk),
-            Performative::Detach(detach) => self.detach(detach, talk),
+            Performative::Transfer(transfer) => self.transfer(transfer, payload, cx),
+            Performative::Disposition(disposition) => self.disposition(disposition, cx),
+            Performative::Flow(flow) => self.flow(flow, cx),
+            Performative::Attach(attach) => self.attach(attach, frame, cx),
+            Performative::Detach(detach) => self.detach(detach, cx),
             Performative::Open(_)
             | Performative::Begin(_)
             | Performative::End(_)
@@ -201,7 +201,7 @@ impl Session {
         &mut self,
         attach: &codec::Attach<'_>,
         frame: &[u8],
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
         if attach.handle > HANDLE_MAX {
             let detail = "a handle is above handle-max";
@@ -245,28 +245,28 @@ impl Session {
         if let (Role::Sender, Some(TargetOrCoordinator::Coordinator(_))) =
             (attach.role, &attach.target)
         {
-            let coordinator = Coordinator::attach(attach, place, talk);
-            self.say_flow(&coordinator.state(handle), talk);
+            let coordinator = Coordinator::attach(attach, place, cx);
+            self.say_flow(&coordinator.state(handle), cx);
             self.links[free] = Some(Link::Coordinator(Box::new(coordinator)));
             return Ok(());
         }
-        match Attaching::begin(frame, attach, place, talk) {
+        match Attaching::begin(frame, attach, place, cx) {
             Ok((attaching, attached)) => {
                 self.links[free] = Some(Link::Attaching(Box::new(attaching)));
                 if let Some(attached) = attached {
-                    self.attached(handle, attached, talk);
+                    self.attached(handle, attached, cx);
                 }
                 Ok(())
             }
             Err(fault) => {
-                attach::say_refused(attach, place, talk);
+                attach::say_refused(attach, place, cx);
                 Err(fault)
             }
         }
     }
 
     /// The client has its link: what it has said meanwhile is looked at.
-    fn attached(&mut self, handle: u32, attached: Attached, talk: &mut Talk<'_>) {
+    fn attached(&mut self, handle: u32, attached: Attached, cx: &mut Context<'_>) {
         let link = match attached {
             Attached::Sender(sender) => Link::Sender(sender),
             Attached::Receiver(receiver) => Link::Receiver(receiver),
@@ -279,7 +279,7 @@ impl Session {
         };
         let (channel, id) = (self.channel, self.id);
         if let Some(fault) = &attaching.fault {
-            self.break_link(handle, fault, talk);
+            self.break_link(handle, fault, cx);
             if attaching.leaves.is_some() {
                 self.free(handle);
             }
@@ -287,72 +287,72 @@ impl Session {
         }
         match slot {
             Some(Link::Receiver(receiver)) => {
-                receiver.ask_for_room(channel, handle, id, talk);
+                receiver.ask_for_room(channel, handle, id, cx);
             }
             Some(Link::Sender(sender)) => {
-                sender.acquire(attaching.acquires, talk);
+                sender.acquire(attaching.acquires, cx);
                 if let Some(wish) = attaching.wish
-                    && sender.flow(wish, channel, handle, talk)
+                    && sender.flow(wish, channel, handle, cx)
                 {
                     let state = sender.state(false, handle);
-                    self.say_flow(&state, talk);
+                    self.say_flow(&state, cx);
                 }
             }
             _ => {}
         }
         if let Some(closed) = attaching.leaves {
-            self.leave(handle, closed, talk);
+            self.leave(handle, closed, cx);
         }
     }
 
-    fn flow(&mut self, flow: &Flow<'_>, talk: &mut Talk<'_>) -> Result<(), Fault> {
+    fn flow(&mut self, flow: &Flow<'_>, cx: &mut Context<'_>) -> Result<(), Fault> {
         self.next_incoming = flow.next_outgoing_id;
         self.outbox
             .has_room(flow.next_incoming_id, flow.incoming_window);
         // go-amqp tops up credit behind its own detach. By [AMQP 2.7.4] that would cost it all its other links.
         let Some(remote) = flow.handle.filter(|it| !self.detached.contains(it)) else {
             if flow.echo {
-                self.say_flow(&Flow::default(), talk);
+                self.say_flow(&Flow::default(), cx);
             }
-            self.go_on(talk);
+            self.go_on(cx);
             return Ok(());
         };
         let handle = self.handle(remote)?;
         let (channel, session) = (self.channel, self.id);
         let state = match self.link(handle) {
             Some(Link::Sender(sender)) => {
-                sender.acquire(acquisition(flow, handle, talk)?, talk);
-                let echo = match Wish::of(flow) {
-                    Some(wish) => sender.flow(wish, channel, handle, talk),
+                sender.acquire(acquisition(flow, handle, cx)?, cx);
+                let echo = match RequestedCredit::of(flow) {
+                    Some(wish) => sender.flow(wish, channel, handle, cx),
                     None => flow.echo,
                 };
                 echo.then(|| sender.state(false, handle))
             }
             Some(Link::Attaching(attaching)) => {
-                match acquisition(flow, handle, talk) {
+                match acquisition(flow, handle, cx) {
                     Ok(transaction) => attaching.acquires = transaction.or(attaching.acquires),
                     Err(fault) => attaching.fault = Some(fault),
                 }
-                attaching.wish = Wish::of(flow).or(attaching.wish);
+                attaching.wish = RequestedCredit::of(flow).or(attaching.wish);
                 None
             }
             Some(Link::Receiver(receiver)) => {
                 receiver.counted(flow.delivery_count);
-                receiver.ask_for_room(channel, handle, session, talk);
+                receiver.ask_for_room(channel, handle, session, cx);
                 flow.echo.then(|| receiver.state(handle))
             }
             Some(Link::Coordinator(coordinator)) => flow.echo.then(|| coordinator.state(handle)),
             _ => None,
         };
         if let Some(state) = state {
-            self.say_flow(&state, talk);
+            self.say_flow(&state, cx);
         }
-        self.go_on(talk);
+        self.go_on(cx);
         Ok(())
     }
 
     /// Tells the client how things are with a link, and with the session.
-    fn say_flow(&self, state: &Flow<'_>, talk: &mut Talk<'_>) {
+    fn say_flow(&self, state: &Flow<'_>, cx: &mut Context<'_>) {
         // A message that waits for room is counted already, and its client does not know of it.
         let unseen = state.handle.is_some_and(|it| self.outbox.has_to_begin(it));
         let unseen = u32::from(unseen);
@@ -365,25 +365,25 @@ impl Session {
             outgoing_window: WINDOW,
             ..state.clone()
         };
-        talk.say(self.channel, &flow);
+        cx.say(self.channel, &flow);
     }
 
     /// Tells the client that what it has asked a link for is done, and goes on with what it has said since.
-    fn say_stopped(&mut self, handle: u32, talk: &mut Talk<'_>) {
+    fn say_stopped(&mut self, handle: u32, cx: &mut Context<'_>) {
         let channel = self.channel;
         let Some(Link::Sender(sender)) = self.link(handle) else {
             return;
         };
         let (state, next) = sender.stopped(handle);
-        let echo = next.is_some_and(|wish| sender.flow(wish, channel, handle, talk));
+        let echo = next.is_some_and(|wish| sender.flow(wish, channel, handle, cx));
         let echo = echo.then(|| sender.state(false, handle));
-        self.say_flow(&state, talk);
+        self.say_flow(&state, cx);
         if let Some(state) = echo {
-            self.say_flow(&state, talk);
+            self.say_flow(&state, cx);
         }
     }
 
-    fn detach(&mut self, detach: &Detach<'_>, talk: &mut Talk<'_>) -> Result<(), Fault> {
+    fn detach(&mut self, detach: &Detach<'_>, cx: &mut Context<'_>) -> Result<(), Fault> {
         let handle = self.handle(detach.handle)?;
         // It may attach another link under it without waiting for the answer [AMQP 2.6.4].
         self.handles.remove(&detach.handle);
@@ -391,7 +391,7 @@ impl Session {
         match self.link(handle) {
             Some(Link::Attaching(attaching)) => attaching.leaves = Some(detach.closed),
             Some(Link::Broken) => self.free(handle),
-            _ => self.leave(handle, detach.closed, talk),
+            _ => self.leave(handle, detach.closed, cx),
         }
         Ok(())
     }
@@ -407,32 +407,32 @@ impl Session {
     }
 
     /// The client detaches a link.
-    fn leave(&mut self, handle: u32, closed: bool, talk: &mut Talk<'_>) {
+    fn leave(&mut self, handle: u32, closed: bool, cx: &mut Context<'_>) {
         let Some(Some(mut link)) = self.links.get_mut(handle as usize).map(Option::take) else {
             return;
         };
         if let Link::Coordinator(coordinator) = &mut link {
-            coordinator.leave(talk);
+            coordinator.leave(cx);
         }
-        let dynamic = self.end_link(handle, &link, closed, talk);
+        let dynamic = self.end_link(handle, &link, closed, cx);
         // What was behind it in the session.
-        self.go_on(talk);
+        self.go_on(cx);
         let queue = dynamic.filter(|_| closed);
         let (id, asked) = (self.id, Asked::Link(self.channel, handle));
         match link {
             Link::Sender(sender) => {
                 let close = ConsumerCommand::Close(Some(asked.ticket()));
-                talk.ask_of(sender.consumer, close);
+                cx.ask_of(sender.consumer, close);
             }
             _ if queue.is_some() => {
                 if let Some(queue) = queue {
-                    talk.resource(id, ResourceCommand::DeleteQueue { queue }, asked);
+                    cx.resource(id, ResourceCommand::DeleteQueue { queue }, asked);
                 }
                 self.links[handle as usize] = Some(Link::Leaving(closed, None));
                 return;
             }
             _ => {
-                self.say_detached(handle, closed, None, talk);
+                self.say_detached(handle, closed, None, cx);
                 return self.free(handle);
             }
         }
@@ -445,24 +445,24 @@ impl Session {
         handle: u32,
         link: &Link,
         closed: bool,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Option<Arc<str>> {
         if link.is_kept() {
             let detach = TerminusCommand::Detach { closed };
-            talk.ask(Command::Terminus(self.place(handle).consumer(), detach));
+            cx.ask(Command::Terminus(self.place(handle).consumer(), detach));
         }
         match link {
             Link::Sender(sender) => {
                 let consumer = sender.consumer;
                 let is_of = |delivery: &hind_model::event::Delivery| delivery.consumer == consumer;
-                self.outbox.forget(handle, is_of, talk);
+                self.outbox.forget(handle, is_of, cx);
                 self.unsettled
                     .forget(|_, departure| departure.handle == handle);
                 sender.ends_with_link.clone()
             }
             Link::Receiver(receiver) => {
                 if let Some(partial) = &receiver.partial {
-                    partial.abort(talk);
+                    partial.abort(cx);
                     self.arrivals.take_one(partial.number);
                 }
                 // The others still have their outcome.
@@ -478,98 +478,98 @@ impl Session {
         }
     }
 
-    fn say_detached(&self, handle: u32, closed: bool, fault: Option<&Fault>, talk: &mut Talk<'_>) {
+    fn say_detached(&self, handle: u32, closed: bool, fault: Option<&Fault>, cx: &mut Context<'_>) {
         let detach = Detach {
             handle,
             closed,
             error: fault.map(Fault::error),
         };
-        talk.say(self.channel, &detach);
+        cx.say(self.channel, &detach);
     }
 
     /// A link is detached by the broker, for what its client or somebody else has done.
-    pub fn break_link(&mut self, handle: u32, fault: &Fault, talk: &mut Talk<'_>) {
-        self.cut_link(handle, fault, talk);
-        self.go_on(talk);
+    pub fn break_link(&mut self, handle: u32, fault: &Fault, cx: &mut Context<'_>) {
+        self.cut_link(handle, fault, cx);
+        self.go_on(cx);
     }
 
     /// The same, for whoever goes on with the outbox himself.
-    fn cut_link(&mut self, handle: u32, fault: &Fault, talk: &mut Talk<'_>) {
+    fn cut_link(&mut self, handle: u32, fault: &Fault, cx: &mut Context<'_>) {
         let slot = self.links.get_mut(handle as usize).map(Option::take);
         if let Some(Some(mut link)) = slot {
-            self.end_link(handle, &link, true, talk);
+            self.end_link(handle, &link, true, cx);
             match &mut link {
                 Link::Sender(sender) => {
-                    talk.ask_of(sender.consumer, ConsumerCommand::Close(None));
+                    cx.ask_of(sender.consumer, ConsumerCommand::Close(None));
                 }
-                Link::Coordinator(coordinator) => coordinator.leave(talk),
+                Link::Coordinator(coordinator) => coordinator.leave(cx),
                 _ => {}
             }
         }
-        self.say_detached(handle, true, Some(fault), talk);
+        self.say_detached(handle, true, Some(fault), cx);
         if let Some(slot) = self.links.get_mut(handle as usize) {
             *slot = Some(Link::Broken);
         }
     }
 
     /// The engine has done what was asked on this channel.
-    pub fn done(&mut self, asked: Asked, answer: Option<Box<Answer>>, talk: &mut Talk<'_>) {
+    pub fn done(&mut self, asked: Asked, answer: Option<Box<Answer>>, cx: &mut Context<'_>) {
         match asked {
-            Asked::Transfer(_, number) => self.taken(number, talk),
+            Asked::Transfer(_, number) => self.taken(number, cx),
             Asked::Room(_, handle) => {
                 if let Some(Link::Receiver(receiver)) = self.link(handle) {
-                    receiver.has_room(talk.options);
+                    receiver.has_room(cx.options);
                     let state = receiver.state(handle);
-                    self.say_flow(&state, talk);
+                    self.say_flow(&state, cx);
                 }
             }
             Asked::Settle(_, number, verdict) => {
-                crate::settle::say_settled(self.channel, number, verdict, talk);
+                crate::settle::say_settled(self.channel, number, verdict, cx);
             }
             Asked::Drain(channel, handle) => {
                 if let Some(Link::Sender(sender)) = self.link(handle)
-                    && sender.flushed(channel, handle, talk)
+                    && sender.flushed(channel, handle, cx)
                 {
                     match self.outbox.is_busy() {
                         true => self.outbox.wait(Next::Stopped(handle)),
-                        false => self.say_stopped(handle, talk),
+                        false => self.say_stopped(handle, cx),
                     }
                 }
             }
-            Asked::Discharge(_, number) => self.discharged(number, None, talk),
-            Asked::Upload(_, handle) => self.uploaded(handle, talk),
-            Asked::Link(_, handle) => self.link_done(handle, answer, talk),
+            Asked::Discharge(_, number) => self.discharged(number, None, cx),
+            Asked::Upload(_, handle) => self.uploaded(handle, cx),
+            Asked::Link(_, handle) => self.link_done(handle, answer, cx),
             Asked::End(_) | Asked::Login | Asked::Container | Asked::Close | Asked::Nothing => {}
         }
     }
 
-    fn link_done(&mut self, handle: u32, answer: Option<Box<Answer>>, talk: &mut Talk<'_>) {
+    fn link_done(&mut self, handle: u32, answer: Option<Box<Answer>>, cx: &mut Context<'_>) {
         let place = self.place(handle);
         let session = self.id;
         match self.link(handle) {
             Some(Link::Attaching(attaching)) => {
                 let end = match answer.map(|answer| *answer) {
-                    Some(Answer::Queue(queue)) => attaching.found(&queue, place, talk),
-                    Some(Answer::Address(address)) => attaching.described(&address, place, talk),
+                    Some(Answer::Queue(queue)) => attaching.found(&queue, place, cx),
+                    Some(Answer::Address(address)) => attaching.described(&address, place, cx),
                     Some(Answer::Terminus(resumed)) => {
                         attaching.resumed = Some(resumed);
-                        Ok(attaching.done(place, talk))
+                        Ok(attaching.done(place, cx))
                     }
-                    _ => Ok(attaching.done(place, talk)),
+                    _ => Ok(attaching.done(place, cx)),
                 };
                 match end {
-                    Ok(Some(attached)) => self.attached(handle, attached, talk),
+                    Ok(Some(attached)) => self.attached(handle, attached, cx),
                     Ok(None) => {}
-                    Err(fault) => self.refuse_link(handle, &fault, talk),
+                    Err(fault) => self.refuse_link(handle, &fault, cx),
                 }
             }
             Some(Link::Leaving(closed, queue)) => {
                 let closed = *closed;
                 if let Some(queue) = queue.take() {
                     let delete = ResourceCommand::DeleteQueue { queue };
-                    return talk.resource(session, delete, Asked::Link(place.channel, handle));
+                    return cx.resource(session, delete, Asked::Link(place.channel, handle));
                 }
-                self.say_detached(handle, closed, None, talk);
+                self.say_detached(handle, closed, None, cx);
                 self.free(handle);
             }
             _ => {}
@@ -577,12 +577,12 @@ impl Session {
     }
 
     /// A link cannot be had: it is answered all the same, and detached [AMQP 2.6.3].
-    fn refuse_link(&mut self, handle: u32, fault: &Fault, talk: &mut Talk<'_>) {
+    fn refuse_link(&mut self, handle: u32, fault: &Fault, cx: &mut Context<'_>) {
         let place = self.place(handle);
         if let Some(Link::Attaching(attaching)) = self.link(handle) {
             let leaves = attaching.leaves.is_some();
-            attaching.refuse(place, talk);
-            self.break_link(handle, fault, talk);
+            attaching.refuse(place, cx);
+            self.break_link(handle, fault, cx);
             if leaves {
                 self.free(handle);
             }
@@ -590,32 +590,32 @@ impl Session {
     }
 
     /// The engine has refused what was asked on this channel.
-    pub fn refused(&mut self, asked: Asked, refusal: &Refusal, talk: &mut Talk<'_>) {
+    pub fn refused(&mut self, asked: Asked, refusal: &Refusal, cx: &mut Context<'_>) {
         match asked {
             Asked::Link(_, handle) => {
                 let place = self.place(handle);
                 match self.link(handle) {
                     Some(Link::Attaching(attaching)) => {
-                        if !attaching.refused(refusal, place, talk) {
+                        if !attaching.refused(refusal, place, cx) {
                             let scope = Scope::Link(handle);
                             let condition = refusal::condition(refusal);
                             let fault =
                                 Fault::refused(scope, condition, attaching.explain(refusal));
-                            self.refuse_link(handle, &fault, talk);
+                            self.refuse_link(handle, &fault, cx);
                         }
                     }
                     // A queue that somebody else uses now stays.
-                    _ => self.link_done(handle, None, talk),
+                    _ => self.link_done(handle, None, cx),
                 }
             }
-            Asked::Transfer(_, number) => self.not_taken(number, refusal, talk),
-            Asked::Discharge(_, number) => self.discharged(number, Some(refusal), talk),
+            Asked::Transfer(_, number) => self.not_taken(number, refusal, cx),
+            Asked::Discharge(_, number) => self.discharged(number, Some(refusal), cx),
             Asked::Room(_, handle) => match self.link(handle) {
                 Some(Link::Receiver(receiver)) if receiver.is_draining() => receiver.has_no_room(),
                 // It may send: what then cannot be taken is refused message by message.
-                _ => self.done(asked, None, talk),
+                _ => self.done(asked, None, cx),
             },
-            Asked::Upload(_, handle) => self.upload_failed(handle, refusal, talk),
+            Asked::Upload(_, handle) => self.upload_failed(handle, refusal, cx),
             Asked::Drain(..)
             | Asked::Settle(..)
             | Asked::End(_)
@@ -627,28 +627,28 @@ impl Session {
     }
 
     /// Detaches the links whose clients have kept the credit for too long that they were to give back.
-    pub fn expire(&mut self, talk: &mut Talk<'_>) {
+    pub fn expire(&mut self, cx: &mut Context<'_>) {
         for handle in 0..u32::try_from(self.links.len()).unwrap_or(u32::MAX) {
             if let Some(Link::Receiver(receiver)) = self.link(handle)
-                && receiver.is_overdue(talk)
+                && receiver.is_overdue(cx)
             {
                 let detail = "Timed out waiting for remote sender to drain";
                 let scope = Scope::Link(handle);
                 let fault = Fault::refused(scope, condition::DETACH_FORCED, detail);
-                self.break_link(handle, &fault, talk);
+                self.break_link(handle, &fault, cx);
             }
         }
     }
 
     /// The session ends: transactions that were begun in it are undone, and bodies on their way are given up, by the engine.
-    pub fn end(&mut self, asked: Option<Asked>, talk: &mut Talk<'_>) {
+    pub fn end(&mut self, asked: Option<Asked>, cx: &mut Context<'_>) {
         for link in self.links.iter_mut().flatten() {
             if let Link::Coordinator(coordinator) = link {
-                coordinator.leave(talk);
+                coordinator.leave(cx);
             }
         }
-        self.outbox.close(talk);
+        self.outbox.close(cx);
         let close = SessionCommand::Close(asked.map(Asked::ticket));
-        talk.ask(Command::Session(self.id, close));
+        cx.ask(Command::Session(self.id, close));
     }
 }

@@ -6,8 +6,8 @@ use hind_model::command::{ConsumerCommand, Deliveries, Outcome as Fate, Settle};
 use hind_model::id::{DeliveryId, TransactionId};
 
 use crate::codec::{DeliveryState, Disposition, Outcome, Role};
+use crate::context::Context;
 use crate::options::Options;
-use crate::talk::Talk;
 use crate::ticket::Verdict;
 
 /// An outcome in the words of the engine.
@@ -77,7 +77,7 @@ pub(crate) fn say_outcome(
     number: u32,
     is_settled: bool,
     state: &DeliveryState<'_>,
-    talk: &mut Talk<'_>,
+    cx: &mut Context<'_>,
 ) {
     let disposition = Disposition {
         role: Role::Receiver,
@@ -87,11 +87,11 @@ pub(crate) fn say_outcome(
         state: Some(state.clone()),
         batchable: false,
     };
-    talk.say(channel, &disposition);
+    cx.say(channel, &disposition);
 }
 
 /// Says that the broker has settled, too, what the client has given an outcome to.
-pub(crate) fn say_settled(channel: u16, number: u32, verdict: Verdict, talk: &mut Talk<'_>) {
+pub(crate) fn say_settled(channel: u16, number: u32, verdict: Verdict, cx: &mut Context<'_>) {
     let outcome = match verdict {
         Verdict::Accepted => Outcome::Accepted,
         Verdict::Rejected => Outcome::Rejected(None),
@@ -110,7 +110,7 @@ pub(crate) fn say_settled(channel: u16, number: u32, verdict: Verdict, talk: &mu
         state: Some(DeliveryState::Outcome(outcome)),
         batchable: false,
     };
-    talk.say(channel, &disposition);
+    cx.say(channel, &disposition);
 }
 
 /// The end of the last frame that says that messages are accepted: the next one goes into it, as long as nothing has been

@@ -7,7 +7,7 @@ use std::sync::Arc;
 use hind_model::command::Subscription;
 
 use crate::codec::{Attach, Source};
-use crate::talk::Talk;
+use crate::context::Context;
 
 /// Several clients share it.
 const SHARED: &str = "shared";
@@ -15,7 +15,7 @@ const SHARED: &str = "shared";
 const GLOBAL: &str = "global";
 
 /// What a link that receives from a topic is to have for a queue.
-pub(crate) fn of(attach: &Attach<'_>, source: &Source<'_>, talk: &Talk<'_>) -> Subscription {
+pub(crate) fn of(attach: &Attach<'_>, source: &Source<'_>, cx: &Context<'_>) -> Subscription {
     let can = |capability| source.capabilities.0.contains(&capability);
     let (shared, global) = (can(SHARED), can(GLOBAL));
     let durable = source.durable.unwrap_or(0) > 0;
@@ -29,21 +29,21 @@ pub(crate) fn of(attach: &Attach<'_>, source: &Source<'_>, talk: &Talk<'_>) -> S
         volatile: !durable,
     };
     Subscription::Named {
-        queue: name.queue(talk),
+        queue: name.queue(cx),
         durable,
         shared,
     }
 }
 
 /// The queue of a subscription that a client takes up again by its name.
-pub(crate) fn recovered(attach: &Attach<'_>, talk: &Talk<'_>) -> Arc<str> {
+pub(crate) fn recovered(attach: &Attach<'_>, cx: &Context<'_>) -> Arc<str> {
     let name = Name {
         link: attach.name,
         shared: true,
         global: attach.desired_capabilities.0.contains(&GLOBAL),
         volatile: false,
     };
-    name.queue(talk)
+    name.queue(cx)
 }
 
 /// What a subscription is called by.
@@ -56,12 +56,12 @@ struct Name<'a> {
 }
 
 impl Name<'_> {
-    fn queue(self, talk: &Talk<'_>) -> Arc<str> {
-        let container = &*talk.terms.container_id;
+    fn queue(self, cx: &Context<'_>) -> Arc<str> {
+        let container = &*cx.terms.container_id;
         let container = Some(container).filter(|name| !name.is_empty() && !self.global);
         // Several links of one subscription have numbers behind their name.
         let bare = || self.link.split('|').next().unwrap_or(self.link);
-        if talk.options.core_subscription_names {
+        if cx.options.core_subscription_names {
             return core_name(container, bare(), self.volatile).into();
         }
         let link = if self.shared { bare() } else { self.link };

@@ -13,20 +13,20 @@ use hind_model::topology::Topology;
 
 use crate::answers::{Expected, Outcome};
 use crate::blocked::Blocked;
+use crate::closing::Closing;
 use crate::cluster::Subscription;
 use crate::codec::packet::connection::{DisconnectConsumer, code};
 use crate::codec::packet::session::CreateSession;
 use crate::codec::{Dialect, Frame, Kind, Malformed, Packet, Version, channel};
+use crate::context::{Context, say};
 use crate::failover;
 use crate::handshake::LOGIN;
 use crate::options::Options;
-use crate::parting::Parting;
 use crate::ping::LifeSigns;
 use crate::producer;
 use crate::reattach::{Search, next_kind};
 use crate::requests::Requests;
 use crate::session::Session;
-use crate::talk::{Talk, say};
 
 /// The clause that a frame breaks which cannot be read. There is no specification to cite.
 const CLAUSE: &str = "Core protocol, frames";
@@ -66,7 +66,7 @@ pub struct Connection {
     /// A session is searched for that the client had over another connection.
     pub(crate) search: Search,
     blocked: Blocked,
-    pub(crate) parting: Parting,
+    pub(crate) closing: Closing,
     is_closed: bool,
     /// What was left in the input: more than that is something heard.
     unread: usize,
@@ -91,36 +91,36 @@ impl Connection {
             awaits_login: false,
             search: Search::None,
             blocked: Blocked::default(),
-            parting: Parting::new(now.monotonic),
+            closing: Closing::new(now.monotonic),
             is_closed: false,
             unread: 0,
         }
     }
 
     /// What sessions have at hand, and the sessions.
-    pub(crate) fn talk<'a>(
+    pub(crate) fn cx<'a>(
         &'a mut self,
         out: &'a mut Outbound,
-    ) -> (Talk<'a>, &'a mut BTreeMap<u32, Session>) {
-        let talk = Talk {
+    ) -> (Context<'a>, &'a mut BTreeMap<u32, Session>) {
+        let cx = Context {
             options: &self.options,
             dialect: self.dialect.unwrap_or(Dialect::Artemis),
             version: self.version,
             requests: &mut self.requests,
             out,
         };
-        (talk, &mut self.sessions)
+        (cx, &mut self.sessions)
     }
 
     pub(crate) fn each_session(
         &mut self,
         out: &mut Outbound,
-        act: impl Fn(&mut Session, &mut Talk<'_>),
+        act: impl Fn(&mut Session, &mut Context<'_>),
     ) {
-        let (mut talk, sessions) = self.talk(out);
+        let (mut cx, sessions) = self.cx(out);
         sessions
             .values_mut()
-            .for_each(|session| act(session, &mut talk));
+            .for_each(|session| act(session, &mut cx));
     }
 
     fn read(
@@ -180,9 +180,9 @@ impl Connection {
                 }
                 let packet = Packet::decode(frame, self.version)?;
                 self.blocked.heard(&packet, frame.size());
-                let (mut talk, sessions) = self.talk(out);
+                let (mut cx, sessions) = self.cx(out);
                 if let Some(session) = sessions.get_mut(&number) {
-                    session.packet(packet, frame.size(), &mut talk);
+                    session.packet(packet, frame.size(), &mut cx);
                 }
             }
         }
@@ -207,8 +207,8 @@ impl Connection {
             self.blocked.granted(credits.credits);
         }
         let is_over = matches!(request.expected, Expected::Closed);
-        self.with_session(request.session, out, |session, talk| {
-            session.answered(request.expected, outcome, talk);
+        self.with_session(request.session, out, |session, cx| {
+            session.answered(request.expected, outcome, cx);
         });
         if is_over {
             self.sessions.remove(&request.session);
@@ -224,11 +224,11 @@ impl Connection {
         &mut self,
         number: u32,
         out: &mut Outbound,
-        act: impl FnOnce(&mut Session, &mut Talk<'_>) -> R,
+        act: impl FnOnce(&mut Session, &mut Context<'_>) -> R,
     ) -> Option<R> {
-        let (mut talk, sessions) = self.talk(out);
+        let (mut cx, sessions) = self.cx(out);
         let session = sessions.get_mut(&number)?;
-        Some(act(session, &mut talk))
+        Some(act(session, &mut cx))
     }
 
     fn deal_with(&mut self, event: Event, out: &mut Outbound) {
@@ -245,7 +245,7 @@ impl Connection {
             Event::Refused(None, _) => {}
             Event::Deliver(delivery) => {
                 let session = session_of(delivery.consumer.0);
-                self.with_session(session, out, |it, talk| it.deliver(delivery, talk));
+                self.with_session(session, out, |it, cx| it.deliver(delivery, cx));
             }
             Event::Uploaded(id, bytes) => {
                 let session = self.sessions.get_mut(&session_of(id.0));
@@ -257,11 +257,11 @@ impl Connection {
             }
             Event::Window(id, window) => {
                 let session = session_of(id.0);
-                self.with_session(session, out, |it, talk| it.window(id, window, talk));
+                self.with_session(session, out, |it, cx| it.window(id, window, cx));
             }
             Event::DownloadFailed(id) => {
                 let session = session_of(id.0);
-                let failed = |it: &mut Session, talk: &mut Talk<'_>| it.download_failed(id, talk);
+                let failed = |it: &mut Session, cx: &mut Context<'_>| it.download_failed(id, cx);
                 if self.with_session(session, out, failed) == Some(false) {
                     self.close("the rest of a message could not be read".to_owned(), out);
                 }
@@ -274,7 +274,7 @@ impl Connection {
             Event::Topology(topology) => self.learn(topology, out),
             Event::Stopping => {
                 self.each_session(out, Session::confirm_all);
-                self.parting.begin(!self.sessions.is_empty());
+                self.closing.begin(!self.sessions.is_empty());
             }
         }
     }
@@ -282,13 +282,13 @@ impl Connection {
     /// A queue is gone, and with it a consumer.
     fn detached(&mut self, consumer: u64, out: &mut Outbound) {
         let is_known = self.version.knows_disconnect_consumer();
-        self.with_session(session_of(consumer), out, |session, talk| {
+        self.with_session(session_of(consumer), out, |session, cx| {
             let number = (consumer & u64::from(u32::MAX)) as u32;
             if session.consumers.remove(&number).is_some() && is_known {
                 let gone = DisconnectConsumer {
                     consumer_id: i64::from(number),
                 };
-                talk.say(&mut session.channel, &Packet::DisconnectConsumer(gone));
+                cx.say(&mut session.channel, &Packet::DisconnectConsumer(gone));
             }
         });
     }
@@ -366,7 +366,7 @@ impl protocol::Connection for Connection {
             self.awaits_login = false;
         }
         self.deal_with(event, out);
-        if self.parting.is_due(now.monotonic) {
+        if self.closing.is_due(now.monotonic) {
             return self.say_farewell(out);
         }
         self.search_on(out);
@@ -378,12 +378,12 @@ impl protocol::Connection for Connection {
 
     fn deadline(&self) -> Option<Instant> {
         let life = self.is_judged().then(|| self.life.deadline()).flatten();
-        let parting = self.parting.deadline().filter(|_| !self.is_closed);
-        life.into_iter().chain(parting).min()
+        let closing = self.closing.deadline().filter(|_| !self.is_closed);
+        life.into_iter().chain(closing).min()
     }
 
     fn expire(&mut self, now: Now, out: &mut Outbound) {
-        if !self.is_closed && self.parting.is_due(now.monotonic) {
+        if !self.is_closed && self.closing.is_due(now.monotonic) {
             return self.say_farewell(out);
         }
         if !self.is_judged() {

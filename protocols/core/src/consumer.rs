@@ -15,11 +15,11 @@ use crate::answers::Expected;
 use crate::codec::packet::consumer::{
     Acknowledge, CloseConsumer, ConsumerCredits, CreateConsumer, Expired, ForceDelivery,
 };
+use crate::context::Context;
 use crate::credit::Balance;
 use crate::delivered::Delivered;
 use crate::large_message::Outgoing;
 use crate::session::Session;
-use crate::talk::Talk;
 
 /// One consumer of a session.
 ///
@@ -67,19 +67,19 @@ impl Consumer {
 
     /// The client has thrown away what it had: all of it goes back. With `one_in_hand` the first of them counts as an
     /// attempt.
-    pub fn give_back(&mut self, number: u32, one_in_hand: bool, talk: &mut Talk<'_>) {
+    pub fn give_back(&mut self, number: u32, one_in_hand: bool, cx: &mut Context<'_>) {
         debug_assert_eq!(self.id.0 & u64::from(u32::MAX), u64::from(number));
         if let Some(outgoing) = self.outgoing.take() {
-            talk.ask(outgoing.close());
+            cx.ask(outgoing.close());
         }
         self.waiting.clear();
         if one_in_hand && let Some(first) = self.delivered.take_first() {
-            talk.ask(self.settle(Deliveries::One(first), Outcome::Failed));
+            cx.ask(self.settle(Deliveries::One(first), Outcome::Failed));
         }
         if let Some(last) = self.delivered.take_all() {
-            talk.ask(self.settle(Deliveries::UpTo(last), Outcome::Released));
+            cx.ask(self.settle(Deliveries::UpTo(last), Outcome::Released));
         }
-        self.adjust(talk);
+        self.adjust(cx);
     }
 
     fn settle(&self, deliveries: Deliveries, outcome: Outcome) -> Command {
@@ -93,27 +93,27 @@ impl Consumer {
     }
 
     /// Tells the engine what the client will take, if that is not what it thinks.
-    pub fn adjust(&mut self, talk: &mut Talk<'_>) {
+    pub fn adjust(&mut self, cx: &mut Context<'_>) {
         if self.waiting.is_empty()
             && let Some(bytes) = self.balance.correction()
         {
             let credit = ConsumerCommand::Credit(Credit::bytes(bytes));
-            talk.ask(Command::Consumer(self.id, credit));
+            cx.ask(Command::Consumer(self.id, credit));
         }
     }
 }
 
 impl Session {
-    pub(crate) fn create_consumer(&mut self, create: CreateConsumer, talk: &mut Talk<'_>) {
+    pub(crate) fn create_consumer(&mut self, create: CreateConsumer, cx: &mut Context<'_>) {
         let number = u32::try_from(create.id).ok();
         let free = number.filter(|number| !self.consumers.contains_key(number));
         let Some(number) = free else {
             if create.requires_response {
-                self.say_refused(None, &Refusal::Unknown("free consumer id"), talk);
+                self.say_refused(None, &Refusal::Unknown("free consumer id"), cx);
             }
             return;
         };
-        let name = talk.name(&create.queue);
+        let name = cx.name(&create.queue);
         let queue: Arc<str> = name.bare.into();
         let consumer = Consumer {
             id: self.consumer_id(number),
@@ -138,7 +138,7 @@ impl Session {
             address: Arc::clone(&queue),
             routing: None,
             subscription: Subscription::Existing,
-            selector: self.filter(create.filter, talk),
+            selector: self.filter(create.filter, cx),
             browse: create.browse_only,
             no_local: false,
             priority: priority.clamp(i8::MIN.into(), i8::MAX.into()) as i8,
@@ -146,14 +146,14 @@ impl Session {
             settling,
             retained: false,
             kept: None,
-            ticket: talk.ticket(&self.channel, Expected::Consumer(number)),
+            ticket: cx.ticket(&self.channel, Expected::Consumer(number)),
         };
         let id = consumer.id;
         self.consumers.insert(number, consumer);
-        talk.ask(Command::Consumer(id, ConsumerCommand::Open(Box::new(open))));
+        cx.ask(Command::Consumer(id, ConsumerCommand::Open(Box::new(open))));
         if create.requires_response {
             let query = ResourceCommand::QueryQueue { queue };
-            self.resource(query, Expected::ConsumerQueue(number), talk);
+            self.resource(query, Expected::ConsumerQueue(number), cx);
         }
     }
 
@@ -164,44 +164,44 @@ impl Session {
     }
 
     /// Answered even if the consumer is gone: a client closes one that it was told is gone.
-    pub(crate) fn close_consumer(&mut self, close: &CloseConsumer, talk: &mut Talk<'_>) {
+    pub(crate) fn close_consumer(&mut self, close: &CloseConsumer, cx: &mut Context<'_>) {
         let consumer = number(close.consumer_id).and_then(|number| self.consumers.remove(&number));
         let Some(mut consumer) = consumer else {
-            return self.say_done(None, talk);
+            return self.say_done(None, cx);
         };
         if let Some(outgoing) = consumer.outgoing.take() {
-            talk.ask(outgoing.close());
+            cx.ask(outgoing.close());
         }
-        let ticket = talk.ticket(&self.channel, Expected::Null(None));
+        let ticket = cx.ticket(&self.channel, Expected::Null(None));
         let close = ConsumerCommand::Close(Some(ticket));
-        talk.ask(Command::Consumer(consumer.id, close));
+        cx.ask(Command::Consumer(consumer.id, close));
     }
 
     fn consumer(&mut self, id: i64) -> Option<&mut Consumer> {
         self.consumers.get_mut(&number(id)?)
     }
 
-    pub(crate) fn consumer_credits(&mut self, credits: &ConsumerCredits, talk: &mut Talk<'_>) {
+    pub(crate) fn consumer_credits(&mut self, credits: &ConsumerCredits, cx: &mut Context<'_>) {
         let Some(consumer) = self.consumer(credits.consumer_id) else {
             return;
         };
         consumer.balance.granted(credits.credits);
-        self.go_on(number(credits.consumer_id).unwrap_or_default(), talk);
+        self.go_on(number(credits.consumer_id).unwrap_or_default(), cx);
     }
 
-    pub(crate) fn force_delivery(&mut self, force: &ForceDelivery, talk: &mut Talk<'_>) {
+    pub(crate) fn force_delivery(&mut self, force: &ForceDelivery, cx: &mut Context<'_>) {
         let Some(consumer) = self.consumer(force.consumer_id) else {
             return;
         };
         let id = consumer.id;
         let number = number(force.consumer_id).unwrap_or_default();
-        let ticket = talk.ticket(&self.channel, Expected::Mark(number, force.sequence));
-        talk.ask(Command::Consumer(id, ConsumerCommand::Flush(ticket)));
+        let ticket = cx.ticket(&self.channel, Expected::Mark(number, force.sequence));
+        cx.ask(Command::Consumer(id, ConsumerCommand::Flush(ticket)));
     }
 
     /// One message, or all up to it. Who is not asked what becomes of messages (a browser, or one for whom sending is
     /// acknowledging) may say it all the same.
-    pub(crate) fn acknowledge(&mut self, ack: &Acknowledge, one: bool, talk: &mut Talk<'_>) {
+    pub(crate) fn acknowledge(&mut self, ack: &Acknowledge, one: bool, cx: &mut Context<'_>) {
         let message = MessageId(ack.message_id.cast_unsigned());
         let consumer = self.consumer(ack.consumer_id);
         let is_asked = consumer.as_ref().is_none_or(|consumer| consumer.settles);
@@ -214,8 +214,8 @@ impl Session {
         });
         let Some((consumer, delivery)) = found else {
             return match (ack.requires_response, is_asked) {
-                (true, true) => self.say_refused(None, &Refusal::Unknown("delivery"), talk),
-                (true, false) => self.say_done(None, talk),
+                (true, true) => self.say_refused(None, &Refusal::Unknown("delivery"), cx),
+                (true, false) => self.say_done(None, cx),
                 (false, _) => {}
             };
         };
@@ -225,24 +225,24 @@ impl Session {
                 false => Deliveries::UpTo(delivery),
             },
             outcome: Outcome::Accepted,
-            transaction: self.transaction_of_acks(talk),
-            ticket: self.ticket_if(ack.requires_response, None, talk),
+            transaction: self.transaction_of_acks(cx),
+            ticket: self.ticket_if(ack.requires_response, None, cx),
         };
-        talk.ask(Command::Consumer(consumer, ConsumerCommand::Settle(settle)));
+        cx.ask(Command::Consumer(consumer, ConsumerCommand::Settle(settle)));
     }
 
     /// The client has found a message expired.
-    pub(crate) fn expired(&mut self, expired: &Expired, talk: &mut Talk<'_>) {
+    pub(crate) fn expired(&mut self, expired: &Expired, cx: &mut Context<'_>) {
         let message = MessageId(expired.message_id.cast_unsigned());
         if let Some(consumer) = self.consumer(expired.consumer_id)
             && let Some(delivery) = consumer.delivered.take(message)
         {
-            talk.ask(consumer.settle(Deliveries::One(delivery), Outcome::Expired));
+            cx.ask(consumer.settle(Deliveries::One(delivery), Outcome::Expired));
         }
     }
 
     /// A message for a consumer.
-    pub(crate) fn deliver(&mut self, delivery: Delivery, talk: &mut Talk<'_>) {
+    pub(crate) fn deliver(&mut self, delivery: Delivery, cx: &mut Context<'_>) {
         let number = (delivery.consumer.0 & u64::from(u32::MAX)) as u32;
         let Some(consumer) = self.consumers.get_mut(&number) else {
             return;
@@ -257,11 +257,11 @@ impl Session {
         }
         if consumer.waiting.is_empty() && delivery.message.body.large().is_none() {
             let channel = &mut self.channel;
-            consumer.send(channel, &delivery, talk);
-            consumer.adjust(talk);
+            consumer.send(channel, &delivery, cx);
+            consumer.adjust(cx);
         } else {
             consumer.waiting.push_back(Waiting::Delivery(delivery));
-            self.go_on(number, talk);
+            self.go_on(number, cx);
         }
     }
 }

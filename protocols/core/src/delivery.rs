@@ -10,9 +10,9 @@ use crate::channel::Channel;
 use crate::codec::packet::consumer::Receive;
 use crate::codec::{HeadBuilder, Message, Packet, Value};
 use crate::consumer::{Consumer, Waiting};
+use crate::context::Context;
 use crate::options::prefixed;
 use crate::session::Session;
-use crate::talk::Talk;
 use crate::{body, convert};
 
 /// By which property a client knows the mark it has asked for.
@@ -33,22 +33,22 @@ impl Consumer {
     }
 
     /// Sends a message whose body is in memory.
-    pub fn send(&mut self, channel: &mut Channel, delivery: &Delivery, talk: &mut Talk<'_>) {
+    pub fn send(&mut self, channel: &mut Channel, delivery: &Delivery, cx: &mut Context<'_>) {
         let message = &*delivery.message;
         let (description, body) = body::inline(message);
-        let scratch = &mut talk.out.scratch;
-        let head = convert::head(message, description, self.prefix(), talk.dialect, scratch);
+        let scratch = &mut cx.out.scratch;
+        let head = convert::head(message, description, self.prefix(), cx.dialect, scratch);
         let receive = Receive {
             message: Message { body, head },
             consumer_id: self.number(),
             delivery_count: self.attempt(delivery),
         };
-        let size = talk.say(channel, &Packet::Receive(receive));
+        let size = cx.say(channel, &Packet::Receive(receive));
         self.balance.sent(size);
     }
 
     /// Sends the mark, which costs nothing and is never acknowledged.
-    pub fn send_mark(&self, channel: &mut Channel, sequence: i64, talk: &mut Talk<'_>) {
+    pub fn send_mark(&self, channel: &mut Channel, sequence: i64, cx: &mut Context<'_>) {
         let mut head = HeadBuilder {
             address: Some(Cow::Owned(
                 prefixed(self.prefix(), &self.queue).into_owned(),
@@ -65,18 +65,18 @@ impl Consumer {
             consumer_id: self.number(),
             delivery_count: 0,
         };
-        talk.say(channel, &Packet::Receive(receive));
+        cx.say(channel, &Packet::Receive(receive));
     }
 }
 
 impl Session {
     /// The engine has delivered all there is: the mark goes behind it.
-    pub(crate) fn mark(&mut self, number: u32, sequence: i64, talk: &mut Talk<'_>) {
+    pub(crate) fn mark(&mut self, number: u32, sequence: i64, cx: &mut Context<'_>) {
         let Some(consumer) = self.consumers.get_mut(&number) else {
             return;
         };
         if consumer.waiting.is_empty() {
-            consumer.send_mark(&mut self.channel, sequence, talk);
+            consumer.send_mark(&mut self.channel, sequence, cx);
         } else {
             consumer.waiting.push_back(Waiting::Mark(sequence));
         }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::cluster::{Reach, connector};
 use crate::codec::Version;
 use crate::codec::packet::Packet;
-use crate::codec::packet::connection::{Farewell, reason};
+use crate::codec::packet::connection::{DisconnectNotice, reason};
 
 /// What is said before an orderly end. Without anybody else to go to, Artemis gives the reason "scale down" whenever it is
 /// stopped, and clients take it for the order to look for another broker. With somebody they go there at once, if they are
@@ -20,7 +20,7 @@ pub(crate) fn farewell(
     let target = elsewhere
         .filter(|_| version.disconnect_form() >= 3)
         .and_then(|address| connector(address, reach, version));
-    let farewell = Farewell {
+    let farewell = DisconnectNotice {
         node_id: node_id.into(),
         reason: match target {
             Some(_) => reason::REDIRECT,

@@ -20,9 +20,9 @@ use crate::codec::packet::session::{CreateSession, CreateSessionResponse};
 use crate::codec::packet::topology::CheckForFailoverReply;
 use crate::codec::{Packet, Version, channel};
 use crate::connection::Connection;
+use crate::context::say;
 use crate::refusal;
 use crate::session::Session;
-use crate::talk::say;
 
 /// The ticket of a login: no request of a session has it.
 pub(crate) const LOGIN: Ticket = Ticket(0);
@@ -140,9 +140,9 @@ impl Connection {
 
     /// Sessions are created, looked for, and their broker is checked.
     pub(crate) fn sessions(&mut self, now: Now, packet: Packet, out: &mut Outbound) {
-        self.parting.called(now.monotonic);
+        self.closing.called(now.monotonic);
         self.take_for_client(out);
-        if self.is_served_elsewhere() || self.parting.has_begun() {
+        if self.is_served_elsewhere() || self.closing.has_begun() {
             // A client that comes back asks here before it asks for the topology.
             return match packet {
                 Packet::CheckForFailover(check) if check.node_id.is_none() => {
@@ -168,7 +168,7 @@ impl Connection {
     /// next address after a negative reply, but gives up after an exception.
     fn decline(&mut self, now: Now, out: &mut Outbound) {
         let knows_active = self.topology.as_ref().and_then(|it| it.elsewhere());
-        if knows_active.is_some() && !self.parting.has_begun() {
+        if knows_active.is_some() && !self.closing.has_begun() {
             self.tell_topology(now, out);
             // The client closes the connection. A disconnect could overtake the reply inside the client.
             return self.answer_failover_check(false, out);
@@ -260,7 +260,7 @@ impl Connection {
             return;
         };
         let number = create.channel as u32;
-        let session = Session::open(channel, &create, identity, &mut self.talk(out).0);
+        let session = Session::open(channel, &create, identity, &mut self.cx(out).0);
         self.sessions.insert(number, session);
         let created = CreateSessionResponse {
             version: Version::NEWEST.number(),

@@ -25,9 +25,9 @@ use crate::codec::Packet;
 use crate::codec::packet::consumer::{ReceiveContinuation, ReceiveLarge};
 use crate::codec::packet::producer::{SendContinuation, SendLarge};
 use crate::consumer::{Consumer, Waiting};
+use crate::context::Context;
 use crate::convert;
 use crate::session::Session;
-use crate::talk::Talk;
 use text::{Admitted, Shown};
 
 /// What clients send and expect in one part.
@@ -71,7 +71,7 @@ impl Upload {
         self.unanswered = self.unanswered.saturating_sub(bytes);
     }
 
-    fn append(&mut self, part: &Bytes, talk: &mut Talk<'_>) {
+    fn append(&mut self, part: &Bytes, cx: &mut Context<'_>) {
         self.received += part.len() as u64;
         let part = match &mut self.text {
             Some(text) => text.push(part),
@@ -80,7 +80,7 @@ impl Upload {
         if !part.is_empty() {
             self.size += part.len() as u64;
             self.unanswered += part.len() as u64;
-            talk.ask(Command::Upload(self.id, UploadCommand::Append(part)));
+            cx.ask(Command::Upload(self.id, UploadCommand::Append(part)));
         }
     }
 
@@ -106,23 +106,23 @@ impl Upload {
 
 impl Session {
     /// The head of a large message. An unfinished one before it is forgotten.
-    pub(crate) fn send_large(&mut self, send: &SendLarge, talk: &mut Talk<'_>) {
-        self.abort_upload(talk);
-        let Some((address, by_prefix)) = self.addresses.of(&send.head, talk) else {
+    pub(crate) fn send_large(&mut self, send: &SendLarge, cx: &mut Context<'_>) {
+        self.abort_upload(cx);
+        let Some((address, by_prefix)) = self.addresses.of(&send.head, cx) else {
             return;
         };
         let (message, wanted, compressed) =
-            convert::envelope(&send.head, address, talk.dialect, &mut talk.out.scratch);
+            convert::envelope(&send.head, address, cx.dialect, &mut cx.out.scratch);
         let routing = by_prefix.or(wanted);
         let id = UploadId(self.next_body());
-        let begun = talk.patient_ticket(&self.channel, Expected::UploadBegun(id));
+        let begun = cx.patient_ticket(&self.channel, Expected::UploadBegun(id));
         let begin = UploadBegin {
             session: self.id(),
             address: message.address.clone(),
             routing,
             ticket: Some(begun),
         };
-        talk.ask(Command::Upload(id, UploadCommand::Begin(Box::new(begin))));
+        cx.ask(Command::Upload(id, UploadCommand::Begin(Box::new(begin))));
         let text = message.kind == Kind::Text && !compressed;
         self.upload = Some(Upload {
             id,
@@ -139,36 +139,36 @@ impl Session {
     }
 
     /// The next part of its body. Only the last one is followed by an answer about the message.
-    pub(crate) fn send_continuation(&mut self, part: &SendContinuation, talk: &mut Talk<'_>) {
+    pub(crate) fn send_continuation(&mut self, part: &SendContinuation, cx: &mut Context<'_>) {
         let correlation = part.correlation.0;
         let Some(upload) = self.upload.as_mut() else {
-            return self.send_nowhere(part.requires_response, correlation, talk);
+            return self.send_nowhere(part.requires_response, correlation, cx);
         };
         if upload.refusal.is_none() {
-            upload.append(&part.body, talk);
+            upload.append(&part.body, cx);
         }
         let Some(total) = part.total else {
             if part.requires_response {
-                self.say_done(correlation, talk);
+                self.say_done(correlation, cx);
             }
             return;
         };
         upload.complete(total);
         upload.end = Some((part.requires_response, correlation));
         if upload.refusal.is_some() || upload.size == 0 {
-            return self.uploaded(talk);
+            return self.uploaded(cx);
         }
         // What is prepared outlives a crash, whatever the message says of itself.
         let (id, durable) = (upload.id, upload.message.durable || self.terms.xa);
-        let ticket = talk.ticket(&self.channel, Expected::Upload);
+        let ticket = cx.ticket(&self.channel, Expected::Upload);
         let end = UploadCommand::End { durable, ticket };
-        talk.ask(Command::Upload(id, end));
+        cx.ask(Command::Upload(id, end));
     }
 
-    fn abort_upload(&mut self, talk: &mut Talk<'_>) {
+    fn abort_upload(&mut self, cx: &mut Context<'_>) {
         if let Some(upload) = self.upload.take() {
-            talk.requests.take(upload.begun);
-            talk.ask(Command::Upload(upload.id, UploadCommand::Abort));
+            cx.requests.take(upload.begun);
+            cx.ask(Command::Upload(upload.id, UploadCommand::Abort));
         }
     }
 
@@ -181,49 +181,49 @@ impl Session {
     }
 
     /// The body is on the disk: now the message is sent.
-    pub(crate) fn uploaded(&mut self, talk: &mut Talk<'_>) {
+    pub(crate) fn uploaded(&mut self, cx: &mut Context<'_>) {
         let Some(mut upload) = self.upload.take() else {
             return;
         };
-        talk.requests.take(upload.begun);
+        cx.requests.take(upload.begun);
         let (is_awaited, correlation) = upload.end.unwrap_or_default();
         if let Some(refusal) = upload.refusal.take() {
-            talk.ask(Command::Upload(upload.id, UploadCommand::Abort));
+            cx.ask(Command::Upload(upload.id, UploadCommand::Abort));
             if is_awaited {
-                self.say_refused(correlation, &refusal, talk);
+                self.say_refused(correlation, &refusal, cx);
             }
-            if let Some(transaction) = self.transaction_of_sends(talk) {
+            if let Some(transaction) = self.transaction_of_sends(cx) {
                 let fail = TransactionCommand::Fail(refusal);
-                talk.ask(Command::Transaction(transaction, fail));
+                cx.ask(Command::Transaction(transaction, fail));
             }
             return;
         }
         if upload.size == 0 {
-            talk.ask(Command::Upload(upload.id, UploadCommand::Abort));
+            cx.ask(Command::Upload(upload.id, UploadCommand::Abort));
         }
         let send = command::Send {
             message: upload.message.into(),
             retain: false,
             packet: None,
             routing: upload.routing,
-            transaction: self.transaction_of_sends(talk),
+            transaction: self.transaction_of_sends(cx),
             upload: (upload.size > 0).then_some(upload.id),
-            ticket: self.ticket_if(is_awaited, correlation, talk),
+            ticket: self.ticket_if(is_awaited, correlation, cx),
         };
-        talk.ask(Command::Send(self.id(), send));
-        self.hold_confirmations(talk);
+        cx.ask(Command::Send(self.id(), send));
+        self.hold_confirmations(cx);
     }
 
     /// The end of the body has not reached the disk.
-    pub(crate) fn upload_refused(&mut self, refusal: &Refusal, talk: &mut Talk<'_>) {
+    pub(crate) fn upload_refused(&mut self, refusal: &Refusal, cx: &mut Context<'_>) {
         if let Some(upload) = &mut self.upload {
             upload.refusal.get_or_insert_with(|| refusal.clone());
         }
-        self.uploaded(talk);
+        self.uploaded(cx);
     }
 
     /// A window of a body on its way out has been read.
-    pub(crate) fn window(&mut self, id: DownloadId, window: Bytes, talk: &mut Talk<'_>) {
+    pub(crate) fn window(&mut self, id: DownloadId, window: Bytes, cx: &mut Context<'_>) {
         let mut consumers = self.consumers.iter_mut();
         let found = consumers.find_map(|(number, consumer)| {
             let outgoing = consumer.outgoing.as_mut()?;
@@ -231,12 +231,12 @@ impl Session {
         });
         if let Some((number, outgoing)) = found {
             outgoing.windows.push_back(window);
-            self.go_on(number, talk);
+            self.go_on(number, cx);
         }
     }
 
     /// A body cannot be read (on). Whether the client has seen nothing of it: else it waits for the rest for ever.
-    pub(crate) fn download_failed(&mut self, id: DownloadId, talk: &mut Talk<'_>) -> bool {
+    pub(crate) fn download_failed(&mut self, id: DownloadId, cx: &mut Context<'_>) -> bool {
         let failed = self.consumers.iter_mut().find(|(_, consumer)| {
             let outgoing = consumer.outgoing.as_ref();
             outgoing.is_some_and(|outgoing| outgoing.download.is(id))
@@ -251,12 +251,12 @@ impl Session {
         if let Some(Waiting::Delivery(lost)) = consumer.waiting.pop_front() {
             consumer.forget(lost.message.id);
         }
-        self.go_on(number, talk);
+        self.go_on(number, cx);
         true
     }
 
     /// Sends what waits, as far as the large messages among it can go out now.
-    pub(crate) fn go_on(&mut self, number: u32, talk: &mut Talk<'_>) {
+    pub(crate) fn go_on(&mut self, number: u32, cx: &mut Context<'_>) {
         let download = self.next_body();
         let Some(consumer) = self.consumers.get_mut(&number) else {
             return;
@@ -271,11 +271,11 @@ impl Session {
             && let Some(next) = consumer.waiting.pop_front()
         {
             match &next {
-                Waiting::Mark(sequence) => consumer.send_mark(&mut self.channel, *sequence, talk),
+                Waiting::Mark(sequence) => consumer.send_mark(&mut self.channel, *sequence, cx),
                 Waiting::Delivery(delivery) => match delivery.message.body.large() {
-                    None => consumer.send(&mut self.channel, delivery, talk),
+                    None => consumer.send(&mut self.channel, delivery, cx),
                     Some(body) => {
-                        if !consumer.send_large(&mut self.channel, download, delivery, body, talk) {
+                        if !consumer.send_large(&mut self.channel, download, delivery, body, cx) {
                             consumer.waiting.push_front(next);
                             break;
                         }
@@ -283,7 +283,7 @@ impl Session {
                 },
             }
         }
-        consumer.adjust(talk);
+        consumer.adjust(cx);
     }
 }
 
@@ -302,14 +302,14 @@ pub(crate) struct Outgoing {
 }
 
 impl Outgoing {
-    fn begin(id: DownloadId, delivery: &Delivery, body: LargeBody, talk: &mut Talk<'_>) -> Self {
+    fn begin(id: DownloadId, delivery: &Delivery, body: LargeBody, cx: &mut Context<'_>) -> Self {
         let message = &*delivery.message;
         let kind = message.jms_kind();
         let is_text = kind == Kind::Text && !convert::is_compressed(message);
         // AMQP bodies are stored unread; the other protocols validate text when it arrives.
         let is_unchecked = message.original.is_some();
         Self {
-            download: Download::begin(id, delivery.clone(), body, &mut talk.out.commands),
+            download: Download::begin(id, delivery.clone(), body, &mut cx.out.commands),
             windows: VecDeque::new(),
             rest: Bytes::new(),
             kind,
@@ -330,19 +330,19 @@ impl Outgoing {
         next: DownloadId,
         delivery: &Delivery,
         body: LargeBody,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> bool {
         let Some(text) = self.text.as_mut().filter(|text| !text.is_measured()) else {
             return true;
         };
         while let Some(window) = self.windows.pop_front() {
             text.measure(&window);
-            self.download.pass(&window, &mut talk.out.commands);
+            self.download.pass(&window, &mut cx.out.commands);
             if self.download.is_over() {
                 if !text.end_measuring() {
                     (self.kind, self.text) = (Kind::Bytes, None);
                 }
-                let commands = &mut talk.out.commands;
+                let commands = &mut cx.out.commands;
                 self.download = Download::begin(next, delivery.clone(), body, commands);
                 return true;
             }
@@ -351,10 +351,10 @@ impl Outgoing {
     }
 
     /// The next part, and whether more follow; `None`: it has not been read yet.
-    fn next_part(&mut self, talk: &mut Talk<'_>) -> Option<(Bytes, bool)> {
+    fn next_part(&mut self, cx: &mut Context<'_>) -> Option<(Bytes, bool)> {
         if self.rest.is_empty() {
             let window = self.windows.pop_front()?;
-            self.download.pass(&window, &mut talk.out.commands);
+            self.download.pass(&window, &mut cx.out.commands);
             self.rest = match &mut self.text {
                 Some(text) => text.push(&window),
                 None => window,
@@ -374,22 +374,22 @@ impl Consumer {
         next: u64,
         delivery: &Delivery,
         body: LargeBody,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> bool {
         let next = DownloadId(next);
-        let begin = |talk: &mut Talk<'_>| Outgoing::begin(next, delivery, body, talk);
-        let mut outgoing = self.outgoing.take().unwrap_or_else(|| begin(talk));
+        let begin = |cx: &mut Context<'_>| Outgoing::begin(next, delivery, body, cx);
+        let mut outgoing = self.outgoing.take().unwrap_or_else(|| begin(cx));
         let mut is_over = false;
-        if outgoing.is_measured(next, delivery, body, talk) {
+        if outgoing.is_measured(next, delivery, body, cx) {
             while !is_over && self.balance.is_open() {
                 if !outgoing.has_begun && outgoing.windows.is_empty() {
                     break;
                 }
                 if !std::mem::replace(&mut outgoing.has_begun, true) {
                     let size = outgoing.text.as_ref().map_or(body.size, Shown::size);
-                    self.send_large_head(channel, delivery, outgoing.kind, size, talk);
+                    self.send_large_head(channel, delivery, outgoing.kind, size, cx);
                 }
-                let Some((part, continues)) = outgoing.next_part(talk) else {
+                let Some((part, continues)) = outgoing.next_part(cx) else {
                     break;
                 };
                 let part = ReceiveContinuation {
@@ -397,7 +397,7 @@ impl Consumer {
                     continues,
                     consumer_id: self.number(),
                 };
-                let size = talk.say(channel, &Packet::ReceiveContinuation(part));
+                let size = cx.say(channel, &Packet::ReceiveContinuation(part));
                 self.balance.sent(size);
                 is_over = !continues;
             }
@@ -414,7 +414,7 @@ impl Consumer {
         delivery: &Delivery,
         kind: Kind,
         size: u64,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) {
         let size = i64::try_from(size).unwrap_or(i64::MAX);
         let head = ReceiveLarge {
@@ -425,11 +425,11 @@ impl Consumer {
                 &delivery.message,
                 Description::large(&delivery.message, kind, size),
                 self.prefix(),
-                talk.dialect,
-                &mut talk.out.scratch,
+                cx.dialect,
+                &mut cx.out.scratch,
             ),
         };
-        let size = talk.say(channel, &Packet::ReceiveLarge(head));
+        let size = cx.say(channel, &Packet::ReceiveLarge(head));
         self.balance.sent(size);
     }
 }

@@ -11,9 +11,9 @@ use hind_model::event::Refusal;
 use crate::answers::Expected;
 use crate::codec::Head;
 use crate::codec::packet::producer::{ProducerCredits, Send};
+use crate::context::Context;
 use crate::convert;
 use crate::session::Session;
-use crate::talk::Talk;
 
 /// Where a session sends to: mostly there where it sent last.
 #[derive(Debug, Default)]
@@ -27,21 +27,21 @@ pub(crate) struct LastAddress {
 /// An address, and what its prefix says of routing.
 type Destination = (Arc<str>, Option<RoutingType>);
 
-fn destination(name: &str, talk: &Talk<'_>) -> Destination {
-    let name = talk.name(name);
+fn destination(name: &str, cx: &Context<'_>) -> Destination {
+    let name = cx.name(name);
     (name.bare.into(), name.routing)
 }
 
 impl LastAddress {
-    pub fn new(default: Option<&str>, talk: &Talk<'_>) -> Self {
+    pub fn new(default: Option<&str>, cx: &Context<'_>) -> Self {
         Self {
-            default: default.map(|name| destination(name, talk)),
+            default: default.map(|name| destination(name, cx)),
             last: None,
         }
     }
 
     /// Where a message goes; `None`: nobody knows.
-    pub fn of(&mut self, head: &Head, talk: &Talk<'_>) -> Option<Destination> {
+    pub fn of(&mut self, head: &Head, cx: &Context<'_>) -> Option<Destination> {
         let Some(address) = head.address() else {
             return self.default.clone();
         };
@@ -50,7 +50,7 @@ impl LastAddress {
         {
             return Some(destination.clone());
         }
-        let found = destination(&address.to_text()?, talk);
+        let found = destination(&address.to_text()?, cx);
         self.last = Some((Bytes::copy_from_slice(address.as_bytes()), found.clone()));
         self.default.get_or_insert_with(|| found.clone());
         Some(found)
@@ -74,15 +74,15 @@ pub(crate) fn ample(asked: i32) -> i32 {
 }
 
 impl Session {
-    pub(crate) fn send(&mut self, send: &Send, talk: &mut Talk<'_>) {
+    pub(crate) fn send(&mut self, send: &Send, cx: &mut Context<'_>) {
         let correlation = send.correlation.0;
-        let Some((address, routing)) = self.addresses.of(&send.message.head, talk) else {
-            return self.send_nowhere(send.requires_response, correlation, talk);
+        let Some((address, routing)) = self.addresses.of(&send.message.head, cx) else {
+            return self.send_nowhere(send.requires_response, correlation, cx);
         };
         let (message, wanted) =
-            convert::admitted(&send.message, address, talk.dialect, &mut talk.out.scratch);
-        let transaction = self.transaction_of_sends(talk);
-        let ticket = self.ticket_if(send.requires_response, correlation, talk);
+            convert::admitted(&send.message, address, cx.dialect, &mut cx.out.scratch);
+        let transaction = self.transaction_of_sends(cx);
+        let ticket = self.ticket_if(send.requires_response, correlation, cx);
         let send = command::Send {
             message: message.into(),
             retain: false,
@@ -92,7 +92,7 @@ impl Session {
             upload: None,
             ticket,
         };
-        talk.ask(Command::Send(self.id(), send));
+        cx.ask(Command::Send(self.id(), send));
     }
 
     /// A message without an address, in a session that has none either.
@@ -100,23 +100,23 @@ impl Session {
         &mut self,
         is_awaited: bool,
         correlation: Option<i64>,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) {
         if is_awaited {
             let refusal = Refusal::InvalidName("the message has no address".to_owned());
-            self.say_refused(correlation, &refusal, talk);
+            self.say_refused(correlation, &refusal, cx);
         }
     }
 
     /// Credit is given when there is room on the address.
-    pub(crate) fn request_credits(&mut self, request: ProducerCredits, talk: &mut Talk<'_>) {
-        let address = talk.name(&request.address).bare.into();
-        let ticket = talk.patient_ticket(&self.channel, Expected::Room(request));
+    pub(crate) fn request_credits(&mut self, request: ProducerCredits, cx: &mut Context<'_>) {
+        let address = cx.name(&request.address).bare.into();
+        let ticket = cx.patient_ticket(&self.channel, Expected::Room(request));
         let room = SessionCommand::Room {
             address,
             patient: false,
             ticket,
         };
-        talk.ask(Command::Session(self.id(), room));
+        cx.ask(Command::Session(self.id(), room));
     }
 }

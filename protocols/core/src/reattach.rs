@@ -2,18 +2,18 @@
 //! Sessions that outlive their connection: a client with a confirmation window comes back over another one, and both ends
 //! send again what the other has not received.
 //!
-//! The machine itself waits without a socket ([`Succession`]); the engine knows nothing of it.
+//! The machine itself waits without a socket ([`Reattachment`]); the engine knows nothing of it.
 
 use std::sync::Arc;
 
 use bytes::BytesMut;
 use hind_model::command::{Command, SessionCommand};
-use hind_model::protocol::{Outbound, Succession};
+use hind_model::protocol::{Outbound, Reattachment};
 
 use crate::codec::packet::session::{ReattachSession, ReattachSessionResponse};
 use crate::codec::{Frame, Kind, Malformed, Packet, channel};
 use crate::connection::Connection;
-use crate::talk::say;
+use crate::context::say;
 
 /// How far the search for a session is that a client had before.
 #[derive(Debug, Default)]
@@ -60,7 +60,8 @@ impl Connection {
         let Some(Packet::ReattachSession(wanted)) = packet.transpose()? else {
             return Ok(false);
         };
-        out.succession.push(Succession::Wanted(wanted.name.into()));
+        out.succession
+            .push(Reattachment::Wanted(wanted.name.into()));
         self.search = Search::Elsewhere;
         Ok(true)
     }
@@ -125,7 +126,7 @@ impl Connection {
     fn abandon(&mut self, number: u32, out: &mut Outbound) {
         if let Some(session) = self.sessions.remove(&number) {
             out.succession
-                .push(Succession::Forgotten(Arc::clone(&session.name)));
+                .push(Reattachment::Forgotten(Arc::clone(&session.name)));
             let id = session.id();
             out.commands
                 .push(Command::Session(id, SessionCommand::Lose));

@@ -18,16 +18,16 @@ use crate::codec::packet::queue::{
     QueueReport, QueueReportOptions,
 };
 use crate::codec::{Form, Packet, SimpleString, Version};
+use crate::context::Context;
 use crate::options::{Name, prefixed};
 use crate::session::Session;
-use crate::talk::Talk;
 
 /// No limit, or not for ever: what the protocol says with a number below zero.
 const NONE: i8 = -1;
 
 impl Session {
-    pub(crate) fn create_address(&mut self, create: &CreateAddress, talk: &mut Talk<'_>) {
-        let name = talk.name(&create.address);
+    pub(crate) fn create_address(&mut self, create: &CreateAddress, cx: &mut Context<'_>) {
+        let name = cx.name(&create.address);
         let mut routing: Vec<_> = create
             .routing_types
             .iter()
@@ -42,10 +42,10 @@ impl Session {
             routing,
             auto_created: create.auto_created,
         };
-        self.ask_if(create.requires_response, command, talk);
+        self.ask_if(create.requires_response, command, cx);
     }
 
-    pub(crate) fn create_queue(&mut self, create: CreateQueue, talk: &mut Talk<'_>) {
+    pub(crate) fn create_queue(&mut self, create: CreateQueue, cx: &mut Context<'_>) {
         let details = create.details.0;
         let options = details.as_deref().map(|it| overrides(&it.options));
         let mut options = options.unwrap_or_default();
@@ -53,12 +53,12 @@ impl Session {
             options.max_consumers = Some(u32::try_from(details.consumers_max).ok());
             options.purge_on_no_consumers = Some(details.purge_on_no_consumers);
         }
-        let address = talk.name(&create.address);
+        let address = cx.name(&create.address);
         let queue = command::CreateQueue {
-            queue: talk.name(&create.name).bare.into(),
+            queue: cx.name(&create.name).bare.into(),
             address: address.bare.into(),
             routing: routing(&address, details.as_ref().map(|it| it.routing_type)),
-            filter: self.filter(create.filter, talk),
+            filter: self.filter(create.filter, cx),
             durable: create.durable,
             temporary: create.temporary,
             auto_created: details.is_some_and(|it| it.auto_created),
@@ -66,10 +66,10 @@ impl Session {
             options,
         };
         let command = ResourceCommand::CreateQueue(Box::new(queue));
-        self.ask_if(create.requires_response, command, talk);
+        self.ask_if(create.requires_response, command, cx);
     }
 
-    pub(crate) fn create_shared_queue(&mut self, create: CreateSharedQueue, talk: &mut Talk<'_>) {
+    pub(crate) fn create_shared_queue(&mut self, create: CreateSharedQueue, cx: &mut Context<'_>) {
         let details = create.details.0;
         let mut options = QueueOptionsOverrides::default();
         if let Some(details) = &details {
@@ -78,12 +78,12 @@ impl Session {
             options.max_consumers = most.map(|most| u32::try_from(most).ok());
             options.purge_on_no_consumers = details.purge_on_no_consumers.0.flatten();
         }
-        let address = talk.name(&create.address);
+        let address = cx.name(&create.address);
         let queue = command::CreateQueue {
-            queue: talk.name(&create.name).bare.into(),
+            queue: cx.name(&create.name).bare.into(),
             address: address.bare.into(),
             routing: routing(&address, create.routing_type.0),
-            filter: self.filter(create.filter, talk),
+            filter: self.filter(create.filter, cx),
             durable: create.durable,
             temporary: false,
             auto_created: false,
@@ -91,44 +91,44 @@ impl Session {
             options,
         };
         let command = ResourceCommand::CreateQueue(Box::new(queue));
-        self.ask_if(create.requires_response, command, talk);
+        self.ask_if(create.requires_response, command, cx);
     }
 
-    pub(crate) fn delete_queue(&mut self, delete: &DeleteQueue, talk: &mut Talk<'_>) {
-        let queue = talk.name(&delete.name).bare.into();
-        self.ask_if(true, ResourceCommand::DeleteQueue { queue }, talk);
+    pub(crate) fn delete_queue(&mut self, delete: &DeleteQueue, cx: &mut Context<'_>) {
+        let queue = cx.name(&delete.name).bare.into();
+        self.ask_if(true, ResourceCommand::DeleteQueue { queue }, cx);
     }
 
-    pub(crate) fn query_queue(&mut self, query: &QueueQuery, talk: &mut Talk<'_>) {
-        let name = talk.name(&query.name);
+    pub(crate) fn query_queue(&mut self, query: &QueueQuery, cx: &mut Context<'_>) {
+        let name = cx.name(&query.name);
         let queue = name.bare.into();
         let expected = Expected::Queue(name.prefix);
-        self.resource(ResourceCommand::QueryQueue { queue }, expected, talk);
+        self.resource(ResourceCommand::QueryQueue { queue }, expected, cx);
     }
 
-    pub(crate) fn query_address(&mut self, query: &BindingQuery, talk: &mut Talk<'_>) {
-        let name = talk.name(&query.address);
+    pub(crate) fn query_address(&mut self, query: &BindingQuery, cx: &mut Context<'_>) {
+        let name = cx.name(&query.address);
         let address = name.bare.into();
         let expected = Expected::Address(name.prefix);
-        self.resource(ResourceCommand::QueryAddress { address }, expected, talk);
+        self.resource(ResourceCommand::QueryAddress { address }, expected, cx);
     }
 
-    fn ask_if(&mut self, is_awaited: bool, command: ResourceCommand, talk: &mut Talk<'_>) {
+    fn ask_if(&mut self, is_awaited: bool, command: ResourceCommand, cx: &mut Context<'_>) {
         let expected = match is_awaited {
             true => Expected::Null(None),
             false => Expected::Nothing,
         };
-        self.resource(command, expected, talk);
+        self.resource(command, expected, cx);
     }
 
     pub(crate) fn resource(
         &mut self,
         command: ResourceCommand,
         expected: Expected,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) {
-        let ticket = talk.ticket(&self.channel, expected);
-        talk.ask(Command::Resource(self.id(), command, ticket));
+        let ticket = cx.ticket(&self.channel, expected);
+        cx.ask(Command::Resource(self.id(), command, ticket));
     }
 }
 

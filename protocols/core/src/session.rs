@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use hind_model::command::{Command, Metadata, SessionCommand};
 use hind_model::id::{ConsumerId, SessionId, Ticket, TransactionId};
-use hind_model::protocol::Succession;
+use hind_model::protocol::Reattachment;
 use hind_model::security::user::Identity;
 
 use crate::answers::Expected;
@@ -15,9 +15,9 @@ use crate::codec::packet::connection::PacketsConfirmed;
 use crate::codec::packet::session::{AddMetadataConfirmed, CreateSession};
 use crate::codec::{Dialect, Packet, SimpleString, hornetq};
 use crate::consumer::Consumer;
+use crate::context::{Context, number};
 use crate::large_message::Upload;
 use crate::producer::LastAddress;
-use crate::talk::{Talk, number};
 
 /// What JMS clients say of each session, whatever its value.
 const JMS_SESSION: &str = "jms-session";
@@ -69,7 +69,7 @@ impl Session {
         channel: Channel,
         create: &CreateSession,
         identity: Identity,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Self {
         let session = Self {
             channel,
@@ -84,7 +84,7 @@ impl Session {
             transaction: None,
             last_transaction: 0,
             is_jms: false,
-            addresses: LastAddress::new(create.default_address.as_deref(), talk),
+            addresses: LastAddress::new(create.default_address.as_deref(), cx),
             upload: None,
             last_body: 0,
             arrivals: VecDeque::new(),
@@ -96,10 +96,10 @@ impl Session {
             identity,
             client_id: client_id.map(|id| Arc::from(id.as_str())),
         };
-        talk.ask(Command::Session(session.id(), open));
-        talk.ask(Command::Session(session.id(), SessionCommand::Stop(None)));
+        cx.ask(Command::Session(session.id(), open));
+        cx.ask(Command::Session(session.id(), SessionCommand::Stop(None)));
         let name = Arc::clone(&session.name);
-        talk.out.succession.push(Succession::Known(name));
+        cx.out.succession.push(Reattachment::Known(name));
         session
     }
 
@@ -130,87 +130,87 @@ impl Session {
     }
 
     /// A packet of its client, and how long its frame was, in bytes.
-    pub fn packet(&mut self, packet: Packet, size: usize, talk: &mut Talk<'_>) {
+    pub fn packet(&mut self, packet: Packet, size: usize, cx: &mut Context<'_>) {
         if self.is_closed {
             return;
         }
         let counts = self.channel.is_resumable() && is_confirmable(&packet);
-        self.deal_with(packet, talk);
+        self.deal_with(packet, cx);
         if counts {
-            self.arrivals.push_back((talk.requests.last(), size));
-            self.confirm(talk);
+            self.arrivals.push_back((cx.requests.last(), size));
+            self.confirm(cx);
             if self.is_busy() {
-                talk.requests.wait(number(&self.channel));
+                cx.requests.wait(number(&self.channel));
             }
         }
     }
 
-    fn deal_with(&mut self, packet: Packet, talk: &mut Talk<'_>) {
+    fn deal_with(&mut self, packet: Packet, cx: &mut Context<'_>) {
         match packet {
-            Packet::Send(send) => self.send(&send, talk),
-            Packet::SendLarge(send) => self.send_large(&send, talk),
-            Packet::SendContinuation(part) => self.send_continuation(&part, talk),
-            Packet::RequestProducerCredits(request) => self.request_credits(request, talk),
-            Packet::Acknowledge(acknowledge) => self.acknowledge(&acknowledge, false, talk),
-            Packet::AcknowledgeOne(acknowledge) => self.acknowledge(&acknowledge, true, talk),
-            Packet::ConsumerCredits(credits) => self.consumer_credits(&credits, talk),
-            Packet::ForceDelivery(force) => self.force_delivery(&force, talk),
-            Packet::Expired(expired) => self.expired(&expired, talk),
-            Packet::CreateConsumer(create) => self.create_consumer(create, talk),
-            Packet::CloseConsumer(close) => self.close_consumer(&close, talk),
-            Packet::Commit(commit) => self.commit(&commit, talk),
-            Packet::Rollback(rollback) => self.rollback(&rollback, talk),
-            Packet::CreateAddress(create) => self.create_address(&create, talk),
-            Packet::CreateQueue(create) => self.create_queue(*create, talk),
-            Packet::CreateSharedQueue(create) => self.create_shared_queue(*create, talk),
-            Packet::DeleteQueue(delete) => self.delete_queue(&delete, talk),
-            Packet::QueueQuery(query) => self.query_queue(&query, talk),
-            Packet::BindingQuery(query) => self.query_address(&query, talk),
+            Packet::Send(send) => self.send(&send, cx),
+            Packet::SendLarge(send) => self.send_large(&send, cx),
+            Packet::SendContinuation(part) => self.send_continuation(&part, cx),
+            Packet::RequestProducerCredits(request) => self.request_credits(request, cx),
+            Packet::Acknowledge(acknowledge) => self.acknowledge(&acknowledge, false, cx),
+            Packet::AcknowledgeOne(acknowledge) => self.acknowledge(&acknowledge, true, cx),
+            Packet::ConsumerCredits(credits) => self.consumer_credits(&credits, cx),
+            Packet::ForceDelivery(force) => self.force_delivery(&force, cx),
+            Packet::Expired(expired) => self.expired(&expired, cx),
+            Packet::CreateConsumer(create) => self.create_consumer(create, cx),
+            Packet::CloseConsumer(close) => self.close_consumer(&close, cx),
+            Packet::Commit(commit) => self.commit(&commit, cx),
+            Packet::Rollback(rollback) => self.rollback(&rollback, cx),
+            Packet::CreateAddress(create) => self.create_address(&create, cx),
+            Packet::CreateQueue(create) => self.create_queue(*create, cx),
+            Packet::CreateSharedQueue(create) => self.create_shared_queue(*create, cx),
+            Packet::DeleteQueue(delete) => self.delete_queue(&delete, cx),
+            Packet::QueueQuery(query) => self.query_queue(&query, cx),
+            Packet::BindingQuery(query) => self.query_address(&query, cx),
             Packet::StartSession(()) => {
                 self.is_stopped = false;
-                talk.ask(Command::Session(self.id(), SessionCommand::Start));
+                cx.ask(Command::Session(self.id(), SessionCommand::Start));
                 for number in self.consumers.keys().copied().collect::<Vec<_>>() {
-                    self.go_on(number, talk);
+                    self.go_on(number, cx);
                 }
             }
             Packet::StopSession(()) => {
                 self.is_stopped = true;
-                let ticket = talk.ticket(&self.channel, Expected::Null(None));
+                let ticket = cx.ticket(&self.channel, Expected::Null(None));
                 let stop = SessionCommand::Stop(Some(ticket));
-                talk.ask(Command::Session(self.id(), stop));
+                cx.ask(Command::Session(self.id(), stop));
             }
-            Packet::CloseSession(()) => self.close(talk),
+            Packet::CloseSession(()) => self.close(cx),
             Packet::AddMetadata(metadata) => {
-                self.metadata(metadata.key, metadata.data, false, true, talk);
+                self.metadata(metadata.key, metadata.data, false, true, cx);
             }
             Packet::AddMetadataConfirmed(AddMetadataConfirmed {
                 key,
                 data,
                 requires_confirmation,
-            }) => self.metadata(key, data, false, requires_confirmation, talk),
+            }) => self.metadata(key, data, false, requires_confirmation, cx),
             Packet::AddUniqueMetadata(AddMetadataConfirmed { key, data, .. }) => {
-                self.metadata(key, data, true, true, talk);
+                self.metadata(key, data, true, true, cx);
             }
             Packet::PacketsConfirmed(PacketsConfirmed { command_id }) => {
                 // Who speaks of packets that were never sent is told nothing: it only keeps itself from resuming.
                 let _ = self.channel.confirmed(command_id);
             }
-            other => self.branch(other, talk),
+            other => self.branch(other, cx),
         }
     }
 
-    fn close(&mut self, talk: &mut Talk<'_>) {
+    fn close(&mut self, cx: &mut Context<'_>) {
         if let Some(confirmed) = self.channel.flush() {
-            self.say_confirmed(confirmed, talk);
+            self.say_confirmed(confirmed, cx);
         }
         self.is_closed = true;
         let name = Arc::clone(&self.name);
-        talk.out.succession.push(Succession::Forgotten(name));
+        cx.out.succession.push(Reattachment::Forgotten(name));
         self.consumers.clear();
         self.upload = None;
-        let ticket = talk.ticket(&self.channel, Expected::Closed);
+        let ticket = cx.ticket(&self.channel, Expected::Closed);
         let close = SessionCommand::Close(Some(ticket));
-        talk.ask(Command::Session(self.id(), close));
+        cx.ask(Command::Session(self.id(), close));
     }
 
     fn metadata(
@@ -219,10 +219,10 @@ impl Session {
         value: String,
         unique: bool,
         is_awaited: bool,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) {
         self.is_jms |= key == JMS_SESSION;
-        let ticket = is_awaited.then(|| talk.ticket(&self.channel, Expected::Null(None)));
+        let ticket = is_awaited.then(|| cx.ticket(&self.channel, Expected::Null(None)));
         let metadata = Metadata {
             key: key.into(),
             value: value.into(),
@@ -230,12 +230,12 @@ impl Session {
             ticket,
         };
         let metadata = SessionCommand::Metadata(Box::new(metadata));
-        talk.ask(Command::Session(self.id(), metadata));
+        cx.ask(Command::Session(self.id(), metadata));
     }
 
     /// A filter in the broker's words.
-    pub fn filter(&self, filter: Option<SimpleString>, talk: &Talk<'_>) -> String {
-        match (filter, talk.dialect) {
+    pub fn filter(&self, filter: Option<SimpleString>, cx: &Context<'_>) -> String {
+        match (filter, cx.dialect) {
             (None, _) => String::new(),
             (Some(filter), Dialect::Artemis) => filter.0,
             (Some(filter), Dialect::HornetQ) => hornetq::filter(&filter).into_owned(),
@@ -247,46 +247,46 @@ impl Session {
         &mut self,
         is_awaited: bool,
         correlation: Option<i64>,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Option<Ticket> {
         if is_awaited {
-            Some(talk.ticket(&self.channel, Expected::Null(correlation)))
+            Some(cx.ticket(&self.channel, Expected::Null(correlation)))
         } else if self.channel.is_resumable() {
-            Some(talk.ticket(&self.channel, Expected::Nothing))
+            Some(cx.ticket(&self.channel, Expected::Nothing))
         } else {
             None
         }
     }
 
     /// What has arrived so far is not dealt with before what has been asked by now is answered.
-    pub fn hold_confirmations(&mut self, talk: &mut Talk<'_>) {
+    pub fn hold_confirmations(&mut self, cx: &mut Context<'_>) {
         for (ticket, _) in &mut self.arrivals {
-            *ticket = talk.requests.last();
+            *ticket = cx.requests.last();
         }
-        talk.requests.wait(number(&self.channel));
+        cx.requests.wait(number(&self.channel));
     }
 
     /// Confirms what has been dealt with, if it is time.
-    pub fn confirm(&mut self, talk: &mut Talk<'_>) {
+    pub fn confirm(&mut self, cx: &mut Context<'_>) {
         while let Some((ticket, size)) = self.arrivals.front().copied()
-            && talk.requests.is_answered_to(ticket)
+            && cx.requests.is_answered_to(ticket)
         {
             self.arrivals.pop_front();
             if let Some(confirmed) = self.channel.dealt_with(size) {
-                self.say_confirmed(confirmed, talk);
+                self.say_confirmed(confirmed, cx);
             }
         }
     }
 
     /// Confirms it whether it is time or not: the client has nothing else to say.
-    pub fn confirm_all(&mut self, talk: &mut Talk<'_>) {
+    pub fn confirm_all(&mut self, cx: &mut Context<'_>) {
         if let Some(confirmed) = self.channel.flush() {
-            self.say_confirmed(confirmed, talk);
+            self.say_confirmed(confirmed, cx);
         }
     }
 
-    fn say_confirmed(&mut self, command_id: i32, talk: &mut Talk<'_>) {
+    fn say_confirmed(&mut self, command_id: i32, cx: &mut Context<'_>) {
         let confirmed = Packet::PacketsConfirmed(PacketsConfirmed { command_id });
-        talk.say(&mut self.channel, &confirmed);
+        cx.say(&mut self.channel, &confirmed);
     }
 }

@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 use crate::answers::{About, Grant, Grants, Owed};
 use crate::codec::{Qos, Reason, Subscribe, SubscribeEntry, Unsubscribe, filter_parts};
 use crate::session::{SESSION, Session, subscriber};
-use crate::subscription::{Opening, Wish};
+use crate::subscription::{Opening, RequestedOptions};
 use crate::topic;
 
 impl Session {
@@ -45,7 +45,7 @@ impl Session {
         }
         let ticket = self.answers.ticket();
         let subscriber = subscriber(&self.client_id, self.terms, &self.options);
-        let wish = Wish::of(entry, identifier);
+        let wish = RequestedOptions::of(entry, identifier);
         let Opening {
             consumer,
             is_new,

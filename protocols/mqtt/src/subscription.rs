@@ -26,7 +26,7 @@ const WINDOW: i64 = 256 * 1024;
 pub(crate) struct Subscription {
     consumer: ConsumerId,
     filter: Arc<str>,
-    wish: Wish,
+    wish: RequestedOptions,
     /// Bytes that were written and not yet given again.
     returned: i64,
     /// The address, if what it is sent may be sent together with what others are.
@@ -42,9 +42,9 @@ pub(crate) struct Label {
     pub retain_as_published: bool,
 }
 
-/// What a client wants of a subscription, apart from its filter.
+/// The options that a client requests for a subscription.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Wish {
+pub(crate) struct RequestedOptions {
     qos: Qos,
     no_local: bool,
     retain_as_published: bool,
@@ -52,7 +52,7 @@ pub(crate) struct Wish {
     identifier: Option<u32>,
 }
 
-impl Wish {
+impl RequestedOptions {
     /// What a SUBSCRIBE asks for.
     pub const fn of(entry: &SubscribeEntry<'_>, identifier: Option<u32>) -> Self {
         Self {
@@ -160,7 +160,7 @@ impl Subscriptions {
     pub fn subscribe(
         &mut self,
         filter: &str,
-        wish: Wish,
+        wish: RequestedOptions,
         of: Subscriber<'_>,
         ticket: Ticket,
     ) -> Opening {
@@ -196,7 +196,7 @@ impl Subscriptions {
         ticket: Ticket,
     ) -> Opening {
         let consumer = ConsumerId(self.next + 1);
-        let wish = Wish::kept(kept);
+        let wish = RequestedOptions::kept(kept);
         self.add(consumer, &kept.filter, wish);
         self.join(consumer, of.options);
         Opening {
@@ -206,7 +206,7 @@ impl Subscriptions {
         }
     }
 
-    fn add(&mut self, consumer: ConsumerId, filter: &Arc<str>, wish: Wish) {
+    fn add(&mut self, consumer: ConsumerId, filter: &Arc<str>, wish: RequestedOptions) {
         self.next = consumer.0;
         self.filters.insert(Arc::clone(filter), consumer);
         self.list.push(Subscription {
@@ -331,7 +331,7 @@ impl Subscriptions {
 
 fn open(
     filter: &Arc<str>,
-    wish: Wish,
+    wish: RequestedOptions,
     of: Subscriber<'_>,
     retained: bool,
     ticket: Ticket,

@@ -7,7 +7,7 @@ use hind_model::time::Now;
 
 use crate::codec::{FRAME_END, Frame, HeadWriter, ServerCommand, Version};
 use crate::fault::Fault;
-use crate::heart_beat::{HeartBeat, Wish};
+use crate::heart_beat::{HeartBeat, RequestedHeartBeat};
 use crate::options::Options;
 
 /// What a client says before it is let in.
@@ -20,7 +20,7 @@ pub(crate) struct Hello {
     /// For durable subscriptions and `no-local`.
     pub client_id: Option<String>,
     names_versions: bool,
-    wish: Option<Wish>,
+    wish: Option<RequestedHeartBeat>,
     request_id: Option<String>,
 }
 
@@ -49,7 +49,9 @@ impl Hello {
             client_id: text("client-id"),
             names_versions: accepted.is_some(),
             wish: match frame.header("heart-beat") {
-                Some(header) if version >= Version::V1_1 => Some(Wish::parse(header)?),
+                Some(header) if version >= Version::V1_1 => {
+                    Some(RequestedHeartBeat::parse(header)?)
+                }
                 _ => None,
             },
             request_id: text("request-id"),

@@ -12,16 +12,16 @@ use crate::options::Options;
 /// The broker does not beat more often than this.
 const SERVER_INTERVAL_MIN: Duration = Duration::from_millis(500);
 
-/// What a client said of heart-beats: the two numbers of its header, in milliseconds.
+/// The two numbers of a client's `heart-beat` header, in milliseconds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Wish {
+pub(crate) struct RequestedHeartBeat {
     /// It can send one this often; 0: it cannot.
     pub can_send: u64,
     /// It would like to get one this often; 0: it does not care.
     pub wants: u64,
 }
 
-impl Wish {
+impl RequestedHeartBeat {
     /// Reads a `heart-beat` header [1.2 §Heart-beating].
     pub fn parse(header: &str) -> Result<Self, Fault> {
         let number = |text: &str| {
@@ -66,7 +66,7 @@ impl HeartBeat {
     pub fn agree(
         options: &Options,
         version: Version,
-        wish: Option<Wish>,
+        wish: Option<RequestedHeartBeat>,
         now: Now,
     ) -> (Self, Option<(u64, u64)>) {
         let mut agreed = Self {

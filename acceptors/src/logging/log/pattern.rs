@@ -6,6 +6,9 @@ use std::fmt::Write as _;
 use jiff::Zoned;
 use tracing::Level;
 
+#[doc(hidden)]
+pub use crate::compat::pattern::*;
+
 /// A layout, such as `%d %-5level [%logger] %msg%n`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Pattern(Vec<Part>);
@@ -45,9 +48,9 @@ impl Word {
     }
 }
 
-/// What a line is about.
+/// The fields of one log line.
 #[derive(Clone, Copy, Debug)]
-pub struct Said<'a> {
+pub struct LogEvent<'a> {
     /// When.
     pub now: &'a Zoned,
     /// How much it matters.
@@ -97,7 +100,7 @@ impl Pattern {
     }
 
     /// The line. What a client sent cannot begin a line of its own.
-    pub fn write(&self, said: &Said<'_>) -> String {
+    pub fn write(&self, said: &LogEvent<'_>) -> String {
         let mut line = String::new();
         for part in &self.0 {
             match part {
@@ -116,7 +119,7 @@ impl Pattern {
     }
 }
 
-impl Said<'_> {
+impl LogEvent<'_> {
     fn write(&self, word: Word, line: &mut String) {
         match word {
             Word::Date => {
@@ -158,7 +161,7 @@ mod tests {
     fn written(pattern: &str, message: &str) -> String {
         let now = "2026-11-22T03:04:05.006+01:00[Europe/Vienna]";
         let now: Zoned = now.parse().expect("a moment");
-        Pattern::read(pattern).write(&Said {
+        Pattern::read(pattern).write(&LogEvent {
             now: &now,
             level: Level::INFO,
             logger: "a.b",

@@ -32,7 +32,7 @@ pub enum Stage {
 
 /// What the client does next, apart from saying something.
 #[derive(Debug, Default)]
-pub struct Said {
+pub struct ClientOutput {
     /// What it says.
     pub bytes: Vec<u8>,
     /// Then its link breaks.

@@ -22,7 +22,7 @@ mod subscribe;
 mod transaction;
 pub mod workload;
 
-pub use client::{Client, Said, Stage};
+pub use client::{Client, ClientOutput, Stage};
 
 use std::fmt;
 

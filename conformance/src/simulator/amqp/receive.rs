@@ -7,7 +7,7 @@ use hind_amqp::codec::{
     Performative, ProtocolHeader, Role, SaslPerformative, Transfer,
 };
 
-use super::client::{Client, Said, Stage, frame};
+use super::client::{Client, ClientOutput, Stage, frame};
 use super::link::{self, Incoming, Link, Work};
 use super::message;
 use super::session::{self, Awaited, Held, Sent, Session};
@@ -25,10 +25,14 @@ impl Client {
     ///
     /// # Errors
     /// They are not of the protocol, or the broker broke a promise.
-    pub fn receive(&mut self, bytes: &[u8], scene: &mut Scene<'_>) -> Result<Said, Violation> {
+    pub fn receive(
+        &mut self,
+        bytes: &[u8],
+        scene: &mut Scene<'_>,
+    ) -> Result<ClientOutput, Violation> {
         self.idle.hears(scene.now);
         self.input.extend_from_slice(bytes);
-        let mut said = Said::default();
+        let mut said = ClientOutput::default();
         while self.stage != Stage::Closed {
             if let Some(header) = self.input.first_chunk()
                 && header.starts_with(b"AMQP")

@@ -2,7 +2,7 @@
 //! What clients of AMQP do next.
 
 use super::answer::Verdict;
-use super::client::{Client, Said};
+use super::client::{Client, ClientOutput};
 use super::link::{Link, Stage, To, Work};
 use super::say::Credit;
 use super::session::{self, Session};
@@ -46,7 +46,7 @@ enum Act {
 }
 
 /// A connected client does one thing in one of its sessions.
-pub fn step(client: &mut Client, scene: &mut Scene<'_>) -> Said {
+pub fn step(client: &mut Client, scene: &mut Scene<'_>) -> ClientOutput {
     let at = scene.random.index(client.sessions.len());
     let bytes = match choose(client, at, scene) {
         Act::Send => send(client, at, scene),
@@ -92,13 +92,13 @@ pub fn step(client: &mut Client, scene: &mut Scene<'_>) -> Said {
         Act::Leave => client.leave(scene),
         Act::Break => {
             scene.counters.hit("amqp.break");
-            return Said {
+            return ClientOutput {
                 breaks: true,
-                ..Said::default()
+                ..ClientOutput::default()
             };
         }
     };
-    Said {
+    ClientOutput {
         bytes,
         breaks: false,
     }

@@ -36,7 +36,7 @@ pub enum Stage {
 
 /// What the client does next, apart from saying something.
 #[derive(Debug, Default)]
-pub struct Said {
+pub struct ClientOutput {
     /// What it says.
     pub bytes: Vec<u8>,
     /// Then it closes its connection.

@@ -25,7 +25,7 @@ mod subscribe;
 mod tally;
 pub mod workload;
 
-pub use client::{Client, Said, Stage};
+pub use client::{Client, ClientOutput, Stage};
 
 use super::check::Violation;
 use super::limits::Limits;

@@ -8,7 +8,7 @@ use hind_core::codec::{Body, Frame, Head, Packet, Value, Version};
 use hind_core::is_confirmable;
 
 use super::broken;
-use super::client::{Client, Said, Stage};
+use super::client::{Client, ClientOutput, Stage};
 use super::session::{Expected, Incoming, Work};
 use crate::simulator::check::Violation;
 use crate::simulator::client::Scene;
@@ -23,9 +23,13 @@ impl Client {
     ///
     /// # Errors
     /// They are not of the protocol, or the broker broke a promise.
-    pub fn receive(&mut self, bytes: &[u8], scene: &mut Scene<'_>) -> Result<Said, Violation> {
+    pub fn receive(
+        &mut self,
+        bytes: &[u8],
+        scene: &mut Scene<'_>,
+    ) -> Result<ClientOutput, Violation> {
         self.input.extend_from_slice(bytes);
-        let mut said = Said::default();
+        let mut said = ClientOutput::default();
         loop {
             let frame = Frame::take(&mut self.input, usize::MAX);
             let frame = frame.map_err(|why| Violation::new("core", why.to_string()))?;

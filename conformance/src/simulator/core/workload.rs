@@ -2,7 +2,7 @@
 //! What clients of Core do next.
 
 use super::branch::Progress;
-use super::client::{Client, Said};
+use super::client::{Client, ClientOutput};
 use super::session::{Session, Work};
 use crate::simulator::client::Scene;
 use crate::simulator::clock;
@@ -33,7 +33,7 @@ enum Act {
 }
 
 /// A connected client does one thing.
-pub fn step(client: &mut Client, scene: &mut Scene<'_>) -> Said {
+pub fn step(client: &mut Client, scene: &mut Scene<'_>) -> ClientOutput {
     let work = scene.random.pick(&Work::ALL);
     let bytes = match choose(client, work, scene) {
         Act::Send => send(client, work, scene),
@@ -70,13 +70,13 @@ pub fn step(client: &mut Client, scene: &mut Scene<'_>) -> Said {
         Act::Leave => client.leave(scene),
         Act::Break => {
             scene.counters.hit("core.break");
-            return Said {
+            return ClientOutput {
                 closes: true,
-                ..Said::default()
+                ..ClientOutput::default()
             };
         }
     };
-    Said {
+    ClientOutput {
         bytes,
         closes: false,
     }

@@ -49,7 +49,7 @@ pub(super) enum Asked {
 
 /// What the client does next, apart from saying something.
 #[derive(Debug, Default)]
-pub struct Said {
+pub struct ClientOutput {
     /// What it says.
     pub bytes: Vec<u8>,
     /// Then it breaks its link.

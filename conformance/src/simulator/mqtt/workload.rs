@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What clients of MQTT do next.
 
-use super::client::{Client, Said};
+use super::client::{Client, ClientOutput};
 use super::packet::Version;
 use super::subscription::Stage;
 use super::{Book, NEVER, SECOND, Strand};
@@ -38,7 +38,7 @@ pub fn session(client: &Client, scene: &mut Scene<'_>) -> (bool, u32) {
 }
 
 /// A connected client does one thing.
-pub fn step(client: &mut Client, book: &mut Book, scene: &mut Scene<'_>) -> Said {
+pub fn step(client: &mut Client, book: &mut Book, scene: &mut Scene<'_>) -> ClientOutput {
     let bytes = match choose(client, book, scene) {
         Act::Publish => publish(client, book, scene),
         Act::Answer => client.answer(scene),
@@ -50,13 +50,13 @@ pub fn step(client: &mut Client, book: &mut Book, scene: &mut Scene<'_>) -> Said
         Act::LeaveWithWill => client.leave(true, false, scene),
         Act::Break => {
             scene.counters.hit("mqtt.break");
-            return Said {
+            return ClientOutput {
                 breaks: true,
-                ..Said::default()
+                ..ClientOutput::default()
             };
         }
     };
-    Said {
+    ClientOutput {
         bytes,
         breaks: false,
     }

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::id::ConnectionId;
-use hind_model::protocol::{Outbound, Succession};
+use hind_model::protocol::{Outbound, Reattachment};
 use hind_model::time::Now;
 
 use super::Process;
@@ -20,18 +20,18 @@ pub(super) struct Names {
 
 impl Names {
     /// What a machine says about names; the one it wants, if it wants one.
-    pub fn hear(&mut self, id: ConnectionId, said: Vec<Succession>) -> Option<Arc<str>> {
+    pub fn hear(&mut self, id: ConnectionId, said: Vec<Reattachment>) -> Option<Arc<str>> {
         let mut wanted = None;
         for succession in said {
             match succession {
-                Succession::Known(name) => {
+                Reattachment::Known(name) => {
                     self.owners.insert(name, id);
                 }
-                Succession::Forgotten(name) => {
+                Reattachment::Forgotten(name) => {
                     self.owners
                         .retain(|own, owner| *own != name || *owner != id);
                 }
-                Succession::Wanted(name) => wanted = Some(name),
+                Reattachment::Wanted(name) => wanted = Some(name),
             }
         }
         wanted

@@ -2,7 +2,7 @@
 //! Clients of AMQP in the world: the same links, the same broker, the same mishaps.
 
 use super::{Happening, Phase, World};
-use crate::simulator::amqp::client::{Client, Said, Stage};
+use crate::simulator::amqp::client::{Client, ClientOutput, Stage};
 use crate::simulator::amqp::{self, workload};
 use crate::simulator::check::Violation;
 use crate::simulator::client::Scene;
@@ -112,7 +112,7 @@ impl World {
                 Phase::Work | Phase::Listen => client.ping(),
                 Phase::Leave | Phase::Drain => workload::end(client, scene),
             };
-            Said {
+            ClientOutput {
                 bytes,
                 breaks: false,
             }
@@ -121,7 +121,7 @@ impl World {
         Ok(())
     }
 
-    fn amqp_says(&mut self, number: usize, said: Said) {
+    fn amqp_says(&mut self, number: usize, said: ClientOutput) {
         let Some(link) = self.amqp.clients[number].link else {
             return;
         };
@@ -158,7 +158,7 @@ impl World {
         });
         self.amqp_says(
             number,
-            Said {
+            ClientOutput {
                 bytes,
                 breaks: false,
             },

@@ -2,10 +2,10 @@
 //! Those who vote on which half of a pair serves, a single witness or three; the ways to them from each machine, which are
 //! slow or cut, and their own restarts.
 
-use hind_ha::arbiter::seat::{Ask, Asker, Reply, Seat};
+use hind_ha::arbiter::voter::{Ask, Asker, Reply, Voter};
 use hind_ha::arbiter::voters::{Next, Voters};
 use hind_ha::arbiter::{Answer, Asked};
-use hind_ha::identity::Electorate;
+use hind_ha::identity::VoterSet;
 use hind_ha::input::Input;
 use hind_model::time::Instant;
 
@@ -30,7 +30,7 @@ pub(super) struct Arbiter {
 }
 
 /// Which posts vote.
-fn numbers(electorate: &Electorate) -> Vec<usize> {
+fn numbers(electorate: &VoterSet) -> Vec<usize> {
     let seats = electorate.seats.iter().map(|seat| seat.parse());
     seats.collect::<Result<_, _>>().expect("seats are numbers")
 }
@@ -38,7 +38,7 @@ fn numbers(electorate: &Electorate) -> Vec<usize> {
 /// A voter, and how it is reached.
 #[derive(Debug, Default)]
 struct Post {
-    seat: Seat,
+    seat: Voter,
     /// Nothing passes between it and a machine before then.
     cut_until: [u64; 2],
 }
@@ -259,7 +259,7 @@ impl World {
         if self.random.chance(30) {
             let post = &mut self.arbiter.posts[post];
             let votes = post.seat.votes().map(|(node, vote)| (*node, vote.clone()));
-            post.seat = Seat::recovered(votes.collect::<Vec<_>>(), now);
+            post.seat = Voter::recovered(votes.collect::<Vec<_>>(), now);
             return self.counters.hit("arbiter.restart");
         }
         let until = self.now + self.random.between(5, 6_000) * MILLISECOND;

@@ -7,7 +7,7 @@ use super::{Happening, Phase, World};
 use crate::simulator::amqp;
 use crate::simulator::check::Violation;
 use crate::simulator::client::Scene;
-use crate::simulator::core::client::{Client, Said, Stage};
+use crate::simulator::core::client::{Client, ClientOutput, Stage};
 use crate::simulator::core::{self, workload};
 use crate::simulator::network::{Direction, Link, LinkId};
 
@@ -89,12 +89,12 @@ impl World {
             Stage::Connected => {
                 let said = self.with_core(number, |client, scene| match phase {
                     Phase::Work if now < client.spoke + SILENCE => workload::step(client, scene),
-                    Phase::Listen if now < client.spoke + SILENCE => Said::default(),
-                    Phase::Work | Phase::Listen => Said {
+                    Phase::Listen if now < client.spoke + SILENCE => ClientOutput::default(),
+                    Phase::Work | Phase::Listen => ClientOutput {
                         bytes: client.ping(),
                         closes: false,
                     },
-                    Phase::Leave | Phase::Drain => Said {
+                    Phase::Leave | Phase::Drain => ClientOutput {
                         bytes: workload::end(client, scene),
                         closes: false,
                     },
@@ -103,7 +103,7 @@ impl World {
             }
             // A broker that has just lost its replica answers late.
             Stage::Leaving if now >= self.core.clients[number].spoke + SILENCE => {
-                let said = Said {
+                let said = ClientOutput {
                     bytes: self.core.clients[number].ping(),
                     closes: false,
                 };
@@ -122,7 +122,7 @@ impl World {
         }
     }
 
-    fn core_says(&mut self, number: usize, said: Said) {
+    fn core_says(&mut self, number: usize, said: ClientOutput) {
         let Some(link) = self.core.clients[number].link else {
             return;
         };

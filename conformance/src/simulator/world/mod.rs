@@ -31,7 +31,7 @@ use self::mqtt::Mqtt;
 use self::peers::Wire;
 use bytes::Bytes;
 use hind_ha::arbiter::Answer;
-use hind_ha::arbiter::seat::{Ask, Reply};
+use hind_ha::arbiter::voter::{Ask, Reply};
 use hind_ha::peer::{LinkId as PeerLink, PeerEvent};
 use hind_model::id::ConnectionId;
 use hind_model::time::Instant;

@@ -6,7 +6,7 @@ use crate::simulator::amqp;
 use crate::simulator::check::Violation;
 use crate::simulator::client::Scene;
 use crate::simulator::core;
-use crate::simulator::mqtt::client::{Client, Said, Stage};
+use crate::simulator::mqtt::client::{Client, ClientOutput, Stage};
 use crate::simulator::mqtt::{self, Book, SECOND, workload};
 use crate::simulator::network::{Direction, End, LinkId};
 
@@ -107,7 +107,7 @@ impl World {
         Ok(())
     }
 
-    fn mqtt_says(&mut self, number: usize, said: Said) {
+    fn mqtt_says(&mut self, number: usize, said: ClientOutput) {
         let Some(link) = self.mqtt.clients[number].link else {
             return;
         };
@@ -175,7 +175,7 @@ impl World {
         })?;
         self.mqtt_says(
             number,
-            Said {
+            ClientOutput {
                 bytes,
                 breaks: false,
             },
@@ -245,7 +245,7 @@ fn say(
     client: &mut Client,
     book: &mut Book,
     scene: &mut Scene<'_>,
-) -> Said {
+) -> ClientOutput {
     let is_quiet = scene.now > client.spoke + SECOND / 4;
     let bytes = match phase {
         // Beside a pair clients are slow.
@@ -257,7 +257,7 @@ fn say(
         Phase::Drain => workload::drain(client, book, scene),
         Phase::Leave => client.leave(false, farewell, scene),
     };
-    Said {
+    ClientOutput {
         bytes,
         breaks: false,
     }

@@ -5,7 +5,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use hind_ha::input::Input;
-use hind_ha::pair::{PairSettings, Turning};
+use hind_ha::pair::{HaEvent, PairSettings};
 use hind_ha::peer::{LinkId, Loss, Message, PeerEvent, PeerRequest};
 use hind_ha::policy::{ArbiterLoss, IsolationPolicy, MergePolicy};
 
@@ -201,26 +201,26 @@ impl World {
     }
 
     /// What the process on stage tells its operator.
-    pub(super) fn turning(&mut self, turning: &Turning) -> Result<(), Violation> {
+    pub(super) fn turning(&mut self, turning: &HaEvent) -> Result<(), Violation> {
         self.machine.hands_over = match turning {
-            Turning::HandsOver => true,
-            Turning::ReplicaLost { .. } => false,
+            HaEvent::HandsOver => true,
+            HaEvent::ReplicaLost { .. } => false,
             _ => self.machine.hands_over,
         };
         // Clients are told to go.
-        self.machine.ending |= matches!(turning, Turning::GivesWay { .. } | Turning::MayNotServe);
+        self.machine.ending |= matches!(turning, HaEvent::GivesWay { .. } | HaEvent::MayNotServe);
         self.counters.hit(match turning {
-            Turning::InSync => "pair.in_sync",
-            Turning::ReplicaLost { .. } => "pair.replica_lost",
-            Turning::ServesAlone { .. } => "pair.serves_alone",
-            Turning::TakesOver => "pair.takes_over",
-            Turning::MayNotTakeOver => "pair.may_not_take_over",
-            Turning::HandsOver => "pair.hands_over",
-            Turning::GivesWay { .. } => "pair.gives_way",
-            Turning::SetAside { .. } => "pair.set_aside",
-            Turning::WaitsForPeer { .. } => "pair.waits",
-            Turning::TookOver(_) => "pair.merged",
-            Turning::Votes { .. } => "pair.votes",
+            HaEvent::InSync => "pair.in_sync",
+            HaEvent::ReplicaLost { .. } => "pair.replica_lost",
+            HaEvent::ServesAlone { .. } => "pair.serves_alone",
+            HaEvent::TakesOver => "pair.takes_over",
+            HaEvent::MayNotTakeOver => "pair.may_not_take_over",
+            HaEvent::HandsOver => "pair.hands_over",
+            HaEvent::GivesWay { .. } => "pair.gives_way",
+            HaEvent::SetAside { .. } => "pair.set_aside",
+            HaEvent::WaitsForPeer { .. } => "pair.waits",
+            HaEvent::TookOver(_) => "pair.merged",
+            HaEvent::Votes { .. } => "pair.votes",
             _ => "pair.other",
         });
         let number = self.machine.number;
@@ -230,7 +230,7 @@ impl World {
             format_args!("{turning:?}"),
         );
         match turning {
-            Turning::Integrity(event) => self.integrity(event),
+            HaEvent::Integrity(event) => self.integrity(event),
             _ => Ok(()),
         }
     }

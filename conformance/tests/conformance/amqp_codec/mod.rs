@@ -21,7 +21,7 @@ use hind_amqp::codec::{Encoder, Frame, FrameKind, Performative, Sections};
 use hind_conformance::simulator::random::Random;
 use serde_amqp::to_vec;
 use spelling::Speller;
-use theirs::{Kind, Said, brief, code, tree};
+use theirs::{FieldValues, Kind, brief, code, tree};
 
 #[test]
 fn amqp_2_7_both_say_the_same_of_performatives() {
@@ -99,7 +99,7 @@ fn compare(kind: Kind, seed: u64) {
 }
 
 /// What `writer` wrote means what was said, to ours and, if it is asked, to theirs.
-fn check(writer: &str, kind: Kind, said: &Said, bytes: &[u8], ask_theirs: bool) {
+fn check(writer: &str, kind: Kind, said: &FieldValues, bytes: &[u8], ask_theirs: bool) {
     let read = ours::read(kind, bytes);
     assert!(
         matches!(&read, Ok(read) if *read == brief(kind, said)),
@@ -116,7 +116,7 @@ fn check(writer: &str, kind: Kind, said: &Said, bytes: &[u8], ask_theirs: bool) 
     if kind == Kind::Message {
         let bare = Sections::read(bytes).expect("read before").bare;
         let is_bare = |section: &&_| code(section) >= Some(0x73);
-        let meant: Said = said.iter().filter(is_bare).cloned().collect();
+        let meant: FieldValues = said.iter().filter(is_bare).cloned().collect();
         let read = theirs::read(kind, bare);
         assert_eq!(read, Some(meant), "the bare message in {bytes:02x?}");
     }

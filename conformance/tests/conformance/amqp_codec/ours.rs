@@ -17,7 +17,7 @@ use serde_amqp::{Value, descriptor, from_value};
 
 use crate::amqp_codec::author::described;
 use crate::amqp_codec::frames::state_of;
-use crate::amqp_codec::theirs::{self, Kind, Said, tree};
+use crate::amqp_codec::theirs::{self, FieldValues, Kind, tree};
 
 /// Ours refuses it, or has read something that the other's types have no room for.
 #[derive(Debug)]
@@ -32,7 +32,7 @@ impl From<hind_amqp::codec::Malformed> for Refused {
 }
 
 /// What ours understands. Of a message all but the footer, and of several sections of a body the first.
-pub fn read(kind: Kind, bytes: &[u8]) -> Told<Said> {
+pub fn read(kind: Kind, bytes: &[u8]) -> Told<FieldValues> {
     Ok(match kind {
         Kind::Performative => vec![tree(&performative(Performative::read(bytes)?.0)?)],
         Kind::Sasl => vec![of_sasl(SaslPerformative::read(bytes)?.0)?],
@@ -499,7 +499,7 @@ fn request(bytes: &[u8]) -> Told<Value> {
     })
 }
 
-fn message(read: &Sections<'_>) -> Told<Said> {
+fn message(read: &Sections<'_>) -> Told<FieldValues> {
     let annotations = |it| {
         let key = |key| match key {
             Value::Symbol(name) => Ok(OwnedKey::Symbol(name)),

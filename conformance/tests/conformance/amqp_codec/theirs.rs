@@ -26,7 +26,7 @@ pub enum Kind {
 }
 
 /// The sections of a message; of all else, the one value.
-pub type Said = Vec<Value>;
+pub type FieldValues = Vec<Value>;
 
 /// As a value, without what is said where nothing has to be.
 pub fn tree(of: &impl Serialize) -> Value {
@@ -34,7 +34,7 @@ pub fn tree(of: &impl Serialize) -> Value {
 }
 
 /// What they understand; `None`: nothing.
-pub fn read(kind: Kind, bytes: &[u8]) -> Option<Said> {
+pub fn read(kind: Kind, bytes: &[u8]) -> Option<FieldValues> {
     type Reader = fn(&[u8]) -> Option<Value>;
     fn one<T: DeserializeOwned + Serialize>(bytes: &[u8]) -> Option<Value> {
         from_slice::<T>(bytes).ok().map(|it| tree(&it))
@@ -57,9 +57,9 @@ pub fn read(kind: Kind, bytes: &[u8]) -> Option<Said> {
     Some(said)
 }
 
-pub fn sections(message: &Message<Body<Value>>) -> Said {
+pub fn sections(message: &Message<Body<Value>>) -> FieldValues {
     let section = |code, value| described(Descriptor::Code(code), value);
-    let mut all: Said = [
+    let mut all: FieldValues = [
         message.header.as_ref().map(tree),
         message.delivery_annotations.as_ref().map(tree),
         message.message_annotations.as_ref().map(tree),
@@ -97,7 +97,7 @@ pub fn code(value: &Value) -> Option<u64> {
 }
 
 /// What ours takes out of a message at once: no footer, and of a body in several sections the first.
-pub fn brief(kind: Kind, said: &Said) -> Said {
+pub fn brief(kind: Kind, said: &FieldValues) -> FieldValues {
     let mut said = said.clone();
     if kind == Kind::Message {
         said.retain(|section| code(section) != Some(0x78));

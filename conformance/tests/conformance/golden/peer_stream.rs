@@ -9,9 +9,9 @@ use hind_engine::merge::{Item, Progress, Tail};
 use hind_engine::storage::file::File;
 use hind_engine::storage::record::{PagePlace, Record};
 use hind_engine::storage::{Branch, Level, Position};
-use hind_ha::identity::{BrokerId, Electorate, HistoryEntry, Mark, NodeId};
+use hind_ha::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet};
 use hind_ha::peer::codec::{self, Greeting};
-use hind_ha::peer::{FileMessage, Hello, Message, Rank, Said};
+use hind_ha::peer::{FileMessage, Hello, Message, PeerRole, Rank};
 use hind_ha::policy::IsolationPolicy;
 use hind_model::id::{LargeId, MessageId, PageId, PreparedId, QueueId};
 
@@ -35,7 +35,7 @@ fn hello() -> Hello {
         group: "pair".into(),
         primary: true,
         isolation: Some(IsolationPolicy::SafeStandby),
-        role: Said::Active,
+        role: PeerRole::Active,
         epoch: 7,
         mark: Mark::In,
         history: vec![HistoryEntry {
@@ -50,7 +50,7 @@ fn hello() -> Hello {
         }],
         end: Position(9),
         address: "a.example:61616".into(),
-        electorate: Electorate {
+        electorate: VoterSet {
             version: 2,
             seats: vec!["w.example:7000".into()],
         },

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use super::operation;
 use crate::engine::Engine;
-use crate::management::facts::{Errand, LockState};
+use crate::management::facts::{LockState, NodeRequest};
 use crate::management::json::Json;
 use crate::management::operation::{Arguments, Call, Failure, Operation, Outcome, Type::Text};
 
@@ -23,15 +23,15 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         Ok(Json::List(shown.collect()).to_string().into())
     }),
     operation("startLockCoordinator", &[Text], |call, (), with| {
-        call.lock(with, Errand::StartLock)
+        call.lock(with, NodeRequest::StartLock)
     }),
     operation("stopLockCoordinator", &[Text], |call, (), with| {
-        call.lock(with, Errand::StopLock)
+        call.lock(with, NodeRequest::StopLock)
     }),
 ];
 
 impl Call<'_, '_> {
-    fn lock(&mut self, with: Arguments<'_>, errand: fn(Arc<str>) -> Errand) -> Outcome {
+    fn lock(&mut self, with: Arguments<'_>, errand: fn(Arc<str>) -> NodeRequest) -> Outcome {
         let name = with.name(0)?;
         let locks = &self.engine.settings.management.locks;
         if !locks.iter().any(|lock| lock.name == name) {

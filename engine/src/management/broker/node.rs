@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::operation;
 use crate::engine::Engine;
-use crate::management::facts::{Backup, Errand};
+use crate::management::facts::{Backup, NodeRequest};
 use crate::management::json::Json;
 use crate::management::operation::{Failure, Operation};
 
@@ -18,7 +18,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         if matches!(management.backup, Backup::Absent | Backup::Copying) {
             return Err(Failure::new("there is no backup that could take over"));
         }
-        management.errands.push(Errand::FailOver);
+        management.errands.push(NodeRequest::FailOver);
         Ok(Json::Null)
     }),
     operation("listDivertNames", &[], |call, (), _| {

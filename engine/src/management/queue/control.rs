@@ -6,11 +6,11 @@ use hind_model::address::queue_options::QueueOptionsOverrides;
 use hind_model::id::{MessageId, QueueId};
 
 use super::operation;
+use crate::management::bulk_operation::{Action, Change, Task};
 use crate::management::filter;
 use crate::management::json::Json;
 use crate::management::operation::Type::{Flag, Map, Number, Text};
 use crate::management::operation::{Arguments, Call, Failure, Operation, Outcome};
-use crate::management::sweep::{Action, Change, Task};
 use crate::queue::QueueUpdate;
 
 pub(super) const OPERATIONS: &[Operation<QueueId>] = &[

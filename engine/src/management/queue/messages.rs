@@ -8,12 +8,12 @@ use hind_model::address::settings::AddressSettings;
 use hind_model::id::QueueId;
 
 use super::operation;
+use crate::management::bulk_operation::{Form, Listing, Task};
 use crate::management::filter;
 use crate::management::json::Json;
 use crate::management::message::to_map;
 use crate::management::operation::Type::{Number, Text};
 use crate::management::operation::{Arguments, Call, Failure, Operation, Outcome};
-use crate::management::sweep::{Form, Listing, Task};
 use crate::management::view::ROWS_MAX;
 use crate::queue::Queue;
 

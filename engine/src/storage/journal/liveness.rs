@@ -8,7 +8,7 @@ use hind_model::id::PageId;
 use super::super::Position;
 use super::super::record::Key;
 use super::super::request::Segment;
-use super::homes::{Home, Homes};
+use crate::storage::journal::locations::{Location, Locations};
 
 /// What is live, per key and per segment.
 ///
@@ -19,7 +19,7 @@ use super::homes::{Home, Homes};
 /// the sizes of the keys whose home it is and of what pins it; segments ascend.
 #[derive(Debug, Default)]
 pub struct Liveness {
-    homes: Homes,
+    locations: Locations,
     /// Per open page, bytes per segment.
     pins: BTreeMap<PageId, BTreeMap<Segment, u64>>,
     segments: VecDeque<Usage>,
@@ -60,7 +60,7 @@ impl Liveness {
     pub fn dead(&mut self, key: Key) {
         if let Key::OpenPage(page) = key {
             self.unpin(page);
-        } else if let Some(home) = self.homes.remove(key) {
+        } else if let Some(home) = self.locations.remove(key) {
             self.leave(home);
         }
     }
@@ -69,13 +69,13 @@ impl Liveness {
     pub fn is_live(&self, key: Key) -> bool {
         match key {
             Key::OpenPage(page) => self.pins.contains_key(&page),
-            key => self.homes.get(key).is_some(),
+            key => self.locations.get(key).is_some(),
         }
     }
 
     /// How many keys are live.
     pub fn len(&self) -> usize {
-        self.homes.len() + self.pins.len()
+        self.locations.len() + self.pins.len()
     }
 
     /// Whether nothing is live.
@@ -90,7 +90,7 @@ impl Liveness {
 
     /// The segment of the key's latest record, if it is live.
     pub fn home(&self, key: Key) -> Option<Segment> {
-        self.homes.get(key).map(|home| home.segment)
+        self.locations.get(key).map(|home| home.segment)
     }
 
     pub(super) fn footprint(&self) -> Footprint {
@@ -153,7 +153,7 @@ impl Liveness {
             self.pin(page, segment, size);
             return;
         }
-        let before = self.homes.insert(key, Home { segment, size });
+        let before = self.locations.insert(key, Location { segment, size });
         if let Some(home) = before {
             self.leave(home);
         }
@@ -181,11 +181,11 @@ impl Liveness {
 
     fn unpin(&mut self, page: PageId) {
         for (segment, size) in self.pins.remove(&page).unwrap_or_default() {
-            self.leave(Home { segment, size });
+            self.leave(Location { segment, size });
         }
     }
 
-    fn leave(&mut self, home: Home) {
+    fn leave(&mut self, home: Location) {
         self.live_bytes -= home.size;
         let usage = self.usage(home.segment);
         usage.live_bytes -= home.size;
@@ -237,7 +237,7 @@ impl Liveness {
                 }
                 continue;
             }
-            let home = self.homes.get(key);
+            let home = self.locations.get(key);
             if let Some(home) = home.filter(|home| home.segment == oldest.segment) {
                 bytes += home.size;
                 portion.push(key);

@@ -20,9 +20,9 @@ const WINDOW: u64 = 256;
 /// The active broker answers an offer at once. Release 0.1.0 drops one that arrives while it writes `node.state`.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 
-/// What this half has alone, on its way to the other one.
+/// The records that only this broker has, while it sends them to the active broker.
 #[derive(Debug)]
-pub(crate) struct Gift {
+pub(crate) struct OutgoingMerge {
     /// Over which link.
     link: LinkId,
     tail: Tail,
@@ -49,7 +49,7 @@ impl Node {
         let Some(link) = half.machine.partner() else {
             return;
         };
-        half.gift = Some(Gift {
+        half.gift = Some(OutgoingMerge {
             link,
             tail,
             offered_at: now.monotonic,
@@ -78,7 +78,7 @@ impl Node {
         }
     }
 
-    fn gift(&mut self, link: LinkId) -> Option<&mut Gift> {
+    fn gift(&mut self, link: LinkId) -> Option<&mut OutgoingMerge> {
         let half = self.half.as_mut()?;
         let gives = matches!(half.machine.role(), Role::Merging { .. });
         half.gift.as_mut().filter(|it| gives && it.link == link)

@@ -17,5 +17,5 @@ mod body;
 mod giving;
 mod taking;
 
-pub(super) use giving::Gift;
+pub(super) use giving::OutgoingMerge;
 pub(super) use taking::Merge;

@@ -13,7 +13,7 @@ use hind_model::time::Now;
 use super::body::{Copy, Stage};
 use crate::effect::Effects;
 use crate::node::{Node, turn};
-use crate::pair::Turning;
+use crate::pair::HaEvent;
 use crate::peer::{FileMessage, LinkId, Loss, Message, PeerEvent, PeerRequest};
 use crate::policy::MergePolicy;
 
@@ -88,7 +88,7 @@ impl Node {
 
     fn refuse_merge(&mut self, now: Now, link: LinkId, effects: &mut Effects) {
         let why = "what it has alone cannot be read";
-        effects.turnings.push(Turning::Refused(why));
+        effects.turnings.push(HaEvent::Refused(why));
         self.hang_up(now, link, effects);
     }
 
@@ -133,7 +133,7 @@ impl Node {
                 Some(_) => merge.taking.pass_over(),
                 None => {
                     let taken = merge.taking.taken();
-                    effects.turnings.push(Turning::TookOver(taken));
+                    effects.turnings.push(HaEvent::TookOver(taken));
                 }
             }
             merge.taken += 1;

@@ -3,10 +3,10 @@
 //! and answers lost.
 
 use hind_engine::storage::Branch;
-use hind_ha::arbiter::seat::{Ask, Asker, Reply, Seat, Vote};
+use hind_ha::arbiter::voter::{Ask, Asker, Reply, Vote, Voter};
 use hind_ha::arbiter::voters::{Next, Voters};
 use hind_ha::arbiter::{Answer, Asked, Question, Register};
-use hind_ha::identity::{BrokerId, Electorate, Mark, NodeId};
+use hind_ha::identity::{BrokerId, Mark, NodeId, VoterSet};
 use hind_ha::pair::{Order, Pair};
 use hind_ha::policy::MergePolicy;
 use hind_model::random::Random;
@@ -23,7 +23,7 @@ const NODE: NodeId = NodeId([9; 16]);
 /// A voter, and how it is reached.
 #[derive(Debug, Default)]
 struct Post {
-    seat: Seat,
+    seat: Voter,
     /// What was written down before the last change: what it comes up with if it does not write first.
     before: Vote,
     /// Nothing passes between it and this side.
@@ -107,7 +107,7 @@ impl Arbiter {
         &mut self,
         now: u64,
         side: usize,
-        who: (BrokerId, &Electorate),
+        who: (BrokerId, &VoterSet),
         asked: (Instant, Question),
         flaw: Option<Flaw>,
     ) {
@@ -167,7 +167,7 @@ impl Arbiter {
             Some(Flaw::WitnessNoGrace) => 0,
             _ => now,
         };
-        post.seat = Seat::recovered([(NODE, kept)], clock(granted));
+        post.seat = Voter::recovered([(NODE, kept)], clock(granted));
     }
 
     /// What reaches each side by now.
@@ -249,7 +249,7 @@ impl Post {
     fn answer(&mut self, now: u64, mut who: Asker, ask: Ask, flaw: Option<Flaw>) -> Option<Reply> {
         let before = self.vote();
         if flaw == Some(Flaw::SeatIgnoresGrant) {
-            self.seat = Seat::recovered([(NODE, before.clone())], clock(0));
+            self.seat = Voter::recovered([(NODE, before.clone())], clock(0));
         }
         if flaw == Some(Flaw::OldListsCount) {
             who.electorate = 0;

@@ -5,8 +5,8 @@ use std::time::Duration;
 
 use hind_engine::storage::Branch;
 use hind_ha::arbiter::{Answer, Question};
-use hind_ha::identity::{Electorate, Mark};
-use hind_ha::pair::{Order, Pair, Turning};
+use hind_ha::identity::{Mark, VoterSet};
+use hind_ha::pair::{HaEvent, Order, Pair};
 use hind_ha::policy::{IsolationPolicy, MergePolicy};
 
 use super::broker::Broker;
@@ -24,7 +24,7 @@ fn a_force_counts_although_the_other_one_has_changed_who_votes() {
     let mut broker = Broker::new(0, 0, Some(IsolationPolicy::Safe), MergePolicy::Auto);
     broker.begin(Branch::default());
     broker.disk.mark = Mark::Out;
-    broker.disk.electorate = Electorate {
+    broker.disk.electorate = VoterSet {
         version: 1,
         seats: vec!["a:1".into(), "b:1".into(), "c:1".into()],
     };
@@ -53,7 +53,7 @@ fn a_force_counts_although_the_other_one_has_changed_who_votes() {
 fn served_by_three() -> Broker {
     let mut broker = Broker::new(0, 0, Some(IsolationPolicy::Safe), MergePolicy::Auto);
     broker.begin(Branch::default());
-    broker.disk.electorate = Electorate {
+    broker.disk.electorate = VoterSet {
         version: 1,
         seats: vec!["a:1".into(), "b:1".into(), "c:1".into()],
     };
@@ -101,6 +101,6 @@ fn whoever_is_missed_votes_no_more_before_the_next_loss_would_stop_the_pair() {
     assert!(!there(79_000, &["a:1", "b:1"]));
     assert!(there(81_000, &["a:1", "b:1"]));
     let orders = broker.turn(81_001, Pair::written);
-    let told = Order::Tell(Turning::Votes { seats: Vec::new() });
+    let told = Order::Tell(HaEvent::Votes { seats: Vec::new() });
     assert!(orders.contains(&told), "{orders:?}");
 }

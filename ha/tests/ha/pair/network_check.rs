@@ -5,7 +5,7 @@ use std::collections::VecDeque;
 
 use hind_engine::management::facts::Backup;
 use hind_ha::identity::Mark;
-use hind_ha::pair::{CheckEvent, Order, Pair, Role, Turning, View};
+use hind_ha::pair::{CheckEvent, HaEvent, Order, Pair, Role, View};
 use hind_ha::peer::{LinkId, Loss, Message, PeerEvent, PeerRequest};
 use hind_ha::policy::{IsolationPolicy, MergePolicy};
 
@@ -182,7 +182,7 @@ impl Scenario {
             .map(|it| it.pair.serves() && !it.pair.needs_peer())
     }
 
-    fn logged(&self, turning: Turning) -> [bool; 2] {
+    fn logged(&self, turning: HaEvent) -> [bool; 2] {
         let order = Order::Tell(turning);
         self.orders.each_ref().map(|orders| orders.contains(&order))
     }
@@ -192,7 +192,7 @@ impl Scenario {
 fn neither_broker_serves_alone_before_its_check_has_passed() {
     let mut pair = Scenario::in_sync();
     assert_eq!(
-        pair.logged(Turning::NetworkCheck(CheckEvent::Agreed)),
+        pair.logged(HaEvent::NetworkCheck(CheckEvent::Agreed)),
         [true; 2]
     );
     pair.lose_link(Loss::Broken);
@@ -279,7 +279,7 @@ fn safe_applies_if_one_broker_has_no_check_or_the_first_level() {
     for mut pair in one_sided.into_iter().chain([without_level]) {
         let offers = pair.brokers.each_ref().map(|it| it.checks_network);
         assert_eq!(
-            pair.logged(Turning::NetworkCheck(CheckEvent::NotAgreed)),
+            pair.logged(HaEvent::NetworkCheck(CheckEvent::NotAgreed)),
             offers
         );
         pair.lose_link(Loss::Broken);
@@ -293,11 +293,11 @@ fn a_pair_is_announced_as_in_sync_only_when_the_backup_would_take_over() {
     let pair = Scenario::new(Checks::Neither, |message| {
         matches!(message, Message::Echo { .. })
     });
-    assert_eq!(pair.logged(Turning::InSync), [false; 2]);
+    assert_eq!(pair.logged(HaEvent::InSync), [false; 2]);
     assert_eq!(pair.brokers[PRIMARY].pair.backup(), Backup::Copying);
 
     let mut pair = Scenario::new(Checks::Neither, |_| false);
-    assert_eq!(pair.logged(Turning::InSync), [true; 2]);
+    assert_eq!(pair.logged(HaEvent::InSync), [true; 2]);
     pair.event(BACKUP, PeerEvent::Lost(Loss::Closed));
     pair.event(BACKUP, PeerEvent::Probed { refused: true });
     assert!(pair.acknowledges_alone()[BACKUP]);

@@ -2,9 +2,9 @@
 //! A cluster of several pairs: a standby that has nothing yet meets them all, and belongs to the one that takes it.
 
 use hind_engine::storage::{Branch, Position};
-use hind_ha::identity::{BrokerId, Electorate, HistoryEntry, Mark, NodeId};
-use hind_ha::pair::{Order, Pair, Role, Turning};
-use hind_ha::peer::{Hello, LinkId, Loss, Message, PeerEvent, PeerRequest, Said};
+use hind_ha::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet};
+use hind_ha::pair::{HaEvent, Order, Pair, Role};
+use hind_ha::peer::{Hello, LinkId, Loss, Message, PeerEvent, PeerRequest, PeerRole};
 use hind_ha::policy::{IsolationPolicy, MergePolicy};
 
 use super::broker::Broker;
@@ -22,7 +22,7 @@ fn primary(number: u8, epoch: u64) -> Hello {
         group: "".into(),
         primary: true,
         isolation: Some(IsolationPolicy::Safe),
-        role: Said::Active,
+        role: PeerRole::Active,
         epoch,
         mark: Mark::Sole,
         history: vec![HistoryEntry {
@@ -34,7 +34,7 @@ fn primary(number: u8, epoch: u64) -> Hello {
         }],
         end: Position(9),
         address: format!("broker{number}:61616").into(),
-        electorate: Electorate::default(),
+        electorate: VoterSet::default(),
     }
 }
 
@@ -78,7 +78,7 @@ fn who_knocks_at_a_complete_pair_is_turned_away_without_a_word_in_the_log() {
     standby.start();
     standby.turn(0, Pair::recovered);
     let says = |orders: &[Order]| {
-        let says = |it: &Order| matches!(it, Order::Tell(Turning::Refused(_)));
+        let says = |it: &Order| matches!(it, Order::Tell(HaEvent::Refused(_)));
         orders.iter().filter(|it| says(it)).count()
     };
     let other = || Hello {

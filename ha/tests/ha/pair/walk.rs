@@ -7,7 +7,7 @@ use std::io::{self, Write};
 use bytes::Bytes;
 use hind_engine::storage::Position;
 use hind_ha::identity::Mark;
-use hind_ha::pair::{Order, Pair, Progress as Followed, Role, Turning};
+use hind_ha::pair::{HaEvent, Order, Pair, Progress as Followed, Role};
 use hind_ha::peer::{LinkId, Loss, Message, PeerEvent, PeerRequest};
 use hind_ha::policy::{IsolationPolicy, MergePolicy};
 use hind_model::random::Random;
@@ -623,7 +623,7 @@ impl Walk {
                 let asked = (at, question);
                 self.arbiter.ask(self.now, side, who, asked, self.flaw);
             }
-            Order::Tell(Turning::Integrity(event)) => {
+            Order::Tell(HaEvent::Integrity(event)) => {
                 panic!("no data is lost, yet {side} reports {event:?}")
             }
             Order::Cease | Order::Mute | Order::Unmute | Order::Tell(_) => {}

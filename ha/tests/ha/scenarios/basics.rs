@@ -8,7 +8,7 @@ use std::sync::Arc;
 use hind_engine::address::matches::Matches;
 use hind_engine::storage::request::Completion;
 use hind_ha::Settings;
-use hind_ha::effect::Door;
+use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
 use hind_model::address::name::WildcardSyntax;
 use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
@@ -413,7 +413,14 @@ fn a_failed_disk_confirms_nothing_and_ends_the_node() {
         "journal: input/output error".to_owned(),
     )));
     assert_eq!(broker.told(1), ["Stopping"]);
-    assert_eq!(broker.doors, [Door::Open, Door::Close, Door::Exit(false)]);
+    assert_eq!(
+        broker.doors,
+        [
+            HostCommand::Open,
+            HostCommand::Close,
+            HostCommand::Exit(false)
+        ]
+    );
 }
 
 #[test]
@@ -424,10 +431,17 @@ fn stopping_waits_for_clients_to_leave_and_for_the_disk() {
     broker.send(1, message("q", "x"), Some(Anycast));
     broker.input(Input::Operator(Operation::Stop));
     broker.input(Input::Disconnected(ConnectionId(1)));
-    assert_eq!(broker.doors, [Door::Open, Door::Close]);
+    assert_eq!(broker.doors, [HostCommand::Open, HostCommand::Close]);
     broker.hold_disk = false;
     broker.complete_disk();
-    assert_eq!(broker.doors, [Door::Open, Door::Close, Door::Exit(true)]);
+    assert_eq!(
+        broker.doors,
+        [
+            HostCommand::Open,
+            HostCommand::Close,
+            HostCommand::Exit(true)
+        ]
+    );
 }
 
 #[test]

@@ -12,9 +12,9 @@ use hind_engine::storage::Content;
 use hind_engine::storage::request::{
     Batch, Completion, PageCompletion, PageRequest, Request, Segment,
 };
-use hind_ha::effect::{Door, Effects};
+use hind_ha::effect::{Effects, HostCommand};
 use hind_ha::input::Input;
-use hind_ha::pair::Turning;
+use hind_ha::pair::HaEvent;
 use hind_ha::peer::PeerRequest;
 use hind_ha::shared_store::StoreRequest;
 use hind_ha::{Node, Seed, Settings};
@@ -66,11 +66,11 @@ pub(crate) struct Broker {
     pub(crate) is_checked: bool,
     pub(crate) large: LargeFiles,
     pub(crate) events: Vec<(ConnectionId, Event)>,
-    pub(crate) doors: Vec<Door>,
+    pub(crate) doors: Vec<HostCommand>,
     pub(crate) notices: Vec<Notice>,
     /// What it wants of other brokers, and what an operator is told of its pair.
     pub(crate) peers: Vec<PeerRequest>,
-    pub(crate) turnings: Vec<Turning>,
+    pub(crate) turnings: Vec<HaEvent>,
     /// What it wants done about the lock of its store.
     pub(crate) store: Vec<StoreRequest>,
     pub(crate) tickets: u64,
@@ -81,7 +81,7 @@ pub(crate) const SESSION: SessionId = SessionId(1);
 impl Broker {
     pub(crate) fn start(settings: Settings) -> Self {
         let broker = Self::come_up(settings);
-        assert_eq!(broker.doors, [Door::Open]);
+        assert_eq!(broker.doors, [HostCommand::Open]);
         broker
     }
 
@@ -138,7 +138,7 @@ impl Broker {
     /// The process dies: what the disk has been told and not answered is lost.
     pub(crate) fn crash_and_restart(&mut self) {
         self.crash_and_come_up();
-        assert_eq!(self.doors, [Door::Open]);
+        assert_eq!(self.doors, [HostCommand::Open]);
     }
 
     /// The same, whatever comes of it.

@@ -9,11 +9,11 @@ use hind_engine::notice::Notice;
 use hind_engine::storage::request::{Completion, Segment};
 use hind_engine::storage::{Level, Manifest};
 use hind_ha::Settings;
-use hind_ha::effect::Door;
+use hind_ha::effect::HostCommand;
 use hind_ha::identity::TailState;
 use hind_ha::input::{Input, Operation};
 use hind_ha::integrity::Integrity;
-use hind_ha::pair::{Role, Turning};
+use hind_ha::pair::{HaEvent, Role};
 use hind_ha::peer::{Message, PeerRequest};
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::command::Outcome;
@@ -104,7 +104,7 @@ fn heals(pair: &mut Pair, expected: impl IntoIterator<Item = usize>) {
 
 fn events(broker: &Broker) -> impl Iterator<Item = &Integrity> {
     broker.turnings.iter().filter_map(|turning| match turning {
-        Turning::Integrity(event) => Some(event),
+        HaEvent::Integrity(event) => Some(event),
         _ => None,
     })
 }
@@ -132,7 +132,7 @@ impl Broker {
     #[track_caller]
     pub(crate) fn refuses_to_start(&mut self, text: &str) {
         self.crash_and_come_up();
-        assert_eq!(self.doors, [Door::Exit(false)]);
+        assert_eq!(self.doors, [HostCommand::Exit(false)]);
         let last = self.notices.last();
         assert!(
             matches!(last, Some(Notice::Damaged(why)) if why.contains(text)),
@@ -346,7 +346,7 @@ fn a_wiped_primary_asks_its_backup_and_keeps_the_node_id() {
         Copy::default().restore(&mut pair.brokers[PRIMARY]);
         pair.restart(PRIMARY);
         heals(&mut pair, 0..30);
-        assert_eq!(pair.brokers[PRIMARY].doors, [Door::Ajar]);
+        assert_eq!(pair.brokers[PRIMARY].doors, [HostCommand::Ajar]);
         assert_eq!(
             pair.brokers[PRIMARY]
                 .node

@@ -5,8 +5,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use hind_ha::Settings;
-use hind_ha::effect::Door;
-use hind_ha::pair::Turning;
+use hind_ha::effect::HostCommand;
+use hind_ha::pair::HaEvent;
 use hind_ha::peer::{Loss, PeerEvent};
 use hind_ha::policy::{IsolationPolicy, MergePolicy};
 use hind_model::address::routing_type::RoutingType::Anycast;
@@ -79,8 +79,8 @@ fn whole(pair: &Pair) -> Option<usize> {
     if pair.digest(0) != pair.digest(1) {
         return None;
     }
-    let serves = |side: usize| pair.brokers[side].doors.last() == Some(&Door::Open);
-    let in_sync = |side: usize| pair.brokers[side].turnings.contains(&Turning::InSync);
+    let serves = |side: usize| pair.brokers[side].doors.last() == Some(&HostCommand::Open);
+    let in_sync = |side: usize| pair.brokers[side].turnings.contains(&HaEvent::InSync);
     (0..2).find(|side| serves(*side) && !serves(1 - side) && in_sync(1 - side))
 }
 
@@ -115,7 +115,7 @@ fn walk(seed: u64) {
     pair.cut();
     pair.pass(5_000);
     for side in 0..2 {
-        assert_eq!(pair.brokers[side].doors.last(), Some(&Door::Open));
+        assert_eq!(pair.brokers[side].doors.last(), Some(&HostCommand::Open));
         pair.brokers[side].connect(3, "a");
         for number in 0..below(60) {
             let queue = QUEUES[below(3) as usize];

@@ -6,10 +6,10 @@ use std::collections::VecDeque;
 use hind_engine::notice::Notice;
 use hind_engine::storage::file::File;
 use hind_ha::Settings;
-use hind_ha::effect::Door;
+use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
 use hind_ha::integrity::Integrity;
-use hind_ha::pair::Turning;
+use hind_ha::pair::HaEvent;
 use hind_ha::peer::{FileMessage, Message, PeerRequest};
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::address::settings::AddressSettingsOverrides;
@@ -120,7 +120,7 @@ pub(crate) fn take_large(broker: &mut Broker) -> Vec<usize> {
 }
 
 fn is_in_sync(pair: &Pair) -> bool {
-    pair.brokers[1].turnings.contains(&Turning::InSync)
+    pair.brokers[1].turnings.contains(&HaEvent::InSync)
 }
 
 /// The active one dies; the other one serves, and a client is connected to it.
@@ -128,7 +128,10 @@ fn take_over(pair: &mut Pair) {
     assert!(is_in_sync(pair));
     pair.pass(500);
     pair.kill(0);
-    assert_eq!(pair.brokers[1].doors, [Door::Ajar, Door::Open]);
+    assert_eq!(
+        pair.brokers[1].doors,
+        [HostCommand::Ajar, HostCommand::Open]
+    );
     pair.brokers[1].connect(2, "a");
 }
 
@@ -376,7 +379,11 @@ fn whenever_the_active_one_dies_everything_acknowledged_is_delivered_with_its_co
         let done = done.count() as u32;
         pair.kill(0);
         pair.pass(100);
-        assert_eq!(pair.brokers[1].doors, [Door::Ajar, Door::Open], "{seed}");
+        assert_eq!(
+            pair.brokers[1].doors,
+            [HostCommand::Ajar, HostCommand::Open],
+            "{seed}"
+        );
         let standby = &mut pair.brokers[1];
         standby.connect(2, "a");
         assert_eq!(take_large(standby), [1], "{seed}");
@@ -456,7 +463,7 @@ fn a_damaged_page_waits_for_the_absent_peer_until_that_returns_or_an_operator_gi
         primary.consume(1, 1, "q", Some(Anycast));
         let mut got = drain_paged(&mut pair);
         let waits =
-            |it: &Turning| matches!(it, Turning::Integrity(Integrity::FileAwaitsPeer { .. }));
+            |it: &HaEvent| matches!(it, HaEvent::Integrity(Integrity::FileAwaitsPeer { .. }));
         assert!(pair.brokers[0].turnings.iter().any(waits));
         nothing_is_lost(&pair.brokers[0]);
         match returns {

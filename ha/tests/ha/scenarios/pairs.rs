@@ -5,11 +5,11 @@ use std::sync::Arc;
 
 use hind_engine::storage::JournalSettings;
 use hind_engine::storage::request::{Completion, Request};
-use hind_ha::effect::{Door, Effects};
-use hind_ha::identity::Electorate;
+use hind_ha::effect::{Effects, HostCommand};
+use hind_ha::identity::VoterSet;
 use hind_ha::input::{Input, Operation};
-use hind_ha::pair::{PairSettings, Turning};
-use hind_ha::peer::{Hello, LinkId, Loss, Message, PeerEvent, PeerRequest, Said};
+use hind_ha::pair::{HaEvent, PairSettings};
+use hind_ha::peer::{Hello, LinkId, Loss, Message, PeerEvent, PeerRequest, PeerRole};
 use hind_ha::policy::{ArbiterLoss, IsolationPolicy, MergePolicy};
 use hind_ha::{Node, Seed, Settings};
 use hind_model::address::routing_type::RoutingType::Anycast;
@@ -84,7 +84,7 @@ impl Pair {
                     .for_each(|request| self.carry(side, request));
             }
             for side in 0..2 {
-                if self.brokers[side].doors.last() == Some(&Door::Again) {
+                if self.brokers[side].doors.last() == Some(&HostCommand::Again) {
                     self.end_link(side);
                     self.brokers[side].crash_and_come_up();
                 }
@@ -137,7 +137,7 @@ impl Pair {
         self.up[side] = true;
         self.brokers[side].crash_and_come_up();
         self.brokers[side].input(Input::Operator(Operation::Force));
-        assert_eq!(self.brokers[side].doors.last(), Some(&Door::Open));
+        assert_eq!(self.brokers[side].doors.last(), Some(&HostCommand::Open));
     }
 
     pub(crate) fn kill(&mut self, side: usize) {
@@ -194,9 +194,12 @@ impl Pair {
 #[test]
 fn a_replica_has_everything_that_was_acknowledged_and_serves_it_when_the_active_one_is_killed() {
     let mut pair = Pair::start();
-    assert_eq!(pair.brokers[0].doors, [Door::Ajar, Door::Open]);
-    assert_eq!(pair.brokers[1].doors, [Door::Ajar]);
-    assert!(pair.brokers[1].turnings.contains(&Turning::InSync));
+    assert_eq!(
+        pair.brokers[0].doors,
+        [HostCommand::Ajar, HostCommand::Open]
+    );
+    assert_eq!(pair.brokers[1].doors, [HostCommand::Ajar]);
+    assert!(pair.brokers[1].turnings.contains(&HaEvent::InSync));
     let active = &mut pair.brokers[0];
     active.connect(1, "a");
     let ticket = active.send(1, message("q", "x"), Some(Anycast));
@@ -208,14 +211,14 @@ fn a_replica_has_everything_that_was_acknowledged_and_serves_it_when_the_active_
     pair.pass(500);
     pair.kill(0);
     let standby = &mut pair.brokers[1];
-    assert_eq!(standby.doors, [Door::Ajar, Door::Open]);
+    assert_eq!(standby.doors, [HostCommand::Ajar, HostCommand::Open]);
     standby.connect(2, "a");
     standby.consume(2, 1, "q", None);
     assert!(standby.told(2).contains(&"1 x #1".to_owned()));
     standby.settle(2, 1, 1, Outcome::Accepted);
     pair.restart(0);
-    assert_eq!(pair.brokers[0].doors, [Door::Ajar]);
-    assert!(pair.brokers[0].turnings.contains(&Turning::InSync));
+    assert_eq!(pair.brokers[0].doors, [HostCommand::Ajar]);
+    assert!(pair.brokers[0].turnings.contains(&HaEvent::InSync));
     assert_eq!(pair.digest(0), pair.digest(1));
 }
 
@@ -248,7 +251,10 @@ fn a_broker_that_is_stopped_hands_over_and_lets_its_clients_go() {
     pair.talk();
     pair.brokers[0].input(Input::Operator(Operation::Stop));
     pair.talk();
-    assert_eq!(pair.brokers[1].doors, [Door::Ajar, Door::Open]);
+    assert_eq!(
+        pair.brokers[1].doors,
+        [HostCommand::Ajar, HostCommand::Open]
+    );
     let stopping = pair.brokers[0].told(1);
     assert!(
         stopping
@@ -257,11 +263,11 @@ fn a_broker_that_is_stopped_hands_over_and_lets_its_clients_go() {
         "{stopping:?}"
     );
     pair.brokers[0].lose(1);
-    assert_eq!(pair.brokers[0].doors.last(), Some(&Door::Exit(true)));
+    assert_eq!(pair.brokers[0].doors.last(), Some(&HostCommand::Exit(true)));
     pair.kill(0);
     assert_eq!(pair.brokers[1].queue_len("q"), Some(1));
     pair.restart(0);
-    assert_eq!(pair.brokers[0].doors, [Door::Ajar]);
+    assert_eq!(pair.brokers[0].doors, [HostCommand::Ajar]);
     assert_eq!(pair.digest(0), pair.digest(1));
 }
 
@@ -283,7 +289,7 @@ fn a_replica_that_comes_late_reads_the_log_and_does_not_hold_up_who_sends() {
     );
     pair.brokers[1].is_checked = false;
     pair.restart(1);
-    assert!(pair.brokers[1].turnings.contains(&Turning::InSync));
+    assert!(pair.brokers[1].turnings.contains(&HaEvent::InSync));
     assert_eq!(pair.digest(0), pair.digest(1));
 }
 
@@ -305,7 +311,7 @@ fn a_transaction_longer_than_some_segments_reaches_a_replica_that_comes_late() {
     }
     active.transaction(1, 5, TransactionCommand::Commit(Some(Ticket(999))));
     pair.restart(1);
-    assert!(pair.brokers[1].turnings.contains(&Turning::InSync));
+    assert!(pair.brokers[1].turnings.contains(&HaEvent::InSync));
     assert_eq!(pair.digest(0), pair.digest(1));
 }
 
@@ -350,20 +356,20 @@ fn records_that_do_not_follow_end_the_link_and_the_replica_begins_again() {
         group: Arc::from(""),
         primary: true,
         isolation: Some(IsolationPolicy::Safe),
-        role: Said::Active,
+        role: PeerRole::Active,
         epoch: active.epoch,
         mark: active.mark,
         history: active.history,
         end: pair.brokers[0].node.storage().appended(),
         address: Arc::from("somewhere:61616"),
-        electorate: Electorate::default(),
+        electorate: VoterSet::default(),
     });
     pair.brokers[1].input(Input::Peer(link, PeerEvent::Said(late)));
     pair.talk();
     pair.brokers[1].turnings.clear();
     pair.connect();
     pair.pass(2_500);
-    assert!(pair.brokers[1].turnings.contains(&Turning::InSync));
+    assert!(pair.brokers[1].turnings.contains(&HaEvent::InSync));
     assert_eq!(pair.digest(0), pair.digest(1));
 }
 
@@ -375,13 +381,16 @@ fn s8_an_operator_makes_the_survivor_serve_and_what_the_other_one_has_is_set_asi
     pair.up[0] = false;
     pair.is_linked = false;
     pair.pass(3_000);
-    assert_eq!(pair.brokers[1].doors, [Door::Ajar]);
-    assert!(pair.brokers[1].turnings.contains(&Turning::MayNotTakeOver));
+    assert_eq!(pair.brokers[1].doors, [HostCommand::Ajar]);
+    assert!(pair.brokers[1].turnings.contains(&HaEvent::MayNotTakeOver));
     pair.brokers[1].input(Input::Operator(Operation::Force));
-    assert_eq!(pair.brokers[1].doors, [Door::Ajar, Door::Open]);
+    assert_eq!(
+        pair.brokers[1].doors,
+        [HostCommand::Ajar, HostCommand::Open]
+    );
     pair.restart(0);
     pair.pass(500);
-    assert_eq!(pair.brokers[0].doors.last(), Some(&Door::Ajar));
+    assert_eq!(pair.brokers[0].doors.last(), Some(&HostCommand::Ajar));
     assert_eq!(pair.digest(0), pair.digest(1));
 }
 
@@ -420,8 +429,8 @@ fn who_served_by_force_gives_way_for_good_and_takes_the_other_ones_log() {
         }
         pair.pass(1_000);
     }
-    assert_eq!(pair.brokers[0].doors.last(), Some(&Door::Open));
-    assert_eq!(pair.brokers[1].doors.last(), Some(&Door::Ajar));
+    assert_eq!(pair.brokers[0].doors.last(), Some(&HostCommand::Open));
+    assert_eq!(pair.brokers[1].doors.last(), Some(&HostCommand::Ajar));
     assert_eq!(pair.brokers[1].queue_len("kept"), Some(1));
     assert_eq!(pair.digest(0), pair.digest(1));
 }
@@ -453,15 +462,18 @@ fn safe_standby_the_replica_serves_when_the_lease_of_the_active_one_is_over_and_
     let mut stopped_first = false;
     for _ in 0..50 {
         pair.pass(100);
-        let serves = |side: usize| pair.brokers[side].doors.last() == Some(&Door::Open);
+        let serves = |side: usize| pair.brokers[side].doors.last() == Some(&HostCommand::Open);
         assert!(!serves(0) || !serves(1), "two serve");
         stopped_first |= !serves(0) && !serves(1);
     }
     assert!(stopped_first);
-    assert_eq!(pair.brokers[1].doors, [Door::Ajar, Door::Open]);
+    assert_eq!(
+        pair.brokers[1].doors,
+        [HostCommand::Ajar, HostCommand::Open]
+    );
     pair.connect();
     pair.pass(1_000);
-    assert!(pair.brokers[0].turnings.contains(&Turning::InSync));
+    assert!(pair.brokers[0].turnings.contains(&HaEvent::InSync));
     assert_eq!(pair.digest(0), pair.digest(1));
 }
 
@@ -471,7 +483,7 @@ fn available_both_serve_and_what_either_has_accepted_or_given_away_is_true_of_bo
     let mut pair = apart(IsolationPolicy::Available);
     pair.pass(4_000);
     for side in 0..2 {
-        assert_eq!(pair.brokers[side].doors.last(), Some(&Door::Open));
+        assert_eq!(pair.brokers[side].doors.last(), Some(&HostCommand::Open));
         let broker = &mut pair.brokers[side];
         broker.connect(5, "a");
         let body = format!("from {side}");
@@ -496,7 +508,7 @@ fn available_both_serve_and_what_either_has_accepted_or_given_away_is_true_of_bo
         }
         pair.pass(200);
     }
-    let serves = |side: usize| pair.brokers[side].doors.last() == Some(&Door::Open);
+    let serves = |side: usize| pair.brokers[side].doors.last() == Some(&HostCommand::Open);
     assert!(serves(0) != serves(1), "one of them serves");
     assert_eq!(pair.digest(0), pair.digest(1));
     let left = |queue| pair.brokers[0].queue_len(queue);

@@ -6,9 +6,9 @@ use std::sync::Arc;
 use hind_engine::notice::Notice;
 use hind_engine::storage::request::Batch;
 use hind_ha::Settings;
-use hind_ha::effect::Door;
+use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
-use hind_ha::pair::Turning;
+use hind_ha::pair::HaEvent;
 use hind_ha::policy::Standby;
 use hind_ha::shared_store::{Legacy, Other, Signature, StoreEvent, StoreRequest, StoreSettings};
 use hind_model::address::routing_type::RoutingType::Anycast;
@@ -118,8 +118,8 @@ impl Pair {
             }
         }
         match self.brokers[side].doors.last() {
-            Some(Door::Exit(_)) => self.kill(side),
-            Some(Door::Again) => {
+            Some(HostCommand::Exit(_)) => self.kill(side),
+            Some(HostCommand::Again) => {
                 self.kill(side);
                 self.start(side);
             }
@@ -226,7 +226,10 @@ fn locks_lost_at_random_moments_cost_no_acknowledged_message_and_add_no_late_one
             write_late(broker, &batches);
             expected += acknowledged + early;
             let late = pair.lose_lock(side);
-            assert_eq!(pair.brokers[side].doors.last(), Some(&Door::Exit(false)));
+            assert_eq!(
+                pair.brokers[side].doors.last(),
+                Some(&HostCommand::Exit(false))
+            );
             pair.start(side);
             side = 1 - side;
             let broker = &mut pair.brokers[side];
@@ -243,7 +246,7 @@ fn locks_lost_at_random_moments_cost_no_acknowledged_message_and_add_no_late_one
 fn whoever_waits_takes_over_from_a_dead_one_and_has_its_messages() {
     let mut pair = Pair::serving(false);
     assert_eq!(pair.serves(), [true, false]);
-    assert_eq!(pair.brokers[BACKUP].doors, [Door::Ajar]);
+    assert_eq!(pair.brokers[BACKUP].doors, [HostCommand::Ajar]);
     assert!(pair.brokers[BACKUP].node.served_elsewhere().is_some());
     pair.brokers[PRIMARY].connect(1, "client");
     pair.brokers[PRIMARY].send(1, message("work", "one"), Some(Anycast));
@@ -254,7 +257,7 @@ fn whoever_waits_takes_over_from_a_dead_one_and_has_its_messages() {
     assert!(
         pair.brokers[BACKUP]
             .turnings
-            .contains(&Turning::BackupServes)
+            .contains(&HaEvent::BackupServes)
     );
     assert_eq!(pair.brokers[BACKUP].queue_len("work"), Some(1));
 }
@@ -303,7 +306,7 @@ fn after_an_orderly_stop_the_store_is_left_to_the_primary_unless_failover_on_shu
     assert!(
         pair.brokers[BACKUP]
             .turnings
-            .contains(&Turning::LeftToPrimary)
+            .contains(&HaEvent::LeftToPrimary)
     );
     pair.start(PRIMARY);
     pair.look(PRIMARY);
@@ -338,7 +341,10 @@ fn whoever_loses_the_lock_acknowledges_nothing_more() {
     let mut pair = Pair::serving(false);
     let lost = StoreEvent::Lost("gone".to_owned());
     pair.brokers[PRIMARY].input(Input::Store(lost));
-    assert_eq!(pair.brokers[PRIMARY].doors.last(), Some(&Door::Exit(false)));
+    assert_eq!(
+        pair.brokers[PRIMARY].doors.last(),
+        Some(&HostCommand::Exit(false))
+    );
     assert!(!pair.brokers[PRIMARY].node.activation().serves());
     assert!(
         pair.brokers[PRIMARY]

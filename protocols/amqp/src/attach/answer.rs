@@ -12,10 +12,10 @@ use crate::codec::{
     self, Described, Descriptor, Items, Map, Outcome, Role, Source, Symbol, Symbols,
     TargetOrCoordinator, Value,
 };
+use crate::context::Context;
 use crate::filter::Filters;
 use crate::receiver::{Receiver, Remembered};
 use crate::sender::Sender;
-use crate::talk::Talk;
 use crate::terminus::Node;
 use crate::ticket::Verdict;
 use crate::{convert, resume};
@@ -41,7 +41,7 @@ const DELETE_ON_CLOSE: Map<'static> = Map(Items {
 
 impl Attaching {
     /// Tells the client that it has its link, on which it sends.
-    pub(super) fn receiver(&self, node: Node, place: Place, talk: &mut Talk<'_>) -> Attached {
+    pub(super) fn receiver(&self, node: Node, place: Place, cx: &mut Context<'_>) -> Attached {
         let attach = read(&self.said);
         let count = attach.initial_delivery_count.unwrap_or(0);
         let to = match node.address.is_empty() {
@@ -90,7 +90,7 @@ impl Attaching {
             properties: None,
             ..attach.clone()
         };
-        talk.say(place.channel, &answer);
+        cx.say(place.channel, &answer);
         Attached::Receiver(Box::new(receiver))
     }
 
@@ -99,7 +99,7 @@ impl Attaching {
         &self,
         open: &ConsumerOpen,
         place: Place,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Attached {
         let attach = read(&self.said);
         let mut sender = Sender::new(place.consumer());
@@ -138,7 +138,7 @@ impl Attaching {
         }
         let wanted = match &attach.source {
             Some(source) => Filters::of(source),
-            None => Filters::of_queue(&open.selector, &talk.terms.container_id),
+            None => Filters::of_queue(&open.selector, &cx.terms.container_id),
         };
         let count = wanted.write(&mut filter);
         source.filter = (count > 0).then_some(Map(Items {
@@ -170,19 +170,19 @@ impl Attaching {
             properties: None,
             ..attach.clone()
         };
-        talk.say(place.channel, &answer);
+        cx.say(place.channel, &answer);
         Attached::Sender(Box::new(sender))
     }
 
     /// Tells the client that it does not have its link: by an answer without a terminus, on which a detach follows
     /// [AMQP 2.6.3].
-    pub fn refuse(&self, place: Place, talk: &mut Talk<'_>) {
-        say_refused(&read(&self.said), place, talk);
+    pub fn refuse(&self, place: Place, cx: &mut Context<'_>) {
+        say_refused(&read(&self.said), place, cx);
     }
 }
 
 /// An answer that gives nothing.
-pub(crate) fn say_refused(attach: &codec::Attach<'_>, place: Place, talk: &mut Talk<'_>) {
+pub(crate) fn say_refused(attach: &codec::Attach<'_>, place: Place, cx: &mut Context<'_>) {
     let is_sender = attach.role == Role::Receiver;
     let answer = codec::Attach {
         handle: place.handle,
@@ -203,7 +203,7 @@ pub(crate) fn say_refused(attach: &codec::Attach<'_>, place: Place, talk: &mut T
         properties: None,
         ..attach.clone()
     };
-    talk.say(place.channel, &answer);
+    cx.say(place.channel, &answer);
 }
 
 fn queue_of(fqqn: &str) -> Option<Arc<str>> {

@@ -9,13 +9,13 @@ use hind_model::id::{TransactionId, UploadId};
 use super::{Arrival, Link, Session};
 use crate::attach;
 use crate::codec::{DeliveryState, Outcome, Transfer};
+use crate::context::Context;
 use crate::convert::{self, Unfit};
 use crate::fault::{Fault, Scope, condition};
 use crate::partial::{Content, Partial, Upload};
 use crate::payload::Payload;
 use crate::receiver::check_part;
 use crate::settle::say_outcome;
-use crate::talk::Talk;
 use crate::ticket::Asked;
 use crate::transactions;
 
@@ -24,13 +24,13 @@ impl Session {
         &mut self,
         transfer: &Transfer<'_>,
         payload: Payload<'_>,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
         self.next_incoming = self.next_incoming.wrapping_add(1);
         let handle = self.handle(transfer.handle)?;
         let receiver = match self.link(handle) {
             Some(Link::Receiver(receiver)) => receiver,
-            Some(Link::Coordinator(_)) => return self.request(handle, transfer, payload, talk),
+            Some(Link::Coordinator(_)) => return self.request(handle, transfer, payload, cx),
             // What was under way to a link that has been detached is for nobody [AMQP 2.6.5].
             Some(Link::Broken | Link::Leaving(..)) | None => return Ok(()),
             Some(Link::Attaching(attaching)) => {
@@ -42,7 +42,7 @@ impl Session {
         let is_second = receiver.is_second;
         check_part(transfer, receiver.partial.as_deref(), is_second, handle)?;
         if receiver.partial.is_some() {
-            return self.continue_partial(handle, transfer, payload, talk);
+            return self.continue_partial(handle, transfer, payload, cx);
         }
         if !transfer.resume {
             receiver.begin(transfer, handle)?;
@@ -60,14 +60,14 @@ impl Session {
             ));
         }
         if transfer.resume {
-            return self.resume(handle, number, transfer, talk);
+            return self.resume(handle, number, transfer, cx);
         }
         // Connected again, proton settles what it had sent before with a transfer of nothing: that is no message [AMQP 3.2].
         let is_void = transfer.settled && !transfer.more && payload.is_empty();
         if transfer.aborted || is_void {
-            return self.more_credit(handle, talk);
+            return self.more_credit(handle, cx);
         }
-        let transaction = match terms_of(transfer, handle, talk) {
+        let transaction = match terms_of(transfer, handle, cx) {
             Ok(transaction) => transaction,
             Err(fault) if transfer.settled => return Err(fault.naming(relayed)),
             Err(fault) => {
@@ -75,15 +75,15 @@ impl Session {
                     receiver.arrived(0, true);
                     receiver.partial = transfer.more.then(|| Partial::unwanted(transfer));
                 }
-                self.reject(handle, number, None, &fault.naming(relayed), talk);
-                return self.more_credit(handle, talk);
+                self.reject(handle, number, None, &fault.naming(relayed), cx);
+                return self.more_credit(handle, cx);
             }
         };
         if !transfer.more {
-            return self.whole(handle, number, transfer.settled, transaction, payload, talk);
+            return self.whole(handle, number, transfer.settled, transaction, payload, cx);
         }
-        let mut share = talk.hoard.share();
-        if !share.hold(payload.len(), talk.options.small_message_bytes_max) {
+        let mut share = cx.partial_budget.share();
+        if !share.hold(payload.len(), cx.options.small_message_bytes_max) {
             return Err(too_long(handle));
         }
         let partial = Partial {
@@ -99,7 +99,7 @@ impl Session {
         if let Some(Link::Receiver(receiver)) = self.link(handle) {
             receiver.partial = Some(Box::new(partial));
         }
-        self.upload_if_long(handle, talk)
+        self.upload_if_long(handle, cx)
     }
 
     /// A request to a coordinator.
@@ -108,7 +108,7 @@ impl Session {
         handle: u32,
         transfer: &Transfer<'_>,
         payload: Payload<'_>,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
         let place = self.place(handle);
         let links = self.links.iter().flatten();
@@ -121,9 +121,9 @@ impl Session {
         let Some(Link::Coordinator(coordinator)) = self.link(handle) else {
             return Ok(());
         };
-        coordinator.transfer(transfer, &payload, &arriving, place, talk)?;
+        coordinator.transfer(transfer, &payload, &arriving, place, cx)?;
         if let Some(state) = coordinator.more_credit(handle) {
-            self.say_flow(&state, talk);
+            self.say_flow(&state, cx);
         }
         Ok(())
     }
@@ -160,10 +160,10 @@ impl Session {
             || matches!(self.link(handle), Some(Link::Receiver(receiver)) if receiver.reports_presettled(transaction))
     }
 
-    pub(super) fn more_credit(&mut self, handle: u32, talk: &mut Talk<'_>) -> Result<(), Fault> {
+    pub(super) fn more_credit(&mut self, handle: u32, cx: &mut Context<'_>) -> Result<(), Fault> {
         let (channel, id) = (self.channel, self.id);
         if let Some(Link::Receiver(receiver)) = self.link(handle) {
-            receiver.ask_for_room(channel, handle, id, talk);
+            receiver.ask_for_room(channel, handle, id, cx);
         }
         Ok(())
     }
@@ -176,12 +176,12 @@ impl Session {
         is_settled: bool,
         transaction: Option<TransactionId>,
         payload: Payload<'_>,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
         if self.is_awaited(handle, is_settled, transaction) {
             self.expect(handle, number, is_settled, transaction);
         }
-        self.send(handle, number, is_settled, transaction, payload, talk)
+        self.send(handle, number, is_settled, transaction, payload, cx)
     }
 
     /// Hands a message to the engine, or says why not.
@@ -192,14 +192,14 @@ impl Session {
         is_settled: bool,
         transaction: Option<TransactionId>,
         payload: Payload<'_>,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
         let place = self.place(handle);
         let Some(Link::Receiver(receiver)) = self.link(handle) else {
             return Ok(());
         };
         receiver.arrived(payload.len() as u64, !is_settled);
-        match convert::message(payload, &receiver.target, talk.options, talk.now) {
+        match convert::message(payload, &receiver.target, cx.options, cx.now) {
             Ok((message, routing)) => {
                 let send = Send {
                     message,
@@ -210,10 +210,10 @@ impl Session {
                     upload: None,
                     ticket: None,
                 };
-                receiver.send(number, is_settled, send, place, talk);
+                receiver.send(number, is_settled, send, place, cx);
                 Ok(())
             }
-            Err(unfit) => self.unfit(handle, number, is_settled, transaction, &unfit, talk),
+            Err(unfit) => self.unfit(handle, number, is_settled, transaction, &unfit, cx),
         }
     }
 
@@ -223,9 +223,9 @@ impl Session {
         handle: u32,
         transfer: &Transfer<'_>,
         payload: Payload<'_>,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
-        let limit = talk.options.small_message_bytes_max;
+        let limit = cx.options.small_message_bytes_max;
         let Some(Some(Link::Receiver(receiver))) = self.links.get_mut(handle as usize) else {
             return Ok(());
         };
@@ -239,11 +239,11 @@ impl Session {
             arrival.is_settled = true;
         }
         if transfer.aborted {
-            partial.abort(talk);
+            partial.abort(cx);
             let number = partial.number;
             receiver.partial = None;
             self.arrivals.take_one(number);
-            return self.more_credit(handle, talk);
+            return self.more_credit(handle, cx);
         }
         let fits = match &mut partial.content {
             Content::Memory(came) if partial.share.hold(came.len() + payload.len(), limit) => {
@@ -252,7 +252,7 @@ impl Session {
             }
             Content::Memory(_) => false,
             Content::Upload(upload) => {
-                upload.append(payload.keep(&payload), talk)
+                upload.append(payload.keep(&payload), cx)
                     && partial.share.hold(upload.held(), limit)
             }
             Content::Refused => true,
@@ -261,14 +261,14 @@ impl Session {
             return Err(too_long(handle));
         }
         match transfer.more {
-            true => self.upload_if_long(handle, talk),
-            false => self.end_partial(handle, talk),
+            true => self.upload_if_long(handle, cx),
+            false => self.end_partial(handle, cx),
         }
     }
 
     /// A message that has become long has its body written to a file as it comes, if it is of a kind that can be.
-    fn upload_if_long(&mut self, handle: u32, talk: &mut Talk<'_>) -> Result<(), Fault> {
-        let Some(min) = talk.options.large_message_bytes_min else {
+    fn upload_if_long(&mut self, handle: u32, cx: &mut Context<'_>) -> Result<(), Fault> {
+        let Some(min) = cx.options.large_message_bytes_min else {
             return Ok(());
         };
         let (channel, session) = (self.channel, self.id);
@@ -286,8 +286,8 @@ impl Session {
             return Ok(());
         }
         let asked = Asked::Transfer(channel, partial.number);
-        let upload = UploadId(talk.names.next_body(channel));
-        match Upload::begin(came, target, upload, session, asked, talk) {
+        let upload = UploadId(cx.names.next_body(channel));
+        match Upload::begin(came, target, upload, session, asked, cx) {
             Ok(None) => Ok(()),
             Ok(Some(begun)) => {
                 partial.share.hold(begun.held(), usize::MAX);
@@ -298,13 +298,13 @@ impl Session {
                 partial.refuse();
                 let (number, is_settled) = (partial.number, partial.is_settled);
                 let transaction = partial.transaction;
-                self.unfit(handle, number, is_settled, transaction, &unfit, talk)
+                self.unfit(handle, number, is_settled, transaction, &unfit, cx)
             }
         }
     }
 
     /// All of a message has come.
-    fn end_partial(&mut self, handle: u32, talk: &mut Talk<'_>) -> Result<(), Fault> {
+    fn end_partial(&mut self, handle: u32, cx: &mut Context<'_>) -> Result<(), Fault> {
         let channel = self.channel;
         let Some(Link::Receiver(receiver)) = self.link(handle) else {
             return Ok(());
@@ -325,29 +325,29 @@ impl Session {
                     partial.is_settled,
                     transaction,
                     Payload::from(&whole),
-                    talk,
+                    cx,
                 )
             }
             Content::Upload(upload) if upload.is_whole() => {
-                upload.end(Asked::Upload(channel, handle), talk);
+                upload.end(Asked::Upload(channel, handle), cx);
                 receiver.partial = Some(partial);
                 Ok(())
             }
             Content::Upload(upload) => {
-                upload.abort(talk);
+                upload.abort(cx);
                 let detail = "a message ends before its body does";
                 let malformed = crate::codec::Malformed::encoding("AMQP 3.2.6", detail);
                 let unfit = Unfit::Malformed(malformed);
                 let (number, is_settled) = (partial.number, partial.is_settled);
                 let transaction = partial.transaction;
-                self.unfit(handle, number, is_settled, transaction, &unfit, talk)
+                self.unfit(handle, number, is_settled, transaction, &unfit, cx)
             }
-            Content::Refused => self.more_credit(handle, talk),
+            Content::Refused => self.more_credit(handle, cx),
         }
     }
 
     /// The body of a message is on the disk: it is sent.
-    pub(super) fn uploaded(&mut self, handle: u32, talk: &mut Talk<'_>) {
+    pub(super) fn uploaded(&mut self, handle: u32, cx: &mut Context<'_>) {
         let place = self.place(handle);
         let Some(Link::Receiver(receiver)) = self.link(handle) else {
             return;
@@ -361,13 +361,13 @@ impl Session {
         receiver.arrived(0, !partial.is_settled);
         let mut send = upload.finish();
         send.transaction = partial.transaction;
-        receiver.send(partial.number, partial.is_settled, send, place, talk);
+        receiver.send(partial.number, partial.is_settled, send, place, cx);
         if !self.is_awaited(handle, partial.is_settled, partial.transaction) {
             self.arrivals.take_one(partial.number);
         }
     }
 
-    pub(super) fn upload_failed(&mut self, handle: u32, refusal: &Refusal, talk: &mut Talk<'_>) {
+    pub(super) fn upload_failed(&mut self, handle: u32, refusal: &Refusal, cx: &mut Context<'_>) {
         let partial = match self.link(handle) {
             Some(Link::Receiver(receiver)) => receiver.partial.take(),
             _ => None,
@@ -375,7 +375,7 @@ impl Session {
         if let Some(partial) = partial
             && matches!(partial.content, Content::Upload(_))
         {
-            self.not_taken(partial.number, refusal, talk);
+            self.not_taken(partial.number, refusal, cx);
         }
     }
 
@@ -404,7 +404,7 @@ impl Session {
     }
 
     /// The engine has a message of the client for good.
-    pub(super) fn taken(&mut self, number: u32, talk: &mut Talk<'_>) {
+    pub(super) fn taken(&mut self, number: u32, cx: &mut Context<'_>) {
         let Some(arrival) = self.arrivals.get_mut(number) else {
             return;
         };
@@ -420,7 +420,7 @@ impl Session {
             Some((handle, Link::Receiver(receiver))) => {
                 if !receiver.is_second {
                     receiver.answered();
-                    receiver.ask_for_room(channel, handle, id, talk);
+                    receiver.ask_for_room(channel, handle, id, cx);
                 }
                 receiver.is_second
             }
@@ -430,17 +430,17 @@ impl Session {
             self.arrivals.take_one(number);
         }
         match transaction {
-            None if !is_second => self.accepted.say(channel, number, talk.out.bytes.head()),
+            None if !is_second => self.accepted.say(channel, number, cx.out.bytes.head()),
             None => {
                 let accepted = DeliveryState::Outcome(Outcome::Accepted);
-                say_outcome(channel, number, false, &accepted, talk);
+                say_outcome(channel, number, false, &accepted, cx);
             }
             Some(transaction) => {
                 let state = DeliveryState::Transactional {
                     txn_id: &transactions::name(transaction),
                     outcome: Some(Outcome::Accepted),
                 };
-                say_outcome(channel, number, !is_second, &state, talk);
+                say_outcome(channel, number, !is_second, &state, cx);
             }
         }
     }
@@ -457,7 +457,7 @@ fn too_long(handle: u32) -> Fault {
 fn terms_of(
     transfer: &Transfer<'_>,
     handle: u32,
-    talk: &Talk<'_>,
+    cx: &Context<'_>,
 ) -> Result<Option<TransactionId>, Fault> {
     if transfer.message_format.is_some_and(|format| format != 0) {
         let detail = "there is no such message-format here";
@@ -467,7 +467,7 @@ fn terms_of(
     let Some(DeliveryState::Transactional { txn_id, .. }) = &transfer.state else {
         return Ok(None);
     };
-    let transaction = talk.transactions.named(txn_id);
+    let transaction = cx.transactions.named(txn_id);
     transaction
         .map(Some)
         .ok_or_else(|| transactions::unknown(Scope::Link(handle)))

@@ -7,8 +7,8 @@ use hind_model::id::TransactionId;
 
 use super::Session;
 use crate::attach::Place;
+use crate::context::Context;
 use crate::settle::{decide, say_settled};
-use crate::talk::Talk;
 use crate::ticket::Verdict;
 use crate::transactions::End;
 
@@ -34,10 +34,10 @@ impl Part {
     pub fn transaction(
         self,
         said: Option<TransactionId>,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Option<TransactionId> {
         let own = match self {
-            Self::Acquired(own) if talk.transactions.is_open(own) => own,
+            Self::Acquired(own) if cx.transactions.is_open(own) => own,
             Self::Retired { transaction, .. } => transaction,
             _ => return said,
         };
@@ -45,7 +45,7 @@ impl Part {
             let fail = TransactionCommand::Fail(Refusal::Unknown(
                 "delivery: it is in another transaction",
             ));
-            talk.ask(Command::Transaction(other, fail));
+            cx.ask(Command::Transaction(other, fail));
         }
         Some(own)
     }
@@ -61,10 +61,10 @@ impl Part {
 
 impl Session {
     /// A transaction has ended in which deliveries of this session were acquired or retired.
-    pub fn conclude(&mut self, id: TransactionId, end: End, talk: &mut Talk<'_>) {
+    pub fn conclude(&mut self, id: TransactionId, end: End, cx: &mut Context<'_>) {
         let aborted = match end {
             End::Committed => None,
-            End::RolledBack(_) | End::Lost => self.outbox.abort(id, talk),
+            End::RolledBack(_) | End::Lost => self.outbox.abort(id, cx),
         };
         let (place, mut withdrawn) = (self.place(0), Vec::new());
         self.unsettled.forget(|number, departure| {
@@ -82,7 +82,7 @@ impl Session {
                     return false;
                 }
                 (Part::Acquired(_), _) => {
-                    talk.ask_of(consumer, decide(departure.delivery, Fate::Failed, None));
+                    cx.ask_of(consumer, decide(departure.delivery, Fate::Failed, None));
                     Verdict::Modified
                 }
                 (Part::Retired { verdict, .. }, End::Committed) => verdict,
@@ -95,16 +95,16 @@ impl Session {
             };
             // What is aborted is settled by that.
             if aborted != Some(number) {
-                say_settled(place.channel, number, verdict, talk);
+                say_settled(place.channel, number, verdict, cx);
             }
             true
         });
         if !withdrawn.is_empty() {
-            talk.ask(Command::Transaction(
+            cx.ask(Command::Transaction(
                 id,
                 TransactionCommand::Withdraw(withdrawn),
             ));
         }
-        self.go_on(talk);
+        self.go_on(cx);
     }
 }

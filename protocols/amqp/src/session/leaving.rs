@@ -8,19 +8,19 @@ use hind_model::id::{ConsumerId, DeliveryId, DownloadId, TransactionId};
 
 use super::{Departure, Link, Part, Session};
 use crate::codec::{DeliveryState, Disposition, Role};
+use crate::context::Context;
 use crate::fault::{Fault, Scope, condition};
 use crate::outbox::{Next, Sent, Way};
 use crate::sender::Sender;
 use crate::settle::{Ruling, decide};
-use crate::talk::Talk;
 use crate::ticket::Asked;
 use crate::{body, delivery, transactions};
 
 impl Session {
     /// A message for one of the links; for one that is gone it is dropped, the engine takes it back.
-    pub fn deliver(&mut self, delivery: Delivery, talk: &mut Talk<'_>) {
+    pub fn deliver(&mut self, delivery: Delivery, cx: &mut Context<'_>) {
         if !self.outbox.is_busy() {
-            return self.send_out(delivery, talk);
+            return self.send_out(delivery, cx);
         }
         // By its turn another link may have the handle of one that is leaving [AMQP 2.6.2].
         if let Some(Link::Sender(_)) = self.link(delivery.consumer.0 as u32) {
@@ -28,7 +28,7 @@ impl Session {
         }
     }
 
-    fn send_out(&mut self, delivery: Delivery, talk: &mut Talk<'_>) {
+    fn send_out(&mut self, delivery: Delivery, cx: &mut Context<'_>) {
         // The lower half of a consumer's number is the handle.
         let handle = delivery.consumer.0 as u32;
         let Some(Link::Sender(sender)) = self.link(handle) else {
@@ -37,20 +37,20 @@ impl Session {
         // The length of a converted message is checked when it has been measured.
         let is_converted = body::needs_conversion(&delivery.message);
         if let Some(max) = sender.message_size_max.filter(|_| !is_converted)
-            && let length = delivery::length(&delivery, talk.now)
+            && let length = delivery::length(&delivery, cx.now)
             && length > max
         {
-            return self.refuse_length(handle, length, max, talk);
+            return self.refuse_length(handle, length, max, cx);
         }
         sender.sent();
         let (consumer, is_settled) = (sender.consumer, sender.is_settled);
         let is_on_queue = delivery.delivery != DeliveryId(0);
         let kept = sender.kept.filter(|_| is_on_queue);
         let is_resumed = kept.is_some_and(|(_, last)| delivery.delivery <= last);
-        let is_open = |id: &TransactionId| is_on_queue && talk.transactions.is_open(*id);
+        let is_open = |id: &TransactionId| is_on_queue && cx.transactions.is_open(*id);
         let transaction = sender.acquires.filter(|id| !is_resumed && is_open(id));
         if let Some(transaction) = transaction {
-            talk.transactions.enlist(transaction, self.channel);
+            cx.transactions.enlist(transaction, self.channel);
         }
         let departure = Departure {
             handle,
@@ -67,59 +67,59 @@ impl Session {
             is_resumed,
             is_converted,
         };
-        let (Sent::Whole(number) | Sent::Begun(number)) = self.outbox.send(delivery, way, talk);
+        let (Sent::Whole(number) | Sent::Begun(number)) = self.outbox.send(delivery, way, cx);
         if !is_settled {
             self.unsettled.push(number, departure);
         } else if is_on_queue && (is_in_memory || transaction.is_some()) {
             let accept = decide(departure.delivery, Fate::Accepted, transaction);
-            talk.ask_of(consumer, accept);
+            cx.ask_of(consumer, accept);
         }
     }
 
     /// Detaches a link whose next message is too long. That returns to its queue for other consumers [AMQP 2.7.3].
-    fn refuse_length(&mut self, handle: u32, length: u64, max: u64, talk: &mut Talk<'_>) {
+    fn refuse_length(&mut self, handle: u32, length: u64, max: u64, cx: &mut Context<'_>) {
         let detail = format!("a message has {length} bytes, and max-message-size is {max}");
         let fault = Fault::refused(
             Scope::Link(handle),
             condition::MESSAGE_SIZE_EXCEEDED,
             detail,
         );
-        self.cut_link(handle, &fault, talk);
+        self.cut_link(handle, &fault, cx);
     }
 
     /// There may be room for more.
-    pub(super) fn go_on(&mut self, talk: &mut Talk<'_>) {
-        self.outbox.go_on(talk);
+    pub(super) fn go_on(&mut self, cx: &mut Context<'_>) {
+        self.outbox.go_on(cx);
         while let Some(next) = self.outbox.next_waiting() {
             match next {
-                Next::Message(delivery) => self.send_out(delivery, talk),
-                Next::Stopped(handle) => self.say_stopped(handle, talk),
+                Next::Message(delivery) => self.send_out(delivery, cx),
+                Next::Stopped(handle) => self.say_stopped(handle, cx),
             }
         }
     }
 
     /// More of the body of a message has been read.
-    pub fn window(&mut self, id: DownloadId, window: Bytes, talk: &mut Talk<'_>) {
-        if let Some((handle, length)) = self.outbox.window(id, window, talk)
+    pub fn window(&mut self, id: DownloadId, window: Bytes, cx: &mut Context<'_>) {
+        if let Some((handle, length)) = self.outbox.window(id, window, cx)
             && let Some(Link::Sender(sender)) = self.link(handle)
             && let Some(max) = sender.message_size_max.filter(|max| length > *max)
         {
-            self.refuse_length(handle, length, max, talk);
+            self.refuse_length(handle, length, max, cx);
         }
-        self.go_on(talk);
+        self.go_on(cx);
     }
 
     /// The body of a message cannot be read on.
-    pub fn download_failed(&mut self, id: DownloadId, talk: &mut Talk<'_>) {
+    pub fn download_failed(&mut self, id: DownloadId, cx: &mut Context<'_>) {
         if let Some(number) = self.outbox.fail(id) {
             // The engine has settled it.
             self.unsettled.take_one(number);
         }
-        self.go_on(talk);
+        self.go_on(cx);
     }
 
     /// A consumer is gone: its queue was deleted, or an operator has closed it. Or a link is stolen.
-    pub fn detached(&mut self, consumer: ConsumerId, refusal: &Refusal, talk: &mut Talk<'_>) {
+    pub fn detached(&mut self, consumer: ConsumerId, refusal: &Refusal, cx: &mut Context<'_>) {
         let handle = consumer.0 as u32;
         if self
             .link(handle)
@@ -134,14 +134,14 @@ impl Session {
                 other => crate::refusal::condition(other),
             };
             let fault = Fault::refused(Scope::Link(handle), condition, refusal.to_string());
-            self.break_link(handle, &fault, talk);
+            self.break_link(handle, &fault, cx);
         }
     }
 
     pub(super) fn disposition(
         &mut self,
         disposition: &Disposition<'_>,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
         let (first, last) = (
             disposition.first,
@@ -150,20 +150,18 @@ impl Session {
         if disposition.role == Role::Sender {
             // What the client has sent, and settles after it has heard the outcome.
             if disposition.settled {
-                self.settled_by_sender(first, last, talk);
+                self.settled_by_sender(first, last, cx);
             }
             return Ok(());
         }
         let (ruling, transaction) = match &disposition.state {
-            Some(DeliveryState::Outcome(outcome)) => {
-                (Some(Ruling::of(outcome, talk.options)), None)
-            }
+            Some(DeliveryState::Outcome(outcome)) => (Some(Ruling::of(outcome, cx.options)), None),
             Some(DeliveryState::Transactional { txn_id, outcome }) => {
-                let Some(transaction) = talk.transactions.named(txn_id) else {
+                let Some(transaction) = cx.transactions.named(txn_id) else {
                     return self.unknown_transaction(first);
                 };
                 let outcome = outcome.as_ref();
-                let ruling = outcome.map(|outcome| Ruling::of(outcome, talk.options));
+                let ruling = outcome.map(|outcome| Ruling::of(outcome, cx.options));
                 (ruling, Some(transaction))
             }
             Some(DeliveryState::Received(_)) | None => (None, None),
@@ -181,7 +179,7 @@ impl Session {
         let links = &self.links;
         let is_over = |number, departure: &mut Departure| match links.get(departure.handle as usize)
         {
-            Some(Some(Link::Sender(sender))) => word.apply(number, departure, sender, talk),
+            Some(Some(Link::Sender(sender))) => word.apply(number, departure, sender, cx),
             _ => true,
         };
         self.unsettled.take(first, last, is_over, |_, _| {});
@@ -213,9 +211,9 @@ impl Word {
         number: u32,
         departure: &mut Departure,
         sender: &Sender,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> bool {
-        let transaction = departure.part.transaction(self.transaction, talk);
+        let transaction = departure.part.transaction(self.transaction, cx);
         if let Part::Retired { .. } = departure.part {
             return self.is_settled;
         }
@@ -223,7 +221,7 @@ impl Word {
             .ruling
             .unwrap_or_else(|| Ruling::by_default(sender.default_outcome));
         if ruling.not_here && ruling.fate != Fate::Accepted {
-            talk.ask_of(
+            cx.ask_of(
                 sender.consumer,
                 ConsumerCommand::Decline(departure.delivery),
             );
@@ -236,11 +234,11 @@ impl Word {
             transaction,
             ticket: is_awaited.then(|| asked.ticket()),
         };
-        talk.ask_of(sender.consumer, ConsumerCommand::Settle(settle));
+        cx.ask_of(sender.consumer, ConsumerCommand::Settle(settle));
         let Some(transaction) = transaction.filter(|_| !self.is_settled) else {
             return true;
         };
-        talk.transactions.enlist(transaction, self.channel);
+        cx.transactions.enlist(transaction, self.channel);
         departure.part = Part::Retired {
             transaction,
             verdict: ruling.verdict,

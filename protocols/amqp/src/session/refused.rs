@@ -9,11 +9,11 @@ use hind_model::id::TransactionId;
 
 use super::{Link, Session};
 use crate::codec::{DeliveryState, Modified, Outcome};
+use crate::context::Context;
 use crate::convert::Unfit;
 use crate::fault::{Fault, Scope, condition};
 use crate::refusal;
 use crate::settle::say_outcome;
-use crate::talk::Talk;
 use crate::transactions;
 
 impl Session {
@@ -25,9 +25,9 @@ impl Session {
         is_settled: bool,
         transaction: Option<TransactionId>,
         unfit: &Unfit,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
-        fail(transaction, &Refusal::Incomplete, talk);
+        fail(transaction, &Refusal::Incomplete, cx);
         let scope = Scope::Link(handle);
         let fault = match unfit {
             Unfit::Malformed(malformed) => {
@@ -48,8 +48,8 @@ impl Session {
         if is_settled {
             return Err(fault);
         }
-        self.reject(handle, number, relayed.and(transaction), &fault, talk);
-        self.more_credit(handle, talk)
+        self.reject(handle, number, relayed.and(transaction), &fault, cx);
+        self.more_credit(handle, cx)
     }
 
     /// Rejects an unsettled message, or detaches its link if the source does not support `rejected`. The outcome is
@@ -60,17 +60,17 @@ impl Session {
         number: u32,
         transaction: Option<TransactionId>,
         fault: &Fault,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) {
         let Some(Link::Receiver(receiver)) = self.link(handle) else {
             return;
         };
         receiver.answered();
         if !receiver.knows_rejected {
-            return self.break_link(handle, fault, talk);
+            return self.break_link(handle, fault, cx);
         }
         let rejected = Outcome::Rejected(Some(fault.error()));
-        self.settle_arrival(number, transaction, rejected, talk);
+        self.settle_arrival(number, transaction, rejected, cx);
     }
 
     fn settle_arrival(
@@ -78,7 +78,7 @@ impl Session {
         number: u32,
         transaction: Option<TransactionId>,
         outcome: Outcome<'_>,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) {
         let name = transaction.map(transactions::name);
         let state = match &name {
@@ -88,11 +88,11 @@ impl Session {
             },
             None => DeliveryState::Outcome(outcome),
         };
-        say_outcome(self.channel, number, true, &state, talk);
+        say_outcome(self.channel, number, true, &state, cx);
     }
 
     /// The engine has refused a message of the client.
-    pub(super) fn not_taken(&mut self, number: u32, refusal: &Refusal, talk: &mut Talk<'_>) {
+    pub(super) fn not_taken(&mut self, number: u32, refusal: &Refusal, cx: &mut Context<'_>) {
         let Some(arrival) = self.arrivals.take_one(number) else {
             return;
         };
@@ -101,7 +101,7 @@ impl Session {
             return;
         }
         // A refused upload is not part of the transaction yet, so the engine has not failed it.
-        fail(arrival.transaction, refusal, talk);
+        fail(arrival.transaction, refusal, cx);
         let scope = arrival.handle.map_or(Scope::Session, Scope::Link);
         let (condition, description) =
             (refusal::condition(refusal), refusal::of_link(refusal, true));
@@ -112,18 +112,18 @@ impl Session {
             if !arrival.is_settled {
                 // The link is gone, but the client may still wait for the outcome.
                 let rejected = Outcome::Rejected(Some(fault.error()));
-                self.settle_arrival(number, transaction, rejected, talk);
+                self.settle_arrival(number, transaction, rejected, cx);
             }
             return;
         };
         if !arrival.is_settled {
-            self.drain(handle, refusal, talk);
+            self.drain(handle, refusal, cx);
         }
         let (place, is_transient) = (self.place(handle), refusal::passes(refusal));
         let Some(Link::Receiver(receiver)) = self.link(handle) else {
             return;
         };
-        receiver.forget(number, place, talk);
+        receiver.forget(number, place, cx);
         if let Some(partial) = &mut receiver.partial
             && partial.number == number
             && !partial.has_ended()
@@ -133,10 +133,10 @@ impl Session {
         if arrival.is_settled {
             // A full address is not a routing error: the message is dropped, as on a link with an address.
             if !is_transient && receiver.reports_presettled(arrival.transaction) {
-                self.break_link(handle, &fault, talk);
+                self.break_link(handle, &fault, cx);
             }
         } else if is_transient
-            && talk.options.modified_for_transient_errors
+            && cx.options.modified_for_transient_errors
             && receiver.knows_modified
         {
             receiver.answered();
@@ -145,26 +145,26 @@ impl Session {
                 undeliverable_here: false,
                 message_annotations: None,
             };
-            self.settle_arrival(number, transaction, Outcome::Modified(modified), talk);
+            self.settle_arrival(number, transaction, Outcome::Modified(modified), cx);
         } else {
-            self.reject(handle, number, transaction, &fault, talk);
+            self.reject(handle, number, transaction, &fault, cx);
         }
         // Nothing of this can fail.
-        let _ = self.more_credit(handle, talk);
+        let _ = self.more_credit(handle, cx);
     }
 
     /// An address is full: its sender is not to go on until there is room.
-    fn drain(&mut self, handle: u32, refusal: &Refusal, talk: &mut Talk<'_>) {
+    fn drain(&mut self, handle: u32, refusal: &Refusal, cx: &mut Context<'_>) {
         let (channel, session) = (self.channel, self.id);
         let Refusal::AddressFull(full) = refusal else {
             return;
         };
-        if talk.options.drain_when_full
+        if cx.options.drain_when_full
             && let Some(Link::Receiver(receiver)) = self.link(handle)
-            && receiver.drain(full, channel, handle, session, talk)
+            && receiver.drain(full, channel, handle, session, cx)
         {
             let state = receiver.state(handle);
-            self.say_flow(&state, talk);
+            self.say_flow(&state, cx);
         }
     }
 
@@ -173,7 +173,7 @@ impl Session {
         &mut self,
         number: u32,
         refusal: Option<&Refusal>,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) {
         let to_detach = (0..)
             .zip(&mut self.links)
@@ -184,9 +184,9 @@ impl Session {
                 _ => None,
             });
         let Some(refusal) = refusal else {
-            return self.settle_arrival(number, None, Outcome::Accepted, talk);
+            return self.settle_arrival(number, None, Outcome::Accepted, cx);
         };
-        let condition = match to_detach.is_none() && talk.terms.is_qpid_jms {
+        let condition = match to_detach.is_none() && cx.terms.is_qpid_jms {
             // Qpid JMS reports a commit rejected with `amqp:transaction:rollback` as in doubt, and one rejected with any
             // other condition as rolled back.
             true => condition::FAILED,
@@ -195,16 +195,16 @@ impl Session {
         let scope = to_detach.map_or(Scope::Session, Scope::Link);
         let fault = Fault::refused(scope, condition, refusal.to_string());
         match to_detach {
-            Some(handle) => self.break_link(handle, &fault, talk),
-            None => self.settle_arrival(number, None, Outcome::Rejected(Some(fault.error())), talk),
+            Some(handle) => self.break_link(handle, &fault, cx),
+            None => self.settle_arrival(number, None, Outcome::Rejected(Some(fault.error())), cx),
         }
     }
 }
 
 /// A transaction of which a message was refused cannot be committed.
-fn fail(transaction: Option<TransactionId>, why: &Refusal, talk: &mut Talk<'_>) {
+fn fail(transaction: Option<TransactionId>, why: &Refusal, cx: &mut Context<'_>) {
     if let Some(transaction) = transaction {
         let fail = TransactionCommand::Fail(why.clone());
-        talk.ask(Command::Transaction(transaction, fail));
+        cx.ask(Command::Transaction(transaction, fail));
     }
 }

@@ -5,9 +5,9 @@
 use super::{Arrival, Link, Session};
 use crate::attach::Place;
 use crate::codec::Transfer;
+use crate::context::Context;
 use crate::fault::Fault;
 use crate::partial::Partial;
-use crate::talk::Talk;
 
 impl Session {
     /// A delivery of an earlier link. Its payload is for nobody: the message is there already, or (if the tag is not known) the
@@ -17,7 +17,7 @@ impl Session {
         handle: u32,
         number: u32,
         transfer: &Transfer<'_>,
-        talk: &mut Talk<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
         let place = self.place(handle);
         let Some(Link::Receiver(receiver)) = self.link(handle) else {
@@ -27,18 +27,18 @@ impl Session {
         receiver.partial = goes_on.then(|| Partial::unwanted(transfer));
         if receiver.resume(number, transfer.delivery_tag.unwrap_or_default()) {
             if transfer.settled || transfer.aborted {
-                receiver.forget(number, place, talk);
+                receiver.forget(number, place, cx);
                 receiver.answered();
             } else {
                 self.expect(handle, number, false, None);
-                self.taken(number, talk);
+                self.taken(number, cx);
             }
         }
-        self.more_credit(handle, talk)
+        self.more_credit(handle, cx)
     }
 
     /// Messages that the client has settled are forgotten, and make room for others; it need not wait for their outcome.
-    pub(super) fn settled_by_sender(&mut self, first: u32, last: u32, talk: &mut Talk<'_>) {
+    pub(super) fn settled_by_sender(&mut self, first: u32, last: u32, cx: &mut Context<'_>) {
         let (place, links) = (self.place(0), &mut self.links);
         let is_over = |number, arrival: &mut Arrival| {
             if let Some(handle) = arrival.handle
@@ -52,9 +52,9 @@ impl Session {
                         .is_none_or(|it| it.number != number))
             {
                 arrival.handle = None;
-                receiver.forget(number, Place { handle, ..place }, talk);
+                receiver.forget(number, Place { handle, ..place }, cx);
                 receiver.answered();
-                receiver.ask_for_room(place.channel, handle, place.session, talk);
+                receiver.ask_for_room(place.channel, handle, place.session, cx);
             }
             arrival.is_answered
         };

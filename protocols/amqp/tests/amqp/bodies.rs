@@ -9,7 +9,7 @@ use hind_model::id::LargeId;
 use hind_model::message::content::{COMPRESSED, ORIGINAL_ENCODING};
 use hind_model::message::{self, Kind, LargeBody, Message, PropertiesBuilder};
 
-use crate::talk::{Talk, message, receives_from};
+use crate::driver::{Driver, message, receives_from};
 
 /// The text `hi` as Core encodes it.
 const TEXT: &[u8] = b"\x01\0\0\0\x04h\0i\0";
@@ -32,10 +32,10 @@ fn compressed() -> Message {
 }
 
 /// Answers the downloads as the engine does, from a file in windows of three bytes. Returns the other commands.
-fn serve(talk: &mut Talk, file: &[u8]) -> Vec<Command> {
+fn serve(driver: &mut Driver, file: &[u8]) -> Vec<Command> {
     let (mut windows, mut others) = (file.chunks(3), Vec::new());
     loop {
-        let commands = talk.asked();
+        let commands = driver.asked();
         if commands.is_empty() {
             return others;
         }
@@ -44,11 +44,11 @@ fn serve(talk: &mut Talk, file: &[u8]) -> Vec<Command> {
                 Command::Download(_, DownloadCommand::Open(_)) => windows = file.chunks(3),
                 Command::Download(id, DownloadCommand::Next) => {
                     if let Some(window) = windows.next() {
-                        talk.tell(Event::Window(id, Bytes::copy_from_slice(window)));
+                        driver.tell(Event::Window(id, Bytes::copy_from_slice(window)));
                     }
                 }
                 Command::Download(id, DownloadCommand::Resume) => {
-                    talk.tell(Event::Window(id, Bytes::new()));
+                    driver.tell(Event::Window(id, Bytes::new()));
                 }
                 Command::Download(_, DownloadCommand::Close) => {}
                 other => others.push(other),
@@ -64,10 +64,10 @@ fn received(mut message: Message, is_large: bool) -> Vec<u8> {
         let (id, size) = (LargeId(1), file.len() as u64);
         message.body = LargeBody { id, size }.into();
     }
-    let mut talk = Talk::receiving();
-    talk.deliver(0, message);
-    assert_eq!(serve(&mut talk, &file), []);
-    let said = talk.said();
+    let mut driver = Driver::receiving();
+    driver.deliver(0, message);
+    assert_eq!(serve(&mut driver, &file), []);
+    let said = driver.said();
     said.iter().flat_map(|it| it.payload.to_vec()).collect()
 }
 
@@ -133,12 +133,12 @@ fn a_message_without_a_body_has_no_body_section() {
 
 #[test]
 fn a_compressed_message_keeps_its_place_among_the_others() {
-    let mut talk = Talk::receiving();
-    talk.deliver(0, compressed());
-    talk.deliver(0, message("behind"));
-    talk.hears([]);
-    serve(&mut talk, &[]);
-    talk.hears([
+    let mut driver = Driver::receiving();
+    driver.deliver(0, compressed());
+    driver.deliver(0, message("behind"));
+    driver.hears([]);
+    serve(&mut driver, &[]);
+    driver.hears([
         "transfer delivery-id=0 body=hi",
         "transfer delivery-id=1 body=behind",
     ]);
@@ -155,16 +155,16 @@ fn amqp_2_7_3_max_message_size_applies_to_the_converted_message() {
             false,
         ),
     ] {
-        let mut talk = Talk::begun();
-        talk.attach(&Attach {
+        let mut driver = Driver::begun();
+        driver.attach(&Attach {
             max_message_size: Some(max),
             snd_settle_mode: Some(1),
             ..receives_from("orders", 0)
         });
-        talk.gives(0, 10);
-        talk.deliver(0, compressed());
-        let asked = serve(&mut talk, &[]);
-        talk.hears([expected]);
+        driver.gives(0, 10);
+        driver.deliver(0, compressed());
+        let asked = serve(&mut driver, &[]);
+        driver.hears([expected]);
         let settles = |it: &Command| matches!(it, Command::Consumer(_, ConsumerCommand::Settle(_)));
         assert_eq!(asked.iter().any(settles), is_accepted);
     }

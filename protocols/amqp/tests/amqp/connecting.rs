@@ -14,8 +14,8 @@ use hind_model::id::ConsumerId;
 use hind_model::protocol::Close as Closing;
 use hind_model::topology::Topology;
 
-use crate::talk::{
-    Talk, begin, flow, frame, message, open, receives_from, sends_to, text, transfer, transferred,
+use crate::driver::{
+    Driver, begin, flow, frame, message, open, receives_from, sends_to, text, transfer, transferred,
 };
 
 const CLOSE: Close<'_> = Close { error: None };
@@ -25,21 +25,21 @@ fn millis(millis: u64) -> Duration {
 }
 
 /// What the broker says when it was told this before the open frame.
-fn refused_before_open(bytes: &[u8]) -> Talk {
-    let mut talk = Talk::new().let_in();
-    talk.writes(bytes);
-    talk
+fn refused_before_open(bytes: &[u8]) -> Driver {
+    let mut driver = Driver::new().let_in();
+    driver.writes(bytes);
+    driver
 }
 
 #[test]
 fn amqp_2_2_a_header_is_answered_with_the_same() {
-    let mut talk = Talk::new();
-    talk.hears([]);
-    talk.writes(b"AMQP\0\x01\0");
-    talk.hears([]);
-    talk.writes(b"\0");
-    talk.logs_in();
-    talk.hears(["AMQP 0 1.0.0"]);
+    let mut driver = Driver::new();
+    driver.hears([]);
+    driver.writes(b"AMQP\0\x01\0");
+    driver.hears([]);
+    driver.writes(b"\0");
+    driver.logs_in();
+    driver.hears(["AMQP 0 1.0.0"]);
 }
 
 #[test]
@@ -51,27 +51,27 @@ fn amqp_2_2_another_header_is_answered_with_ours_and_closed() {
         b"HTTP/1.1",
         b"GET",
     ] {
-        let mut talk = Talk::new();
-        talk.writes(header);
-        talk.hears(["AMQP 0 1.0.0"]);
-        assert!(talk.violation.is_some(), "{header:?}");
+        let mut driver = Driver::new();
+        driver.writes(header);
+        driver.hears(["AMQP 0 1.0.0"]);
+        assert!(driver.violation.is_some(), "{header:?}");
     }
 }
 
 #[test]
 fn amqp_2_2_who_has_to_log_in_is_pointed_to_sasl() {
-    let mut talk = Talk::new();
-    talk.header(ProtocolId::Amqp);
+    let mut driver = Driver::new();
+    driver.header(ProtocolId::Amqp);
     let (user, subject) = (None, None);
-    let ticket = Some(talk.login().ticket);
-    talk.refuse(ticket, Refusal::NotAuthenticated { user, subject });
-    talk.hears(["AMQP 3 1.0.0"]);
-    assert!(matches!(talk.close, Some(Closing::Refused(_))));
+    let ticket = Some(driver.login().ticket);
+    driver.refuse(ticket, Refusal::NotAuthenticated { user, subject });
+    driver.hears(["AMQP 3 1.0.0"]);
+    assert!(matches!(driver.close, Some(Closing::Refused(_))));
 
-    let mut talk = Talk::new();
-    talk.header(ProtocolId::Tls);
-    talk.hears(["AMQP 3 1.0.0"]);
-    assert!(matches!(talk.close, Some(Closing::Refused(_))));
+    let mut driver = Driver::new();
+    driver.header(ProtocolId::Tls);
+    driver.hears(["AMQP 3 1.0.0"]);
+    assert!(matches!(driver.close, Some(Closing::Refused(_))));
 }
 
 #[test]
@@ -84,22 +84,22 @@ fn amqp_2_3_1_a_broken_frame_head_closes() {
         [0, 0, 0, 8, 2, 1, 0, 0],
     ] {
         refused_before_open(&head).hears_close("amqp:connection:framing-error");
-        let mut talk = Talk::begun();
-        talk.writes(&head);
-        talk.hears_close("amqp:connection:framing-error");
+        let mut driver = Driver::begun();
+        driver.writes(&head);
+        driver.hears_close("amqp:connection:framing-error");
     }
 }
 
 #[test]
 fn amqp_2_3_2_a_frame_begins_with_a_performative() {
     for body in [&[0, 0x53, 0x99, 0x45][..], &[0x45], &[0, 0x53, 0x41, 0x45]] {
-        let mut talk = Talk::begun();
+        let mut driver = Driver::begun();
         let mut out = bytes::BytesMut::new();
         Frame::write(FrameKind::Amqp, 0, &mut out, |out| {
             out.extend_from_slice(body)
         });
-        talk.writes(&out);
-        talk.hears_close("amqp:connection:framing-error");
+        driver.writes(&out);
+        driver.hears_close("amqp:connection:framing-error");
     }
 }
 
@@ -115,19 +115,19 @@ fn amqp_2_8_15_what_cannot_be_read_closes() {
         (&cut_off[..], "amqp:decode-error"),
         (&no_windows, "amqp:invalid-field"),
     ] {
-        let mut talk = Talk::begun();
-        talk.writes(bytes);
-        talk.hears_close(condition);
+        let mut driver = Driver::begun();
+        driver.writes(bytes);
+        driver.hears_close(condition);
     }
 }
 
 #[test]
 fn amqp_2_4_1_open_is_answered_with_open() {
-    let mut talk = Talk::new().let_in();
-    talk.says(&open());
-    talk.hears([]);
-    talk.agrees();
-    talk.hears([
+    let mut driver = Driver::new().let_in();
+    driver.says(&open());
+    driver.hears([]);
+    driver.agrees();
+    driver.hears([
         "open channel=0 container-id=node max-frame-size=131072 channel-max=65535 idle-time-out=30000 \
             offered-capabilities=[sole-connection-for-container,DELAYED_DELIVERY,SHARED-SUBS,ANONYMOUS-RELAY]",
     ]);
@@ -135,16 +135,16 @@ fn amqp_2_4_1_open_is_answered_with_open() {
 
 #[test]
 fn amqp_2_4_1_the_first_frame_is_open() {
-    let mut talk = refused_before_open(&frame(0, &begin()));
-    assert!(talk.asked().is_empty());
-    talk.hears(["open", "close channel=0 error=amqp:illegal-state"]);
+    let mut driver = refused_before_open(&frame(0, &begin()));
+    assert!(driver.asked().is_empty());
+    driver.hears(["open", "close channel=0 error=amqp:illegal-state"]);
 }
 
 #[test]
 fn amqp_2_4_6_a_second_open_closes() {
-    let mut talk = Talk::new().open(&open());
-    talk.says(&open());
-    talk.hears_close("amqp:illegal-state");
+    let mut driver = Driver::new().open(&open());
+    driver.says(&open());
+    driver.hears_close("amqp:illegal-state");
 }
 
 #[test]
@@ -156,15 +156,15 @@ fn amqp_2_4_1_our_open_fits_into_the_frames_of_the_client() {
         ..Topology::default()
     };
     for (max_frame_size, has_room) in [(None, true), (Some(512), false)] {
-        let mut talk = Talk::new();
-        talk.tell(Event::Topology(Arc::new(topology.clone())));
-        let mut talk = talk.let_in();
-        talk.says(&Open {
+        let mut driver = Driver::new();
+        driver.tell(Event::Topology(Arc::new(topology.clone())));
+        let mut driver = driver.let_in();
+        driver.says(&Open {
             max_frame_size,
             ..open()
         });
-        talk.agrees();
-        let opened = talk.said_one();
+        driver.agrees();
+        let opened = driver.said_one();
         assert_eq!(opened.get("properties").is_some(), has_room, "{opened}");
         let length = opened.to_string().len();
         assert!(has_room || length < 512, "{length}");
@@ -173,29 +173,29 @@ fn amqp_2_4_1_our_open_fits_into_the_frames_of_the_client() {
 
 #[test]
 fn amqp_2_7_1_an_open_with_a_container_id_alone_is_enough() {
-    let mut talk = Talk::new().open(&open());
-    talk.says_on(65_535, &begin());
-    talk.hears(["begin remote-channel=65535"]);
-    talk.says_on(65_535, &receives_from("orders", 0));
-    talk.agrees();
-    talk.hears(["attach"]);
+    let mut driver = Driver::new().open(&open());
+    driver.says_on(65_535, &begin());
+    driver.hears(["begin remote-channel=65535"]);
+    driver.says_on(65_535, &receives_from("orders", 0));
+    driver.agrees();
+    driver.hears(["attach"]);
     let credit = Flow {
         handle: Some(0),
         link_credit: Some(1),
         ..flow()
     };
-    talk.says_on(65_535, &credit);
+    driver.says_on(65_535, &credit);
     // One frame, however long the message is; and nobody has to hear anything in the meantime.
-    talk.deliver(0, message(&"x".repeat(1_000_000)));
-    talk.hears(["transfer !more"]);
-    talk.says_on(65_535, &flow());
-    talk.passes(millis(59_000));
-    talk.hears([]);
+    driver.deliver(0, message(&"x".repeat(1_000_000)));
+    driver.hears(["transfer !more"]);
+    driver.says_on(65_535, &flow());
+    driver.passes(millis(59_000));
+    driver.hears([]);
 }
 
 #[test]
 fn amqp_2_4_2_pipelined_frames_are_answered_in_order() {
-    let mut talk = Talk::new();
+    let mut driver = Driver::new();
     let header = ProtocolHeader(ProtocolId::Amqp).bytes();
     let frames = [
         header.to_vec(),
@@ -203,90 +203,90 @@ fn amqp_2_4_2_pipelined_frames_are_answered_in_order() {
         frame(0, &begin()),
         frame(0, &sends_to("orders", 0)),
     ];
-    talk.writes(&frames.concat());
-    talk.logs_in();
-    talk.agrees();
-    talk.hears(["AMQP 0 1.0.0", "open", "begin", "attach", "flow handle=0"]);
+    driver.writes(&frames.concat());
+    driver.logs_in();
+    driver.agrees();
+    driver.hears(["AMQP 0 1.0.0", "open", "begin", "attach", "flow handle=0"]);
 
-    let mut talk = Talk::new();
-    talk.writes(&[&header[..], &frame(0, &open()), &frame(0, &CLOSE)].concat());
-    talk.logs_in();
-    talk.agrees();
-    talk.hears(["AMQP 0 1.0.0", "open", "close !error"]);
-    assert_eq!(talk.close, Some(Closing::Orderly));
+    let mut driver = Driver::new();
+    driver.writes(&[&header[..], &frame(0, &open()), &frame(0, &CLOSE)].concat());
+    driver.logs_in();
+    driver.agrees();
+    driver.hears(["AMQP 0 1.0.0", "open", "close !error"]);
+    assert_eq!(driver.close, Some(Closing::Orderly));
 }
 
 #[test]
 fn amqp_2_4_3_close_is_answered_and_nothing_follows_it() {
-    let mut talk = Talk::receiving();
-    talk.says(&CLOSE);
-    let commands = talk.asked();
+    let mut driver = Driver::receiving();
+    driver.says(&CLOSE);
+    let commands = driver.asked();
     assert!(matches!(
         commands.last(),
         Some(Command::Session(_, SessionCommand::Close(Some(_))))
     ));
-    talk.deliver(0, message("late"));
-    talk.hears([]);
-    talk.done(commands.last().and_then(crate::talk::ticket));
-    talk.hears(["close channel=0 !error"]);
-    assert_eq!(talk.close, Some(Closing::Orderly));
-    talk.deliver(0, message("later"));
-    talk.tell(Event::Stopping);
-    talk.says(&begin());
-    talk.passes(millis(100_000));
-    talk.hears([]);
+    driver.deliver(0, message("late"));
+    driver.hears([]);
+    driver.done(commands.last().and_then(crate::driver::ticket));
+    driver.hears(["close channel=0 !error"]);
+    assert_eq!(driver.close, Some(Closing::Orderly));
+    driver.deliver(0, message("later"));
+    driver.tell(Event::Stopping);
+    driver.says(&begin());
+    driver.passes(millis(100_000));
+    driver.hears([]);
 }
 
 #[test]
 fn amqp_2_4_3_close_may_come_on_any_channel() {
-    let mut talk = Talk::begun();
-    talk.says_on(5, &CLOSE);
-    talk.agrees();
-    talk.hears(["close channel=0 !error"]);
+    let mut driver = Driver::begun();
+    driver.says_on(5, &CLOSE);
+    driver.agrees();
+    driver.hears(["close channel=0 !error"]);
 }
 
 #[test]
 fn amqp_2_4_3_our_close_waits_for_the_answer_a_while() {
-    let mut talk = Talk::begun();
-    talk.says(&open());
-    talk.hears(["close error=amqp:illegal-state"]);
-    talk.passes(millis(1_900));
-    assert_eq!(talk.close, None);
-    talk.passes(millis(100));
-    assert!(matches!(talk.close, Some(Closing::Refused(_))));
-    talk.hears([]);
+    let mut driver = Driver::begun();
+    driver.says(&open());
+    driver.hears(["close error=amqp:illegal-state"]);
+    driver.passes(millis(1_900));
+    assert_eq!(driver.close, None);
+    driver.passes(millis(100));
+    assert!(matches!(driver.close, Some(Closing::Refused(_))));
+    driver.hears([]);
 }
 
 #[test]
 fn amqp_2_4_4_both_may_close_at_once() {
-    let mut talk = Talk::new().open(&follower());
-    talk.tell(Event::Stopping);
-    talk.says(&CLOSE);
-    talk.hears(["close error=amqp:connection:forced"]);
-    assert!(talk.close.is_some());
+    let mut driver = Driver::new().open(&follower());
+    driver.tell(Event::Stopping);
+    driver.says(&CLOSE);
+    driver.hears(["close error=amqp:connection:forced"]);
+    assert!(driver.close.is_some());
 }
 
 #[test]
 fn amqp_2_4_6_after_an_error_frames_are_discarded_until_close() {
-    let mut talk = Talk::sending();
+    let mut driver = Driver::sending();
     let frames = [
         frame(0, &open()),
         transferred(&transfer(0), &text("lost")),
         frame(0, &CLOSE),
         transferred(&transfer(1), &text("lost, too")),
     ];
-    talk.writes(&frames.concat());
-    talk.hears(["close error=amqp:illegal-state"]);
-    assert!(talk.close.is_some() && talk.asked().is_empty());
+    driver.writes(&frames.concat());
+    driver.hears(["close error=amqp:illegal-state"]);
+    assert!(driver.close.is_some() && driver.asked().is_empty());
 }
 
 #[test]
 fn amqp_2_4_5_silence_closes() {
-    let mut talk = Talk::begun();
-    talk.passes(millis(59_999));
-    talk.hears([]);
-    talk.passes(millis(1));
-    talk.hears_close("amqp:resource-limit-exceeded");
+    let mut driver = Driver::begun();
+    driver.passes(millis(59_999));
+    driver.hears([]);
+    driver.passes(millis(1));
+    driver.hears_close("amqp:resource-limit-exceeded");
 }
 
 #[test]
@@ -296,22 +296,22 @@ fn amqp_2_4_5_the_time_out_we_tell_is_half_of_ours() {
         ("0", "open !idle-time-out"),
     ] {
         let options = Options::parse([("amqpIdleTimeout", parameter)]);
-        let mut talk = Talk::with(options.expect("a valid parameter")).let_in();
-        talk.says(&open());
-        talk.agrees();
-        talk.hears([told]);
+        let mut driver = Driver::with(options.expect("a valid parameter")).let_in();
+        driver.says(&open());
+        driver.agrees();
+        driver.hears([told]);
     }
 }
 
 #[test]
 fn amqp_2_4_5_empty_frames_keep_the_connection() {
-    let mut talk = Talk::begun();
+    let mut driver = Driver::begun();
     for channel in [0_u16, 7, 0, 65_535] {
-        talk.passes(millis(59_000));
+        driver.passes(millis(59_000));
         let [high, low] = channel.to_be_bytes();
-        talk.writes(&[0, 0, 0, 8, 2, 0, high, low]);
+        driver.writes(&[0, 0, 0, 8, 2, 0, high, low]);
     }
-    talk.hears([]);
+    driver.hears([]);
 }
 
 #[test]
@@ -320,37 +320,37 @@ fn amqp_2_4_5_the_client_hears_from_us_in_time() {
         idle_time_out,
         ..open()
     };
-    let mut talk = Talk::new().open(&idle(Some(1_000)));
+    let mut driver = Driver::new().open(&idle(Some(1_000)));
     for _ in 0..3 {
-        talk.passes(millis(500));
-        talk.hears(["empty channel=0"]);
+        driver.passes(millis(500));
+        driver.hears(["empty channel=0"]);
     }
     // Whatever else is said is a sign of life as well.
-    talk.passes(millis(400));
-    let mut talk = talk.begin(&begin());
-    talk.passes(millis(400));
-    talk.hears([]);
-    talk.passes(millis(100));
-    talk.hears(["empty"]);
-    talk.says(&open());
-    talk.hears(["close"]);
-    talk.passes(millis(1_000));
-    talk.hears([]);
+    driver.passes(millis(400));
+    let mut driver = driver.begin(&begin());
+    driver.passes(millis(400));
+    driver.hears([]);
+    driver.passes(millis(100));
+    driver.hears(["empty"]);
+    driver.says(&open());
+    driver.hears(["close"]);
+    driver.passes(millis(1_000));
+    driver.hears([]);
     for never in [None, Some(0)] {
-        let mut talk = Talk::new().open(&idle(never));
-        talk.passes(millis(50_000));
-        talk.hears([]);
+        let mut driver = Driver::new().open(&idle(never));
+        driver.passes(millis(50_000));
+        driver.hears([]);
     }
 }
 
 #[test]
 fn amqp_2_7_1_a_frame_longer_than_ours_closes() {
-    let mut talk = Talk::begun();
-    talk.writes(&131_072_u32.to_be_bytes());
-    talk.hears([]);
-    let mut talk = Talk::begun();
-    talk.writes(&131_073_u32.to_be_bytes());
-    talk.hears_close("amqp:connection:framing-error");
+    let mut driver = Driver::begun();
+    driver.writes(&131_072_u32.to_be_bytes());
+    driver.hears([]);
+    let mut driver = Driver::begun();
+    driver.writes(&131_073_u32.to_be_bytes());
+    driver.hears_close("amqp:connection:framing-error");
 }
 
 #[test]
@@ -359,11 +359,11 @@ fn amqp_2_7_1_no_frame_is_longer_than_the_client_takes() {
         max_frame_size: Some(512),
         ..open()
     };
-    let mut talk = Talk::new().open(&small).begin(&begin());
-    talk.attach(&receives_from("orders", 0));
-    talk.gives(0, 10);
-    talk.deliver(0, message(&"x".repeat(1_300)));
-    let said = talk.said();
+    let mut driver = Driver::new().open(&small).begin(&begin());
+    driver.attach(&receives_from("orders", 0));
+    driver.gives(0, 10);
+    driver.deliver(0, message(&"x".repeat(1_300)));
+    let said = driver.said();
     let payload: usize = said.iter().map(|part| part.payload.len()).sum();
     let frames = said.iter().filter(|part| part.payload.len() < 512 - 8);
     assert!(payload > 1_300 && frames.count() == said.len());
@@ -374,20 +374,20 @@ fn amqp_2_7_1_no_frame_is_longer_than_the_client_takes() {
 #[test]
 fn amqp_2_7_1_nobody_takes_less_than_512_bytes() {
     let max_frame_size = Some(511);
-    let mut talk = refused_before_open(&frame(
+    let mut driver = refused_before_open(&frame(
         0,
         &Open {
             max_frame_size,
             ..open()
         },
     ));
-    talk.hears(["open", "close error=amqp:invalid-field"]);
+    driver.hears(["open", "close error=amqp:invalid-field"]);
 }
 
 #[test]
 fn amqp_2_7_1_a_channel_beyond_ours_closes() {
-    let mut talk = refused_before_open(&frame(1, &open()));
-    talk.hears(["open", "close error=amqp:connection:framing-error"]);
+    let mut driver = refused_before_open(&frame(1, &open()));
+    driver.hears(["open", "close error=amqp:connection:framing-error"]);
 }
 
 #[test]
@@ -397,42 +397,42 @@ fn amqp_2_7_1_no_more_sessions_than_the_client_has_channels() {
         channel_max,
         ..open()
     };
-    let mut talk = Talk::new().open(&one).begin(&begin());
-    talk.says_on(1, &begin());
-    talk.hears_close("amqp:not-allowed");
+    let mut driver = Driver::new().open(&one).begin(&begin());
+    driver.says_on(1, &begin());
+    driver.hears_close("amqp:not-allowed");
 }
 
 #[test]
 fn amqp_2_7_1_capabilities_that_are_unknown_are_passed_over() {
     let desired_capabilities = Symbols(vec!["x"]);
-    let mut talk = Talk::new().let_in();
-    talk.says(&Open {
+    let mut driver = Driver::new().let_in();
+    driver.says(&Open {
         desired_capabilities: desired_capabilities.clone(),
         ..open()
     });
-    talk.agrees();
-    let opened = talk.said_one();
+    driver.agrees();
+    let opened = driver.said_one();
     assert!(opened.get("offered-capabilities") != Some("x") && opened.is("open"));
-    let mut talk = talk.begin(&Begin {
+    let mut driver = driver.begin(&Begin {
         desired_capabilities: desired_capabilities.clone(),
         ..begin()
     });
     let mut attach = sends_to("orders", 0);
     attach.desired_capabilities = desired_capabilities;
-    talk.says(&attach);
-    talk.agrees();
-    talk.hears(["attach !offered-capabilities", "flow"]);
+    driver.says(&attach);
+    driver.agrees();
+    driver.hears(["attach !offered-capabilities", "flow"]);
 }
 
 #[test]
 fn amqp_2_8_16_an_operator_closes_and_detaches_with_forced() {
-    let mut talk = Talk::receiving();
+    let mut driver = Driver::receiving();
     let why = Refusal::Unknown("consumer: it was closed by management");
-    talk.tell(Event::Detached(ConsumerId(0), why));
-    talk.hears(["detach handle=0 closed error=amqp:link:detach-forced"]);
-    let mut talk = Talk::new().open(&follower());
-    talk.tell(Event::Stopping);
-    talk.hears_close("amqp:connection:forced");
+    driver.tell(Event::Detached(ConsumerId(0), why));
+    driver.hears(["detach handle=0 closed error=amqp:link:detach-forced"]);
+    let mut driver = Driver::new().open(&follower());
+    driver.tell(Event::Stopping);
+    driver.hears_close("amqp:connection:forced");
 }
 
 fn served_elsewhere() -> Event {
@@ -455,50 +455,50 @@ const REDIRECT: &str = "close error=amqp:connection:redirect \
 
 #[test]
 fn amqp_2_8_16_a_backup_says_where_to_go() {
-    let mut talk = Talk::new();
-    talk.tell(served_elsewhere());
-    talk.header(ProtocolId::Amqp);
-    talk.says(&follower());
-    let said = talk.said();
+    let mut driver = Driver::new();
+    driver.tell(served_elsewhere());
+    driver.header(ProtocolId::Amqp);
+    driver.says(&follower());
+    let said = driver.said();
     assert!(said[1].is("open") && said[1].get("properties").is_some());
     assert!(said[2].is(REDIRECT), "{}", said[2]);
 }
 
 #[test]
 fn amqp_2_8_16_a_broker_that_hands_over_says_where_to_go() {
-    let mut talk = Talk::new().open(&follower());
-    talk.tell(served_elsewhere());
-    talk.tell(Event::Stopping);
-    talk.hears([REDIRECT]);
+    let mut driver = Driver::new().open(&follower());
+    driver.tell(served_elsewhere());
+    driver.tell(Event::Stopping);
+    driver.hears([REDIRECT]);
 }
 
 #[test]
 fn amqp_2_8_16_the_backup_and_the_heir_are_named_with_the_scheme_of_their_connector() {
     for (peer_has_tls, scheme) in [(false, "amqp"), (true, "amqps")] {
-        let mut talk = Talk::with(Options {
+        let mut driver = Driver::with(Options {
             peer_has_tls,
             ..Options::default()
         });
-        talk.tell(Event::Topology(Arc::new(Topology {
+        driver.tell(Event::Topology(Arc::new(Topology {
             backup: Some("there.example:5672".into()),
             is_here: true,
             ..Topology::default()
         })));
-        let mut talk = talk.let_in();
-        talk.says(&follower());
-        talk.agrees();
+        let mut driver = driver.let_in();
+        driver.says(&follower());
+        driver.agrees();
         let there = format!(
             "[hostname:there.example,network-host:there.example,port:5672,scheme:{scheme}]"
         );
-        let opened = talk.said_one();
+        let opened = driver.said_one();
         let properties = opened.get("properties").unwrap_or_default();
         assert!(
             properties.contains(&format!("failover-server-list:[{there}]")),
             "{opened}"
         );
-        talk.tell(served_elsewhere());
-        talk.tell(Event::Stopping);
-        talk.hears([&format!(
+        driver.tell(served_elsewhere());
+        driver.tell(Event::Stopping);
+        driver.hears([&format!(
             "close error=amqp:connection:redirect info={there}"
         )]);
     }
@@ -506,35 +506,35 @@ fn amqp_2_8_16_the_backup_and_the_heir_are_named_with_the_scheme_of_their_connec
 
 #[test]
 fn whoever_does_not_follow_redirects_is_left_without_a_word() {
-    let mut talk = Talk::new();
-    talk.tell(served_elsewhere());
-    talk.header(ProtocolId::Amqp);
-    talk.says(&open());
-    talk.hears(["AMQP 0 1.0.0"]);
-    assert!(matches!(talk.close, Some(Closing::Refused(_))));
+    let mut driver = Driver::new();
+    driver.tell(served_elsewhere());
+    driver.header(ProtocolId::Amqp);
+    driver.says(&open());
+    driver.hears(["AMQP 0 1.0.0"]);
+    assert!(matches!(driver.close, Some(Closing::Refused(_))));
     for has_heir in [false, true] {
-        let mut talk = Talk::begun();
+        let mut driver = Driver::begun();
         if has_heir {
-            talk.tell(served_elsewhere());
+            driver.tell(served_elsewhere());
         }
-        talk.tell(Event::Stopping);
-        talk.hears([]);
-        assert!(matches!(talk.close, Some(Closing::Refused(_))));
+        driver.tell(Event::Stopping);
+        driver.hears([]);
+        assert!(matches!(driver.close, Some(Closing::Refused(_))));
     }
 }
 
 #[test]
 fn two_connections_of_a_container_are_refused_if_one_wants_to_be_the_only_one() {
     let desired_capabilities = Symbols(vec!["sole-connection-for-container"]);
-    let mut talk = Talk::new().let_in();
-    talk.says(&Open {
+    let mut driver = Driver::new().let_in();
+    driver.says(&Open {
         desired_capabilities,
         ..open()
     });
-    let commands = talk.asked();
-    let ticket = commands.iter().find_map(crate::talk::ticket);
-    talk.refuse(ticket, Refusal::MetadataInUse("c".into()));
-    let said = talk.said();
+    let commands = driver.asked();
+    let ticket = commands.iter().find_map(crate::driver::ticket);
+    driver.refuse(ticket, Refusal::MetadataInUse("c".into()));
+    let said = driver.said();
     let properties = said[0].get("properties").unwrap_or_default();
     assert!(properties.contains("amqp:connection-establishment-failed:true"));
     let close = "close error=amqp:invalid-field info=[invalid-field:container-id]";

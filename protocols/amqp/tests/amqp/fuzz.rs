@@ -24,12 +24,12 @@ use hind_model::security::user::Identity;
 use hind_model::terminus::{self, Resumed, TerminusCommand};
 use hind_model::time::Now;
 
-use crate::resuming::kept;
-use crate::talk::{
+use crate::driver::{
     begin, detach, flow, frame, link, map, message, open, part, receives_from, sends_to, settles,
     ticket, transfer, transferred,
 };
-use crate::words::Said;
+use crate::resuming::kept;
+use crate::words::Sent;
 
 /// Xorshift: the same numbers from the same seed, everywhere.
 #[derive(Debug)]
@@ -576,7 +576,7 @@ fn check(said: &[u8], max_frame_size: Option<u32>, tally: &mut Tally) {
     }
     let (mut channels, mut links) = (BTreeSet::new(), BTreeSet::new());
     let mut is_closed = false;
-    for said in Said::all(said) {
+    for said in Sent::all(said) {
         assert!(!is_closed, "{said} follows a close");
         let name = said.to_string();
         let name = name.split(' ').next().unwrap_or_default().to_owned();

@@ -4,6 +4,7 @@
 mod bodies;
 mod codec;
 mod connecting;
+mod driver;
 mod flow;
 mod fuzz;
 mod links;
@@ -15,7 +16,6 @@ mod resuming;
 mod sasl;
 mod sessions;
 mod settlement;
-mod talk;
 mod transactions;
 mod transfers;
 mod words;

@@ -13,9 +13,9 @@ use hind_model::id::ConsumerId;
 use hind_model::message::{self, Kind, Message};
 use hind_model::selector::Selector;
 
-use crate::talk::{
-    Talk, WALL, detach, link, map, opened, receives, receives_from, resources, selector, sends_to,
-    source, subscription, target, text, ticket, transfer,
+use crate::driver::{
+    Driver, WALL, detach, link, map, opened, receives, receives_from, resources, selector,
+    sends_to, source, subscription, target, text, ticket, transfer,
 };
 
 /// Text in which everything outside of quotes is hexadecimal.
@@ -36,14 +36,14 @@ fn octets(text: &str) -> Vec<u8> {
 
 /// The message that the engine was given, with what follows the header in the frame in which it goes out again.
 fn there_and_back(message: &[u8]) -> (Arc<Message>, Vec<u8>) {
-    let mut talk = Talk::receiving();
-    talk.attach(&sends_to("orders", 1));
+    let mut driver = Driver::receiving();
+    driver.attach(&sends_to("orders", 1));
     let mut first = transfer(0);
     first.handle = 1;
-    talk.sends(&first, message);
-    let message = talk.asked_send().message;
-    talk.deliver(0, (*message).clone());
-    let said = talk.said_one();
+    driver.sends(&first, message);
+    let message = driver.asked_send().message;
+    driver.deliver(0, (*message).clone());
+    let said = driver.said_one();
     (message, said.payload.to_vec())
 }
 
@@ -184,7 +184,7 @@ fn amqp_3_2_4_what_has_no_place_in_jms_goes_there_and_back_by_the_names_of_artem
         let native = native
             .as_deref()
             .map(|id| ("NATIVE_MESSAGE_ID", message::Value::Text(id)));
-        let mut copy = crate::talk::message("x");
+        let mut copy = crate::driver::message("x");
         let mut properties = message::PropertiesBuilder::default();
         for (name, value) in came.all_properties().chain(native) {
             properties.push(name, value);
@@ -198,9 +198,9 @@ fn amqp_3_2_4_what_has_no_place_in_jms_goes_there_and_back_by_the_names_of_artem
         ] {
             assert_eq!(copy.properties.text(name), Some(expected));
         }
-        let mut talk = Talk::receiving();
-        talk.deliver(0, copy);
-        let said = talk.said_one();
+        let mut driver = Driver::receiving();
+        driver.deliver(0, copy);
+        let said = driver.said_one();
         let back = Sections::read(&said.payload).expect("a message");
         assert_eq!(back.properties, Some(sent));
         assert_eq!(back.application_properties, None);
@@ -255,9 +255,9 @@ fn amqp_3_2_1_what_a_header_does_not_say_has_its_default() {
 #[test]
 fn amqp_3_2_1_the_header_counts_the_attempts() {
     for (attempts, count) in [(0, None), (1, Some(1)), (9, Some(9))] {
-        let mut talk = Talk::receiving();
-        talk.deliver_again(ConsumerId(0), crate::talk::message("x"), attempts);
-        let header = header(&talk.said_one().payload);
+        let mut driver = Driver::receiving();
+        driver.deliver_again(ConsumerId(0), crate::driver::message("x"), attempts);
+        let header = header(&driver.said_one().payload);
         assert_eq!(header.and_then(|it| it.delivery_count), count);
     }
 }
@@ -280,19 +280,19 @@ fn amqp_3_2_1_priorities_above_9_are_9() {
 
 #[test]
 fn amqp_3_2_1_a_time_to_live_runs_down() {
-    let mut talk = Talk::receiving();
-    talk.attach(&sends_to("orders", 1));
+    let mut driver = Driver::receiving();
+    driver.attach(&sends_to("orders", 1));
     let mut first = transfer(0);
     first.handle = 1;
-    talk.sends(
+    driver.sends(
         &first,
         &octets("00 53 70 c0 08 03 40 40 70 000003e8 00 53 77 40"),
     );
-    let message = talk.asked_send().message;
+    let message = driver.asked_send().message;
     assert_eq!(message.expiration, WALL + 1_000);
-    talk.passes(Duration::from_millis(400));
-    talk.deliver(0, message);
-    let header = header(&talk.said_one().payload);
+    driver.passes(Duration::from_millis(400));
+    driver.deliver(0, message);
+    let header = header(&driver.said_one().payload);
     assert_eq!(header.and_then(|header| header.ttl), Some(600));
 
     let at = "83 0000018bcfe56801";
@@ -313,11 +313,11 @@ fn amqp_3_5_2_move_takes_a_message_and_copy_leaves_it() {
             distribution_mode: mode.map(Symbol),
             ..source()
         };
-        let mut talk = Talk::begun();
-        talk.says(&receives(source, 0));
-        let commands = talk.agrees();
+        let mut driver = Driver::begun();
+        driver.says(&receives(source, 0));
+        let commands = driver.agrees();
         assert_eq!(opened(&commands).browse, browses);
-        talk.hears([answer]);
+        driver.hears([answer]);
     }
 }
 
@@ -339,21 +339,21 @@ fn amqp_3_5_8_the_answer_names_the_filter_in_place() {
             filter,
             ..source()
         };
-        let mut talk = Talk::begun();
-        talk.says(&receives(source, 0));
-        let commands = talk.agrees();
+        let mut driver = Driver::begun();
+        driver.says(&receives(source, 0));
+        let commands = driver.agrees();
         assert_eq!(opened(&commands).selector, expression);
-        talk.hears([answer]);
+        driver.hears([answer]);
     }
 }
 
 #[test]
 fn amqp_3_5_8_a_filter_that_cannot_be_read_detaches() {
-    let mut talk = Talk::begun();
-    talk.says(&receives_from("orders", 0));
-    let open = talk.asked_one();
-    talk.refuse(ticket(&open), Refusal::InvalidSelector("a =".into()));
-    talk.hears(["attach !source", "detach closed error=amqp:invalid-field"]);
+    let mut driver = Driver::begun();
+    driver.says(&receives_from("orders", 0));
+    let open = driver.asked_one();
+    driver.refuse(ticket(&open), Refusal::InvalidSelector("a =".into()));
+    driver.hears(["attach !source", "detach closed error=amqp:invalid-field"]);
 }
 
 fn sends(target: Target<'_>) -> Attach<'_> {
@@ -388,14 +388,14 @@ fn amqp_3_5_3_a_dynamic_node_gets_an_address() {
         .into_iter()
         .zip(["source", "target"])
     {
-        let mut talk = Talk::begun();
-        talk.says(&attach);
-        let made = resources(talk.agrees());
+        let mut driver = Driver::begun();
+        driver.says(&attach);
+        let made = resources(driver.agrees());
         let [ResourceCommand::CreateQueue(queue)] = &made[..] else {
             panic!("expected a queue to be made: {made:?}");
         };
         assert!(queue.temporary && queue.queue == queue.address);
-        let answer = talk.said().remove(0);
+        let answer = driver.said().remove(0);
         let address = answer.get(&format!("{end}.address"));
         assert_eq!(address, Some(&*queue.queue));
         let properties = format!(
@@ -425,30 +425,30 @@ fn amqp_3_5_3_a_dynamic_node_is_not_named_by_the_client() {
         ..target()
     }));
     for attach in wrong {
-        let mut talk = Talk::begun();
-        talk.says(&attach);
+        let mut driver = Driver::begun();
+        driver.says(&attach);
         let answer = match attach.role {
             Role::Sender => "attach !target",
             Role::Receiver => "attach !source",
         };
-        talk.hears([answer, "detach closed error=amqp:invalid-field"]);
-        assert!(talk.asked().is_empty());
+        driver.hears([answer, "detach closed error=amqp:invalid-field"]);
+        assert!(driver.asked().is_empty());
     }
 }
 
 #[test]
 fn amqp_3_5_10_a_dynamic_node_goes_with_its_link() {
     for attach in to_own_nodes(None, None) {
-        let mut talk = Talk::begun();
-        let made = resources(talk.attach(&attach));
-        talk.says(&detach(0, true));
-        let deleted = resources(talk.agrees());
+        let mut driver = Driver::begun();
+        let made = resources(driver.attach(&attach));
+        driver.says(&detach(0, true));
+        let deleted = resources(driver.agrees());
         let [ResourceCommand::CreateQueue(made)] = &made[..] else {
             panic!("expected a queue to be made: {made:?}");
         };
         let queue = made.queue.clone();
         assert_eq!(deleted, [ResourceCommand::DeleteQueue { queue }]);
-        talk.hears(["detach closed"]);
+        driver.hears(["detach closed"]);
     }
 }
 
@@ -467,10 +467,10 @@ fn amqp_3_5_3_the_source_lists_its_outcomes() {
             outcomes: Symbols(outcomes),
             ..source()
         };
-        let mut talk = Talk::begun();
-        talk.says(&receives(source, 0));
-        talk.agrees();
-        talk.hears([answer]);
+        let mut driver = Driver::begun();
+        driver.says(&receives(source, 0));
+        driver.agrees();
+        driver.hears([answer]);
     }
 }
 
@@ -493,16 +493,16 @@ fn amqp_3_5_5_a_durable_subscription_keeps_its_messages() {
             expiry_policy: Some(Symbol("link-detach")),
             ..source()
         };
-        let mut talk = Talk::begun();
-        talk.says(&receives(source, 0));
-        let commands = talk.agrees();
+        let mut driver = Driver::begun();
+        driver.says(&receives(source, 0));
+        let commands = driver.agrees();
         assert_eq!(opened(&commands).subscription, subscription);
         let expires = match subscription {
             Subscription::Named { .. } => "never",
             _ => "link-detach",
         };
         let answer = format!("attach source.expiry-policy={expires} !source.timeout");
-        talk.hears([&*answer]);
+        driver.hears([&*answer]);
     }
 }
 
@@ -517,21 +517,21 @@ fn amqp_2_6_3_a_subscription_is_found_by_its_name() {
         ..subscription()
     };
     for (facts, is_there) in [(known, true), (unknown, false)] {
-        let mut talk = Talk::begun();
-        talk.says(&link(Role::Receiver, 0));
-        let query = talk.asked_one();
+        let mut driver = Driver::begun();
+        driver.says(&link(Role::Receiver, 0));
+        let query = driver.asked_one();
         let ticket = ticket(&query).expect("a question");
         let answer = Answer::Queue(facts);
-        talk.tell(Event::Answer(ticket, Box::new(answer)));
-        talk.agrees();
+        driver.tell(Event::Answer(ticket, Box::new(answer)));
+        driver.agrees();
         if is_there {
-            talk.hears([
+            driver.hears([
                 "attach source.address=c.link source.durable=2 source.expiry-policy=never \
                     source.filter=[apache.org:selector-filter:string:selector(a=1)] \
                     source.capabilities=[topic]",
             ]);
         } else {
-            talk.hears(["attach !source", "detach closed error=amqp:not-found"]);
+            driver.hears(["attach !source", "detach closed error=amqp:not-found"]);
         }
     }
 }

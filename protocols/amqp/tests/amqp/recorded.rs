@@ -7,8 +7,8 @@
 use hind_model::id::ConsumerId;
 use hind_model::protocol::Close;
 
-use crate::talk::{Talk, message};
-use crate::words::Said;
+use crate::driver::{Driver, message};
+use crate::words::Sent;
 
 const RECORDINGS: [&str; 4] = [
     include_str!("../data/recorded/go_amqp_1.7.0.frames"),
@@ -26,7 +26,7 @@ fn bytes(digits: &str) -> Vec<u8> {
 }
 
 /// What decides about links, without what depends on the moment: credit, and how many messages an answer is about.
-fn notable(said: &Said) -> Option<String> {
+fn notable(said: &Sent) -> Option<String> {
     let name = said.to_string();
     let name = name.split(' ').next().unwrap_or_default();
     let of = said.get("handle").unwrap_or_default();
@@ -36,7 +36,7 @@ fn notable(said: &Said) -> Option<String> {
 }
 
 /// The engine has a message for the consumer that the recorded one went to.
-fn deliver(transfer: &Said, talk: &mut Talk) {
+fn deliver(transfer: &Sent, driver: &mut Driver) {
     let number = |name| {
         transfer
             .get(name)
@@ -45,32 +45,32 @@ fn deliver(transfer: &Said, talk: &mut Talk) {
     let (Some(channel), Some(handle)) = (number("channel"), number("handle")) else {
         panic!("a transfer of no link: {transfer}");
     };
-    talk.deliver_again(ConsumerId(channel << 32 | handle), message("x"), 0);
+    driver.deliver_again(ConsumerId(channel << 32 | handle), message("x"), 0);
 }
 
 #[test]
 fn real_clients_are_answered_as_they_were() {
     for recording in RECORDINGS {
         let (title, frames) = recording.split_once('\n').expect("a title");
-        let mut talk = Talk::new();
+        let mut driver = Driver::new();
         let (mut expected, mut answered) = (Vec::new(), Vec::new());
         for frame in frames.lines() {
             let (who, frame) = frame.split_at(2);
             let frame = bytes(frame);
             if who == "> " {
-                talk.writes(&frame);
-                if talk.is_asked_to_log_in() {
-                    talk.logs_in();
+                driver.writes(&frame);
+                if driver.is_asked_to_log_in() {
+                    driver.logs_in();
                 }
-                talk.agrees();
+                driver.agrees();
             } else {
-                let said = Said::all(&frame);
+                let said = Sent::all(&frame);
                 if said[0].is("transfer") {
-                    deliver(&said[0], &mut talk);
+                    deliver(&said[0], &mut driver);
                 }
                 expected.extend(said.iter().filter_map(notable));
             }
-            for said in talk.said() {
+            for said in driver.said() {
                 assert!(said.get("error").is_none(), "{title}: {said}");
                 answered.extend(notable(&said));
             }
@@ -78,6 +78,6 @@ fn real_clients_are_answered_as_they_were() {
         expected.sort();
         answered.sort();
         assert_eq!(answered, expected, "{title}");
-        assert_eq!(talk.close, Some(Close::Orderly), "{title}");
+        assert_eq!(driver.close, Some(Close::Orderly), "{title}");
     }
 }

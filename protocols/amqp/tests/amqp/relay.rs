@@ -5,17 +5,17 @@ use hind_amqp::codec::{Attach, Source, Symbols, TargetOrCoordinator, Transfer};
 use hind_model::command::{Command, TransactionCommand, UploadCommand};
 use hind_model::event::Refusal;
 
-use crate::talk::{Talk, part, sends_to, source, target, text, transfer};
+use crate::driver::{Driver, part, sends_to, source, target, text, transfer};
 use crate::transactions::{DECLARE, ONE, asks, coordinates, posts, value};
 
 const ACCEPTED_ONLY: &[&str] = &["amqp:accepted:list"];
 const DETACHED: &str = "detach handle=0 closed error=amqp:not-found info=[delivery-tag:tag]";
 
 /// A client with an anonymous relay on handle 0, whose source supports these outcomes.
-fn relaying(outcomes: &[&'static str]) -> Talk {
-    let mut talk = Talk::begun();
+fn relaying(outcomes: &[&'static str]) -> Driver {
+    let mut driver = Driver::begun();
     let outcomes = Symbols(outcomes.to_vec());
-    talk.attach(&Attach {
+    driver.attach(&Attach {
         source: Some(Box::new(Source {
             outcomes,
             ..source()
@@ -23,17 +23,17 @@ fn relaying(outcomes: &[&'static str]) -> Talk {
         target: Some(TargetOrCoordinator::Target(Box::new(target()))),
         ..sends_to("", 0)
     });
-    talk
+    driver
 }
 
 /// The same, with a transaction declared by delivery 0.
-fn relaying_in_transaction(outcomes: &[&'static str]) -> Talk {
-    let mut talk = relaying(outcomes);
-    talk.attach(&coordinates(&[]));
-    talk.writes(&asks(0, &value(&DECLARE)));
-    talk.agrees();
-    talk.said();
-    talk
+fn relaying_in_transaction(outcomes: &[&'static str]) -> Driver {
+    let mut driver = relaying(outcomes);
+    driver.attach(&coordinates(&[]));
+    driver.writes(&asks(0, &value(&DECLARE)));
+    driver.agrees();
+    driver.said();
+    driver
 }
 
 /// A text message whose `to` is `q`.
@@ -53,50 +53,51 @@ fn missing() -> Refusal {
 }
 
 /// Sends a message that the engine refuses.
-fn send_refused(talk: &mut Talk, transfer: &Transfer<'_>, refusal: Refusal) {
-    talk.sends(transfer, &addressed("x"));
-    let ticket = talk.asked_send().ticket;
-    talk.refuse(ticket, refusal);
+fn send_refused(driver: &mut Driver, transfer: &Transfer<'_>, refusal: Refusal) {
+    driver.sends(transfer, &addressed("x"));
+    let ticket = driver.asked_send().ticket;
+    driver.refuse(ticket, refusal);
 }
 
 #[test]
 fn anonterm_2_2_2_an_unroutable_message_is_rejected_with_its_tag() {
-    let mut talk = relaying(&[]);
-    send_refused(&mut talk, &transfer(0), missing());
-    talk.hears(["disposition first=0 settled state=rejected(amqp:not-found[delivery-tag:tag])"]);
-    talk.sends(&transfer(1), &text("no address"));
-    talk.hears(["disposition first=1 state=rejected(amqp:precondition-failed[delivery-tag:tag])"]);
+    let mut driver = relaying(&[]);
+    send_refused(&mut driver, &transfer(0), missing());
+    driver.hears(["disposition first=0 settled state=rejected(amqp:not-found[delivery-tag:tag])"]);
+    driver.sends(&transfer(1), &text("no address"));
+    driver
+        .hears(["disposition first=1 state=rejected(amqp:precondition-failed[delivery-tag:tag])"]);
 }
 
 #[test]
 fn anonterm_2_2_2_a_source_without_rejected_is_detached() {
-    let mut talk = relaying(ACCEPTED_ONLY);
-    send_refused(&mut talk, &transfer(0), missing());
-    talk.hears([DETACHED]);
+    let mut driver = relaying(ACCEPTED_ONLY);
+    send_refused(&mut driver, &transfer(0), missing());
+    driver.hears([DETACHED]);
 }
 
 #[test]
 fn anonterm_2_2_2_an_unroutable_presettled_message_detaches_with_its_own_tag() {
-    let mut talk = relaying(&[]);
+    let mut driver = relaying(&[]);
     for (id, tag) in [(0, "routed"), (1, "tag"), (2, "later")] {
         let delivery_tag = Some(tag.as_bytes());
         let transfer = Transfer {
             delivery_tag,
             ..presettled(transfer(id))
         };
-        talk.sends(&transfer, &addressed("x"));
+        driver.sends(&transfer, &addressed("x"));
     }
-    let sends = talk.asked_sends();
-    talk.done(sends[0].ticket);
-    talk.hears([]);
-    talk.refuse(sends[1].ticket, missing());
-    talk.hears([DETACHED]);
-    talk.refuse(sends[2].ticket, missing());
-    talk.hears([]);
+    let sends = driver.asked_sends();
+    driver.done(sends[0].ticket);
+    driver.hears([]);
+    driver.refuse(sends[1].ticket, missing());
+    driver.hears([DETACHED]);
+    driver.refuse(sends[2].ticket, missing());
+    driver.hears([]);
 
-    let mut talk = relaying(&[]);
-    talk.sends(&presettled(transfer(0)), &text("no address"));
-    talk.hears(["detach error=amqp:precondition-failed info=[delivery-tag:tag]"]);
+    let mut driver = relaying(&[]);
+    driver.sends(&presettled(transfer(0)), &text("no address"));
+    driver.hears(["detach error=amqp:precondition-failed info=[delivery-tag:tag]"]);
 }
 
 #[test]
@@ -105,62 +106,62 @@ fn anonterm_2_2_2_a_presettled_message_in_several_transfers_detaches_too() {
         more: true,
         ..transfer(0)
     };
-    let mut talk = relaying(&[]);
+    let mut driver = relaying(&[]);
     let message = addressed("in memory");
-    talk.sends(&first, &message[..5]);
-    talk.sends(&presettled(part()), &message[5..]);
-    let ticket = talk.asked_send().ticket;
-    talk.refuse(ticket, missing());
-    talk.hears([DETACHED]);
+    driver.sends(&first, &message[..5]);
+    driver.sends(&presettled(part()), &message[5..]);
+    let ticket = driver.asked_send().ticket;
+    driver.refuse(ticket, missing());
+    driver.hears([DETACHED]);
 
-    let mut talk = relaying(&[]);
-    talk.sends(
+    let mut driver = relaying(&[]);
+    driver.sends(
         &presettled(first),
         &addressed(&"x".repeat(200_000))[..110_000],
     );
-    let Command::Upload(_, UploadCommand::Begin(begin)) = &talk.asked()[0] else {
+    let Command::Upload(_, UploadCommand::Begin(begin)) = &driver.asked()[0] else {
         panic!("expected an upload");
     };
-    talk.refuse(begin.ticket, missing());
-    talk.hears([DETACHED]);
+    driver.refuse(begin.ticket, missing());
+    driver.hears([DETACHED]);
 }
 
 #[test]
 fn a_presettled_message_for_a_full_address_leaves_the_relay_attached() {
-    let mut talk = relaying(&[]);
+    let mut driver = relaying(&[]);
     let full = Refusal::AddressFull("q".into());
-    send_refused(&mut talk, &presettled(transfer(0)), full);
-    talk.hears([]);
+    send_refused(&mut driver, &presettled(transfer(0)), full);
+    driver.hears([]);
 }
 
 #[test]
 fn a_presettled_relay_keeps_getting_credit() {
-    let mut talk = relaying(&[]);
+    let mut driver = relaying(&[]);
     for id in 0..3_000 {
-        talk.sends(&presettled(transfer(id)), &addressed("x"));
-        talk.agrees();
+        driver.sends(&presettled(transfer(id)), &addressed("x"));
+        driver.agrees();
     }
-    assert!(talk.said().iter().all(|frame| frame.is("flow handle=0")));
+    assert!(driver.said().iter().all(|frame| frame.is("flow handle=0")));
 }
 
 #[test]
 fn anonterm_2_2_2_a_rejection_in_a_transaction_has_transactional_state() {
-    let mut talk = relaying_in_transaction(&[]);
-    send_refused(&mut talk, &posts(1, ONE), missing());
-    talk.hears(["disposition first=1 settled \
+    let mut driver = relaying_in_transaction(&[]);
+    send_refused(&mut driver, &posts(1, ONE), missing());
+    driver.hears(["disposition first=1 settled \
         state=transactional(0000000000000001,rejected(amqp:not-found[delivery-tag:tag]))"]);
     let is_failed =
         |it: &Command| matches!(it, Command::Transaction(_, TransactionCommand::Fail(_)));
-    assert!(talk.asked().iter().any(is_failed));
+    assert!(driver.asked().iter().any(is_failed));
 }
 
 #[test]
 fn anonterm_2_2_2_a_presettled_message_in_a_transaction_detaches_only_a_source_without_rejected() {
-    let mut talk = relaying_in_transaction(&[]);
-    send_refused(&mut talk, &presettled(posts(1, ONE)), missing());
-    talk.hears([]);
+    let mut driver = relaying_in_transaction(&[]);
+    send_refused(&mut driver, &presettled(posts(1, ONE)), missing());
+    driver.hears([]);
 
-    let mut talk = relaying_in_transaction(ACCEPTED_ONLY);
-    send_refused(&mut talk, &presettled(posts(1, ONE)), missing());
-    talk.hears([DETACHED]);
+    let mut driver = relaying_in_transaction(ACCEPTED_ONLY);
+    send_refused(&mut driver, &presettled(posts(1, ONE)), missing());
+    driver.hears([DETACHED]);
 }

@@ -9,8 +9,8 @@ use hind_model::event::{Answer, Event, Refusal};
 use hind_model::id::{ConsumerId, DeliveryId};
 use hind_model::terminus::{End, Resumed, Tag, TerminusAttach, TerminusCommand};
 
-use crate::talk::{
-    Talk, begin, detach, map, message, open, receives_from, sends_to, settles, text, transfer,
+use crate::driver::{
+    Driver, begin, detach, map, message, open, receives_from, sends_to, settles, text, transfer,
 };
 
 /// The same link, settling second, with this expiry.
@@ -29,7 +29,7 @@ fn tag(text: &str) -> Tag {
     text.as_bytes().into()
 }
 
-impl Talk {
+impl Driver {
     /// What is asked about termini while the engine agrees to everything.
     fn termini(&mut self) -> Vec<TerminusCommand> {
         let all = self.agrees().into_iter();
@@ -59,18 +59,18 @@ impl Talk {
 }
 
 /// A client that sends again, of whose deliveries `a` and `b` were accepted.
-fn sender() -> Talk {
-    let mut talk = Talk::begun();
+fn sender() -> Driver {
+    let mut driver = Driver::begun();
     let unsettled = vec![tag("a"), tag("b")];
-    talk.resumes(&kept(sends_to("orders", 0), "never", 0), |_| Resumed {
+    driver.resumes(&kept(sends_to("orders", 0), "never", 0), |_| Resumed {
         unsettled,
         ..Resumed::default()
     });
-    talk.hears([
+    driver.hears([
         "attach unsettled=[a:accepted,b:accepted] target.timeout=60",
         "flow",
     ]);
-    talk
+    driver
 }
 
 fn sender_settles(number: u32) -> Disposition<'static> {
@@ -87,11 +87,11 @@ fn amqp_3_5_6_the_answer_says_how_long_a_terminus_is_kept() {
         ("session-end", u32::MAX, "session-end", 3600),
         ("never", 0, "connection-close", 60),
     ] {
-        let mut talk = Talk::begun();
+        let mut driver = Driver::begun();
         let attach = kept(receives_from("orders", 0), policy, timeout);
-        let asked = talk.resumes(&attach, |_| Resumed::default());
+        let asked = driver.resumes(&attach, |_| Resumed::default());
         assert_eq!(asked.expiry.timeout.as_secs(), seconds);
-        talk.hears([&*format!(
+        driver.hears([&*format!(
             "attach source.expiry-policy={granted} source.timeout={seconds}"
         )]);
     }
@@ -99,21 +99,21 @@ fn amqp_3_5_6_the_answer_says_how_long_a_terminus_is_kept() {
 
 #[test]
 fn nothing_is_kept_for_what_clients_of_jms_say() {
-    let mut talk = Talk::begun();
-    talk.says(&Attach {
+    let mut driver = Driver::begun();
+    driver.says(&Attach {
         rcv_settle_mode: None,
         ..kept(receives_from("orders", 0), "never", 0)
     });
-    assert_eq!(talk.termini(), []);
-    talk.hears(["attach !unsettled !source.timeout"]);
+    assert_eq!(driver.termini(), []);
+    driver.hears(["attach !unsettled !source.timeout"]);
 }
 
 #[test]
 fn amqp_2_6_13_what_has_gone_out_before_is_marked_as_resumed() {
-    let mut talk = Talk::begun();
+    let mut driver = Driver::begun();
     let mut attach = kept(receives_from("orders", 0), "session-end", 5);
     attach.unsettled = Some(map(2, b"\xa0\x01a\0\x53\x24\x45\xa0\x01b\x40"));
-    let asked = talk.resumes(&attach, |_| Resumed {
+    let asked = driver.resumes(&attach, |_| Resumed {
         unsettled: vec![tag("b")],
         last: DeliveryId(1),
         ..Resumed::default()
@@ -122,10 +122,10 @@ fn amqp_2_6_13_what_has_gone_out_before_is_marked_as_resumed() {
         asked.unsettled,
         [(tag("a"), Some(Fate::Accepted)), (tag("b"), None)]
     );
-    talk.gives(0, 10);
-    talk.deliver(0, message("old"));
-    talk.deliver(0, message("new"));
-    talk.hears([
+    driver.gives(0, 10);
+    driver.deliver(0, message("old"));
+    driver.deliver(0, message("new"));
+    driver.hears([
         "attach unsettled=[b:Null]",
         "transfer delivery-tag=00000000000000000000000000000001 resume state=received(0,0) body=old",
         "transfer delivery-tag=00000000000000000000000000000002 !resume !state body=new",
@@ -134,7 +134,7 @@ fn amqp_2_6_13_what_has_gone_out_before_is_marked_as_resumed() {
 
 #[test]
 fn amqp_3_4_6_what_was_accepted_is_settled_and_not_taken_again() {
-    let mut talk = sender();
+    let mut driver = sender();
     for (number, name, settled) in [(0, b"a", true), (1, b"b", false), (2, b"c", false)] {
         let resumed = Transfer {
             delivery_tag: Some(name),
@@ -142,26 +142,26 @@ fn amqp_3_4_6_what_was_accepted_is_settled_and_not_taken_again() {
             settled,
             ..transfer(number)
         };
-        talk.sends(&resumed, &text("x"));
+        driver.sends(&resumed, &text("x"));
     }
-    talk.hears(["disposition first=1 !settled state=accepted"]);
-    talk.says(&sender_settles(1));
+    driver.hears(["disposition first=1 !settled state=accepted"]);
+    driver.says(&sender_settles(1));
     let settled = |name| Command::Terminus(ConsumerId(0), TerminusCommand::Settle(tag(name)));
-    assert_eq!(talk.asked(), ["a", "b"].map(settled));
+    assert_eq!(driver.asked(), ["a", "b"].map(settled));
 }
 
 #[test]
 fn a_tag_is_remembered_until_its_sender_settles_and_a_terminus_until_its_link_is_closed() {
     for closed in [false, true] {
-        let mut talk = sender();
-        talk.sends(&transfer(0), &text("x"));
+        let mut driver = sender();
+        driver.sends(&transfer(0), &text("x"));
         assert!(
-            matches!(&talk.termini()[..], [TerminusCommand::Send(_, it, _)] if *it == tag("tag"))
+            matches!(&driver.termini()[..], [TerminusCommand::Send(_, it, _)] if *it == tag("tag"))
         );
-        talk.says(&sender_settles(0));
-        talk.says(&detach(0, closed));
+        driver.says(&sender_settles(0));
+        driver.says(&detach(0, closed));
         assert_eq!(
-            talk.termini(),
+            driver.termini(),
             [
                 TerminusCommand::Settle(tag("tag")),
                 TerminusCommand::Detach { closed }
@@ -172,9 +172,9 @@ fn a_tag_is_remembered_until_its_sender_settles_and_a_terminus_until_its_link_is
 
 #[test]
 fn amqp_2_8_18_a_link_that_is_attached_elsewhere_is_stolen() {
-    let mut talk = sender();
-    talk.tell(Event::Detached(ConsumerId(0), Refusal::LinkStolen));
-    talk.hears(["detach closed error=amqp:link:stolen"]);
+    let mut driver = sender();
+    driver.tell(Event::Detached(ConsumerId(0), Refusal::LinkStolen));
+    driver.hears(["detach closed error=amqp:link:stolen"]);
 }
 
 #[test]
@@ -183,36 +183,36 @@ fn amqp_2_7_3_a_map_that_does_not_fit_is_incomplete_and_nothing_new_is_taken() {
         max_frame_size: Some(512),
         ..open()
     };
-    let mut talk = Talk::new().open(&small).begin(&begin());
-    let asked = talk.resumes(&kept(sends_to("orders", 0), "never", 0), |room| Resumed {
+    let mut driver = Driver::new().open(&small).begin(&begin());
+    let asked = driver.resumes(&kept(sends_to("orders", 0), "never", 0), |room| Resumed {
         unsettled: (0..room).map(|n| tag(&format!("{n:32}"))).collect(),
         is_incomplete: true,
         ..Resumed::default()
     });
     assert!((2..10).contains(&asked.room));
-    talk.hears(["attach incomplete-unsettled", "flow"]);
-    talk.sends(&transfer(0), &text("x"));
-    talk.hears(["detach closed error=amqp:illegal-state"]);
+    driver.hears(["attach incomplete-unsettled", "flow"]);
+    driver.sends(&transfer(0), &text("x"));
+    driver.hears(["detach closed error=amqp:illegal-state"]);
 }
 
 #[test]
 fn amqp_2_7_3_the_keys_of_an_unsettled_map_are_tags() {
-    let mut talk = Talk::begun();
-    talk.says(&Attach {
+    let mut driver = Driver::begun();
+    driver.says(&Attach {
         unsettled: Some(map(1, b"\x40\x40")),
         ..kept(sends_to("orders", 0), "never", 0)
     });
-    talk.hears(["attach !target", "detach closed error=amqp:invalid-field"]);
+    driver.hears(["attach !target", "detach closed error=amqp:invalid-field"]);
 }
 
 #[test]
 fn a_sender_that_does_not_wait_for_outcomes_leaves_no_tags_and_keeps_its_credit() {
-    let mut talk = sender();
+    let mut driver = sender();
     for number in 0..1500 {
-        talk.sends(&transfer(number), &text("x"));
-        talk.says(&sender_settles(number));
+        driver.sends(&transfer(number), &text("x"));
+        driver.says(&sender_settles(number));
         assert_eq!(
-            talk.termini().pop(),
+            driver.termini().pop(),
             Some(TerminusCommand::Settle(tag("tag")))
         );
     }
@@ -222,13 +222,13 @@ fn a_sender_that_does_not_wait_for_outcomes_leaves_no_tags_and_keeps_its_credit(
 fn amqp_3_5_6_a_durable_subscription_outlives_the_time_out_of_its_deliveries() {
     let mut attach = kept(receives_from("news", 0), "link-detach", 60);
     attach.source.as_mut().expect("a source").durable = Some(2);
-    let mut talk = Talk::begun();
-    let End::Source(open) = talk.resumes(&attach, |_| Resumed::default()).end else {
+    let mut driver = Driver::begun();
+    let End::Source(open) = driver.resumes(&attach, |_| Resumed::default()).end else {
         panic!("expected a source");
     };
     assert!(matches!(
         open.subscription,
         Subscription::Named { durable: true, .. }
     ));
-    talk.hears(["attach source.expiry-policy=never source.timeout=60"]);
+    driver.hears(["attach source.expiry-policy=never source.timeout=60"]);
 }

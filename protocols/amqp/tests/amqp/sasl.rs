@@ -15,14 +15,14 @@ use hind_model::protocol::Close;
 use hind_model::security::exchange::{End, Exchange, Method, Step};
 use hind_model::security::user::Identity;
 
-use crate::talk::{Talk, begin, frame, open};
+use crate::driver::{Driver, begin, frame, open};
 
 /// A client that has been told the mechanisms.
-fn greeted(options: Options) -> Talk {
-    let mut talk = Talk::with(options);
-    talk.header(ProtocolId::Sasl);
-    talk.hears(["AMQP 3 1.0.0", "sasl-mechanisms"]);
-    talk
+fn greeted(options: Options) -> Driver {
+    let mut driver = Driver::with(options);
+    driver.header(ProtocolId::Sasl);
+    driver.hears(["AMQP 3 1.0.0", "sasl-mechanisms"]);
+    driver
 }
 
 fn init<'a>(mechanism: &'a str, response: Option<&'a [u8]>) -> SaslInit<'a> {
@@ -48,9 +48,9 @@ fn refused() -> Refusal {
 
 /// The client is turned away with this code as the last word.
 #[track_caller]
-fn is_turned_away(mut talk: Talk, outcome: &str) {
-    talk.hears([outcome]);
-    assert!(matches!(talk.close, Some(Close::Refused(_))));
+fn is_turned_away(mut driver: Driver, outcome: &str) {
+    driver.hears([outcome]);
+    assert!(matches!(driver.close, Some(Close::Refused(_))));
 }
 
 #[test]
@@ -62,94 +62,94 @@ fn amqp_5_3_a_header_of_sasl_is_answered_with_the_mechanisms() {
         ("SCRAM-SHA-256", "[ANONYMOUS]"),
     ] {
         let options = Options::parse([("saslMechanisms", configured)]);
-        let mut talk = Talk::with(options.expect("a valid parameter"));
-        talk.header(ProtocolId::Sasl);
+        let mut driver = Driver::with(options.expect("a valid parameter"));
+        driver.header(ProtocolId::Sasl);
         let mechanisms = format!("sasl-mechanisms channel=0 sasl-server-mechanisms={told}");
-        talk.hears(["AMQP 3 1.0.0", &mechanisms]);
+        driver.hears(["AMQP 3 1.0.0", &mechanisms]);
     }
 }
 
 #[test]
 fn after_the_login_the_connection_ttl_limits_the_wait_for_open() {
     for has_sent_header in [false, true] {
-        let mut talk = greeted(Options::default());
-        talk.writes(&sasl(&init("PLAIN", Some(b"\0user\0password"))));
-        talk.logs_in();
+        let mut driver = greeted(Options::default());
+        driver.writes(&sasl(&init("PLAIN", Some(b"\0user\0password"))));
+        driver.logs_in();
         if has_sent_header {
-            talk.header(ProtocolId::Amqp);
+            driver.header(ProtocolId::Amqp);
         }
-        talk.said();
-        talk.passes(Duration::from_secs(59));
-        talk.hears([]);
-        assert_eq!(talk.close, None);
-        talk.passes(Duration::from_secs(1));
+        driver.said();
+        driver.passes(Duration::from_secs(59));
+        driver.hears([]);
+        assert_eq!(driver.close, None);
+        driver.passes(Duration::from_secs(1));
         match has_sent_header {
-            true => talk.hears_close("amqp:resource-limit-exceeded"),
-            false => talk.hears([]),
+            true => driver.hears_close("amqp:resource-limit-exceeded"),
+            false => driver.hears([]),
         }
-        assert!(matches!(talk.close, Some(Close::Refused(_))));
+        assert!(matches!(driver.close, Some(Close::Refused(_))));
     }
 }
 
 #[test]
 fn amqp_5_3_3_5_behind_a_good_outcome_there_is_a_new_header() {
-    let mut talk = greeted(Options::default());
-    talk.writes(&sasl(&init("PLAIN", Some(b"\0user\0password"))));
-    talk.hears([]);
-    talk.logs_in();
-    talk.hears(["sasl-outcome code=0 !additional-data"]);
-    talk.header(ProtocolId::Amqp);
-    talk.hears(["AMQP 0 1.0.0"]);
-    talk.says(&open());
-    talk.agrees();
-    talk.hears(["open"]);
+    let mut driver = greeted(Options::default());
+    driver.writes(&sasl(&init("PLAIN", Some(b"\0user\0password"))));
+    driver.hears([]);
+    driver.logs_in();
+    driver.hears(["sasl-outcome code=0 !additional-data"]);
+    driver.header(ProtocolId::Amqp);
+    driver.hears(["AMQP 0 1.0.0"]);
+    driver.says(&open());
+    driver.agrees();
+    driver.hears(["open"]);
 
-    let mut talk = greeted(Options::default());
-    talk.writes(&sasl(&init("ANONYMOUS", None)));
-    talk.logs_in();
-    talk.said();
-    talk.says(&open());
-    talk.hears(["AMQP 0 1.0.0"]);
-    assert!(talk.violation.is_some());
+    let mut driver = greeted(Options::default());
+    driver.writes(&sasl(&init("ANONYMOUS", None)));
+    driver.logs_in();
+    driver.said();
+    driver.says(&open());
+    driver.hears(["AMQP 0 1.0.0"]);
+    assert!(driver.violation.is_some());
 }
 
 #[test]
 fn amqp_5_3_3_6_a_wrong_password_is_auth() {
-    let mut talk = greeted(Options::default());
-    talk.writes(&sasl(&init("PLAIN", Some(b"\0user\0wrong"))));
-    let login = talk.login();
+    let mut driver = greeted(Options::default());
+    driver.writes(&sasl(&init("PLAIN", Some(b"\0user\0wrong"))));
+    let login = driver.login();
     let credentials = login.credentials;
     let said = (credentials.user.as_deref(), credentials.password.as_deref());
     assert_eq!(said, (Some("user"), Some("wrong")));
-    talk.refuse(Some(login.ticket), refused());
-    is_turned_away(talk, "sasl-outcome code=1 !additional-data");
+    driver.refuse(Some(login.ticket), refused());
+    is_turned_away(driver, "sasl-outcome code=1 !additional-data");
     for response in [
         &b"user"[..],
         b"\0user",
         b"\0user\0pass\0word",
         b"\0us\xff\0word",
     ] {
-        let mut talk = greeted(Options::default());
-        talk.writes(&sasl(&init("PLAIN", Some(response))));
-        is_turned_away(talk, "sasl-outcome code=1");
+        let mut driver = greeted(Options::default());
+        driver.writes(&sasl(&init("PLAIN", Some(response))));
+        is_turned_away(driver, "sasl-outcome code=1");
     }
 }
 
 #[test]
 fn amqp_5_3_3_6_a_failure_that_passes_is_sys_temp() {
-    let mut talk = greeted(Options::default());
-    talk.writes(&sasl(&init("ANONYMOUS", None)));
-    let ticket = Some(talk.login().ticket);
-    talk.refuse(ticket, Refusal::Stopping);
-    is_turned_away(talk, "sasl-outcome code=4");
+    let mut driver = greeted(Options::default());
+    driver.writes(&sasl(&init("ANONYMOUS", None)));
+    let ticket = Some(driver.login().ticket);
+    driver.refuse(ticket, Refusal::Stopping);
+    is_turned_away(driver, "sasl-outcome code=4");
 }
 
 #[test]
 fn amqp_5_3_3_2_a_mechanism_that_was_not_offered_is_auth() {
     for mechanism in ["X", "plain", "EXTERNAL", "SCRAM-SHA-256", ""] {
-        let mut talk = greeted(Options::default());
-        talk.writes(&sasl(&init(mechanism, Some(b"\0user\0password"))));
-        is_turned_away(talk, "sasl-outcome code=1");
+        let mut driver = greeted(Options::default());
+        driver.writes(&sasl(&init(mechanism, Some(b"\0user\0password"))));
+        is_turned_away(driver, "sasl-outcome code=1");
     }
 }
 
@@ -157,13 +157,13 @@ fn amqp_5_3_3_2_a_mechanism_that_was_not_offered_is_auth() {
 fn external_leaves_it_to_the_certificate_alone() {
     let options = Options::parse([("saslMechanisms", "EXTERNAL")]).expect("a valid parameter");
     for response in [None, Some(&b""[..])] {
-        let mut talk = greeted(options.clone());
-        talk.writes(&sasl(&init("EXTERNAL", response)));
-        assert_eq!(talk.login().exchanged, Some(End::ByCertificate));
+        let mut driver = greeted(options.clone());
+        driver.writes(&sasl(&init("EXTERNAL", response)));
+        assert_eq!(driver.login().exchanged, Some(End::ByCertificate));
     }
-    let mut talk = greeted(options);
-    talk.writes(&sasl(&init("EXTERNAL", Some(b"admin"))));
-    is_turned_away(talk, "sasl-outcome code=1");
+    let mut driver = greeted(options);
+    driver.writes(&sasl(&init("EXTERNAL", Some(b"admin"))));
+    is_turned_away(driver, "sasl-outcome code=1");
 }
 
 /// Wants to hear `first` and `second`.
@@ -201,30 +201,30 @@ fn amqp_5_3_2_challenges_follow_the_mechanism() {
         ..Options::default()
     };
     for (response, end) in [(&b"second"[..], true), (b"third", false)] {
-        let mut talk = greeted(options.clone());
-        talk.writes(&sasl(&init("SCRAM-SHA-256", Some(b"first"))));
-        talk.hears(["sasl-challenge challenge=go-on"]);
-        talk.writes(&sasl(&SaslResponse { response }));
-        let login = talk.login();
+        let mut driver = greeted(options.clone());
+        driver.writes(&sasl(&init("SCRAM-SHA-256", Some(b"first"))));
+        driver.hears(["sasl-challenge challenge=go-on"]);
+        driver.writes(&sasl(&SaslResponse { response }));
+        let login = driver.login();
         if end {
             assert_eq!(login.exchanged, Some(End::Proven(Identity::default())));
             let identity = Identity::default();
             let logged_in = hind_model::event::Event::LoggedIn(login.ticket, identity);
-            talk.tell(logged_in);
-            talk.hears(["sasl-outcome code=0 additional-data=signature"]);
+            driver.tell(logged_in);
+            driver.hears(["sasl-outcome code=0 additional-data=signature"]);
         } else {
             assert_eq!(login.exchanged, Some(End::Refuted));
-            talk.refuse(Some(login.ticket), refused());
-            is_turned_away(talk, "sasl-outcome code=1 !additional-data");
+            driver.refuse(Some(login.ticket), refused());
+            is_turned_away(driver, "sasl-outcome code=1 !additional-data");
         }
     }
     // Whoever does not say his password at once is asked for it.
-    let mut talk = greeted(Options::default());
-    talk.writes(&sasl(&init("PLAIN", None)));
-    talk.hears(["sasl-challenge"]);
+    let mut driver = greeted(Options::default());
+    driver.writes(&sasl(&init("PLAIN", None)));
+    driver.hears(["sasl-challenge"]);
     let response = b"\0user\0password";
-    talk.writes(&sasl(&SaslResponse { response }));
-    assert_eq!(talk.login().credentials.user.as_deref(), Some("user"));
+    driver.writes(&sasl(&SaslResponse { response }));
+    assert_eq!(driver.login().credentials.user.as_deref(), Some("user"));
 }
 
 #[test]
@@ -245,10 +245,10 @@ fn amqp_5_3_2_what_a_client_may_not_say_closes() {
         frame(0, &begin()),
         again.concat(),
     ] {
-        let mut talk = greeted(Options::default());
-        talk.writes(&said);
-        assert!(talk.violation.is_some());
-        let said = talk.said();
+        let mut driver = greeted(Options::default());
+        driver.writes(&said);
+        assert!(driver.violation.is_some());
+        let said = driver.said();
         assert!(!said.iter().any(|said| said.is("sasl-outcome")), "{said:?}");
     }
 }
@@ -263,10 +263,10 @@ fn amqp_5_3_1_an_empty_or_long_frame_closes() {
         &two,
         &4_097_u32.to_be_bytes(),
     ] {
-        let mut talk = greeted(Options::default());
-        talk.writes(said);
-        assert!(talk.violation.is_some());
-        talk.hears([]);
+        let mut driver = greeted(Options::default());
+        driver.writes(said);
+        assert!(driver.violation.is_some());
+        driver.hears([]);
     }
 }
 
@@ -276,24 +276,24 @@ fn amqp_5_3_1_channel_and_extended_header_mean_nothing() {
     let mut odd = plain.clone();
     odd.splice(6..8, [0xff, 0xff, 1, 2, 3, 4]);
     (odd[3], odd[4]) = (odd[3] + 4, 3);
-    let mut talk = greeted(Options::default());
-    talk.writes(&odd);
-    talk.logs_in();
-    talk.hears(["sasl-outcome code=0"]);
+    let mut driver = greeted(Options::default());
+    driver.writes(&odd);
+    driver.logs_in();
+    driver.hears(["sasl-outcome code=0"]);
 }
 
 #[test]
 fn amqp_5_3_3_2_no_host_is_the_default_one() {
     for hostname in [None, Some("broker.example"), Some("another.example")] {
-        let mut talk = greeted(Options::default());
-        talk.writes(&sasl(&SaslInit {
+        let mut driver = greeted(Options::default());
+        driver.writes(&sasl(&SaslInit {
             hostname,
             ..init("ANONYMOUS", None)
         }));
-        talk.logs_in();
-        talk.header(ProtocolId::Amqp);
-        talk.says(&Open { hostname, ..open() });
-        talk.agrees();
-        talk.hears(["sasl-outcome code=0", "AMQP 0 1.0.0", "open"]);
+        driver.logs_in();
+        driver.header(ProtocolId::Amqp);
+        driver.says(&Open { hostname, ..open() });
+        driver.agrees();
+        driver.hears(["sasl-outcome code=0", "AMQP 0 1.0.0", "open"]);
     }
 }

@@ -5,8 +5,8 @@ use hind_amqp::codec::{Begin, End, Flow, Transfer};
 use hind_model::command::{Command, SessionCommand};
 use hind_model::id::SessionId;
 
-use crate::talk::{
-    Talk, begin, detach, flow, frame, message, open, part, receives_from, sends_to, text, ticket,
+use crate::driver::{
+    Driver, begin, detach, flow, frame, message, open, part, receives_from, sends_to, text, ticket,
     transfer, transferred,
 };
 
@@ -19,38 +19,38 @@ fn error() -> Vec<u8> {
 
 #[test]
 fn amqp_2_5_1_begin_is_answered_with_its_channel() {
-    let mut talk = Talk::new().open(&open());
+    let mut driver = Driver::new().open(&open());
     for (channel, remote) in [(0, 3), (1, 0), (2, 65_535)] {
-        talk.says_on(remote, &begin());
+        driver.says_on(remote, &begin());
         let answer = format!(
             "begin channel={channel} remote-channel={remote} next-outgoing-id=0 incoming-window=2147483647 \
                 outgoing-window=2147483647"
         );
-        talk.hears([&*answer]);
+        driver.hears([&*answer]);
     }
-    talk.says_on(3, &END);
-    talk.agrees();
-    talk.hears(["end channel=0 !error"]);
-    talk.says_on(7, &begin());
-    talk.hears(["begin channel=0 remote-channel=7"]);
+    driver.says_on(3, &END);
+    driver.agrees();
+    driver.hears(["end channel=0 !error"]);
+    driver.says_on(7, &begin());
+    driver.hears(["begin channel=0 remote-channel=7"]);
 }
 
 #[test]
 fn amqp_2_7_2_a_begin_that_answers_nothing_closes() {
-    let mut talk = Talk::new().open(&open());
+    let mut driver = Driver::new().open(&open());
     let remote_channel = Some(0);
-    talk.says(&Begin {
+    driver.says(&Begin {
         remote_channel,
         ..begin()
     });
-    talk.hears_close("amqp:invalid-field");
+    driver.hears_close("amqp:invalid-field");
 }
 
 #[test]
 fn amqp_2_5_5_a_channel_has_one_session() {
-    let mut talk = Talk::begun();
-    talk.says(&begin());
-    talk.hears_close("amqp:illegal-state");
+    let mut driver = Driver::begun();
+    driver.says(&begin());
+    driver.hears_close("amqp:illegal-state");
 }
 
 #[test]
@@ -61,91 +61,91 @@ fn amqp_2_5_5_a_frame_without_a_session_closes() {
         frame(1, &transfer(0)),
         frame(1, &END),
     ] {
-        let mut talk = Talk::begun();
-        talk.writes(&frame);
-        talk.hears_close("amqp:illegal-state");
+        let mut driver = Driver::begun();
+        driver.writes(&frame);
+        driver.hears_close("amqp:illegal-state");
     }
 }
 
 #[test]
 fn amqp_2_5_2_end_is_answered_and_frees_the_channel() {
-    let mut talk = Talk::receiving();
-    talk.deliver(0, message("unsettled"));
-    talk.hears(["transfer"]);
-    talk.says(&END);
+    let mut driver = Driver::receiving();
+    driver.deliver(0, message("unsettled"));
+    driver.hears(["transfer"]);
+    driver.says(&END);
     // The engine takes back what was not settled.
-    let Command::Session(SessionId(1), SessionCommand::Close(ticket)) = talk.asked_one() else {
+    let Command::Session(SessionId(1), SessionCommand::Close(ticket)) = driver.asked_one() else {
         panic!("expected the session to be closed");
     };
-    talk.hears([]);
-    talk.done(ticket);
-    talk.hears(["end channel=0 !error"]);
-    let mut talk = talk.begin(&begin());
-    talk.attach(&sends_to("orders", 0));
+    driver.hears([]);
+    driver.done(ticket);
+    driver.hears(["end channel=0 !error"]);
+    let mut driver = driver.begin(&begin());
+    driver.attach(&sends_to("orders", 0));
 }
 
 #[test]
 fn amqp_2_5_5_a_channel_may_be_used_again_at_once() {
-    let mut talk = Talk::begun();
-    talk.writes(&[frame(0, &END), frame(0, &begin())].concat());
-    talk.agrees();
-    talk.hears(["begin channel=1 remote-channel=0", "end channel=0"]);
-    talk.attach(&sends_to("orders", 0));
+    let mut driver = Driver::begun();
+    driver.writes(&[frame(0, &END), frame(0, &begin())].concat());
+    driver.agrees();
+    driver.hears(["begin channel=1 remote-channel=0", "end channel=0"]);
+    driver.attach(&sends_to("orders", 0));
 }
 
 #[test]
 fn amqp_2_5_3_both_may_end_at_once() {
-    let mut talk = Talk::begun();
-    talk.writes(&[error(), frame(0, &END)].concat());
-    talk.agrees();
-    talk.hears(["end error=amqp:session:unattached-handle"]);
-    talk.begin(&begin());
+    let mut driver = Driver::begun();
+    driver.writes(&[error(), frame(0, &END)].concat());
+    driver.agrees();
+    driver.hears(["end error=amqp:session:unattached-handle"]);
+    driver.begin(&begin());
 }
 
 #[test]
 fn amqp_2_5_4_after_an_error_the_session_discards_until_end() {
-    let mut talk = Talk::sending();
-    talk.says_on(1, &begin());
-    talk.agrees();
-    talk.hears(["begin"]);
+    let mut driver = Driver::sending();
+    driver.says_on(1, &begin());
+    driver.agrees();
+    driver.hears(["begin"]);
     let lost = transferred(&transfer(0), &text("lost"));
-    talk.writes(&[error(), lost, frame(0, &flow())].concat());
-    talk.hears(["end channel=0 error=amqp:session:unattached-handle"]);
-    assert!(talk.asked_sends().is_empty());
-    talk.says_on(1, &receives_from("orders", 0));
-    talk.agrees();
-    talk.hears(["attach channel=1"]);
-    talk.says(&END);
-    talk.hears([]);
-    talk.begin(&begin());
+    driver.writes(&[error(), lost, frame(0, &flow())].concat());
+    driver.hears(["end channel=0 error=amqp:session:unattached-handle"]);
+    assert!(driver.asked_sends().is_empty());
+    driver.says_on(1, &receives_from("orders", 0));
+    driver.agrees();
+    driver.hears(["attach channel=1"]);
+    driver.says(&END);
+    driver.hears([]);
+    driver.begin(&begin());
 }
 
 #[test]
 fn what_the_engine_still_says_of_a_session_that_has_ended_is_not_for_the_next() {
-    let mut talk = Talk::sending();
-    talk.sends(&transfer(0), &text("of the first"));
-    let first = talk.asked_send();
-    talk.writes(&[error(), frame(0, &END), frame(0, &begin())].concat());
-    talk.hears(["end", "begin channel=1"]);
-    let close = talk.asked();
-    talk.attach(&sends_to("orders", 0));
-    talk.sends(&transfer(0), &text("of the second"));
-    talk.done(first.ticket);
-    talk.hears([]);
-    let second = talk.asked_send();
-    talk.done(second.ticket);
-    talk.hears(["disposition channel=1 first=0 state=accepted"]);
-    talk.done(ticket(&close[0]));
-    talk.says_on(1, &begin());
-    talk.hears(["begin channel=0"]);
+    let mut driver = Driver::sending();
+    driver.sends(&transfer(0), &text("of the first"));
+    let first = driver.asked_send();
+    driver.writes(&[error(), frame(0, &END), frame(0, &begin())].concat());
+    driver.hears(["end", "begin channel=1"]);
+    let close = driver.asked();
+    driver.attach(&sends_to("orders", 0));
+    driver.sends(&transfer(0), &text("of the second"));
+    driver.done(first.ticket);
+    driver.hears([]);
+    let second = driver.asked_send();
+    driver.done(second.ticket);
+    driver.hears(["disposition channel=1 first=0 state=accepted"]);
+    driver.done(ticket(&close[0]));
+    driver.says_on(1, &begin());
+    driver.hears(["begin channel=0"]);
 }
 
 #[test]
 fn amqp_2_5_6_our_window_opens_again() {
-    let mut talk = Talk::sending();
+    let mut driver = Driver::sending();
     for id in 0..700 {
         let settled = true;
-        talk.sends(
+        driver.sends(
             &Transfer {
                 settled,
                 ..transfer(id)
@@ -153,9 +153,9 @@ fn amqp_2_5_6_our_window_opens_again() {
             &text("x"),
         );
     }
-    talk.hears([]);
-    talk.agrees();
-    talk.hears(["flow next-incoming-id=700 incoming-window=2147483647"]);
+    driver.hears([]);
+    driver.agrees();
+    driver.hears(["flow next-incoming-id=700 incoming-window=2147483647"]);
 }
 
 #[test]
@@ -165,37 +165,37 @@ fn amqp_2_5_6_no_more_transfers_than_the_client_has_room_for() {
         incoming_window,
         ..begin()
     };
-    let mut talk = Talk::new().open(&open()).begin(&small);
-    talk.attach(&receives_from("orders", 0));
-    talk.says(&Flow {
+    let mut driver = Driver::new().open(&open()).begin(&small);
+    driver.attach(&receives_from("orders", 0));
+    driver.says(&Flow {
         handle: Some(0),
         link_credit: Some(10),
         incoming_window,
         ..flow()
     });
     for body in ["a", "b", "c", "d", "e", "f"] {
-        talk.deliver(0, message(body));
+        driver.deliver(0, message(body));
     }
-    talk.hears(["transfer body=a", "transfer body=b"]);
+    driver.hears(["transfer body=a", "transfer body=b"]);
     let has_seen = |next_incoming_id| Flow {
         next_incoming_id: Some(next_incoming_id),
         incoming_window,
         ..flow()
     };
-    talk.says(&has_seen(2));
-    talk.hears(["transfer body=c", "transfer body=d"]);
+    driver.says(&has_seen(2));
+    driver.hears(["transfer body=c", "transfer body=d"]);
     // It has seen only one of them: there is room for one more.
-    talk.says(&has_seen(3));
-    talk.hears(["transfer body=e"]);
-    talk.says(&has_seen(3));
-    talk.hears([]);
-    talk.says(&has_seen(5));
-    talk.hears(["transfer body=f"]);
+    driver.says(&has_seen(3));
+    driver.hears(["transfer body=e"]);
+    driver.says(&has_seen(3));
+    driver.hears([]);
+    driver.says(&has_seen(5));
+    driver.hears(["transfer body=f"]);
 }
 
 #[test]
 fn amqp_2_5_6_a_flow_before_our_begin_counts_from_the_first_transfer() {
-    let mut talk = Talk::new().open(&open());
+    let mut driver = Driver::new().open(&open());
     let credit = Flow {
         next_incoming_id: None,
         incoming_window: 3,
@@ -204,37 +204,37 @@ fn amqp_2_5_6_a_flow_before_our_begin_counts_from_the_first_transfer() {
         ..flow()
     };
     let attach = frame(0, &receives_from("orders", 0));
-    talk.writes(&[frame(0, &begin()), attach, frame(0, &credit)].concat());
-    talk.agrees();
-    talk.hears(["begin", "attach"]);
+    driver.writes(&[frame(0, &begin()), attach, frame(0, &credit)].concat());
+    driver.agrees();
+    driver.hears(["begin", "attach"]);
     for body in ["a", "b", "c", "d"] {
-        talk.deliver(0, message(body));
+        driver.deliver(0, message(body));
     }
-    talk.hears(["transfer body=a", "transfer body=b", "transfer body=c"]);
+    driver.hears(["transfer body=a", "transfer body=b", "transfer body=c"]);
 }
 
 #[test]
 fn amqp_2_8_10_sequence_numbers_wrap() {
-    let mut talk = Talk::new().open(&open());
+    let mut driver = Driver::new().open(&open());
     let late = u32::MAX - 1;
-    talk.says(&Begin {
+    driver.says(&Begin {
         next_outgoing_id: late,
         ..begin()
     });
     let mut attach = sends_to("orders", 0);
     attach.initial_delivery_count = Some(late);
-    talk.says(&attach);
-    talk.agrees();
-    talk.hears([
+    driver.says(&attach);
+    driver.agrees();
+    driver.hears([
         "begin",
         "attach",
         "flow next-incoming-id=4294967294 delivery-count=4294967294 link-credit=1000",
     ]);
     for id in 0..5 {
-        talk.sends(&transfer(late.wrapping_add(id)), &text("x"));
+        driver.sends(&transfer(late.wrapping_add(id)), &text("x"));
     }
-    talk.agrees();
-    talk.hears([
+    driver.agrees();
+    driver.hears([
         "disposition first=4294967294 state=accepted",
         "disposition first=4294967295 state=accepted",
         "disposition first=0 state=accepted",
@@ -242,54 +242,54 @@ fn amqp_2_8_10_sequence_numbers_wrap() {
         "disposition first=2 state=accepted",
     ]);
     let (handle, echo) = (Some(0), true);
-    talk.says(&Flow {
+    driver.says(&Flow {
         handle,
         echo,
         next_outgoing_id: 3,
         ..flow()
     });
-    talk.hears(["flow next-incoming-id=3 delivery-count=3 link-credit=995"]);
+    driver.hears(["flow next-incoming-id=3 delivery-count=3 link-credit=995"]);
 }
 
 #[test]
 fn amqp_2_5_6_a_flow_sets_what_comes_next() {
-    let mut talk = Talk::begun();
-    talk.says(&Flow {
+    let mut driver = Driver::begun();
+    driver.says(&Flow {
         next_outgoing_id: 100,
         echo: true,
         ..flow()
     });
-    talk.hears(["flow next-incoming-id=100"]);
+    driver.hears(["flow next-incoming-id=100"]);
 }
 
 #[test]
 fn amqp_2_7_4_echo_is_answered_without_echo() {
-    let mut talk = Talk::receiving();
-    talk.attach(&sends_to("orders", 1));
+    let mut driver = Driver::receiving();
+    driver.attach(&sends_to("orders", 1));
     let echo = true;
-    talk.says(&Flow { echo, ..flow() });
-    talk.hears(["flow !handle !delivery-count !link-credit !available !drain !echo"]);
-    talk.deliver(0, message("x"));
+    driver.says(&Flow { echo, ..flow() });
+    driver.hears(["flow !handle !delivery-count !link-credit !available !drain !echo"]);
+    driver.deliver(0, message("x"));
     for (handle, state) in [
         (0, "flow handle=0 delivery-count=1 link-credit=9 !echo"),
         (1, "flow handle=1 delivery-count=0 link-credit=1000 !echo"),
     ] {
-        talk.said();
-        talk.says(&Flow {
+        driver.said();
+        driver.says(&Flow {
             echo,
             handle: Some(handle),
             ..flow()
         });
-        talk.agrees();
-        talk.hears([state]);
+        driver.agrees();
+        driver.hears([state]);
     }
 }
 
 #[test]
 fn amqp_2_7_2_a_handle_beyond_ours_closes() {
-    let mut talk = Talk::begun();
-    talk.says(&sends_to("orders", 65_536));
-    talk.hears_close("amqp:connection:framing-error");
+    let mut driver = Driver::begun();
+    driver.says(&sends_to("orders", 65_536));
+    driver.hears_close("amqp:connection:framing-error");
 }
 
 #[test]
@@ -299,34 +299,34 @@ fn amqp_2_7_2_no_more_links_than_the_client_has_handles() {
         handle_max,
         ..begin()
     };
-    let mut talk = Talk::new().open(&open()).begin(&one);
-    talk.attach(&sends_to("orders", 0));
-    talk.says(&sends_to("orders", 1));
-    talk.hears(["end error=amqp:not-allowed"]);
+    let mut driver = Driver::new().open(&open()).begin(&one);
+    driver.attach(&sends_to("orders", 0));
+    driver.says(&sends_to("orders", 1));
+    driver.hears(["end error=amqp:not-allowed"]);
 }
 
 #[test]
 fn a_part_of_nothing_does_not_bring_the_session_down() {
-    let mut talk = Talk::sending();
-    talk.sends(&part(), &text("x"));
-    talk.hears(["detach closed error=amqp:invalid-field"]);
+    let mut driver = Driver::sending();
+    driver.sends(&part(), &text("x"));
+    driver.hears(["detach closed error=amqp:invalid-field"]);
 }
 
 #[test]
 fn a_message_that_goes_with_its_link_before_it_has_begun_leaves_no_gap_in_the_numbers() {
-    let mut talk = Talk::receiving();
-    talk.attach(&receives_from("orders", 1));
-    talk.gives(1, 10);
-    talk.says(&Flow {
+    let mut driver = Driver::receiving();
+    driver.attach(&receives_from("orders", 1));
+    driver.gives(1, 10);
+    driver.says(&Flow {
         incoming_window: 1,
         ..flow()
     });
     for (handle, body) in [(0, "a"), (1, "never"), (0, "b")] {
-        talk.deliver(handle, message(body));
+        driver.deliver(handle, message(body));
     }
-    talk.says(&detach(1, true));
-    talk.says(&flow());
-    talk.hears([
+    driver.says(&detach(1, true));
+    driver.says(&flow());
+    driver.hears([
         "transfer delivery-id=0 body=a",
         "transfer delivery-id=1 body=b",
     ]);
@@ -334,19 +334,19 @@ fn a_message_that_goes_with_its_link_before_it_has_begun_leaves_no_gap_in_the_nu
 
 #[test]
 fn amqp_2_6_2_a_message_for_a_link_that_is_leaving_is_not_for_the_next_under_its_handle() {
-    let mut talk = Talk::receiving();
-    talk.attach(&receives_from("orders", 1));
-    talk.gives(1, 10);
-    talk.says(&Flow {
+    let mut driver = Driver::receiving();
+    driver.attach(&receives_from("orders", 1));
+    driver.gives(1, 10);
+    driver.says(&Flow {
         incoming_window: 0,
         ..flow()
     });
-    talk.deliver(0, message("waits"));
-    talk.says(&detach(1, true));
-    talk.deliver(1, message("crosses the detach"));
-    talk.agrees();
-    talk.hears(["detach handle=1"]);
-    talk.attach(&receives_from("invoices", 1));
-    talk.says(&flow());
-    talk.hears(["transfer handle=0 body=waits"]);
+    driver.deliver(0, message("waits"));
+    driver.says(&detach(1, true));
+    driver.deliver(1, message("crosses the detach"));
+    driver.agrees();
+    driver.hears(["detach handle=1"]);
+    driver.attach(&receives_from("invoices", 1));
+    driver.says(&flow());
+    driver.hears(["transfer handle=0 body=waits"]);
 }

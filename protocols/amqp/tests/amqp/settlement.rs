@@ -8,8 +8,8 @@ use hind_amqp::codec::{
 use hind_model::command::{Command, ConsumerCommand, Outcome as Fate, Settling};
 use hind_model::id::DeliveryId;
 
-use crate::talk::{
-    Talk, detach, message, opened, receives, receives_from, sends_to, settles, source, text,
+use crate::driver::{
+    Driver, detach, message, opened, receives, receives_from, sends_to, settles, source, text,
     transfer,
 };
 
@@ -17,13 +17,13 @@ const FIRST: Option<u8> = Some(0);
 const SECOND: Option<u8> = Some(1);
 
 /// A client that was sent so many messages: deliveries 0, 1, 2 … to it, 1, 2, 3 … to the engine.
-fn holding(count: u32) -> Talk {
-    let mut talk = Talk::receiving();
+fn holding(count: u32) -> Driver {
+    let mut driver = Driver::receiving();
     for _ in 0..count {
-        talk.deliver(0, message("x"));
+        driver.deliver(0, message("x"));
     }
-    talk.said();
-    talk
+    driver.said();
+    driver
 }
 
 fn modified(delivery_failed: bool, undeliverable_here: bool) -> Outcome<'static> {
@@ -36,10 +36,10 @@ fn modified(delivery_failed: bool, undeliverable_here: bool) -> Outcome<'static>
 
 /// What the engine is told when a client settles its only delivery so.
 fn fate(outcome: Outcome<'_>) -> Fate {
-    let mut talk = holding(1);
-    talk.says(&settles(0, 0, outcome));
-    talk.hears([]);
-    let settled = talk.asked_settles();
+    let mut driver = holding(1);
+    driver.says(&settles(0, 0, outcome));
+    driver.hears([]);
+    let settled = driver.asked_settles();
     let [(1, fate)] = settled[..] else {
         panic!("expected the delivery to be settled: {settled:?}");
     };
@@ -54,27 +54,27 @@ fn amqp_2_7_3_messages_are_sent_settled_as_the_receiver_asked() {
         (Some(2), Settling::ByDelivery, "transfer !settled"),
         (None, Settling::ByDelivery, "transfer !settled"),
     ] {
-        let mut talk = Talk::begun();
-        talk.says(&Attach {
+        let mut driver = Driver::begun();
+        driver.says(&Attach {
             snd_settle_mode: mode,
             ..receives_from("orders", 0)
         });
-        let commands = talk.agrees();
+        let commands = driver.agrees();
         assert_eq!(opened(&commands).settling, settling);
-        let answer = talk.said_one();
+        let answer = driver.said_one();
         let mode = mode.map(|mode| mode.to_string());
         assert_eq!(answer.get("snd-settle-mode"), mode.as_deref());
-        talk.gives(0, 1);
-        talk.deliver(0, message("x"));
-        talk.hears([sent]);
+        driver.gives(0, 1);
+        driver.deliver(0, message("x"));
+        driver.hears([sent]);
     }
 }
 
 #[test]
 fn amqp_2_7_5_a_message_cannot_ask_for_second_on_a_link_of_first() {
     for (settled, is_taken) in [(true, true), (false, false)] {
-        let mut talk = Talk::sending();
-        talk.sends(
+        let mut driver = Driver::sending();
+        driver.sends(
             &Transfer {
                 settled,
                 rcv_settle_mode: SECOND,
@@ -82,28 +82,28 @@ fn amqp_2_7_5_a_message_cannot_ask_for_second_on_a_link_of_first() {
             },
             &text("x"),
         );
-        assert_eq!(talk.asked_sends().len(), usize::from(is_taken));
+        assert_eq!(driver.asked_sends().len(), usize::from(is_taken));
         match is_taken {
-            true => talk.hears([]),
-            false => talk.hears(["detach closed error=amqp:invalid-field"]),
+            true => driver.hears([]),
+            false => driver.hears(["detach closed error=amqp:invalid-field"]),
         }
     }
 }
 
 #[test]
 fn amqp_2_8_3_second_waits_for_the_sender_to_settle() {
-    let mut talk = Talk::begun();
-    talk.says(&Attach {
+    let mut driver = Driver::begun();
+    driver.says(&Attach {
         rcv_settle_mode: SECOND,
         ..sends_to("orders", 0)
     });
-    talk.agrees();
-    talk.hears(["attach rcv-settle-mode=1", "flow link-credit=1000"]);
+    driver.agrees();
+    driver.hears(["attach rcv-settle-mode=1", "flow link-credit=1000"]);
     for id in 0..1_000 {
-        talk.sends(&transfer(id), &text("x"));
-        talk.agrees();
+        driver.sends(&transfer(id), &text("x"));
+        driver.agrees();
         let accepted = format!("disposition role=receiver first={id} !settled state=accepted");
-        talk.hears([&*accepted]);
+        driver.hears([&*accepted]);
     }
     // Each of them is remembered, so that there is no credit for more until the client has settled.
     let settled = Disposition {
@@ -111,87 +111,87 @@ fn amqp_2_8_3_second_waits_for_the_sender_to_settle() {
         state: None,
         ..settles(0, 699, Outcome::Accepted)
     };
-    talk.says(&settled);
-    talk.agrees();
-    talk.hears(["flow delivery-count=1000 link-credit=700"]);
+    driver.says(&settled);
+    driver.agrees();
+    driver.hears(["flow delivery-count=1000 link-credit=700"]);
 }
 
 #[test]
 fn amqp_2_8_3_who_does_not_settle_first_is_told() {
     for (mode, answer) in [(FIRST, "0"), (SECOND, "1")] {
-        let mut talk = Talk::begun();
-        talk.says(&Attach {
+        let mut driver = Driver::begun();
+        driver.says(&Attach {
             rcv_settle_mode: mode,
             ..receives_from("orders", 0)
         });
-        talk.agrees();
-        assert_eq!(talk.said_one().get("rcv-settle-mode"), Some(answer));
-        talk.gives(0, 1);
-        talk.deliver(0, message("x"));
-        talk.said();
+        driver.agrees();
+        assert_eq!(driver.said_one().get("rcv-settle-mode"), Some(answer));
+        driver.gives(0, 1);
+        driver.deliver(0, message("x"));
+        driver.said();
         let settled = false;
-        talk.says(&Disposition {
+        driver.says(&Disposition {
             settled,
             ..settles(0, 0, Outcome::Accepted)
         });
-        talk.hears([]);
-        talk.agrees();
-        talk.hears(["disposition role=sender first=0 settled state=accepted"]);
+        driver.hears([]);
+        driver.agrees();
+        driver.hears(["disposition role=sender first=0 settled state=accepted"]);
         // It has its outcome, and no other.
-        talk.says(&settles(0, 0, Outcome::Released));
-        assert!(talk.asked().is_empty());
+        driver.says(&settles(0, 0, Outcome::Released));
+        assert!(driver.asked().is_empty());
     }
 }
 
 #[test]
 fn amqp_2_7_6_a_disposition_settles_a_range_across_links() {
-    let mut talk = Talk::receiving();
-    talk.attach(&receives_from("others", 1));
-    talk.gives(1, 10);
+    let mut driver = Driver::receiving();
+    driver.attach(&receives_from("others", 1));
+    driver.gives(1, 10);
     for handle in [0, 1].repeat(5) {
-        talk.deliver(handle, message("x"));
+        driver.deliver(handle, message("x"));
     }
-    talk.says(&settles(2, 7, Outcome::Accepted));
+    driver.says(&settles(2, 7, Outcome::Accepted));
     let accepted = (3..=8).map(|id| (id, Fate::Accepted));
-    assert_eq!(talk.asked_settles(), accepted.collect::<Vec<_>>());
+    assert_eq!(driver.asked_settles(), accepted.collect::<Vec<_>>());
     // Those that are settled, and those that there never were, are passed over.
     let last = None;
-    talk.says(&Disposition {
+    driver.says(&Disposition {
         last,
         ..settles(1, 1, Outcome::Accepted)
     });
-    assert_eq!(talk.asked_settles(), [(2, Fate::Accepted)]);
-    talk.says(&settles(1, 3_000_000_000, Outcome::Released));
-    assert_eq!(talk.asked_settles(), []);
-    talk.says(&settles(0, 2_000_000_000, Outcome::Released));
+    assert_eq!(driver.asked_settles(), [(2, Fate::Accepted)]);
+    driver.says(&settles(1, 3_000_000_000, Outcome::Released));
+    assert_eq!(driver.asked_settles(), []);
+    driver.says(&settles(0, 2_000_000_000, Outcome::Released));
     let rest = [
         (1, Fate::Released),
         (9, Fate::Released),
         (10, Fate::Released),
     ];
-    assert_eq!(talk.asked_settles(), rest);
+    assert_eq!(driver.asked_settles(), rest);
     // What a client says as a sender is not about what it receives.
     let role = Role::Sender;
-    let mut talk = holding(1);
-    talk.says(&Disposition {
+    let mut driver = holding(1);
+    driver.says(&Disposition {
         role,
         ..settles(0, 0, Outcome::Accepted)
     });
-    assert!(talk.asked().is_empty());
+    assert!(driver.asked().is_empty());
 }
 
 #[test]
 fn amqp_2_7_6_what_a_detached_link_had_is_back_in_the_queue() {
-    let mut talk = holding(3);
-    talk.says(&detach(0, false));
-    let close = talk.asked_one();
+    let mut driver = holding(3);
+    driver.says(&detach(0, false));
+    let close = driver.asked_one();
     assert!(matches!(
         close,
         Command::Consumer(_, ConsumerCommand::Close(Some(_)))
     ));
-    talk.says(&settles(0, 2, Outcome::Accepted));
-    assert!(talk.asked().is_empty());
-    talk.hears([]);
+    driver.says(&settles(0, 2, Outcome::Accepted));
+    assert!(driver.asked().is_empty());
+    driver.hears([]);
 }
 
 #[test]
@@ -223,9 +223,9 @@ fn amqp_3_4_5_modified_changes_the_message() {
 
 #[test]
 fn amqp_3_4_5_undeliverable_here_goes_to_somebody_else() {
-    let mut talk = holding(1);
-    talk.says(&settles(0, 0, modified(false, true)));
-    let commands = talk.asked();
+    let mut driver = holding(1);
+    driver.says(&settles(0, 0, modified(false, true)));
+    let commands = driver.asked();
     let [
         Command::Consumer(_, ConsumerCommand::Decline(DeliveryId(1))),
         Command::Consumer(_, ConsumerCommand::Settle(settle)),
@@ -238,20 +238,20 @@ fn amqp_3_4_5_undeliverable_here_goes_to_somebody_else() {
 
 #[test]
 fn amqp_3_4_1_received_decides_nothing() {
-    let mut talk = holding(1);
+    let mut driver = holding(1);
     let received = Received {
         section_number: 0,
         section_offset: 100,
     };
-    talk.says(&Disposition {
+    driver.says(&Disposition {
         settled: false,
         state: Some(DeliveryState::Received(received)),
         ..settles(0, 0, Outcome::Accepted)
     });
-    assert!(talk.asked().is_empty());
-    talk.hears([]);
-    talk.says(&settles(0, 0, Outcome::Accepted));
-    assert_eq!(talk.asked_settles(), [(1, Fate::Accepted)]);
+    assert!(driver.asked().is_empty());
+    driver.hears([]);
+    driver.says(&settles(0, 0, Outcome::Accepted));
+    assert_eq!(driver.asked_settles(), [(1, Fate::Accepted)]);
 }
 
 #[test]
@@ -284,17 +284,17 @@ fn amqp_3_5_3_the_default_outcome_stands_in() {
             default_outcome: asked,
             ..source()
         };
-        let mut talk = Talk::begun();
-        talk.says(&receives(source, 0));
-        talk.agrees();
-        talk.hears([told]);
-        talk.gives(0, 1);
-        talk.deliver(0, message("x"));
+        let mut driver = Driver::begun();
+        driver.says(&receives(source, 0));
+        driver.agrees();
+        driver.hears([told]);
+        driver.gives(0, 1);
+        driver.deliver(0, message("x"));
         let state = None;
-        talk.says(&Disposition {
+        driver.says(&Disposition {
             state,
             ..settles(0, 0, Outcome::Accepted)
         });
-        assert_eq!(talk.asked_settles(), [(1, fate)]);
+        assert_eq!(driver.asked_settles(), [(1, fate)]);
     }
 }

@@ -10,8 +10,8 @@ use hind_model::command::{Command, ConsumerCommand, Outcome as Fate, Transaction
 use hind_model::event::Refusal;
 use hind_model::id::TransactionId;
 
-use crate::talk::{
-    Talk, begin, detach, flow, frame, link, map, message, open, receives_from, sends_to, settles,
+use crate::driver::{
+    Driver, begin, detach, flow, frame, link, map, message, open, receives_from, sends_to, settles,
     source, text, ticket, transfer, transferred,
 };
 
@@ -60,23 +60,23 @@ fn discharge(id: u32, txn_id: &[u8], fail: bool) -> Vec<u8> {
 
 /// A client that sends to `orders` on the link of handle 0, has received three messages from there on that of handle 1, and
 /// has declared a transaction with its delivery 0.
-fn client() -> Talk {
-    let mut talk = Talk::sending();
-    talk.attach(&receives_from("orders", 1));
+fn client() -> Driver {
+    let mut driver = Driver::sending();
+    driver.attach(&receives_from("orders", 1));
     let (handle, link_credit) = (Some(1), Some(10));
-    talk.says(&Flow {
+    driver.says(&Flow {
         handle,
         link_credit,
         ..flow()
     });
     for _ in 0..3 {
-        talk.deliver(1, message("x"));
+        driver.deliver(1, message("x"));
     }
-    talk.says(&coordinates(&[]));
-    talk.writes(&asks(0, &value(&DECLARE)));
-    talk.agrees();
-    talk.said();
-    talk
+    driver.says(&coordinates(&[]));
+    driver.writes(&asks(0, &value(&DECLARE)));
+    driver.agrees();
+    driver.said();
+    driver
 }
 
 /// A message in a transaction, on the link of handle 0.
@@ -119,16 +119,16 @@ fn acquires(handle: u32, txn_id: &[u8], incoming_window: u32) -> Vec<u8> {
 }
 
 /// A [`client`] that has acquired its deliveries 3 and 4 in its transaction, and has accepted the first of them.
-fn acquirer() -> Talk {
-    let mut talk = client();
-    talk.writes(&acquires(1, ONE, 1000));
+fn acquirer() -> Driver {
+    let mut driver = client();
+    driver.writes(&acquires(1, ONE, 1000));
     for _ in 0..2 {
-        talk.deliver(1, message("x"));
-        talk.hears(["transfer !settled state=transactional(0000000000000001) body=x"]);
+        driver.deliver(1, message("x"));
+        driver.hears(["transfer !settled state=transactional(0000000000000001) body=x"]);
     }
-    talk.says(&retires_unsettled(3, ONE));
-    assert_eq!(retired(&talk.agrees()), [(Some(1), Fate::Accepted)]);
-    talk
+    driver.says(&retires_unsettled(3, ONE));
+    assert_eq!(retired(&driver.agrees()), [(Some(1), Fate::Accepted)]);
+    driver
 }
 
 /// How transactions were ended by these.
@@ -161,34 +161,34 @@ fn retired(commands: &[Command]) -> Vec<(Option<u64>, Fate)> {
 
 #[test]
 fn amqp_4_2_declare_is_answered_with_declared() {
-    let mut talk = Talk::begun();
-    talk.says(&coordinates(&[]));
-    talk.hears([
+    let mut driver = Driver::begun();
+    driver.says(&coordinates(&[]));
+    driver.hears([
         "attach role=receiver \
             target.capabilities=[amqp:local-transactions,amqp:multi-txns-per-ssn,amqp:multi-ssns-per-txn]",
         "flow handle=0 delivery-count=0 link-credit=100",
     ]);
-    talk.writes(&asks(0, &value(&DECLARE)));
+    driver.writes(&asks(0, &value(&DECLARE)));
     assert!(matches!(
-        talk.asked_one(),
+        driver.asked_one(),
         Command::Transaction(TransactionId(1), TransactionCommand::BeginUntimed(_))
     ));
-    talk.hears(["disposition first=0 settled state=declared(0000000000000001)"]);
+    driver.hears(["disposition first=0 settled state=declared(0000000000000001)"]);
     let header = [0, 0x53, 0x70, 0xc0, 2, 1, 0x41];
-    talk.writes(&asks(1, &[&header[..], &value(&DECLARE)].concat()));
-    talk.hears(["disposition first=1 settled state=declared(0000000000000002)"]);
+    driver.writes(&asks(1, &[&header[..], &value(&DECLARE)].concat()));
+    driver.hears(["disposition first=1 settled state=declared(0000000000000002)"]);
 }
 
 #[test]
 fn requests_go_on_for_ever() {
-    let mut talk = client();
+    let mut driver = client();
     for id in 1..500 {
         let transaction = u64::from(id).to_be_bytes();
-        talk.writes(&discharge(2 * id - 1, &transaction, false));
-        talk.writes(&asks(2 * id, &value(&DECLARE)));
-        talk.agrees();
+        driver.writes(&discharge(2 * id - 1, &transaction, false));
+        driver.writes(&asks(2 * id, &value(&DECLARE)));
+        driver.agrees();
     }
-    let said = talk.said();
+    let said = driver.said();
     let granted = said.iter().filter(|said| said.is("flow handle=2"));
     assert!(granted.count() >= 9, "credit for requests ends");
 }
@@ -202,9 +202,9 @@ fn amqp_4_2_a_settled_declare_or_discharge_detaches() {
             fail: false,
         }),
     ] {
-        let mut talk = client();
+        let mut driver = client();
         let (handle, settled) = (9, true);
-        talk.sends(
+        driver.sends(
             &Transfer {
                 handle,
                 settled,
@@ -212,7 +212,7 @@ fn amqp_4_2_a_settled_declare_or_discharge_detaches() {
             },
             &request,
         );
-        talk.hears(["detach handle=2 closed error=amqp:illegal-state"]);
+        driver.hears(["detach handle=2 closed error=amqp:illegal-state"]);
     }
 }
 
@@ -229,43 +229,43 @@ fn amqp_4_2_what_a_coordinator_cannot_do_is_rejected() {
             "not-allowed",
         ),
     ] {
-        let mut talk = client();
-        talk.writes(&request);
+        let mut driver = client();
+        driver.writes(&request);
         let rejected = format!("disposition first=1 settled state=rejected(amqp:{condition})");
-        talk.hears([&*rejected]);
+        driver.hears([&*rejected]);
 
-        let mut talk = Talk::sending();
-        talk.attach(&coordinates(&["amqp:accepted:list"]));
-        talk.writes(&request);
+        let mut driver = Driver::sending();
+        driver.attach(&coordinates(&["amqp:accepted:list"]));
+        driver.writes(&request);
         let detached = format!("detach closed error=amqp:{condition}");
-        talk.hears([&*detached]);
+        driver.hears([&*detached]);
     }
 }
 
 #[test]
 fn amqp_4_4_1_what_is_posted_appears_with_the_commit() {
-    let mut talk = client();
-    talk.sends(&posts(1, ONE), &text("x"));
-    let send = talk.asked_send();
+    let mut driver = client();
+    driver.sends(&posts(1, ONE), &text("x"));
+    let send = driver.asked_send();
     assert_eq!(send.transaction, Some(TransactionId(1)));
-    talk.done(send.ticket);
-    talk.hears(["disposition first=1 settled state=transactional(0000000000000001,accepted)"]);
-    talk.writes(&discharge(2, ONE, false));
-    talk.hears([]);
-    assert_eq!(ends(&talk.agrees()), [(1, "committed")]);
-    talk.hears(["disposition first=2 settled state=accepted"]);
+    driver.done(send.ticket);
+    driver.hears(["disposition first=1 settled state=transactional(0000000000000001,accepted)"]);
+    driver.writes(&discharge(2, ONE, false));
+    driver.hears([]);
+    assert_eq!(ends(&driver.agrees()), [(1, "committed")]);
+    driver.hears(["disposition first=2 settled state=accepted"]);
 }
 
 #[test]
 fn amqp_4_3_a_discharge_that_fails_undoes_everything() {
-    let mut talk = client();
-    talk.sends(&posts(1, ONE), &text("x"));
-    talk.says(&retires(0, ONE, Outcome::Accepted));
-    talk.agrees();
-    talk.said();
-    talk.writes(&discharge(2, ONE, true));
-    assert_eq!(ends(&talk.agrees()), [(1, "rolled back")]);
-    talk.hears(["disposition first=2 settled state=accepted"]);
+    let mut driver = client();
+    driver.sends(&posts(1, ONE), &text("x"));
+    driver.says(&retires(0, ONE, Outcome::Accepted));
+    driver.agrees();
+    driver.said();
+    driver.writes(&discharge(2, ONE, true));
+    assert_eq!(ends(&driver.agrees()), [(1, "rolled back")]);
+    driver.hears(["disposition first=2 settled state=accepted"]);
 }
 
 #[test]
@@ -273,69 +273,69 @@ fn amqp_4_5_8_an_unknown_transaction_is_an_error() {
     let unknown = "amqp:transaction:unknown-id";
     let rejected = |id| format!("disposition first={id} settled state=rejected({unknown})");
     let detached = |handle| format!("detach handle={handle} closed error={unknown}");
-    let mut talk = client();
-    talk.writes(&discharge(1, ONE, false));
-    talk.agrees();
-    talk.said();
+    let mut driver = client();
+    driver.writes(&discharge(1, ONE, false));
+    driver.agrees();
+    driver.said();
     for (id, name) in [(2, ONE), (3, TWO), (4, b"no name")] {
-        talk.writes(&discharge(id, name, false));
-        talk.hears([&*rejected(id)]);
+        driver.writes(&discharge(id, name, false));
+        driver.hears([&*rejected(id)]);
     }
-    talk.sends(&posts(5, ONE), &text("x"));
-    talk.hears([&*rejected(5)]);
+    driver.sends(&posts(5, ONE), &text("x"));
+    driver.hears([&*rejected(5)]);
     let settled = true;
-    talk.sends(
+    driver.sends(
         &Transfer {
             settled,
             ..posts(6, ONE)
         },
         &text("x"),
     );
-    talk.hears([&*detached(0)]);
-    talk.says(&retires(0, ONE, Outcome::Accepted));
-    talk.hears([&*detached(1)]);
-    assert!(retired(&talk.asked()).is_empty());
+    driver.hears([&*detached(0)]);
+    driver.says(&retires(0, ONE, Outcome::Accepted));
+    driver.hears([&*detached(1)]);
+    assert!(retired(&driver.asked()).is_empty());
 
-    let mut talk = Talk::sending();
-    talk.attach(&coordinates(&["amqp:accepted:list"]));
-    talk.writes(&discharge(0, ONE, false));
-    talk.hears([&*detached(1)]);
+    let mut driver = Driver::sending();
+    driver.attach(&coordinates(&["amqp:accepted:list"]));
+    driver.writes(&discharge(0, ONE, false));
+    driver.hears([&*detached(1)]);
 }
 
 #[test]
 fn amqp_4_4_4_a_commit_that_lacks_a_message_is_refused() {
     let full = || Refusal::AddressFull("orders".into());
-    let mut talk = client();
+    let mut driver = client();
     let settled = true;
-    talk.sends(
+    driver.sends(
         &Transfer {
             settled,
             ..posts(1, ONE)
         },
         &text("x"),
     );
-    assert_eq!(talk.asked_send().ticket, None);
-    talk.refuse(None, full());
-    talk.hears([]);
-    talk.writes(&discharge(2, ONE, false));
-    let commit = talk.asked_one();
-    talk.refuse(ticket(&commit), full());
-    talk.hears(["disposition first=2 settled state=rejected(amqp:transaction:rollback)"]);
+    assert_eq!(driver.asked_send().ticket, None);
+    driver.refuse(None, full());
+    driver.hears([]);
+    driver.writes(&discharge(2, ONE, false));
+    let commit = driver.asked_one();
+    driver.refuse(ticket(&commit), full());
+    driver.hears(["disposition first=2 settled state=rejected(amqp:transaction:rollback)"]);
 }
 
 /// A controller with these outcomes commits a transaction that holds a duplicate id.
-fn commits_a_duplicate(open: &Open<'_>, outcomes: &[&'static str]) -> Talk {
-    let mut talk = Talk::new().open(open).begin(&begin());
-    talk.attach(&coordinates(outcomes));
-    talk.writes(&asks(0, &value(&DECLARE)));
-    talk.writes(&asks(1, &value(&DECLARE)));
-    talk.writes(&discharge(2, TWO, false));
-    talk.agrees();
-    assert!(talk.said()[2].is("disposition first=2 state=accepted"));
-    talk.writes(&discharge(3, ONE, false));
-    let commit = talk.asked_one();
-    talk.refuse(ticket(&commit), Refusal::DuplicateId("orders".into()));
-    talk
+fn commits_a_duplicate(open: &Open<'_>, outcomes: &[&'static str]) -> Driver {
+    let mut driver = Driver::new().open(open).begin(&begin());
+    driver.attach(&coordinates(outcomes));
+    driver.writes(&asks(0, &value(&DECLARE)));
+    driver.writes(&asks(1, &value(&DECLARE)));
+    driver.writes(&discharge(2, TWO, false));
+    driver.agrees();
+    assert!(driver.said()[2].is("disposition first=2 state=accepted"));
+    driver.writes(&discharge(3, ONE, false));
+    let commit = driver.asked_one();
+    driver.refuse(ticket(&commit), Refusal::DuplicateId("orders".into()));
+    driver
 }
 
 #[test]
@@ -361,61 +361,61 @@ fn qpid_jms_gets_the_condition_that_it_reports_as_a_rollback() {
 
 #[test]
 fn amqp_4_4_4_a_message_that_cannot_be_read_fails_its_transaction() {
-    let mut talk = client();
-    talk.sends(&posts(1, ONE), b"no section");
-    talk.hears(["disposition first=1 settled state=rejected(amqp:decode-error)"]);
+    let mut driver = client();
+    driver.sends(&posts(1, ONE), b"no section");
+    driver.hears(["disposition first=1 settled state=rejected(amqp:decode-error)"]);
     let fail = TransactionCommand::Fail(Refusal::Incomplete);
-    let asked = talk.asked();
+    let asked = driver.asked();
     assert_eq!(asked[0], Command::Transaction(TransactionId(1), fail));
 }
 
 #[test]
 fn amqp_4_4_2_what_is_retired_goes_with_the_commit() {
-    let mut talk = client();
+    let mut driver = client();
     let modified = Outcome::Modified(Modified {
         delivery_failed: true,
         undeliverable_here: false,
         message_annotations: None,
     });
-    talk.says(&retires(0, ONE, Outcome::Accepted));
-    talk.says(&retires(1, ONE, Outcome::Released));
-    talk.says(&retires(2, ONE, modified));
+    driver.says(&retires(0, ONE, Outcome::Accepted));
+    driver.says(&retires(1, ONE, Outcome::Released));
+    driver.says(&retires(2, ONE, modified));
     let fates = [Fate::Accepted, Fate::Released, Fate::Failed];
-    assert_eq!(retired(&talk.agrees()), fates.map(|fate| (Some(1), fate)));
-    talk.hears([]);
+    assert_eq!(retired(&driver.agrees()), fates.map(|fate| (Some(1), fate)));
+    driver.hears([]);
 }
 
 #[test]
 fn amqp_4_4_2_after_a_rollback_an_unsettled_delivery_is_still_the_clients() {
-    let mut talk = client();
-    talk.says(&retires_unsettled(0, ONE));
-    talk.says(&retires(1, ONE, Outcome::Accepted));
-    talk.says(&retires_unsettled(2, ONE));
-    talk.agrees();
-    talk.writes(&discharge(1, ONE, true));
-    let asked = talk.agrees();
+    let mut driver = client();
+    driver.says(&retires_unsettled(0, ONE));
+    driver.says(&retires(1, ONE, Outcome::Accepted));
+    driver.says(&retires_unsettled(2, ONE));
+    driver.agrees();
+    driver.writes(&discharge(1, ONE, true));
+    let asked = driver.agrees();
     let Command::Transaction(_, TransactionCommand::Withdraw(back)) = &asked[0] else {
         panic!("expected them to be taken out first: {asked:?}");
     };
     assert!(back.iter().map(|(_, delivery, _)| delivery.0).eq([1, 3]));
     assert_eq!(ends(&asked), [(1, "rolled back")]);
-    talk.hears(["disposition role=receiver first=1 state=accepted"]);
-    talk.says(&settles(0, 1, Outcome::Accepted));
-    talk.says(&settles(2, 2, Outcome::Released));
+    driver.hears(["disposition role=receiver first=1 state=accepted"]);
+    driver.says(&settles(0, 1, Outcome::Accepted));
+    driver.says(&settles(2, 2, Outcome::Released));
     assert_eq!(
-        talk.asked_settles(),
+        driver.asked_settles(),
         [(1, Fate::Accepted), (3, Fate::Failed)]
     );
 }
 
 #[test]
 fn amqp_4_4_4_what_is_retired_unsettled_is_settled_when_the_commit_is_durable() {
-    let mut talk = client();
-    talk.says(&retires_unsettled(0, ONE));
-    talk.writes(&discharge(1, ONE, false));
-    talk.hears([]);
-    assert_eq!(retired(&talk.agrees()), [(Some(1), Fate::Accepted)]);
-    talk.hears([
+    let mut driver = client();
+    driver.says(&retires_unsettled(0, ONE));
+    driver.writes(&discharge(1, ONE, false));
+    driver.hears([]);
+    assert_eq!(retired(&driver.agrees()), [(Some(1), Fate::Accepted)]);
+    driver.hears([
         "disposition role=sender first=0 settled state=accepted",
         "disposition role=receiver first=1 state=accepted",
     ]);
@@ -432,105 +432,105 @@ fn amqp_4_1_without_its_control_link_a_transaction_is_rolled_back() {
         frame(0, &detach(8, true)),
         asks(1, &[]),
     ] {
-        let mut talk = client();
-        talk.writes(&goodbye);
-        let undone = ends(&talk.agrees());
-        let is_error_of_the_link = talk.said().iter().any(|said| said.is("disposition"));
+        let mut driver = client();
+        driver.writes(&goodbye);
+        let undone = ends(&driver.agrees());
+        let is_error_of_the_link = driver.said().iter().any(|said| said.is("disposition"));
         assert!(
             undone == [(1, "rolled back")] || is_error_of_the_link,
             "{undone:?}"
         );
     }
-    let mut talk = client();
-    talk.says(&detach(9, true));
-    talk.agrees();
-    talk.hears(["detach closed !error"]);
-    talk.sends(&posts(1, ONE), &text("x"));
-    talk.hears(["disposition state=rejected(amqp:transaction:unknown-id)"]);
+    let mut driver = client();
+    driver.says(&detach(9, true));
+    driver.agrees();
+    driver.hears(["detach closed !error"]);
+    driver.sends(&posts(1, ONE), &text("x"));
+    driver.hears(["disposition state=rejected(amqp:transaction:unknown-id)"]);
 }
 
 #[test]
 fn amqp_4_4_1_a_discharge_amid_a_message_detaches() {
-    let mut talk = client();
+    let mut driver = client();
     let more = true;
     let first = Transfer {
         more,
         ..posts(1, ONE)
     };
-    talk.sends(&first, &text("x"));
-    talk.writes(&discharge(2, ONE, false));
-    talk.hears(["detach handle=2 closed error=amqp:transaction:rollback"]);
-    assert_eq!(ends(&talk.agrees()), [(1, "rolled back")]);
+    driver.sends(&first, &text("x"));
+    driver.writes(&discharge(2, ONE, false));
+    driver.hears(["detach handle=2 closed error=amqp:transaction:rollback"]);
+    assert_eq!(ends(&driver.agrees()), [(1, "rolled back")]);
     // Nobody minds if it is to be undone anyway.
-    let mut talk = client();
-    talk.sends(&first, &text("x"));
-    talk.writes(&discharge(2, ONE, true));
-    talk.agrees();
-    talk.hears(["disposition first=2 state=accepted"]);
+    let mut driver = client();
+    driver.sends(&first, &text("x"));
+    driver.writes(&discharge(2, ONE, true));
+    driver.agrees();
+    driver.hears(["disposition first=2 state=accepted"]);
 }
 
 #[test]
 fn amqp_4_4_2_a_delivery_is_in_one_transaction() {
-    let mut talk = client();
-    talk.writes(&asks(1, &value(&DECLARE)));
-    talk.says(&retires(0, ONE, Outcome::Accepted));
-    talk.says(&retires(0, TWO, Outcome::Released));
-    assert_eq!(retired(&talk.agrees()), [(Some(1), Fate::Accepted)]);
+    let mut driver = client();
+    driver.writes(&asks(1, &value(&DECLARE)));
+    driver.says(&retires(0, ONE, Outcome::Accepted));
+    driver.says(&retires(0, TWO, Outcome::Released));
+    assert_eq!(retired(&driver.agrees()), [(Some(1), Fate::Accepted)]);
 }
 
 #[test]
 fn amqp_4_4_3_what_is_acquired_is_the_clients_after_the_commit() {
-    let mut talk = acquirer();
-    talk.writes(&discharge(1, ONE, false));
-    assert_eq!(retired(&talk.agrees()), []);
-    talk.hears([
+    let mut driver = acquirer();
+    driver.writes(&discharge(1, ONE, false));
+    assert_eq!(retired(&driver.agrees()), []);
+    driver.hears([
         "disposition role=sender first=3 settled state=accepted",
         "disposition role=receiver first=1 state=accepted",
     ]);
-    talk.says(&settles(4, 4, Outcome::Accepted));
-    assert_eq!(retired(&talk.agrees()), [(None, Fate::Accepted)]);
+    driver.says(&settles(4, 4, Outcome::Accepted));
+    assert_eq!(retired(&driver.agrees()), [(None, Fate::Accepted)]);
     // The credit stays, the transaction does not.
-    talk.deliver(1, message("x"));
-    talk.hears(["transfer !state"]);
+    driver.deliver(1, message("x"));
+    driver.hears(["transfer !state"]);
 }
 
 #[test]
 fn amqp_4_4_3_what_is_acquired_goes_back_however_the_transaction_fails() {
-    let failures: [fn(&mut Talk); 3] = [
-        |talk| talk.writes(&discharge(1, ONE, true)),
-        |talk| talk.says(&detach(9, true)),
-        |talk| {
-            talk.writes(&discharge(1, ONE, false));
-            let commit = talk.asked_one();
-            talk.refuse(ticket(&commit), Refusal::Incomplete);
+    let failures: [fn(&mut Driver); 3] = [
+        |driver| driver.writes(&discharge(1, ONE, true)),
+        |driver| driver.says(&detach(9, true)),
+        |driver| {
+            driver.writes(&discharge(1, ONE, false));
+            let commit = driver.asked_one();
+            driver.refuse(ticket(&commit), Refusal::Incomplete);
         },
     ];
     for fail in failures {
-        let mut talk = acquirer();
-        fail(&mut talk);
+        let mut driver = acquirer();
+        fail(&mut driver);
         // The other one is in the transaction's hands.
-        assert_eq!(retired(&talk.agrees()), [(None, Fate::Failed)]);
-        let said = talk.said();
+        assert_eq!(retired(&driver.agrees()), [(None, Fate::Failed)]);
+        let said = driver.said();
         let settled = said
             .iter()
             .filter(|it| it.is("disposition role=sender settled state=modified"));
         assert!(settled.map(|it| it.get("first")).eq([Some("3"), Some("4")]));
-        talk.says(&settles(3, 4, Outcome::Accepted));
-        assert_eq!(talk.asked(), []);
+        driver.says(&settles(3, 4, Outcome::Accepted));
+        assert_eq!(driver.asked(), []);
     }
 }
 
 #[test]
 fn amqp_4_4_3_a_rollback_aborts_what_has_not_gone_out() {
-    let mut talk = client();
-    talk.writes(&acquires(1, ONE, 3));
-    talk.deliver(1, message("x"));
-    talk.writes(&discharge(1, ONE, true));
-    assert_eq!(retired(&talk.agrees()), [(None, Fate::Failed)]);
-    talk.hears(["disposition role=receiver first=1"]);
-    talk.says(&flow());
-    talk.deliver(1, message("y"));
-    talk.hears([
+    let mut driver = client();
+    driver.writes(&acquires(1, ONE, 3));
+    driver.deliver(1, message("x"));
+    driver.writes(&discharge(1, ONE, true));
+    assert_eq!(retired(&driver.agrees()), [(None, Fate::Failed)]);
+    driver.hears(["disposition role=receiver first=1"]);
+    driver.says(&flow());
+    driver.deliver(1, message("y"));
+    driver.hears([
         "transfer delivery-id=3 aborted !body",
         "transfer delivery-id=4 body=y",
     ]);
@@ -538,18 +538,18 @@ fn amqp_4_4_3_a_rollback_aborts_what_has_not_gone_out() {
 
 #[test]
 fn amqp_4_4_3_nothing_is_acquired_in_an_unknown_transaction() {
-    let mut talk = client();
-    talk.writes(&acquires(1, TWO, 1000));
-    talk.hears(["detach handle=1 closed error=amqp:transaction:unknown-id"]);
+    let mut driver = client();
+    driver.writes(&acquires(1, TWO, 1000));
+    driver.hears(["detach handle=1 closed error=amqp:transaction:unknown-id"]);
 }
 
 #[test]
 fn amqp_4_4_4_the_outcome_of_what_is_acquired_is_in_the_same_transaction() {
-    let mut talk = acquirer();
-    talk.writes(&asks(1, &value(&DECLARE)));
-    talk.agrees();
-    talk.says(&retires(4, TWO, Outcome::Accepted));
-    let asked = talk.agrees();
+    let mut driver = acquirer();
+    driver.writes(&asks(1, &value(&DECLARE)));
+    driver.agrees();
+    driver.says(&retires(4, TWO, Outcome::Accepted));
+    let asked = driver.agrees();
     assert!(matches!(
         asked[0],
         Command::Transaction(TransactionId(2), TransactionCommand::Fail(_))
@@ -559,44 +559,47 @@ fn amqp_4_4_4_the_outcome_of_what_is_acquired_is_in_the_same_transaction() {
 
 #[test]
 fn amqp_4_4_4_what_is_acquired_settled_leaves_its_queue_with_the_commit() {
-    let mut talk = client();
-    talk.says(&Attach {
+    let mut driver = client();
+    driver.says(&Attach {
         snd_settle_mode: Some(1),
         ..receives_from("orders", 3)
     });
-    talk.writes(&acquires(3, ONE, 1000));
-    let asked = talk.agrees();
+    driver.writes(&acquires(3, ONE, 1000));
+    let asked = driver.agrees();
     assert!(matches!(
         asked[1],
         Command::Consumer(_, ConsumerCommand::SettleByDelivery)
     ));
-    talk.deliver(3, message("x"));
-    talk.hears([
+    driver.deliver(3, message("x"));
+    driver.hears([
         "attach",
         "transfer settled state=transactional(0000000000000001)",
     ]);
-    talk.writes(&discharge(1, ONE, false));
-    talk.deliver(3, message("x"));
+    driver.writes(&discharge(1, ONE, false));
+    driver.deliver(3, message("x"));
     assert_eq!(
-        retired(&talk.agrees()),
+        retired(&driver.agrees()),
         [(Some(1), Fate::Accepted), (None, Fate::Accepted)]
     );
 }
 
 #[test]
 fn amqp_4_5_7_transactions_cross_sessions() {
-    let mut talk = client();
-    talk.writes(&asks(1, &value(&DECLARE)));
-    talk.says_on(1, &begin());
-    talk.says_on(1, &sends_to("others", 0));
-    talk.agrees();
-    talk.sends(&posts(2, ONE), &text("x"));
-    talk.says_on(1, &posts(0, TWO));
-    let sends = talk.asked_sends().into_iter();
+    let mut driver = client();
+    driver.writes(&asks(1, &value(&DECLARE)));
+    driver.says_on(1, &begin());
+    driver.says_on(1, &sends_to("others", 0));
+    driver.agrees();
+    driver.sends(&posts(2, ONE), &text("x"));
+    driver.says_on(1, &posts(0, TWO));
+    let sends = driver.asked_sends().into_iter();
     let transactions: Vec<_> = sends.map(|send| send.transaction).collect();
     let expected = [1, 2].map(|id| Some(TransactionId(id)));
     assert_eq!(transactions, expected);
-    talk.writes(&discharge(3, TWO, false));
-    talk.writes(&discharge(4, ONE, true));
-    assert_eq!(ends(&talk.agrees()), [(2, "committed"), (1, "rolled back")]);
+    driver.writes(&discharge(3, TWO, false));
+    driver.writes(&discharge(4, ONE, true));
+    assert_eq!(
+        ends(&driver.agrees()),
+        [(2, "committed"), (1, "rolled back")]
+    );
 }

@@ -82,14 +82,14 @@ const ERROR: u64 = 0x1d;
 
 /// A frame, or a protocol header.
 #[derive(Clone, Debug)]
-pub struct Said {
+pub struct Sent {
     /// What it is, and each field that says something: one that is true is named alone, one that is false is not.
     words: Vec<String>,
     /// What follows a transfer.
     pub payload: Bytes,
 }
 
-impl Said {
+impl Sent {
     /// Everything that has been said.
     pub fn all(mut said: &[u8]) -> Vec<Self> {
         let mut all = Vec::new();
@@ -156,7 +156,7 @@ impl Said {
     }
 }
 
-impl fmt::Display for Said {
+impl fmt::Display for Sent {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(&self.words.join(" "))
     }

@@ -18,7 +18,7 @@ use hind_model::event::Event;
 use hind_model::security::user::Credentials;
 use hind_model::topology::{Member, Topology};
 
-use crate::talk::{Mode, Talk, create_session};
+use crate::driver::{Driver, Mode, create_session};
 
 /// As brokers of Artemis write a connector, but for its parameters.
 const CONNECTOR: &str = "TransportConfiguration(name=artemis, \
@@ -44,30 +44,30 @@ fn topology(members: &[Member]) -> Event {
     }))
 }
 
-fn member() -> Talk {
+fn member() -> Driver {
     let cluster_user = Some(Credentials {
         user: Some("cu".to_owned()),
         password: Some("cp".to_owned()),
     });
-    let mut talk = Talk::with(Options {
+    let mut driver = Driver::with(Options {
         cluster_user,
         ..Options::default()
     });
-    talk.sends(b"ARTEMIS");
-    talk
+    driver.sends(b"ARTEMIS");
+    driver
 }
 
-fn subscribes(talk: &mut Talk, cluster_connection: bool) {
-    let client_version = Form(Some(talk.version.number()));
+fn subscribes(driver: &mut Driver, cluster_connection: bool) {
+    let client_version = Form(Some(driver.version.number()));
     let subscribe = SubscribeTopology {
         cluster_connection,
         client_version,
     };
-    talk.says(channel::CONTROL, Packet::SubscribeTopology(subscribe));
+    driver.says(channel::CONTROL, Packet::SubscribeTopology(subscribe));
 }
 
 /// Which nodes were told of: whether they are there, and whether that was the last one.
-fn told(talk: &mut Talk) -> Vec<(String, bool, bool)> {
+fn told(driver: &mut Driver) -> Vec<(String, bool, bool)> {
     let topology = |(_, packet)| match packet {
         Packet::ClusterTopology(it) => {
             let last = it.member.as_ref().is_some_and(|member| member.last);
@@ -76,17 +76,17 @@ fn told(talk: &mut Talk) -> Vec<(String, bool, bool)> {
         Packet::Ping(_) => None,
         other => panic!("expected the topology: {other:?}"),
     };
-    talk.said().into_iter().filter_map(topology).collect()
+    driver.said().into_iter().filter_map(topology).collect()
 }
 
 #[test]
 fn a_member_hears_of_all_nodes_and_a_client_of_its_own() {
     let others = [node("x", 1, Some("x:1")), node("y", 1, Some("y:1"))];
     for (is_member, expected) in [(true, &["own", "x", "y"][..]), (false, &["own"])] {
-        let mut talk = member();
-        talk.tell(topology(&others));
-        subscribes(&mut talk, is_member);
-        let told = told(&mut talk);
+        let mut driver = member();
+        driver.tell(topology(&others));
+        subscribes(&mut driver, is_member);
+        let told = told(&mut driver);
         let names: Vec<_> = told.iter().map(|(name, ..)| &**name).collect();
         assert_eq!(names, expected);
         let last: Vec<_> = told.iter().map(|(.., last)| *last).collect();
@@ -97,58 +97,58 @@ fn a_member_hears_of_all_nodes_and_a_client_of_its_own() {
 
 #[test]
 fn a_member_hears_what_has_changed_of_the_others_and_nothing_else() {
-    let mut talk = member();
+    let mut driver = member();
     let x = node("x", 1, Some("x:1"));
-    talk.tell(topology(std::slice::from_ref(&x)));
-    subscribes(&mut talk, true);
-    talk.said();
-    talk.tell(topology(&[x, node("y", 1, Some("y:1"))]));
-    assert_eq!(told(&mut talk), [("y".to_owned(), true, false)]);
-    talk.tell(topology(&[node("y", 2, Some("z:1"))]));
+    driver.tell(topology(std::slice::from_ref(&x)));
+    subscribes(&mut driver, true);
+    driver.said();
+    driver.tell(topology(&[x, node("y", 1, Some("y:1"))]));
+    assert_eq!(told(&mut driver), [("y".to_owned(), true, false)]);
+    driver.tell(topology(&[node("y", 2, Some("z:1"))]));
     let expected = [
         ("y".to_owned(), true, false),
         ("x".to_owned(), false, false),
     ];
-    assert_eq!(told(&mut talk), expected);
+    assert_eq!(told(&mut driver), expected);
 }
 
 /// A broker of Artemis that is half of a pair counts over such a connection who may vote, and does not say that it is a member.
 #[test]
 fn whoever_calls_for_no_session_hears_of_all_nodes_until_it_does() {
-    let mut talk = member();
-    talk.tell(topology(&[node("x", 1, Some("x:1"))]));
-    subscribes(&mut talk, false);
-    let pings = |talk: &mut Talk| {
+    let mut driver = member();
+    driver.tell(topology(&[node("x", 1, Some("x:1"))]));
+    subscribes(&mut driver, false);
+    let pings = |driver: &mut Driver| {
         let ping = Ping {
             connection_ttl: 60_000,
         };
-        talk.says(channel::CONTROL, Packet::Ping(ping));
-        told(talk)
+        driver.says(channel::CONTROL, Packet::Ping(ping));
+        told(driver)
     };
-    assert_eq!(told(&mut talk), [("own".to_owned(), true, true)]);
-    assert_eq!(pings(&mut talk), [], "clients ping at once, too");
-    talk.passes(Duration::from_secs(30));
-    assert_eq!(pings(&mut talk), [("x".to_owned(), true, false)]);
-    talk.passes(Duration::from_secs(30));
-    assert_eq!(pings(&mut talk), [], "it knows");
+    assert_eq!(told(&mut driver), [("own".to_owned(), true, true)]);
+    assert_eq!(pings(&mut driver), [], "clients ping at once, too");
+    driver.passes(Duration::from_secs(30));
+    assert_eq!(pings(&mut driver), [("x".to_owned(), true, false)]);
+    driver.passes(Duration::from_secs(30));
+    assert_eq!(pings(&mut driver), [], "it knows");
     let create = Box::new(create_session(Mode::Auto));
-    talk.says(channel::SESSION, Packet::CreateSession(create));
-    assert_eq!(told(&mut talk), [("x".to_owned(), false, false)]);
-    talk.tell(topology(&[node("x", 9, Some("x:1"))]));
-    assert_eq!(told(&mut talk), [], "messages do not move between nodes");
+    driver.says(channel::SESSION, Packet::CreateSession(create));
+    assert_eq!(told(&mut driver), [("x".to_owned(), false, false)]);
+    driver.tell(topology(&[node("x", 9, Some("x:1"))]));
+    assert_eq!(told(&mut driver), [], "messages do not move between nodes");
 }
 
 #[test]
 fn whoever_has_shown_that_it_is_a_member_may_tell_where_it_is() {
     for (password, authorized) in [("cp", true), ("guess", false)] {
-        let mut talk = member();
+        let mut driver = member();
         let connect = ClusterConnect {
             user: "cu".to_owned(),
             password: password.to_owned(),
         };
-        talk.says(channel::CLUSTER, Packet::ClusterConnect(connect));
+        driver.says(channel::CLUSTER, Packet::ClusterConnect(connect));
         let reply = Packet::ClusterConnectReply(ClusterConnectReply { authorized });
-        assert_eq!(talk.said(), [(channel::CLUSTER, reply)]);
+        assert_eq!(driver.said(), [(channel::CLUSTER, reply)]);
         let announce = NodeAnnounce {
             node_id: "x".to_owned(),
             backup_group_name: None,
@@ -158,13 +158,16 @@ fn whoever_has_shown_that_it_is_a_member_may_tell_where_it_is() {
             backup_connector: None,
             scale_down_group_name: None,
         };
-        talk.says(channel::CLUSTER, Packet::NodeAnnounce(Box::new(announce)));
+        driver.says(channel::CLUSTER, Packet::NodeAnnounce(Box::new(announce)));
         let connector = format!("{CONNECTOR}?host=x&port=1");
         let expected = Command::Meet(Member {
             connector: Some(connector.into()),
             ..node("x", 7, Some("x:1"))
         });
-        assert_eq!(talk.asked(), Vec::from_iter(authorized.then_some(expected)));
+        assert_eq!(
+            driver.asked(),
+            Vec::from_iter(authorized.then_some(expected))
+        );
     }
 }
 
@@ -180,13 +183,13 @@ fn a_broker_of_artemis_that_asks_for_a_vote_hears_what_is_seen_of_a_node() {
         backup_connector: None,
         scale_down_group_name: None,
     });
-    let mut talk = member();
+    let mut driver = member();
     let connect = ClusterConnect {
         user: "cu".to_owned(),
         password: "cp".to_owned(),
     };
-    talk.says(channel::CLUSTER, Packet::ClusterConnect(connect));
-    talk.said();
+    driver.says(channel::CLUSTER, Packet::ClusterConnect(connect));
+    driver.said();
     let text = format!("{CONNECTOR}?host=10-0-0-1&port=61616");
     // A backup asks whether nobody is seen, who serves whether it is.
     for (is_reached, vote, answer) in [
@@ -199,7 +202,7 @@ fn a_broker_of_artemis_that_asks_for_a_vote_hears_what_is_seen_of_a_node() {
             is_reached,
             ..known.clone()
         };
-        talk.tell(topology(&[node]));
+        driver.tell(topology(&[node]));
         let about = |transport_configuration: Option<&str>| {
             Since(Some(ConnectedTo {
                 node_id: "x".to_owned(),
@@ -212,14 +215,14 @@ fn a_broker_of_artemis_that_asks_for_a_vote_hears_what_is_seen_of_a_node() {
             vote,
             connected_to: about(None),
         };
-        talk.says(channel::CLUSTER, Packet::QuorumVote(question));
+        driver.says(channel::CLUSTER, Packet::QuorumVote(question));
         let reply = QuorumVote {
             handler,
             vote: answer,
             connected_to: about(is_reached.then_some(&*text)),
         };
         assert_eq!(
-            talk.said(),
+            driver.said(),
             [(channel::CLUSTER, Packet::QuorumVoteReply(reply))]
         );
     }
@@ -227,7 +230,7 @@ fn a_broker_of_artemis_that_asks_for_a_vote_hears_what_is_seen_of_a_node() {
 
 #[test]
 fn a_backup_of_artemis_is_told_to_look_for_another_primary() {
-    let mut talk = member();
+    let mut driver = member();
     let registration = BackupRegistration {
         user: "cu".to_owned(),
         password: "cp".to_owned(),
@@ -235,7 +238,7 @@ fn a_backup_of_artemis_is_told_to_look_for_another_primary() {
         connector: TransportConfiguration::tcp("artemis", "x", 1),
     };
     let registration = Packet::BackupRegistration(Box::new(registration));
-    talk.says(channel::CLUSTER, registration);
+    driver.says(channel::CLUSTER, registration);
     let refusal = Packet::BackupRegistrationFailed(BackupRegistrationFailed { code: 2 });
-    assert_eq!(talk.said(), [(channel::CLUSTER, refusal)]);
+    assert_eq!(driver.said(), [(channel::CLUSTER, refusal)]);
 }

@@ -14,7 +14,7 @@ use hind_model::message::content::{COMPRESSED, LARGE_SIZE};
 use hind_model::message::properties::CONTENT_TYPE;
 use hind_model::message::{self, Kind, LargeBody, Message};
 
-use crate::talk::{CONSUMER, Mode, SESSION, Talk, create_consumer, text};
+use crate::driver::{CONSUMER, Driver, Mode, SESSION, create_consumer, text};
 
 fn acknowledge(message_id: i64, requires_response: bool) -> Acknowledge {
     Acknowledge {
@@ -25,8 +25,8 @@ fn acknowledge(message_id: i64, requires_response: bool) -> Acknowledge {
 }
 
 #[track_caller]
-fn received(talk: &mut Talk) -> Receive {
-    match talk.answer() {
+fn received(driver: &mut Driver) -> Receive {
+    match driver.answer() {
         Packet::Receive(receive) => receive,
         other => panic!("expected a message: {other:?}"),
     }
@@ -34,9 +34,9 @@ fn received(talk: &mut Talk) -> Receive {
 
 #[test]
 fn a_consumer_reads_a_queue_that_exists_and_hears_of_it() {
-    let mut talk = Talk::session(Mode::Auto);
-    talk.says(SESSION, create_consumer(0, false));
-    let asked = talk.asked();
+    let mut driver = Driver::session(Mode::Auto);
+    driver.says(SESSION, create_consumer(0, false));
+    let asked = driver.asked();
     let [
         Command::Consumer(CONSUMER, ConsumerCommand::Open(open)),
         Command::Resource(..),
@@ -52,26 +52,26 @@ fn a_consumer_reads_a_queue_that_exists_and_hears_of_it() {
         (open.credit, open.settling),
         (Credit::bytes(0), Settling::ByDelivery)
     );
-    talk.refuse(Some(open.ticket), Refusal::QueueMissing("q".into()));
-    let Packet::Exception(exception) = talk.answer() else {
+    driver.refuse(Some(open.ticket), Refusal::QueueMissing("q".into()));
+    let Packet::Exception(exception) = driver.answer() else {
         panic!("expected an exception");
     };
     assert_eq!(exception.code, code::QUEUE_DOES_NOT_EXIST);
     let Command::Resource(_, _, ticket) = &asked[1] else {
         unreachable!("it was just seen");
     };
-    talk.refuse(Some(*ticket), Refusal::QueueMissing("q".into()));
-    assert_eq!(talk.said(), [], "one request, one answer");
+    driver.refuse(Some(*ticket), Refusal::QueueMissing("q".into()));
+    assert_eq!(driver.said(), [], "one request, one answer");
 }
 
 #[test]
 fn an_id_that_is_no_uuid_becomes_one_that_is_the_same_each_time() {
-    let mut talk = Talk::consuming(Mode::Auto, -1);
+    let mut driver = Driver::consuming(Mode::Auto, -1);
     let ids = ["ID:mine:1", "ID:mine:1", "ID:mine:2"].map(|id| {
         let mut message = text("x");
         message.user_id = Some(id.into());
-        talk.deliver(message);
-        let id = received(&mut talk).message.head.user_id();
+        driver.deliver(message);
+        let id = received(&mut driver).message.head.user_id();
         id.expect("a JMSMessageID")
     });
     assert!(ids[0] == ids[1] && ids[1] != ids[2], "{ids:?}");
@@ -79,41 +79,43 @@ fn an_id_that_is_no_uuid_becomes_one_that_is_the_same_each_time() {
 
 #[test]
 fn attempts_are_counted_from_one_and_browsers_make_none() {
-    let mut talk = Talk::consuming(Mode::Auto, -1);
-    talk.deliver(text("a"));
-    assert_eq!(received(&mut talk).delivery_count, 1);
-    talk.deliver_again(text("a"), 2);
-    assert_eq!(received(&mut talk).delivery_count, 3);
-    let mut talk = Talk::session(Mode::Auto);
-    talk.says(SESSION, create_consumer(0, true));
-    talk.answers_open();
-    let id = talk.deliver(text("a"));
-    assert_eq!(received(&mut talk).delivery_count, 0);
-    talk.says(SESSION, Packet::Acknowledge(acknowledge(id, true)));
+    let mut driver = Driver::consuming(Mode::Auto, -1);
+    driver.deliver(text("a"));
+    assert_eq!(received(&mut driver).delivery_count, 1);
+    driver.deliver_again(text("a"), 2);
+    assert_eq!(received(&mut driver).delivery_count, 3);
+    let mut driver = Driver::session(Mode::Auto);
+    driver.says(SESSION, create_consumer(0, true));
+    driver.answers_open();
+    let id = driver.deliver(text("a"));
+    assert_eq!(received(&mut driver).delivery_count, 0);
+    driver.says(SESSION, Packet::Acknowledge(acknowledge(id, true)));
     assert!(
-        matches!(talk.answer(), Packet::NullResponse(_)),
+        matches!(driver.answer(), Packet::NullResponse(_)),
         "ignored, not refused"
     );
 }
 
 #[test]
 fn acknowledging_one_is_that_one_and_acknowledging_is_all_up_to_it() {
-    let mut talk = Talk::consuming(Mode::Auto, -1);
-    let ids: Vec<_> = (0..5).map(|n| talk.deliver(text(&n.to_string()))).collect();
-    talk.said();
-    talk.says(SESSION, Packet::AcknowledgeOne(acknowledge(ids[1], false)));
-    let settle = talk.settled();
+    let mut driver = Driver::consuming(Mode::Auto, -1);
+    let ids: Vec<_> = (0..5)
+        .map(|n| driver.deliver(text(&n.to_string())))
+        .collect();
+    driver.said();
+    driver.says(SESSION, Packet::AcknowledgeOne(acknowledge(ids[1], false)));
+    let settle = driver.settled();
     assert_eq!(settle.deliveries, Deliveries::One(DeliveryId(2)));
-    talk.says(SESSION, Packet::Acknowledge(acknowledge(ids[3], true)));
-    let settle = talk.settled();
+    driver.says(SESSION, Packet::Acknowledge(acknowledge(ids[3], true)));
+    let settle = driver.settled();
     assert_eq!(
         (settle.deliveries, settle.outcome),
         (Deliveries::UpTo(DeliveryId(4)), Outcome::Accepted)
     );
-    talk.done(settle.ticket);
-    assert!(matches!(talk.answer(), Packet::NullResponse(_)));
-    talk.says(SESSION, Packet::Acknowledge(acknowledge(ids[3], true)));
-    let Packet::Exception(exception) = talk.answer() else {
+    driver.done(settle.ticket);
+    assert!(matches!(driver.answer(), Packet::NullResponse(_)));
+    driver.says(SESSION, Packet::Acknowledge(acknowledge(ids[3], true)));
+    let Packet::Exception(exception) = driver.answer() else {
         panic!("expected an exception");
     };
     assert_eq!(exception.code, code::ILLEGAL_STATE);
@@ -121,19 +123,19 @@ fn acknowledging_one_is_that_one_and_acknowledging_is_all_up_to_it() {
 
 #[test]
 fn a_forced_delivery_is_a_mark_behind_everything_there_is() {
-    let mut talk = Talk::consuming(Mode::Auto, -1);
+    let mut driver = Driver::consuming(Mode::Auto, -1);
     let force = ForceDelivery {
         consumer_id: 0,
         sequence: 7,
     };
-    talk.says(SESSION, Packet::ForceDelivery(force));
-    let asked = talk.asked();
+    driver.says(SESSION, Packet::ForceDelivery(force));
+    let asked = driver.asked();
     let [Command::Consumer(CONSUMER, ConsumerCommand::Flush(ticket))] = &asked[..] else {
         panic!("expected a question: {asked:?}");
     };
-    assert_eq!(talk.said(), []);
-    talk.done(Some(*ticket));
-    let mark = received(&mut talk);
+    assert_eq!(driver.said(), []);
+    driver.done(Some(*ticket));
+    let mark = received(&mut driver);
     let sequence = mark
         .message
         .head
@@ -148,42 +150,42 @@ fn a_forced_delivery_is_a_mark_behind_everything_there_is() {
 
 #[test]
 fn what_is_delivered_for_an_earlier_consumer_of_the_same_number_is_not_for_this_one() {
-    let mut talk = Talk::consuming(Mode::Auto, -1);
-    talk.says(
+    let mut driver = Driver::consuming(Mode::Auto, -1);
+    driver.says(
         SESSION,
         Packet::CloseConsumer(CloseConsumer { consumer_id: 0 }),
     );
-    talk.says(SESSION, create_consumer(0, false));
-    talk.deliver(text("for the first"));
-    assert_eq!(talk.said(), []);
-    talk.answers_open();
-    talk.deliver(text("for the second"));
-    received(&mut talk);
+    driver.says(SESSION, create_consumer(0, false));
+    driver.deliver(text("for the first"));
+    assert_eq!(driver.said(), []);
+    driver.answers_open();
+    driver.deliver(text("for the second"));
+    received(&mut driver);
 }
 
 #[test]
 fn a_consumer_whose_queue_is_gone_is_told_and_may_close_all_the_same() {
-    let mut talk = Talk::consuming(Mode::Auto, -1);
-    talk.tell(Event::Detached(CONSUMER, Refusal::QueueMissing("q".into())));
-    assert!(matches!(talk.answer(), Packet::DisconnectConsumer(_)));
-    talk.says(
+    let mut driver = Driver::consuming(Mode::Auto, -1);
+    driver.tell(Event::Detached(CONSUMER, Refusal::QueueMissing("q".into())));
+    assert!(matches!(driver.answer(), Packet::DisconnectConsumer(_)));
+    driver.says(
         SESSION,
         Packet::CloseConsumer(CloseConsumer { consumer_id: 0 }),
     );
-    assert!(matches!(talk.answer(), Packet::NullResponse(_)));
-    assert_eq!(talk.asked(), []);
+    assert!(matches!(driver.answer(), Packet::NullResponse(_)));
+    assert_eq!(driver.asked(), []);
 }
 
 #[test]
 fn the_engine_is_told_of_credit_once_for_many_messages() {
-    let mut talk = Talk::consuming(Mode::Auto, 1 << 20);
+    let mut driver = Driver::consuming(Mode::Auto, 1 << 20);
     for _ in 0..500 {
-        talk.deliver(text("some text, which takes twice as much on the wire"));
+        driver.deliver(text("some text, which takes twice as much on the wire"));
     }
-    assert_eq!(talk.asked(), []);
-    talk.credits(1 << 19);
+    assert_eq!(driver.asked(), []);
+    driver.credits(1 << 19);
     assert!(matches!(
-        talk.asked()[..],
+        driver.asked()[..],
         [Command::Consumer(CONSUMER, ConsumerCommand::Credit(_))]
     ));
 }
@@ -197,28 +199,31 @@ fn large(size: u64) -> (Message, Bytes) {
     (Message::new("q".into(), Kind::Bytes, body), bytes.into())
 }
 
-fn opened(talk: &mut Talk) -> DownloadId {
-    let opened = talk.asked().into_iter().find_map(|command| match command {
-        Command::Download(id, DownloadCommand::Open(_)) => Some(id),
-        _ => None,
-    });
+fn opened(driver: &mut Driver) -> DownloadId {
+    let opened = driver
+        .asked()
+        .into_iter()
+        .find_map(|command| match command {
+            Command::Download(id, DownloadCommand::Open(_)) => Some(id),
+            _ => None,
+        });
     opened.expect("the body is read")
 }
 
 /// All chunks of one large message before anything else to that consumer. [C]
 #[test]
 fn a_large_message_goes_out_in_parts_and_what_comes_after_it_behind_it() {
-    let mut talk = Talk::consuming(Mode::Auto, -1);
+    let mut driver = Driver::consuming(Mode::Auto, -1);
     let (message, bytes) = large(250_000);
-    talk.deliver(message);
-    talk.deliver(text("small"));
-    assert_eq!(talk.said(), []);
-    let id = opened(&mut talk);
+    driver.deliver(message);
+    driver.deliver(text("small"));
+    assert_eq!(driver.said(), []);
+    let id = opened(&mut driver);
     let mut body = Vec::new();
     let mut kinds = String::new();
     for window in [bytes.slice(..130_000), bytes.slice(130_000..)] {
-        talk.tell(Event::Window(id, window));
-        for (_, packet) in talk.said() {
+        driver.tell(Event::Window(id, window));
+        for (_, packet) in driver.said() {
             match packet {
                 Packet::ReceiveLarge(head) => {
                     kinds.push('L');
@@ -242,16 +247,16 @@ fn a_large_message_goes_out_in_parts_and_what_comes_after_it_behind_it() {
 /// (Simulator: seed 3000056.)
 #[test]
 fn a_large_message_that_was_being_read_does_not_begin_in_a_session_that_has_stopped() {
-    let mut talk = Talk::consuming(Mode::Auto, -1);
+    let mut driver = Driver::consuming(Mode::Auto, -1);
     let (message, bytes) = large(1_000);
-    talk.deliver(message);
-    talk.deliver(text("small"));
-    let id = opened(&mut talk);
-    talk.says(SESSION, Packet::StopSession(()));
-    talk.tell(Event::Window(id, bytes));
-    assert_eq!(talk.said(), []);
-    talk.says(SESSION, Packet::StartSession(()));
-    let said = talk.said();
+    driver.deliver(message);
+    driver.deliver(text("small"));
+    let id = opened(&mut driver);
+    driver.says(SESSION, Packet::StopSession(()));
+    driver.tell(Event::Window(id, bytes));
+    assert_eq!(driver.said(), []);
+    driver.says(SESSION, Packet::StartSession(()));
+    let said = driver.said();
     let kinds: Vec<_> = said.iter().map(|(_, packet)| packet.kind()).collect();
     let expected = [
         codec::Kind::ReceiveLarge,
@@ -263,15 +268,15 @@ fn a_large_message_that_was_being_read_does_not_begin_in_a_session_that_has_stop
 
 #[test]
 fn a_large_message_waits_for_credit_between_its_parts() {
-    let mut talk = Talk::consuming(Mode::Auto, 1);
+    let mut driver = Driver::consuming(Mode::Auto, 1);
     let (message, bytes) = large(250_000);
-    talk.deliver(message);
-    let id = opened(&mut talk);
-    talk.tell(Event::Window(id, bytes.slice(..130_000)));
-    talk.tell(Event::Window(id, bytes.slice(130_000..)));
+    driver.deliver(message);
+    let id = opened(&mut driver);
+    driver.tell(Event::Window(id, bytes.slice(..130_000)));
+    driver.tell(Event::Window(id, bytes.slice(130_000..)));
     let mut parts = 0;
     while parts < 10 {
-        let said = talk.said();
+        let said = driver.said();
         let is_over = said.iter().any(
             |(_, packet)| matches!(packet, Packet::ReceiveContinuation(part) if !part.continues),
         );
@@ -279,7 +284,7 @@ fn a_large_message_waits_for_credit_between_its_parts() {
         if is_over {
             break;
         }
-        talk.credits(110_000);
+        driver.credits(110_000);
     }
     assert_eq!(parts, 1 + 4, "its head, and two parts of each window");
 }
@@ -287,13 +292,13 @@ fn a_large_message_waits_for_credit_between_its_parts() {
 /// The type, the `_AMQ_LARGE_SIZE` and the body that a client receives of a message whose body is in a file.
 fn received_large(mut message: Message, file: &'static [u8]) -> (i8, i64, Vec<u8>) {
     message.body = large(file.len() as u64).0.body;
-    let mut talk = Talk::consuming(Mode::Auto, -1);
-    talk.deliver(message);
+    let mut driver = Driver::consuming(Mode::Auto, -1);
+    driver.deliver(message);
     let mut said = Vec::new();
     while said.is_empty() {
-        let id = opened(&mut talk);
-        talk.tell(Event::Window(id, Bytes::from_static(file)));
-        said = talk.said();
+        let id = opened(&mut driver);
+        driver.tell(Event::Window(id, Bytes::from_static(file)));
+        said = driver.said();
     }
     let [
         (_, Packet::ReceiveLarge(large)),

@@ -4,7 +4,7 @@
 use bytes::Bytes;
 use hind_core::codec::packet::cluster::{ConnectedTo, QuorumVote, ScaleDownAnnouncement};
 use hind_core::codec::packet::connection::{
-    Disconnect, DisconnectConsumerKill, DisconnectV2, Farewell, reason,
+    Disconnect, DisconnectConsumerKill, DisconnectNotice, DisconnectV2, reason,
 };
 use hind_core::codec::packet::consumer::ReceiveContinuation;
 use hind_core::codec::packet::federation::{
@@ -393,7 +393,7 @@ fn bytes_stand_where_the_table_has_them() {
 
 #[test]
 fn a_farewell_has_the_form_its_client_understands() {
-    let farewell = Farewell {
+    let farewell = DisconnectNotice {
         node_id: "n".into(),
         reason: reason::SHUT_DOWN,
         target: Some(("t".into(), connector())),

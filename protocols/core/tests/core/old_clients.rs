@@ -8,7 +8,7 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::command::Command;
 use hind_model::event::{Answer, Event, QueueFacts};
 
-use crate::talk::{Mode, SESSION, Talk, create_session};
+use crate::driver::{Driver, Mode, SESSION, create_session};
 
 fn subscription(exists: bool) -> QueueFacts {
     QueueFacts {
@@ -37,24 +37,24 @@ fn the_address_of_a_queue_has_the_prefix_that_an_old_client_compares_it_with() {
         (Version::NEWEST, "t"),
     ];
     for (version, expected) in versions {
-        let mut talk = Talk::new();
-        talk.version = version;
-        talk.sends(b"ARTEMIS");
+        let mut driver = Driver::new();
+        driver.version = version;
+        driver.sends(b"ARTEMIS");
         let mut create = create_session(Mode::Auto);
         create.version = version.number();
-        talk.says(1, Packet::CreateSession(Box::new(create)));
-        talk.let_in();
-        talk.said();
-        talk.asked();
+        driver.says(1, Packet::CreateSession(Box::new(create)));
+        driver.let_in();
+        driver.said();
+        driver.asked();
         for (exists, expected) in [(true, expected), (false, "t")] {
             let name = "me.sub".into();
-            talk.says(SESSION, Packet::QueueQuery(QueueQuery { name }));
-            let [Command::Resource(_, _, ticket)] = talk.asked()[..] else {
+            driver.says(SESSION, Packet::QueueQuery(QueueQuery { name }));
+            let [Command::Resource(_, _, ticket)] = driver.asked()[..] else {
                 panic!("expected a question");
             };
             let answer = Answer::Queue(subscription(exists));
-            talk.tell(Event::Answer(ticket, Box::new(answer)));
-            let Packet::QueueQueryResponse(response) = talk.answer() else {
+            driver.tell(Event::Answer(ticket, Box::new(answer)));
+            let Packet::QueueQueryResponse(response) = driver.answer() else {
                 panic!("expected what there is to know");
             };
             assert_eq!(response.address.as_deref(), Some(expected), "{version:?}");

@@ -14,8 +14,8 @@ use hind_model::message::properties::TEXT_IS_NULL;
 use hind_model::message::{self, Kind};
 use hind_model::protocol::Connection as _;
 
+use crate::driver::{Driver, Mode, SESSION};
 use crate::recordings::{self, decode};
-use crate::talk::{Mode, SESSION, Talk};
 
 fn head(kind: i8) -> HeadBuilder<'static> {
     HeadBuilder {
@@ -42,8 +42,8 @@ fn send(head: &HeadBuilder<'_>, body: Bytes, correlation: i64) -> Packet {
 
 /// The one message that was sent.
 #[track_caller]
-fn sent(talk: &mut Talk) -> command::Send {
-    match <[_; 1]>::try_from(talk.asked()) {
+fn sent(driver: &mut Driver) -> command::Send {
+    match <[_; 1]>::try_from(driver.asked()) {
         Ok([Command::Send(_, send)]) => send,
         other => panic!("expected one message: {other:?}"),
     }
@@ -51,14 +51,14 @@ fn sent(talk: &mut Talk) -> command::Send {
 
 #[test]
 fn a_text_message_is_text_and_its_sender_is_answered_by_its_own_number() {
-    let mut talk = Talk::session(Mode::Auto);
+    let mut driver = Driver::session(Mode::Auto);
     let mut head = head(message_kind::TEXT);
     head.user_id = Uuid::parse("01234567-89ab-cdef-0011-223344556677");
     head.properties.push("_AMQ_ROUTING_TYPE", &Value::Byte(1));
     head.properties.push("größe", &Value::Text("ä"));
     head.properties.push("char", &Value::Char(65));
-    talk.says(SESSION, send(&head, text_body(Some("grün")), -2));
-    let sent = sent(&mut talk);
+    driver.says(SESSION, send(&head, text_body(Some("grün")), -2));
+    let sent = sent(&mut driver);
     assert_eq!(
         (sent.message.kind, &sent.message.body),
         (Kind::Text, &"grün".into_body())
@@ -76,10 +76,10 @@ fn a_text_message_is_text_and_its_sender_is_answered_by_its_own_number() {
         (sent.routing, sent.transaction),
         (Some(RoutingType::Anycast), None)
     );
-    assert_eq!(talk.said(), [], "not before it is durable");
-    talk.done(sent.ticket);
+    assert_eq!(driver.said(), [], "not before it is durable");
+    driver.done(sent.ticket);
     let done = Packet::NullResponse(NullResponse::to(Some(-2)));
-    assert_eq!(talk.answer(), done);
+    assert_eq!(driver.answer(), done);
 }
 
 trait IntoBody {
@@ -94,43 +94,43 @@ impl IntoBody for &str {
 
 #[test]
 fn no_text_is_not_an_empty_text() {
-    let mut talk = Talk::session(Mode::Auto);
-    talk.says(SESSION, send(&head(message_kind::TEXT), text_body(None), 0));
-    let null = sent(&mut talk);
+    let mut driver = Driver::session(Mode::Auto);
+    driver.says(SESSION, send(&head(message_kind::TEXT), text_body(None), 0));
+    let null = sent(&mut driver);
     assert!(null.message.body.is_empty() && null.ticket.is_none());
     assert_eq!(
         null.message.properties.get(TEXT_IS_NULL),
         Some(message::Value::Null)
     );
-    talk.says(
+    driver.says(
         SESSION,
         send(&head(message_kind::TEXT), text_body(Some("")), 0),
     );
-    assert!(sent(&mut talk).message.properties.is_empty());
+    assert!(sent(&mut driver).message.properties.is_empty());
 }
 
 #[test]
 fn a_message_that_is_refused_is_an_exception_of_its_number() {
-    let mut talk = Talk::session(Mode::Auto);
-    talk.says(SESSION, send(&head(message_kind::BYTES), Bytes::new(), -3));
-    let ticket = sent(&mut talk).ticket;
+    let mut driver = Driver::session(Mode::Auto);
+    driver.says(SESSION, send(&head(message_kind::BYTES), Bytes::new(), -3));
+    let ticket = sent(&mut driver).ticket;
     let full = Refusal::AddressFull("q".into());
-    talk.refuse(ticket, full.clone());
+    driver.refuse(ticket, full.clone());
     let exception = Exception::to(Some(-3), code::ADDRESS_FULL, full.to_string());
-    assert_eq!(talk.answer(), Packet::Exception(exception));
+    assert_eq!(driver.answer(), Packet::Exception(exception));
 }
 
 /// HornetQ's clients name an address once. [C]
 #[test]
 fn a_message_without_address_goes_where_the_session_sent_first() {
-    let mut talk = Talk::session(Mode::Auto);
+    let mut driver = Driver::session(Mode::Auto);
     let mut nowhere = head(message_kind::BYTES);
     nowhere.address = None;
-    talk.says(SESSION, send(&nowhere, Bytes::new(), -2));
-    assert!(matches!(talk.answer(), Packet::Exception(_)));
-    talk.says(SESSION, send(&head(message_kind::BYTES), Bytes::new(), 0));
-    talk.says(SESSION, send(&nowhere, Bytes::new(), 0));
-    let asked = talk.asked();
+    driver.says(SESSION, send(&nowhere, Bytes::new(), -2));
+    assert!(matches!(driver.answer(), Packet::Exception(_)));
+    driver.says(SESSION, send(&head(message_kind::BYTES), Bytes::new(), 0));
+    driver.says(SESSION, send(&nowhere, Bytes::new(), 0));
+    let asked = driver.asked();
     let to = |command: &Command| matches!(command, Command::Send(_, send) if &*send.message.address == "q");
     assert!(asked.len() == 2 && asked.iter().all(to), "{asked:?}");
 }
@@ -139,14 +139,14 @@ fn a_message_without_address_goes_where_the_session_sent_first() {
 #[test]
 fn an_old_client_says_in_the_name_whether_it_is_that_of_a_queue() {
     for (version, routing) in [(128, Some(RoutingType::Anycast)), (136, None)] {
-        let mut talk = Talk::new();
-        talk.version = Version::spoken_with(version);
-        talk.sends(b"ARTEMIS");
-        talk.creates_session(Mode::Auto, -1);
+        let mut driver = Driver::new();
+        driver.version = Version::spoken_with(version);
+        driver.sends(b"ARTEMIS");
+        driver.creates_session(Mode::Auto, -1);
         let mut head = head(message_kind::BYTES);
         head.address = Some("jms.queue.q".into());
-        talk.says(SESSION, send(&head, Bytes::new(), 0));
-        let sent = sent(&mut talk);
+        driver.says(SESSION, send(&head, Bytes::new(), 0));
+        let sent = sent(&mut driver);
         assert_eq!(
             (&*sent.message.address, sent.routing),
             ("jms.queue.q", routing)
@@ -163,20 +163,20 @@ fn recorded_messages_go_through_the_engine_unchanged() {
             let Ok(Packet::Send(sent)) = decode(&frame.bytes, recording.version) else {
                 continue;
             };
-            let mut talk = Talk::consuming(Mode::Auto, -1);
+            let mut driver = Driver::consuming(Mode::Auto, -1);
             let told = sent.message.clone();
-            talk.says(
+            driver.says(
                 SESSION,
                 Packet::Send(Send {
                     requires_response: false,
                     ..sent
                 }),
             );
-            let Some(Command::Send(_, admitted)) = talk.asked().pop() else {
+            let Some(Command::Send(_, admitted)) = driver.asked().pop() else {
                 continue;
             };
-            talk.deliver((*admitted.message).clone());
-            let Packet::Receive(received) = talk.answer() else {
+            driver.deliver((*admitted.message).clone());
+            let Packet::Receive(received) = driver.answer() else {
                 panic!("expected a message");
             };
             let place = format!("{}: {told:?}", recording.name);
@@ -200,14 +200,14 @@ fn recorded_messages_go_through_the_engine_unchanged() {
 
 #[test]
 fn credit_is_given_when_there_is_room_and_refused_when_there_will_be_none() {
-    let mut talk = Talk::session(Mode::Auto);
+    let mut driver = Driver::session(Mode::Auto);
     let request = ProducerCredits {
         credits: 32_768,
         address: "q".into(),
     };
     for refused in [false, true] {
-        talk.says(SESSION, Packet::RequestProducerCredits(request.clone()));
-        let asked = talk.asked();
+        driver.says(SESSION, Packet::RequestProducerCredits(request.clone()));
+        let asked = driver.asked();
         let [
             Command::Session(
                 _,
@@ -219,32 +219,35 @@ fn credit_is_given_when_there_is_room_and_refused_when_there_will_be_none() {
         else {
             panic!("expected a question: {asked:?}");
         };
-        assert_eq!((&**address, talk.said()), ("q", vec![]));
+        assert_eq!((&**address, driver.said()), ("q", vec![]));
         if refused {
-            talk.refuse(Some(*ticket), Refusal::AddressFull("q".into()));
-            assert_eq!(talk.answer(), Packet::ProducerFailCredits(request.clone()));
+            driver.refuse(Some(*ticket), Refusal::AddressFull("q".into()));
+            assert_eq!(
+                driver.answer(),
+                Packet::ProducerFailCredits(request.clone())
+            );
         } else {
-            talk.done(Some(*ticket));
-            assert_eq!(talk.answer(), Packet::ProducerCredits(request.clone()));
+            driver.done(Some(*ticket));
+            assert_eq!(driver.answer(), Packet::ProducerCredits(request.clone()));
         }
     }
 }
 
 #[test]
 fn where_nothing_holds_producers_back_they_get_more_credit_than_they_ask_for() {
-    let mut talk = Talk::session(Mode::Auto);
+    let mut driver = Driver::session(Mode::Auto);
     let mut given = |asked| {
         let request = |credits| ProducerCredits {
             credits,
             address: "q".into(),
         };
-        talk.says(SESSION, Packet::RequestProducerCredits(request(asked)));
-        let commands = talk.asked();
+        driver.says(SESSION, Packet::RequestProducerCredits(request(asked)));
+        let commands = driver.asked();
         let [Command::Session(_, SessionCommand::Room { ticket, .. })] = &commands[..] else {
             panic!("expected a question: {commands:?}");
         };
-        talk.tell(Event::Answer(*ticket, Box::new(Answer::AmpleRoom)));
-        match talk.answer() {
+        driver.tell(Event::Answer(*ticket, Box::new(Answer::AmpleRoom)));
+        match driver.answer() {
             Packet::ProducerCredits(credits) => credits.credits,
             other => panic!("expected credit: {other:?}"),
         }
@@ -257,21 +260,21 @@ fn where_nothing_holds_producers_back_they_get_more_credit_than_they_ask_for() {
 
 #[test]
 fn who_sends_without_credit_while_producers_wait_is_not_read_for_long() {
-    let mut talk = Talk::session(Mode::Auto);
-    talk.tell(Event::Blocked(Block::DiskFull));
+    let mut driver = Driver::session(Mode::Auto);
+    driver.tell(Event::Blocked(Block::DiskFull));
     let mut sent = 0;
-    while !talk.machine.paused() {
+    while !driver.machine.paused() {
         assert!(sent < 200, "read without end");
         let body = Bytes::from(vec![0; 10_000]);
-        talk.says(SESSION, send(&head(message_kind::BYTES), body, 0));
+        driver.says(SESSION, send(&head(message_kind::BYTES), body, 0));
         sent += 1;
     }
     assert!(
         sent > 100,
         "clients that count a little less than the frame are read on"
     );
-    talk.tell(Event::Unblocked);
-    assert!(!talk.machine.paused());
+    driver.tell(Event::Unblocked);
+    assert!(!driver.machine.paused());
 }
 
 fn part(body: Bytes, total: Option<i64>) -> Packet {
@@ -286,19 +289,19 @@ fn part(body: Bytes, total: Option<i64>) -> Packet {
 
 #[test]
 fn a_large_text_is_uploaded_as_utf_8_and_sent_when_it_is_on_the_disk() {
-    let mut talk = Talk::session(Mode::Auto);
+    let mut driver = Driver::session(Mode::Auto);
     let head = head(message_kind::TEXT).finish();
-    talk.says(SESSION, Packet::SendLarge(SendLarge { head }));
+    driver.says(SESSION, Packet::SendLarge(SendLarge { head }));
     let body = text_body(Some("groß"));
-    talk.says(SESSION, part(body.slice(..8), None));
-    talk.says(SESSION, part(body.slice(8..), Some(body.len() as i64)));
+    driver.says(SESSION, part(body.slice(..8), None));
+    driver.says(SESSION, part(body.slice(8..), Some(body.len() as i64)));
     assert!(
-        talk.machine.paused(),
+        driver.machine.paused(),
         "what comes next must not overtake it"
     );
     let mut uploaded = Vec::new();
     let mut end = None;
-    for command in talk.asked() {
+    for command in driver.asked() {
         match command {
             Command::Upload(_, UploadCommand::Append(part)) => uploaded.extend_from_slice(&part),
             Command::Upload(
@@ -313,65 +316,68 @@ fn a_large_text_is_uploaded_as_utf_8_and_sent_when_it_is_on_the_disk() {
         }
     }
     assert_eq!(uploaded, "groß".as_bytes());
-    talk.done(end);
-    let sent = sent(&mut talk);
+    driver.done(end);
+    let sent = sent(&mut driver);
     assert!(sent.upload.is_some());
     let size = sent.message.properties.get("_AMQ_LARGE_SIZE");
     assert_eq!(size, Some(message::Value::Long(13)));
-    talk.done(sent.ticket);
+    driver.done(sent.ticket);
     assert_eq!(
-        talk.answer(),
+        driver.answer(),
         Packet::NullResponse(NullResponse::to(Some(-9)))
     );
-    assert!(!talk.machine.paused());
+    assert!(!driver.machine.paused());
 }
 
 #[test]
 fn a_large_message_that_is_refused_fails_its_transaction() {
     let full = || Refusal::AddressFull("q".into());
-    let mut talk = Talk::session(Mode::Transacted);
+    let mut driver = Driver::session(Mode::Transacted);
     let head = head(message_kind::BYTES).finish();
-    talk.says(SESSION, Packet::SendLarge(SendLarge { head }));
-    talk.says(SESSION, part(Bytes::from_static(b"body"), Some(4)));
-    for command in talk.asked() {
+    driver.says(SESSION, Packet::SendLarge(SendLarge { head }));
+    driver.says(SESSION, part(Bytes::from_static(b"body"), Some(4)));
+    for command in driver.asked() {
         match command {
-            Command::Upload(_, UploadCommand::Begin(begin)) => talk.refuse(begin.ticket, full()),
+            Command::Upload(_, UploadCommand::Begin(begin)) => driver.refuse(begin.ticket, full()),
             Command::Upload(_, UploadCommand::End { ticket, .. }) => {
-                talk.refuse(Some(ticket), Refusal::Unknown("upload"));
+                driver.refuse(Some(ticket), Refusal::Unknown("upload"));
             }
             _ => {}
         }
     }
     let fails = |command: &Command| matches!(command, Command::Transaction(_, TransactionCommand::Fail(why)) if *why == full());
-    assert!(talk.asked().iter().any(fails));
+    assert!(driver.asked().iter().any(fails));
 }
 
 /// Seed 3000102 of the simulator: the branch was committed after a power loss, and the message had lost its body.
 #[test]
 fn a_large_body_that_may_be_prepared_is_synced_although_its_message_is_not_durable() {
     for (mode, synced) in [(Mode::Auto, false), (Mode::Xa, true)] {
-        let mut talk = Talk::session(mode);
+        let mut driver = Driver::session(mode);
         let mut head = head(message_kind::BYTES);
         head.durable = false;
         let head = head.finish();
-        talk.says(SESSION, Packet::SendLarge(SendLarge { head }));
-        talk.says(SESSION, part(Bytes::from_static(b"body"), Some(4)));
-        let ends = talk.asked().into_iter().find_map(|command| match command {
-            Command::Upload(_, UploadCommand::End { durable, .. }) => Some(durable),
-            _ => None,
-        });
+        driver.says(SESSION, Packet::SendLarge(SendLarge { head }));
+        driver.says(SESSION, part(Bytes::from_static(b"body"), Some(4)));
+        let ends = driver
+            .asked()
+            .into_iter()
+            .find_map(|command| match command {
+                Command::Upload(_, UploadCommand::End { durable, .. }) => Some(durable),
+                _ => None,
+            });
         assert_eq!(ends, Some(synced));
     }
 }
 
 #[test]
 fn a_compressed_text_is_not_text() {
-    let mut talk = Talk::session(Mode::Auto);
+    let mut driver = Driver::session(Mode::Auto);
     let mut head = head(message_kind::TEXT);
     head.properties
         .push("_AMQ_LARGE_COMPRESSED", &Value::Boolean(true));
     let zlib = Bytes::from_static(&[0x78, 0x9c, 3, 0, 0, 0, 0, 1]);
-    talk.says(SESSION, send(&head, zlib.clone(), 0));
-    let sent = sent(&mut talk).message;
+    driver.says(SESSION, send(&head, zlib.clone(), 0));
+    let sent = sent(&mut driver).message;
     assert_eq!((sent.kind, &sent.body), (Kind::Text, &zlib.into()));
 }

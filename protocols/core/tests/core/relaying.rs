@@ -8,8 +8,8 @@ use hind_core::codec::packet::topology::{CheckForFailover, SubscribeTopology};
 use hind_core::codec::{Dialect, Form, Frame, Packet, Version};
 use hind_core::relay::{ActiveBroker, FirstRequest, RelayHandshake};
 
+use crate::driver::{Driver, Mode, create_session};
 use crate::failing_over::served_by;
-use crate::talk::{Mode, Talk, create_session};
 
 const PING: Packet = Packet::Ping(Ping {
     connection_ttl: 60_000,
@@ -36,11 +36,11 @@ fn opening(packets: &[(i64, Packet)]) -> BytesMut {
 
 /// What a probe finds at a broker of the pair in which `a` serves.
 fn probe(is_active: bool) -> Option<ActiveBroker> {
-    let mut talk = Talk::new();
-    talk.tell(served_by("a", "b", 1, is_active));
-    talk.sends(&ActiveBroker::probe(Dialect::Artemis));
+    let mut driver = Driver::new();
+    driver.tell(served_by("a", "b", 1, is_active));
+    driver.sends(&ActiveBroker::probe(Dialect::Artemis));
     let mut answer = BytesMut::new();
-    talk.said()[0].1.encode(0, Version::NEWEST, &mut answer);
+    driver.said()[0].1.encode(0, Version::NEWEST, &mut answer);
     let frame = Frame::take(&mut answer, usize::MAX).expect("a frame");
     ActiveBroker::from_answer(&frame.expect("whole"))
 }

@@ -16,9 +16,9 @@ use hind_model::id::{LargeId, Ticket};
 use hind_model::message::{Kind, LargeBody, Message};
 use hind_model::protocol::Connection as _;
 
+use crate::driver::{Driver, text};
 use crate::fuzz::{Random, mutate};
 use crate::recordings::{Recording, all};
-use crate::talk::{Talk, text};
 
 const CASES: u64 = 400;
 /// Things that happen in one storm.
@@ -65,18 +65,18 @@ fn large(kind: Kind) -> Message {
 }
 
 /// Something that the engine says by itself.
-fn news(random: &mut Random, talk: &mut Talk) {
+fn news(random: &mut Random, driver: &mut Driver) {
     match random.below(8) {
-        0 => talk.tell(Event::Blocked(Block::DiskFull)),
-        1 => talk.tell(Event::Unblocked),
-        2 => _ = talk.deliver(large(Kind::Bytes)),
-        3 => _ = talk.deliver(large(Kind::Text)),
+        0 => driver.tell(Event::Blocked(Block::DiskFull)),
+        1 => driver.tell(Event::Unblocked),
+        2 => _ = driver.deliver(large(Kind::Bytes)),
+        3 => _ = driver.deliver(large(Kind::Text)),
         4 => {
-            if talk.breaks() {
-                talk.comes_back();
+            if driver.breaks() {
+                driver.comes_back();
             }
         }
-        _ => _ = talk.deliver(text("some text")),
+        _ => _ = driver.deliver(text("some text")),
     }
 }
 
@@ -85,55 +85,55 @@ fn storm(recordings: &[Recording], seed: u64) {
     let recording = &recordings[random.below(recordings.len())];
     let said = || recording.frames.iter().filter(|frame| frame.from_client);
     let mut frames = said().cycle();
-    let mut talk = Talk::new();
-    talk.version = recording.version;
-    talk.sends(b"ARTEMIS");
+    let mut driver = Driver::new();
+    driver.version = recording.version;
+    driver.sends(b"ARTEMIS");
     let (mut tickets, mut events) = (Vec::new(), Vec::new());
     for _ in 0..STEPS {
         match random.below(12) {
-            0 => news(&mut random, &mut talk),
+            0 => news(&mut random, &mut driver),
             1 if random.below(8) == 0 => {
                 let Some(frame) = frames.next() else { return };
-                talk.sends(&mutate(&frame.bytes, &mut random));
+                driver.sends(&mutate(&frame.bytes, &mut random));
             }
             2..6 if !tickets.is_empty() => {
                 let ticket = tickets.swap_remove(random.below(tickets.len().min(4)));
                 match random.below(6) {
-                    0 => talk.refuse(Some(ticket), Refusal::AddressFull("q".into())),
-                    _ => talk.done(Some(ticket)),
+                    0 => driver.refuse(Some(ticket), Refusal::AddressFull("q".into())),
+                    _ => driver.done(Some(ticket)),
                 }
             }
-            6 if !events.is_empty() => talk.tell(events.remove(0)),
+            6 if !events.is_empty() => driver.tell(events.remove(0)),
             _ => {
                 let Some(frame) = frames.next() else { return };
                 if random.below(10) > 0 {
-                    talk.sends(&frame.bytes);
+                    driver.sends(&frame.bytes);
                 }
             }
         }
-        if talk.is_logging_in() {
-            talk.let_in();
+        if driver.is_logging_in() {
+            driver.let_in();
         }
-        if talk.is_searching() {
-            talk.is_told_that_nobody_has_it();
+        if driver.is_searching() {
+            driver.is_told_that_nobody_has_it();
         }
-        for command in talk.asked() {
+        for command in driver.asked() {
             consequences(command, &mut tickets, &mut events);
         }
-        talk.said_in_frames();
-        if talk.close.is_some() || talk.violation.is_some() {
+        driver.said_in_frames();
+        if driver.close.is_some() || driver.violation.is_some() {
             break;
         }
     }
-    let is_over = talk.violation.is_some() || talk.close.is_some();
+    let is_over = driver.violation.is_some() || driver.close.is_some();
     if is_over {
-        talk.sends(
+        driver.sends(
             &said()
                 .flat_map(|frame| frame.bytes.to_vec())
                 .collect::<Vec<_>>(),
         );
-        assert_eq!(talk.asked(), [], "nothing is asked after the end");
-        assert_eq!(talk.machine.deadline(), None);
+        assert_eq!(driver.asked(), [], "nothing is asked after the end");
+        assert_eq!(driver.machine.deadline(), None);
     }
 }
 

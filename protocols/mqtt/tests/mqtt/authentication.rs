@@ -10,7 +10,7 @@ use hind_model::security::exchange::{Exchange, Method, Step};
 use hind_model::security::user::Identity;
 use hind_mqtt::Options;
 
-use crate::talk::{Talk, octets};
+use crate::driver::{Driver, octets};
 
 /// Asks for the answer to a question.
 #[derive(Debug)]
@@ -45,8 +45,8 @@ impl Exchange for Asked {
     }
 }
 
-fn talk() -> Talk {
-    Talk::with(Options {
+fn driver() -> Driver {
+    Driver::with(Options {
         methods: vec![Arc::new(Riddle)],
         ..Options::default()
     })
@@ -60,24 +60,24 @@ fn auth(reason: &str, method: &str, data: &str) -> String {
     format!("{reason} {length:02x} 15 <{method}> 16 <{data}>")
 }
 
-fn authenticated() -> Talk {
-    let mut talk = talk();
-    talk.sends(0x10, CONNECT);
+fn authenticated() -> Driver {
+    let mut driver = driver();
+    driver.sends(0x10, CONNECT);
     assert_eq!(
-        talk.said(),
-        crate::talk::packet(0xf0, &auth("18", "RIDDLE", "6*7?"))
+        driver.said(),
+        crate::driver::packet(0xf0, &auth("18", "RIDDLE", "6*7?"))
     );
-    talk.sends(0xf0, &auth("18", "RIDDLE", "42"));
+    driver.sends(0xf0, &auth("18", "RIDDLE", "42"));
     // Whoever checks passwords has the last word here, too.
-    talk.let_in();
-    talk.attach(Attached::default());
-    talk
+    driver.let_in();
+    driver.attach(Attached::default());
+    driver
 }
 
 #[test]
 fn mqtt_4_12_0_an_exchange_lets_a_client_in() {
-    let mut talk = authenticated();
-    let said = talk.said();
+    let mut driver = authenticated();
+    let said = driver.said();
     assert_eq!((said[0], said[3]), (0x20, 0));
     let last = octets("15 <RIDDLE> 16 <right>");
     assert!(
@@ -88,81 +88,81 @@ fn mqtt_4_12_0_an_exchange_lets_a_client_in() {
 
 #[test]
 fn mqtt_4_12_0_1_a_method_that_is_not_known_is_refused() {
-    for mut talk in [Talk::new(), talk()] {
-        talk.sends(0x10, "<MQTT> 05 02 003c 08 15 <NOISE> <c>");
-        assert_eq!(talk.given_up(), octets("20 03 00 8c 00"));
+    for mut driver in [Driver::new(), driver()] {
+        driver.sends(0x10, "<MQTT> 05 02 003c 08 15 <NOISE> <c>");
+        assert_eq!(driver.given_up(), octets("20 03 00 8c 00"));
     }
 }
 
 #[test]
 fn mqtt_4_12_0_4_who_fails_is_refused() {
-    let mut talk = talk();
-    talk.sends(0x10, CONNECT);
-    talk.said();
-    talk.sends(0xf0, &auth("18", "RIDDLE", "43"));
-    talk.login();
+    let mut driver = driver();
+    driver.sends(0x10, CONNECT);
+    driver.said();
+    driver.sends(0xf0, &auth("18", "RIDDLE", "43"));
+    driver.login();
     let refusal = Refusal::NotAuthenticated {
         user: None,
         subject: None,
     };
-    talk.refuse(Some(Ticket(0)), refusal);
-    assert_eq!(talk.given_up()[3], 0x87);
+    driver.refuse(Some(Ticket(0)), refusal);
+    assert_eq!(driver.given_up()[3], 0x87);
 }
 
 #[test]
 fn mqtt_3_1_2_30_nothing_else_is_said_meanwhile() {
     for (first, body) in [(0xc0, ""), (0x30, "<a> 00"), (0x82, "0001 00 <a> 00")] {
-        let mut talk = talk();
-        talk.sends(0x10, CONNECT);
-        talk.said();
-        talk.sends(first, body);
-        assert_eq!(talk.violated()[..4], [0x20, 3, 0, 0x82]);
+        let mut driver = driver();
+        driver.sends(0x10, CONNECT);
+        driver.said();
+        driver.sends(first, body);
+        assert_eq!(driver.violated()[..4], [0x20, 3, 0, 0x82]);
     }
-    let mut talk = talk();
-    talk.sends(0x10, CONNECT);
-    talk.said();
-    talk.sends(0xe0, "");
-    assert!(!talk.is_open() && talk.said().is_empty());
+    let mut driver = driver();
+    driver.sends(0x10, CONNECT);
+    driver.said();
+    driver.sends(0xe0, "");
+    assert!(!driver.is_open() && driver.said().is_empty());
 }
 
 #[test]
 fn mqtt_4_12_0_5_the_method_stays_the_same() {
     for (reason, method) in [("18", "NOISE"), ("19", "RIDDLE")] {
-        let mut talk = talk();
-        talk.sends(0x10, CONNECT);
-        talk.said();
-        talk.sends(0xf0, &auth(reason, method, "42"));
-        assert_eq!(talk.violated()[3], 0x82);
+        let mut driver = driver();
+        driver.sends(0x10, CONNECT);
+        driver.said();
+        driver.sends(0xf0, &auth(reason, method, "42"));
+        assert_eq!(driver.violated()[3], 0x82);
     }
 }
 
 #[test]
 fn mqtt_4_12_1_a_client_may_authenticate_again() {
-    let mut talk = authenticated();
-    talk.said();
-    talk.sends(0xf0, &auth("19", "RIDDLE", "hello"));
+    let mut driver = authenticated();
+    driver.said();
+    driver.sends(0xf0, &auth("19", "RIDDLE", "hello"));
     assert_eq!(
-        talk.said(),
-        crate::talk::packet(0xf0, &auth("18", "RIDDLE", "6*7?"))
+        driver.said(),
+        crate::driver::packet(0xf0, &auth("18", "RIDDLE", "6*7?"))
     );
     // Meanwhile everything goes on.
-    talk.sends(0xc0, "");
-    assert_eq!(talk.said(), octets("d0 00"));
-    talk.sends(0xf0, &auth("18", "RIDDLE", "42"));
+    driver.sends(0xc0, "");
+    assert_eq!(driver.said(), octets("d0 00"));
+    driver.sends(0xf0, &auth("18", "RIDDLE", "42"));
     assert_eq!(
-        talk.said(),
-        crate::talk::packet(0xf0, &auth("00", "RIDDLE", "right"))
+        driver.said(),
+        crate::driver::packet(0xf0, &auth("00", "RIDDLE", "right"))
     );
-    talk.sends(0xf0, &auth("19", "RIDDLE", "wrong"));
-    assert_eq!(talk.given_up()[2], 0x87);
+    driver.sends(0xf0, &auth("19", "RIDDLE", "wrong"));
+    assert_eq!(driver.given_up()[2], 0x87);
 }
 
 #[test]
 fn mqtt_4_12_0_6_a_client_that_named_no_method_says_no_auth() {
-    let mut talk = Talk::v5();
-    talk.sends(0xf0, &auth("19", "RIDDLE", "hello"));
-    assert_eq!(talk.violated(), octets("e0 01 82"));
-    let mut talk = Talk::v3_1_1();
-    talk.sends(0xf0, "");
-    assert_eq!(talk.violated(), [0_u8; 0]);
+    let mut driver = Driver::v5();
+    driver.sends(0xf0, &auth("19", "RIDDLE", "hello"));
+    assert_eq!(driver.violated(), octets("e0 01 82"));
+    let mut driver = Driver::v3_1_1();
+    driver.sends(0xf0, "");
+    assert_eq!(driver.violated(), [0_u8; 0]);
 }

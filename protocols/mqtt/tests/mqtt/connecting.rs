@@ -8,17 +8,17 @@ use hind_model::event::{Attached, Event, Refusal};
 use hind_model::id::Ticket;
 use hind_mqtt::Options;
 
-use crate::talk::{Talk, octets};
+use crate::driver::{Driver, octets};
 
 /// What a CONNECT with this body is answered with by a broker that lets everybody in.
 fn answer(body: &str) -> Vec<u8> {
-    let mut talk = Talk::new();
-    talk.sends(0x10, body);
-    if talk.is_open() {
-        talk.let_in();
-        talk.attach(Attached::default());
+    let mut driver = Driver::new();
+    driver.sends(0x10, body);
+    if driver.is_open() {
+        driver.let_in();
+        driver.attach(Attached::default());
     }
-    talk.said()
+    driver.said()
 }
 
 #[test]
@@ -55,9 +55,9 @@ fn mqtt_3_1_2_1_and_2_another_protocol_or_version_is_refused() {
         ("<MQIsdp> 02 02 000a <p>", "20 03 00 84 00"),
     ];
     for (connect, said) in table {
-        let mut talk = Talk::new();
-        talk.sends(0x10, connect);
-        assert_eq!(talk.violated(), octets(said), "{connect}");
+        let mut driver = Driver::new();
+        driver.sends(0x10, connect);
+        assert_eq!(driver.violated(), octets(said), "{connect}");
     }
 }
 
@@ -92,29 +92,29 @@ fn mqtt_3_1_4_1_a_connect_that_is_none_is_refused_by_its_version() {
         ("<MQTT> 05 02 000a 04 16 <d> <p>", "20 03 00 82 00"),
     ];
     for (connect, said) in table {
-        let mut talk = Talk::new();
-        talk.sends(0x10, connect);
-        assert_eq!(talk.violated(), octets(said), "{connect}");
+        let mut driver = Driver::new();
+        driver.sends(0x10, connect);
+        assert_eq!(driver.violated(), octets(said), "{connect}");
     }
 }
 
 #[test]
 fn mqtt_3_1_0_1_anything_but_connect_closes_without_a_word() {
     for first in [0x00, 0x20, 0x30, 0x40, 0x82, 0xc0, 0xe0, 0xf0] {
-        let mut talk = Talk::new();
-        talk.sends_octets(&[first]);
-        assert_eq!(talk.violated(), [0_u8; 0], "{first:#x}");
+        let mut driver = Driver::new();
+        driver.sends_octets(&[first]);
+        assert_eq!(driver.violated(), [0_u8; 0], "{first:#x}");
     }
 }
 
 #[test]
 fn mqtt_3_1_0_2_a_second_connect_is_a_protocol_error() {
-    let mut talk = Talk::v5();
-    talk.sends(0x10, "<MQTT> 05 02 000a 00 <p>");
-    assert_eq!(talk.violated(), octets("e0 01 82"));
-    let mut talk = Talk::v3_1_1();
-    talk.sends(0x10, "<MQTT> 04 02 000a <p>");
-    assert_eq!(talk.violated(), [0_u8; 0]);
+    let mut driver = Driver::v5();
+    driver.sends(0x10, "<MQTT> 05 02 000a 00 <p>");
+    assert_eq!(driver.violated(), octets("e0 01 82"));
+    let mut driver = Driver::v3_1_1();
+    driver.sends(0x10, "<MQTT> 04 02 000a <p>");
+    assert_eq!(driver.violated(), [0_u8; 0]);
 }
 
 #[test]
@@ -123,16 +123,16 @@ fn mqtt_3_1_3_6_to_8_a_client_without_a_name_is_given_one_or_refused() {
         ("<MQTT> 04 00 000a <>", "20 02 00 02"),
         ("<MQIsdp> 03 02 000a <>", "20 02 00 02"),
     ] {
-        let mut talk = Talk::new();
-        talk.sends(0x10, connect);
-        assert_eq!(talk.violated(), octets(said));
+        let mut driver = Driver::new();
+        driver.sends(0x10, connect);
+        assert_eq!(driver.violated(), octets(said));
     }
-    let mut talk = Talk::new();
-    talk.sends(0x10, "<MQTT> 05 00 000a 00 <>");
-    talk.let_in();
-    let name = talk.attach(Attached::default()).client_id;
+    let mut driver = Driver::new();
+    driver.sends(0x10, "<MQTT> 05 00 000a 00 <>");
+    driver.let_in();
+    let name = driver.attach(Attached::default()).client_id;
     assert!(name.len() >= 32, "{name}");
-    let said = talk.said();
+    let said = driver.said();
     let assigned = octets(&format!("12 <{name}>"));
     assert!(
         said.windows(assigned.len())
@@ -147,14 +147,14 @@ fn mqtt_3_2_2_2_session_present_is_said_by_those_versions_that_know_it() {
         ("<MQTT> 04 00 000a <p>", 1),
         ("<MQIsdp> 03 00 000a <p>", 0),
     ] {
-        let mut talk = Talk::new();
-        talk.sends(0x10, connect);
-        talk.let_in();
-        talk.attach(Attached {
+        let mut driver = Driver::new();
+        driver.sends(0x10, connect);
+        driver.let_in();
+        driver.attach(Attached {
             present: true,
             ..Attached::default()
         });
-        assert_eq!(talk.said()[2], said, "{connect}");
+        assert_eq!(driver.said()[2], said, "{connect}");
     }
 }
 
@@ -170,10 +170,10 @@ fn mqtt_3_1_2_4_clean_start_and_session_expiry_are_the_clients_wish() {
     ];
     for (connect, clean, expiry) in table {
         let options = Options::parse([("defaultMqttSessionExpiryInterval", "7")]);
-        let mut talk = Talk::with(options.expect("a valid parameter"));
-        talk.sends(0x10, connect);
-        talk.let_in();
-        let attach = talk.attach(Attached::default());
+        let mut driver = Driver::with(options.expect("a valid parameter"));
+        driver.sends(0x10, connect);
+        driver.let_in();
+        let attach = driver.attach(Attached::default());
         assert_eq!(
             (attach.clean, attach.expiry),
             (clean, SessionExpiry(expiry)),
@@ -186,16 +186,16 @@ fn mqtt_3_1_2_4_clean_start_and_session_expiry_are_the_clients_wish() {
 
 #[test]
 fn mqtt_3_1_2_5_a_will_is_handed_over_with_all_that_belongs_to_it() {
-    let mut talk = Talk::new();
+    let mut driver = Driver::new();
     let will = "1e 18 0000000a 02 0000003c 03 <text> 08 <r> 09 <id> 26 <k> <v>";
     let length = octets(will).len() - 1;
     let will = will.replacen("1e", &format!("{length:02x}"), 1);
-    talk.sends(
+    driver.sends(
         0x10,
         &format!("<MQTT> 05 36 000a 00 <p> {will} <w/t> <bye>"),
     );
-    talk.let_in();
-    let attach = talk.attach(Attached::default());
+    driver.let_in();
+    let attach = driver.attach(Attached::default());
     let will = attach.will.expect("a will");
     assert_eq!((will.delay_s, will.retain), (10, true));
     assert_eq!(&*will.message.address, "w.t");
@@ -223,55 +223,55 @@ fn mqtt_3_1_4_2_a_refused_login_is_said_in_the_words_of_the_version() {
         ("<MQTT> 04 c2 000a <p> <u> <w>", "20 02 00 04"),
         ("<MQIsdp> 03 c2 000a <p> <u> <w>", "20 02 00 04"),
     ] {
-        let mut talk = Talk::new();
-        talk.sends(0x10, connect);
-        let credentials = talk.login();
+        let mut driver = Driver::new();
+        driver.sends(0x10, connect);
+        let credentials = driver.login();
         assert_eq!(credentials.user.as_deref(), Some("u"));
         assert_eq!(credentials.password.as_deref(), Some("w"));
-        talk.refuse(Some(Ticket(0)), refusal());
-        assert_eq!(talk.given_up(), octets(said));
+        driver.refuse(Some(Ticket(0)), refusal());
+        assert_eq!(driver.given_up(), octets(said));
     }
-    let mut talk = Talk::new();
-    talk.sends(0x10, "<MQTT> 05 c2 000a 00 <p> <u> <w>");
-    talk.refuse(Some(Ticket(0)), refusal());
-    assert_eq!(talk.given_up()[..4][3], 0x86);
+    let mut driver = Driver::new();
+    driver.sends(0x10, "<MQTT> 05 c2 000a 00 <p> <u> <w>");
+    driver.refuse(Some(Ticket(0)), refusal());
+    assert_eq!(driver.given_up()[..4][3], 0x86);
 }
 
 #[test]
 fn artemis_a_name_in_use_is_taken_over_or_refused() {
     let options = Options::parse([("allowLinkStealing", "false")]).expect("a valid parameter");
-    let mut talk = Talk::with(options);
-    talk.sends(0x10, "<MQTT> 05 02 000a 00 <p>");
-    talk.let_in();
-    let commands = format!("{:?}", talk.asked());
+    let mut driver = Driver::with(options);
+    driver.sends(0x10, "<MQTT> 05 02 000a 00 <p>");
+    driver.let_in();
+    let commands = format!("{:?}", driver.asked());
     assert!(commands.contains("take_over: false"), "{commands}");
-    talk.refuse(Some(Ticket(0)), Refusal::ClientIdInUse("p".into()));
-    assert_eq!(talk.given_up()[3], 0x80);
+    driver.refuse(Some(Ticket(0)), Refusal::ClientIdInUse("p".into()));
+    assert_eq!(driver.given_up()[3], 0x80);
 }
 
 #[test]
 fn mqtt_3_1_4_3_who_is_taken_over_is_told_so() {
-    let mut talk = Talk::v5();
-    talk.tell(Event::TakenOver);
-    assert_eq!(talk.given_up()[2], 0x8e);
-    let mut talk = Talk::v3_1_1();
-    talk.tell(Event::TakenOver);
-    assert_eq!(talk.given_up(), [0_u8; 0]);
+    let mut driver = Driver::v5();
+    driver.tell(Event::TakenOver);
+    assert_eq!(driver.given_up()[2], 0x8e);
+    let mut driver = Driver::v3_1_1();
+    driver.tell(Event::TakenOver);
+    assert_eq!(driver.given_up(), [0_u8; 0]);
 }
 
 #[test]
 fn mqtt_3_1_2_22_a_silent_client_is_closed_after_one_and_a_half_times_its_keep_alive() {
-    let mut talk = Talk::new().connect("<MQTT> 05 02 000a 00 <c>");
-    talk.passes(Duration::from_millis(14_000));
-    talk.sends(0xc0, "");
-    assert_eq!(talk.said(), octets("d0 00"));
-    talk.passes(Duration::from_millis(14_999));
-    assert!(talk.is_open());
-    talk.passes(Duration::from_millis(1));
-    assert_eq!(talk.given_up()[2], 0x8d);
-    let mut talk = Talk::new().connect("<MQTT> 04 02 0000 <c>");
-    talk.passes(Duration::from_secs(1_000_000));
-    assert!(talk.is_open());
+    let mut driver = Driver::new().connect("<MQTT> 05 02 000a 00 <c>");
+    driver.passes(Duration::from_millis(14_000));
+    driver.sends(0xc0, "");
+    assert_eq!(driver.said(), octets("d0 00"));
+    driver.passes(Duration::from_millis(14_999));
+    assert!(driver.is_open());
+    driver.passes(Duration::from_millis(1));
+    assert_eq!(driver.given_up()[2], 0x8d);
+    let mut driver = Driver::new().connect("<MQTT> 04 02 0000 <c>");
+    driver.passes(Duration::from_secs(1_000_000));
+    assert!(driver.is_open());
 }
 
 #[test]
@@ -290,19 +290,19 @@ fn mqtt_3_2_2_21_the_client_is_told_of_another_keep_alive() {
 
 #[test]
 fn mqtt_3_1_2_24_a_client_that_takes_no_connack_is_let_go_without_one() {
-    let mut talk = Talk::new();
-    talk.sends(0x10, "<MQTT> 05 02 000a 05 27 00000002 <p>");
-    talk.let_in();
-    talk.attach(Attached::default());
-    assert_eq!(talk.given_up(), [0_u8; 0]);
+    let mut driver = Driver::new();
+    driver.sends(0x10, "<MQTT> 05 02 000a 05 27 00000002 <p>");
+    driver.let_in();
+    driver.attach(Attached::default());
+    assert_eq!(driver.given_up(), [0_u8; 0]);
 }
 
 #[test]
 fn a_stopping_broker_says_so_where_it_can() {
-    let mut talk = Talk::v5();
-    talk.tell(Event::Stopping);
-    assert_eq!(talk.given_up()[2], 0x8b);
-    let mut talk = Talk::v3_1_1();
-    talk.tell(Event::Stopping);
-    assert_eq!(talk.given_up(), [0_u8; 0]);
+    let mut driver = Driver::v5();
+    driver.tell(Event::Stopping);
+    assert_eq!(driver.given_up()[2], 0x8b);
+    let mut driver = Driver::v3_1_1();
+    driver.tell(Event::Stopping);
+    assert_eq!(driver.given_up(), [0_u8; 0]);
 }

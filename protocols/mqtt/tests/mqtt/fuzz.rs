@@ -16,7 +16,7 @@ use hind_model::time::Now;
 use hind_mqtt::codec::{Connect, Frame, Kind, Limits, Packet as Decoded, Version};
 use hind_mqtt::{Connection, Options};
 
-use crate::talk::{packet, published};
+use crate::driver::{packet, published};
 
 /// Xorshift: the same numbers from the same seed, everywhere.
 #[derive(Debug)]

@@ -4,6 +4,7 @@
 mod authentication;
 mod connecting;
 mod delivering;
+mod driver;
 mod exchange;
 mod failing_over;
 mod fuzz;
@@ -16,4 +17,3 @@ mod publishing;
 mod resuming;
 mod splitting;
 mod subscribing;
-mod talk;

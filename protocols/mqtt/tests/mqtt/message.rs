@@ -7,22 +7,22 @@ use std::time::Duration;
 use bytes::Bytes;
 use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
 
-use crate::talk::{Talk, WALL, octets};
+use crate::driver::{Driver, WALL, octets};
 
 /// A PUBLISH on `a` with these properties and payload `x`.
 fn sent(properties: &str) -> Message {
-    let mut talk = Talk::v5();
+    let mut driver = Driver::v5();
     let length = octets(properties).len();
-    talk.sends(0x30, &format!("<a> {length:02x} {properties} 'x'"));
-    Arc::unwrap_or_clone(talk.asked_send().message)
+    driver.sends(0x30, &format!("<a> {length:02x} {properties} 'x'"));
+    Arc::unwrap_or_clone(driver.asked_send().message)
 }
 
 /// What a client of MQTT 5.0 is sent of it, from the properties on.
 fn received(message: Message) -> Vec<u8> {
-    let mut talk = Talk::v5();
-    let consumer = talk.subscribed("00 <a> 00");
-    talk.deliver(consumer, message);
-    let said = talk.said();
+    let mut driver = Driver::v5();
+    let consumer = driver.subscribed("00 <a> 00");
+    driver.deliver(consumer, message);
+    let said = driver.said();
     assert_eq!(said[..2], [0x30, said.len() as u8 - 2]);
     assert_eq!(said[2..5], octets("<a>"));
     said[5..].to_vec()
@@ -85,12 +85,12 @@ fn a_message_without_properties_costs_none() {
 fn mqtt_3_3_2_5_and_6_the_expiry_counts_down() {
     let message = sent("02 0000003c");
     assert_eq!(message.expiration, WALL + 60_000);
-    let mut talk = Talk::v5();
-    let consumer = talk.subscribed("00 <a> 00");
+    let mut driver = Driver::v5();
+    let consumer = driver.subscribed("00 <a> 00");
     for (passed, left) in [(0, 60), (1, 60), (999, 59), (30_000, 29), (28_999, 1)] {
-        talk.passes(Duration::from_millis(passed));
-        talk.deliver(consumer, message.clone());
-        assert_eq!(talk.said()[5..11], [5, 2, 0, 0, 0, left]);
+        driver.passes(Duration::from_millis(passed));
+        driver.deliver(consumer, message.clone());
+        assert_eq!(driver.said()[5..11], [5, 2, 0, 0, 0, left]);
     }
     let longest = sent("02 ffffffff");
     assert_eq!(received(longest)[..6], octets("05 02 ffffffff"));
@@ -152,8 +152,8 @@ fn mqtt_2_2_2_2_what_may_stand_once_is_sent_once_whatever_a_message_carries() {
 
 #[test]
 fn older_versions_are_told_nothing_of_properties() {
-    let mut talk = Talk::v3_1_1();
-    let consumer = talk.subscribed("<a> 00");
-    talk.deliver(consumer, sent("02 0000003c 26 <k> <v>"));
-    assert_eq!(talk.said(), octets("30 04 <a> 'x'"));
+    let mut driver = Driver::v3_1_1();
+    let consumer = driver.subscribed("<a> 00");
+    driver.deliver(consumer, sent("02 0000003c 26 <k> <v>"));
+    assert_eq!(driver.said(), octets("30 04 <a> 'x'"));
 }

@@ -7,7 +7,7 @@ use hind_model::event::{Attached, Delivery, Event, Packet, Refusal};
 use hind_model::id::{DeliveryId, PacketId};
 use hind_model::message::Qos;
 
-use crate::talk::{Talk, octets, published};
+use crate::driver::{Driver, octets, published};
 
 fn kept(filter: &str) -> ClientSubscription {
     ClientSubscription {
@@ -21,19 +21,19 @@ fn kept(filter: &str) -> ClientSubscription {
 }
 
 /// A client whose session has this left.
-fn resumed(attached: Attached) -> Talk {
-    let mut talk = Talk::new();
-    talk.sends(0x10, "<MQTT> 05 00 003c 05 11 0000003c <c>");
-    talk.let_in();
-    talk.attach(attached);
-    talk
+fn resumed(attached: Attached) -> Driver {
+    let mut driver = Driver::new();
+    driver.sends(0x10, "<MQTT> 05 00 003c 05 11 0000003c <c>");
+    driver.let_in();
+    driver.attach(attached);
+    driver
 }
 
 #[test]
 fn mqtt_3_8_4_a_subscription_of_a_kept_session_is_kept_with_all_it_says() {
-    let mut talk = resumed(Attached::default());
-    talk.sends(0x82, "0001 02 0b07 <a/b> 1d");
-    let (_, open) = talk.asked_open();
+    let mut driver = resumed(Attached::default());
+    driver.sends(0x82, "0001 02 0b07 <a/b> 1d");
+    let (_, open) = driver.asked_open();
     assert_eq!(open.kept, Some(Box::new(kept("a/b"))));
     let queue = Subscription::Named {
         queue: "c.a.b".into(),
@@ -45,13 +45,13 @@ fn mqtt_3_8_4_a_subscription_of_a_kept_session_is_kept_with_all_it_says() {
 
 #[test]
 fn mqtt_4_1_0_1_subscriptions_go_on_where_they_were() {
-    let mut talk = resumed(Attached {
+    let mut driver = resumed(Attached {
         present: true,
         subscriptions: vec![kept("a/b"), kept("$share/g/a/#")],
         received: vec![],
     });
-    assert_eq!(talk.said()[2], 1);
-    let opened: Vec<_> = talk
+    assert_eq!(driver.said()[2], 1);
+    let opened: Vec<_> = driver
         .asked()
         .into_iter()
         .map(|command| match command {
@@ -66,10 +66,10 @@ fn mqtt_4_1_0_1_subscriptions_go_on_where_they_were() {
     assert_eq!(first.settling, Settling::ByPacket(Qos::AtLeastOnce));
     assert_eq!(&*opened[1].1.address, "a.#");
     // Nothing is said of it, and what was on its way comes again.
-    talk.done(Some(first.ticket));
-    talk.done(Some(opened[1].1.ticket));
-    assert_eq!(talk.said(), [0_u8; 0]);
-    talk.tell(Event::Deliver(Delivery {
+    driver.done(Some(first.ticket));
+    driver.done(Some(opened[1].1.ticket));
+    assert_eq!(driver.said(), [0_u8; 0]);
+    driver.tell(Event::Deliver(Delivery {
         consumer: *consumer,
         delivery: DeliveryId(0),
         packet: Some(Packet {
@@ -80,10 +80,10 @@ fn mqtt_4_1_0_1_subscriptions_go_on_where_they_were() {
         message: published("x").into(),
         attempts: 0,
     }));
-    assert_eq!(talk.said(), octets("3a 0b <a/b> 0005 02 0b07 'x'"));
+    assert_eq!(driver.said(), octets("3a 0b <a/b> 0005 02 0b07 'x'"));
     // A new subscription to the same filter is none.
-    talk.sends(0x82, "0001 00 <a/b> 10");
-    let Command::Consumer(again, ConsumerCommand::Reopen(open)) = talk.asked_one() else {
+    driver.sends(0x82, "0001 00 <a/b> 10");
+    let Command::Consumer(again, ConsumerCommand::Reopen(open)) = driver.asked_one() else {
         panic!("expected the same consumer");
     };
     assert!(again == *consumer && !open.retained);
@@ -91,29 +91,29 @@ fn mqtt_4_1_0_1_subscriptions_go_on_where_they_were() {
 
 #[test]
 fn mqtt_4_4_0_1_pubrel_is_sent_again_for_what_the_client_has() {
-    let mut talk = resumed(Attached {
+    let mut driver = resumed(Attached {
         present: true,
         subscriptions: vec![],
         received: vec![PacketId(3), PacketId(2)],
     });
-    let said = talk.said();
+    let said = driver.said();
     assert_eq!(said[0], 0x20);
     assert!(said.ends_with(&octets("62020003 62020002")), "{said:x?}");
-    talk.sends(0x70, "0003");
+    driver.sends(0x70, "0003");
     assert!(matches!(
-        talk.asked_of_session(),
+        driver.asked_of_session(),
         ClientSessionCommand::Complete(PacketId(3))
     ));
-    talk.sends(0x50, "0002");
-    assert_eq!(talk.said(), octets("62020002"));
+    driver.sends(0x50, "0002");
+    assert_eq!(driver.said(), octets("62020002"));
 }
 
 #[test]
 fn mqtt_4_3_3_what_the_client_may_have_is_released_even_if_it_is_too_long_for_it_now() {
-    let mut talk = Talk::new().connect("<MQTT> 05 02 003c 05 27 00000014 <c>");
-    let consumer = talk.subscribed("00 <a/b> 02");
-    talk.asked();
-    talk.tell(Event::Deliver(Delivery {
+    let mut driver = Driver::new().connect("<MQTT> 05 02 003c 05 27 00000014 <c>");
+    let consumer = driver.subscribed("00 <a/b> 02");
+    driver.asked();
+    driver.tell(Event::Deliver(Delivery {
         consumer,
         delivery: DeliveryId(0),
         packet: Some(Packet {
@@ -124,42 +124,42 @@ fn mqtt_4_3_3_what_the_client_may_have_is_released_even_if_it_is_too_long_for_it
         message: published("longer than twenty bytes").into(),
         attempts: 0,
     }));
-    assert_eq!(talk.said(), [0_u8; 0]);
-    let ClientSessionCommand::Received(PacketId(5), ticket) = talk.asked_of_session() else {
+    assert_eq!(driver.said(), [0_u8; 0]);
+    let ClientSessionCommand::Received(PacketId(5), ticket) = driver.asked_of_session() else {
         panic!("the client may have it");
     };
-    talk.done(Some(ticket));
-    assert_eq!(talk.said(), octets("62020005"));
-    talk.sends(0x70, "0005");
+    driver.done(Some(ticket));
+    assert_eq!(driver.said(), octets("62020005"));
+    driver.sends(0x70, "0005");
     let completed = ClientSessionCommand::Complete(PacketId(5));
-    assert_eq!(talk.asked_of_session(), completed);
+    assert_eq!(driver.asked_of_session(), completed);
 }
 
 #[test]
 fn a_subscription_that_may_no_longer_be_is_gone() {
-    let mut talk = resumed(Attached {
+    let mut driver = resumed(Attached {
         present: true,
         subscriptions: vec![kept("a/b")],
         received: vec![],
     });
-    talk.said();
-    let (_, open) = talk.asked_open();
-    talk.refuse(Some(open.ticket), Refusal::AddressMissing("a.b".into()));
-    talk.sends(0xa2, "0003 00 <a/b>");
-    assert_eq!(talk.said(), octets("b0 04 0003 00 11"));
+    driver.said();
+    let (_, open) = driver.asked_open();
+    driver.refuse(Some(open.ticket), Refusal::AddressMissing("a.b".into()));
+    driver.sends(0xa2, "0003 00 <a/b>");
+    assert_eq!(driver.said(), octets("b0 04 0003 00 11"));
 }
 
 #[test]
 fn mqtt_4_3_3_a_message_that_was_sent_in_an_earlier_connection_can_be_released() {
-    let mut talk = resumed(Attached {
+    let mut driver = resumed(Attached {
         present: true,
         ..Attached::default()
     });
-    talk.said();
-    talk.sends(0x62, "0009");
-    let ClientSessionCommand::Release(PacketId(9), ticket) = talk.asked_of_session() else {
+    driver.said();
+    driver.sends(0x62, "0009");
+    let ClientSessionCommand::Release(PacketId(9), ticket) = driver.asked_of_session() else {
         panic!("expected a release");
     };
-    talk.done(Some(ticket));
-    assert_eq!(talk.said(), octets("70 02 0009"));
+    driver.done(Some(ticket));
+    assert_eq!(driver.said(), octets("70 02 0009"));
 }

@@ -9,7 +9,7 @@ use hind_model::message::content::{COMPRESSED, LARGE_SIZE};
 use hind_model::message::properties::CONTENT_TYPE;
 use hind_model::message::{Kind, LargeBody, Message, Original, PropertiesBuilder, Value};
 
-use crate::talk::{Talk, header};
+use crate::driver::{Driver, header};
 
 fn with(kind: Kind, body: &'static [u8], name: &str, value: Value<'_>) -> Message {
     let mut message = Message::new("q".into(), kind, Bytes::from_static(body));
@@ -26,26 +26,26 @@ fn received(mut message: Message, is_large: bool, version: &str) -> (String, Vec
         let (id, size) = (LargeId(1), file.len() as u64);
         message.body = LargeBody { id, size }.into();
     }
-    let mut talk = Talk::connected(version);
-    let consumer = talk.subscribed("id:0\ndestination:q\n");
-    talk.deliver(consumer, message);
-    let (mut windows, mut commands) = (file.chunks(3), talk.asked());
+    let mut driver = Driver::connected(version);
+    let consumer = driver.subscribed("id:0\ndestination:q\n");
+    driver.deliver(consumer, message);
+    let (mut windows, mut commands) = (file.chunks(3), driver.asked());
     while !commands.is_empty() {
         match commands.remove(0) {
             Command::Download(_, DownloadCommand::Open(_)) => windows = file.chunks(3),
             Command::Download(id, DownloadCommand::Next) => {
                 if let Some(window) = windows.next() {
-                    talk.tell(Event::Window(id, Bytes::copy_from_slice(window)));
+                    driver.tell(Event::Window(id, Bytes::copy_from_slice(window)));
                 }
             }
             Command::Download(id, DownloadCommand::Resume) => {
-                talk.tell(Event::Window(id, Bytes::new()));
+                driver.tell(Event::Window(id, Bytes::new()));
             }
             _ => {}
         }
-        commands.extend(talk.asked());
+        commands.extend(driver.asked());
     }
-    let frame = talk.said_octets();
+    let frame = driver.said_octets();
     let head = frame.windows(2).position(|two| two == b"\n\n");
     let (head, body) = frame.split_at(head.expect("a frame") + 2);
     let body = body.strip_suffix(b"\0\n").expect("a whole frame");

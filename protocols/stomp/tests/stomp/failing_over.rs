@@ -6,7 +6,7 @@ use std::sync::Arc;
 use hind_model::event::Event;
 use hind_model::topology::Topology;
 
-use crate::talk::{Talk, header};
+use crate::driver::{Driver, header};
 
 fn served_by(active: Option<&str>, is_here: bool) -> Event {
     Event::Topology(Arc::new(Topology {
@@ -18,10 +18,10 @@ fn served_by(active: Option<&str>, is_here: bool) -> Event {
 
 #[test]
 fn a_standby_names_the_active_one_in_a_header_and_in_the_body() {
-    let mut talk = Talk::new();
-    talk.tell(served_by(Some("b:61616"), false));
-    talk.types("CONNECT\naccept-version:1.2\nhost:x\n\n^@");
-    let error = talk.given_up();
+    let mut driver = Driver::new();
+    driver.tell(served_by(Some("b:61616"), false));
+    driver.types("CONNECT\naccept-version:1.2\nhost:x\n\n^@");
+    let error = driver.given_up();
     assert_eq!(header(&error, "message"), Some("another broker is active"));
     assert_eq!(header(&error, "server"), Some("b:61616"));
     assert!(error.contains("\n\nAnother broker is active: b:61616^@"));
@@ -29,22 +29,23 @@ fn a_standby_names_the_active_one_in_a_header_and_in_the_body() {
 
 #[test]
 fn a_standby_that_knows_of_no_active_one_says_so() {
-    let mut talk = Talk::new();
-    talk.tell(served_by(None, false));
-    talk.types("CONNECT\naccept-version:1.2\nhost:x\n\n^@");
-    let error = talk.given_up();
+    let mut driver = Driver::new();
+    driver.tell(served_by(None, false));
+    driver.types("CONNECT\naccept-version:1.2\nhost:x\n\n^@");
+    let error = driver.given_up();
     assert_eq!(header(&error, "message"), Some("no broker is active"));
     assert_eq!(header(&error, "server"), None);
 }
 
 #[test]
 fn an_active_one_that_hands_over_names_the_other() {
-    let mut talk = Talk::connected("1.2");
-    talk.tell(served_by(Some("a:61616"), true));
-    talk.tell(served_by(Some("b:61616"), false));
-    talk.tell(Event::Stopping);
+    let mut driver = Driver::connected("1.2");
+    driver.tell(served_by(Some("a:61616"), true));
+    driver.tell(served_by(Some("b:61616"), false));
+    driver.tell(Event::Stopping);
     assert!(
-        talk.given_up()
+        driver
+            .given_up()
             .contains("Another broker is active: b:61616^@")
     );
 }

@@ -3,15 +3,15 @@
 
 use std::sync::Arc;
 
-use crate::talk::{Talk, header, summary, text};
+use crate::driver::{Driver, header, summary, text};
 
 const VERSIONS: [&str; 3] = ["1.0", "1.1", "1.2"];
 
 /// The value of header `h` after a SEND in which it was written so.
 fn received(version: &str, written: &str) -> String {
-    let mut talk = Talk::connected(version);
-    talk.types(&format!("SEND\ndestination:q\nh:{written}\n\n^@"));
-    let message = talk.asked_send().message;
+    let mut driver = Driver::connected(version);
+    driver.types(&format!("SEND\ndestination:q\nh:{written}\n\n^@"));
+    let message = driver.asked_send().message;
     message
         .properties
         .text("h")
@@ -21,11 +21,11 @@ fn received(version: &str, written: &str) -> String {
 
 /// The `message` of the ERROR that a frame causes, escapes undone.
 fn refused(version: &str, frame: &str) -> String {
-    let mut talk = Talk::connected(version);
-    talk.types(frame);
-    let error = talk.violated();
+    let mut driver = Driver::connected(version);
+    driver.types(frame);
+    let error = driver.violated();
     assert!(
-        talk.asked().is_empty(),
+        driver.asked().is_empty(),
         "nothing is done for a malformed frame"
     );
     let message = summary(&error);
@@ -49,10 +49,10 @@ fn stomp_1_0_has_no_escapes() {
 
 #[test]
 fn stomp_1_2_header_names_are_unescaped_too() {
-    let mut talk = Talk::connected("1.2");
-    talk.types("SEND\ndestination:q\na\\cb\\n:v\n\n^@");
+    let mut driver = Driver::connected("1.2");
+    driver.types("SEND\ndestination:q\na\\cb\\n:v\n\n^@");
     assert_eq!(
-        talk.asked_send().message.properties.text("a:b\n"),
+        driver.asked_send().message.properties.text("a:b\n"),
         Some("v")
     );
 }
@@ -91,13 +91,13 @@ fn stomp_1_2_what_is_sent_is_escaped() {
         ("1.1", "h\\cn:a\\nb\\cc\\\\d e"),
         ("1.0", "h n:a b:c\\d e"),
     ] {
-        let mut sender = Talk::connected("1.2");
+        let mut sender = Driver::connected("1.2");
         sender.types("SEND\ndestination:q\nh\\cn:a\\nb\\cc\\\\d\\re\n\n^@");
         let message = sender.asked_send().message;
-        let mut talk = Talk::connected(version);
-        let consumer = talk.subscribed("destination:q\nid:1\n");
-        talk.deliver(consumer, Arc::unwrap_or_clone(message));
-        let said = talk.said();
+        let mut driver = Driver::connected(version);
+        let consumer = driver.subscribed("destination:q\nid:1\n");
+        driver.deliver(consumer, Arc::unwrap_or_clone(message));
+        let said = driver.said();
         assert!(
             said.lines().any(|line| line == expected),
             "{version}: {said}"
@@ -109,8 +109,8 @@ fn stomp_1_2_what_is_sent_is_escaped() {
 fn no_property_can_break_a_frame_or_add_a_header() {
     use hind_model::message::{PropertiesBuilder, Value};
     for version in VERSIONS {
-        let mut talk = Talk::connected(version);
-        let consumer = talk.subscribed("destination:q\nid:1\n");
+        let mut driver = Driver::connected(version);
+        let consumer = driver.subscribed("destination:q\nid:1\n");
         let mut message = text(7, "x");
         let mut builder = PropertiesBuilder::default();
         builder.push("evil", Value::Text("v\ndestination:other\n\nbody\0"));
@@ -120,8 +120,8 @@ fn no_property_can_break_a_frame_or_add_a_header() {
         builder.push("ack", Value::Text("9"));
         builder.push("", Value::Text("nameless"));
         message.properties = builder.finish();
-        talk.deliver(consumer, message);
-        let said = talk.said();
+        driver.deliver(consumer, message);
+        let said = driver.said();
         assert_eq!(said.matches("^@").count(), 1, "{said}");
         assert!(said.ends_with("\n\nx^@\n"), "{said}");
         for name in ["destination", "subscription"] {
@@ -141,20 +141,20 @@ fn stomp_1_2_values_are_never_trimmed() {
 
 #[test]
 fn stomp_1_0_padded_values_are_trimmed_in_front() {
-    let mut talk = Talk::connected("1.0");
-    talk.types("SEND\ndestination: /queue/a\n\nhello^@");
-    assert_eq!(&*talk.asked_send().message.address, "/queue/a");
+    let mut driver = Driver::connected("1.0");
+    driver.types("SEND\ndestination: /queue/a\n\nhello^@");
+    assert_eq!(&*driver.asked_send().message.address, "/queue/a");
 }
 
 #[test]
 fn stomp_1_2_repeated_header_entries_first_wins() {
     for version in VERSIONS {
-        let mut talk = Talk::connected(version);
-        talk.types(
+        let mut driver = Driver::connected(version);
+        driver.types(
             "SEND\ndestination:q\ndestination:other\npriority:7\npriority:1\ncontent-length:5\ncontent-length:1\n\
              foo:World\nfoo:Hello\n\nhello^@",
         );
-        let send = talk.asked_send();
+        let send = driver.asked_send();
         assert_eq!(&*send.message.address, "q", "{version}");
         assert_eq!(send.message.priority, 7);
         assert_eq!(send.message.body, "hello");
@@ -165,9 +165,9 @@ fn stomp_1_2_repeated_header_entries_first_wins() {
 #[test]
 fn stomp_1_2_header_lines_may_end_with_carriage_return_and_line_feed() {
     for version in VERSIONS {
-        let mut talk = Talk::connected(version);
-        talk.types("SEND\r\ndestination:q\r\nh:v\r\n\r\nbody\r\n^@\r\n");
-        let send = talk.asked_send();
+        let mut driver = Driver::connected(version);
+        driver.types("SEND\r\ndestination:q\r\nh:v\r\n\r\nbody\r\n^@\r\n");
+        let send = driver.asked_send();
         assert_eq!(&*send.message.address, "q");
         assert_eq!(send.message.properties.text("h"), Some("v"));
         assert_eq!(send.message.body, "body\r\n");
@@ -237,11 +237,11 @@ fn stomp_1_2_an_unknown_command_is_an_error() {
 #[test]
 fn stomp_1_2_content_length_octets_are_read_whatever_they_are() {
     for version in VERSIONS {
-        let mut talk = Talk::connected(version);
-        talk.types(
+        let mut driver = Driver::connected(version);
+        driver.types(
             "SEND\ndestination:q\ncontent-length:7\n\na^@b^@^@\nc^@\nSEND\ndestination:r\n\nd^@",
         );
-        let commands = talk.asked();
+        let commands = driver.asked();
         assert_eq!(commands.len(), 2);
         assert!(
             matches!(&commands[0], hind_model::command::Command::Send(_, send)
@@ -253,11 +253,11 @@ fn stomp_1_2_content_length_octets_are_read_whatever_they_are() {
 #[test]
 fn stomp_1_0_without_content_length_the_first_nul_ends_the_body() {
     for version in VERSIONS {
-        let mut talk = Talk::connected(version);
-        talk.types("SEND\ndestination:q\n\nhello^@");
-        assert_eq!(talk.asked_send().message.body, "hello");
-        talk.types("SEND\ndestination:q\n\n^@");
-        assert_eq!(talk.asked_send().message.body, "");
+        let mut driver = Driver::connected(version);
+        driver.types("SEND\ndestination:q\n\nhello^@");
+        assert_eq!(driver.asked_send().message.body, "hello");
+        driver.types("SEND\ndestination:q\n\n^@");
+        assert_eq!(driver.asked_send().message.body, "");
     }
 }
 
@@ -272,12 +272,12 @@ fn stomp_1_2_a_body_longer_than_content_length_is_an_error() {
 #[test]
 fn stomp_1_2_a_body_shorter_than_content_length_is_an_error_once_more_arrives() {
     for version in VERSIONS {
-        let mut talk = Talk::connected(version);
-        talk.types("SEND\ndestination:q\ncontent-length:9\n\nhello^@");
-        assert!(talk.is_open() && talk.asked().is_empty());
-        talk.types("SEND\ndestination:q\n\n^@");
-        talk.violated();
-        assert!(talk.asked().is_empty());
+        let mut driver = Driver::connected(version);
+        driver.types("SEND\ndestination:q\ncontent-length:9\n\nhello^@");
+        assert!(driver.is_open() && driver.asked().is_empty());
+        driver.types("SEND\ndestination:q\n\n^@");
+        driver.violated();
+        assert!(driver.asked().is_empty());
     }
 }
 
@@ -321,9 +321,9 @@ fn stomp_1_2_headers_that_are_not_utf_8_are_an_error() {
             b"\xc0\xaf",
             b"\xf5\x80\x80\x80",
         ] {
-            let mut talk = Talk::connected(version);
-            talk.sends(&[b"SEND\ndestination:q\nreceipt:r\nh:", value, b"\n\n\0"].concat());
-            let error = talk.violated();
+            let mut driver = Driver::connected(version);
+            driver.sends(&[b"SEND\ndestination:q\nreceipt:r\nh:", value, b"\n\n\0"].concat());
+            let error = driver.violated();
             assert!(summary(&error).contains("not UTF-8"), "{error}");
             assert_eq!(header(&error, "receipt-id"), Some("r"));
         }
@@ -333,16 +333,16 @@ fn stomp_1_2_headers_that_are_not_utf_8_are_an_error() {
 #[test]
 fn stomp_1_2_headers_are_utf_8() {
     assert_eq!(received("1.2", "grüße ✓"), "grüße ✓");
-    let mut talk = Talk::connected("1.2");
-    talk.sends(b"SEND\ndestination:q\na\xc3\n\xa9:v\n\n\0");
-    talk.violated();
+    let mut driver = Driver::connected("1.2");
+    driver.sends(b"SEND\ndestination:q\na\xc3\n\xa9:v\n\n\0");
+    driver.violated();
 }
 
 #[test]
 fn stomp_1_2_bodies_need_not_be_text() {
-    let mut talk = Talk::connected("1.2");
-    talk.sends(b"SEND\ndestination:q\n\n\xff\xfe\0");
-    let message = talk.asked_send().message;
+    let mut driver = Driver::connected("1.2");
+    driver.sends(b"SEND\ndestination:q\n\n\xff\xfe\0");
+    let message = driver.asked_send().message;
     assert_eq!(message.body, b"\xff\xfe");
     assert_eq!(message.kind, hind_model::message::Kind::Bytes);
 }
@@ -350,21 +350,21 @@ fn stomp_1_2_bodies_need_not_be_text() {
 #[test]
 fn stomp_1_0_the_body_of_a_frame_that_has_none_is_ignored() {
     for version in VERSIONS {
-        let mut talk = Talk::connected(version);
-        talk.types("SUBSCRIBE\ndestination:q\nid:1\n\nstray\n^@BEGIN\ntransaction:t\ncontent-length:2\n\n^@^@^@");
-        assert_eq!(talk.asked().len(), 2);
-        assert!(talk.is_open());
+        let mut driver = Driver::connected(version);
+        driver.types("SUBSCRIBE\ndestination:q\nid:1\n\nstray\n^@BEGIN\ntransaction:t\ncontent-length:2\n\n^@^@^@");
+        assert_eq!(driver.asked().len(), 2);
+        assert!(driver.is_open());
     }
 }
 
 #[test]
 fn stomp_1_2_several_frames_in_one_read_are_done_in_order() {
-    let mut talk = Talk::connected("1.2");
+    let mut driver = Driver::connected("1.2");
     let frames: String = (0..50)
         .map(|n| format!("SEND\ndestination:q\n\n{n}^@\n\n"))
         .collect();
-    talk.types(&frames);
-    let bodies: Vec<_> = talk
+    driver.types(&frames);
+    let bodies: Vec<_> = driver
         .asked()
         .into_iter()
         .map(|command| match command {
@@ -383,9 +383,9 @@ fn stomp_1_2_several_frames_in_one_read_are_done_in_order() {
 
 #[test]
 fn a_malformed_frame_does_not_undo_those_before_it() {
-    let mut talk = Talk::connected("1.2");
-    talk.types("SEND\ndestination:q\nreceipt:1\n\na^@SEND\nbad\n\n^@SEND\ndestination:q\n\nb^@");
-    assert_eq!(talk.asked_send().message.body, "a");
-    talk.violated();
-    assert!(talk.unread().is_empty());
+    let mut driver = Driver::connected("1.2");
+    driver.types("SEND\ndestination:q\nreceipt:1\n\na^@SEND\nbad\n\n^@SEND\ndestination:q\n\nb^@");
+    assert_eq!(driver.asked_send().message.body, "a");
+    driver.violated();
+    assert!(driver.unread().is_empty());
 }

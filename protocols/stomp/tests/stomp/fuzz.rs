@@ -16,7 +16,7 @@ use hind_model::time::Now;
 use hind_stomp::codec::{Decoder, Found, Limits, Version};
 use hind_stomp::{Connection, Options};
 
-use crate::talk::text;
+use crate::driver::text;
 
 /// Xorshift: the same numbers from the same seed, everywhere.
 #[derive(Debug)]

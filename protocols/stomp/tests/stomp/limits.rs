@@ -3,16 +3,16 @@
 
 use hind_stomp::Options;
 
-use crate::talk::{Talk, header, summary};
+use crate::driver::{Driver, header, summary};
 
 /// Sends endlessly until the machine gives up; how many octets it took.
-fn octets_until_given_up(talk: &mut Talk, endless: &[u8]) -> usize {
+fn octets_until_given_up(driver: &mut Driver, endless: &[u8]) -> usize {
     let mut sent = 0;
-    while talk.is_open() {
-        talk.sends(endless);
+    while driver.is_open() {
+        driver.sends(endless);
         sent += endless.len();
         assert!(
-            talk.unread().len() <= 64 * 1024 + 2 * endless.len(),
+            driver.unread().len() <= 64 * 1024 + 2 * endless.len(),
             "the input is not hoarded"
         );
         assert!(sent < 64 * 1024 * 1024, "never given up");
@@ -36,11 +36,11 @@ fn stomp_1_2_more_content_length_than_allowed_is_refused_at_its_header() {
         ("18446744073709551615", &Options::default()),
         ("99999999999999999999999999", &Options::default()),
     ] {
-        let mut talk = Talk::with(options.clone()).connect("accept-version:1.2\n");
-        talk.types(&format!(
+        let mut driver = Driver::with(options.clone()).connect("accept-version:1.2\n");
+        driver.types(&format!(
             "SEND\ndestination:q\nreceipt:r\ncontent-length:{length}\n"
         ));
-        let error = talk.violated();
+        let error = driver.violated();
         assert!(
             summary(&error).contains("body exceeds the limit"),
             "{error}"
@@ -51,43 +51,47 @@ fn stomp_1_2_more_content_length_than_allowed_is_refused_at_its_header() {
 
 #[test]
 fn stomp_1_2_a_million_headers_are_refused() {
-    let mut talk = Talk::connected("1.2");
-    talk.types("SEND\ndestination:q\n");
-    let sent = octets_until_given_up(&mut talk, &b"h:v\n".repeat(100));
+    let mut driver = Driver::connected("1.2");
+    driver.types("SEND\ndestination:q\n");
+    let sent = octets_until_given_up(&mut driver, &b"h:v\n".repeat(100));
     assert!(sent < 8 * 1024, "{sent}");
-    assert!(talk.violated().contains("number of headers"));
+    assert!(driver.violated().contains("number of headers"));
 }
 
 #[test]
 fn stomp_1_2_an_endless_header_line_is_refused() {
-    let mut talk = Talk::connected("1.2");
-    talk.types("SEND\nh:");
-    let sent = octets_until_given_up(&mut talk, &[b'x'; 1000]);
+    let mut driver = Driver::connected("1.2");
+    driver.types("SEND\nh:");
+    let sent = octets_until_given_up(&mut driver, &[b'x'; 1000]);
     assert!(sent <= 67_000, "{sent}");
-    assert!(talk.violated().contains("header line"));
+    assert!(driver.violated().contains("header line"));
 }
 
 #[test]
 fn stomp_1_2_long_headers_together_are_refused() {
-    let mut talk = Talk::connected("1.2");
-    talk.types("SEND\n");
+    let mut driver = Driver::connected("1.2");
+    driver.types("SEND\n");
     let line = format!("h:{}\n", "x".repeat(50_000));
-    let sent = octets_until_given_up(&mut talk, line.as_bytes());
+    let sent = octets_until_given_up(&mut driver, line.as_bytes());
     assert!(sent <= 310_000, "{sent}");
-    assert!(talk.violated().contains("all headers"));
+    assert!(driver.violated().contains("all headers"));
 }
 
 #[test]
 fn stomp_1_2_an_endless_body_is_refused_while_it_grows() {
-    let mut talk = Talk::with(Options {
+    let mut driver = Driver::with(Options {
         body_bytes_max: 20_000,
         ..Options::default()
     })
     .connect("accept-version:1.2\n");
-    talk.types("SEND\ndestination:q\n\n");
-    let sent = octets_until_given_up(&mut talk, &[b'x'; 1000]);
+    driver.types("SEND\ndestination:q\n\n");
+    let sent = octets_until_given_up(&mut driver, &[b'x'; 1000]);
     assert_eq!(sent, 21_000);
-    assert!(talk.violated().contains("body exceeds the limit of 20000"));
+    assert!(
+        driver
+            .violated()
+            .contains("body exceeds the limit of 20000")
+    );
 }
 
 #[test]
@@ -98,11 +102,11 @@ fn stomp_1_2_a_body_as_large_as_allowed_is_taken() {
             ..Options::default()
         };
         for length in [String::new(), format!("content-length:{size}\n")] {
-            let mut talk = Talk::with(options.clone()).connect("accept-version:1.2\n");
+            let mut driver = Driver::with(options.clone()).connect("accept-version:1.2\n");
             let body = "x".repeat(size);
-            talk.types(&format!("SEND\ndestination:q\n{length}\n{body}^@"));
-            assert_eq!(talk.is_open(), taken, "{size} {length}");
-            assert_eq!(talk.asked().len(), usize::from(taken));
+            driver.types(&format!("SEND\ndestination:q\n{length}\n{body}^@"));
+            assert_eq!(driver.is_open(), taken, "{size} {length}");
+            assert_eq!(driver.asked().len(), usize::from(taken));
         }
     }
 }
@@ -116,52 +120,54 @@ fn a_stranger_may_say_little() {
         ("", &[b'x'; 100]),
         ("SEND\ndestination:q\n\n", &[b'x'; 100]),
     ] {
-        let mut talk = Talk::new();
-        talk.types(frame);
+        let mut driver = Driver::new();
+        driver.types(frame);
         assert!(
-            octets_until_given_up(&mut talk, endless) <= 16_500,
+            octets_until_given_up(&mut driver, endless) <= 16_500,
             "{frame:?}"
         );
     }
-    let mut talk = Talk::new();
-    talk.types("CONNECT\ncontent-length:100000\n");
-    talk.violated();
+    let mut driver = Driver::new();
+    driver.types("CONNECT\ncontent-length:100000\n");
+    driver.violated();
 }
 
 #[test]
 fn a_stray_body_is_bounded_too() {
-    let mut talk = Talk::connected("1.2");
-    talk.types("BEGIN\ntransaction:t\n\n");
-    let sent = octets_until_given_up(&mut talk, &[b'x'; 1000]);
+    let mut driver = Driver::connected("1.2");
+    driver.types("BEGIN\ntransaction:t\n\n");
+    let sent = octets_until_given_up(&mut driver, &[b'x'; 1000]);
     assert!(sent <= 67_000, "{sent}");
 }
 
 #[test]
 fn heart_beats_alone_take_no_memory() {
-    let mut talk = Talk::connected("1.2");
+    let mut driver = Driver::connected("1.2");
     for _ in 0..1000 {
-        talk.sends(&[b'\n'; 1000]);
-        assert!(talk.unread().is_empty());
+        driver.sends(&[b'\n'; 1000]);
+        assert!(driver.unread().is_empty());
     }
-    assert!(talk.is_open());
+    assert!(driver.is_open());
 }
 
 #[test]
 fn transactions_and_subscriptions_are_bounded() {
-    let mut talk = Talk::connected("1.2");
+    let mut driver = Driver::connected("1.2");
     for n in 0..=1000 {
-        talk.types(&format!("BEGIN\ntransaction:{n}\n\n^@"));
+        driver.types(&format!("BEGIN\ntransaction:{n}\n\n^@"));
     }
     assert!(
-        talk.given_up()
+        driver
+            .given_up()
             .contains("limit reached\\c 1000 open transactions")
     );
-    let mut talk = Talk::connected("1.2");
+    let mut driver = Driver::connected("1.2");
     for n in 0..=10_000 {
-        talk.types(&format!("SUBSCRIBE\ndestination:q\nid:{n}\n\n^@"));
+        driver.types(&format!("SUBSCRIBE\ndestination:q\nid:{n}\n\n^@"));
     }
     assert!(
-        talk.given_up()
+        driver
+            .given_up()
             .contains("limit reached\\c 10000 subscriptions")
     );
 }

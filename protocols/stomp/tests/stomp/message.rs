@@ -7,7 +7,7 @@ use bytes::Bytes;
 use hind_model::message::{Kind, Message, Properties, PropertiesBuilder, Value};
 use hind_stomp::Options;
 
-use crate::talk::{Talk, header, text};
+use crate::driver::{Driver, header, text};
 
 fn properties(values: &[(&str, Value<'_>)]) -> Properties {
     let mut builder = PropertiesBuilder::default();
@@ -19,10 +19,10 @@ fn properties(values: &[(&str, Value<'_>)]) -> Properties {
 
 /// The MESSAGE frame that a subscription `1` of that version and ack mode gets.
 fn shown(version: &str, ack: &str, message: Message) -> String {
-    let mut talk = Talk::connected(version);
-    let consumer = talk.subscribed(&format!("destination:q\nid:1\nack:{ack}\n"));
-    talk.deliver(consumer, message);
-    talk.said()
+    let mut driver = Driver::connected(version);
+    let consumer = driver.subscribed(&format!("destination:q\nid:1\nack:{ack}\n"));
+    driver.deliver(consumer, message);
+    driver.said()
 }
 
 #[test]
@@ -80,20 +80,20 @@ fn artemis_destination_type_of_the_message_or_else_of_the_subscription() {
         header(&shown("1.2", "auto", message), "destination-type"),
         Some("MULTICAST")
     );
-    let mut talk = Talk::connected("1.2");
-    let consumer = talk.subscribed("destination:q\nid:1\nsubscription-type:ANYCAST\n");
-    talk.deliver(consumer, text(7, "x"));
-    assert_eq!(header(&talk.said(), "destination-type"), Some("ANYCAST"));
+    let mut driver = Driver::connected("1.2");
+    let consumer = driver.subscribed("destination:q\nid:1\nsubscription-type:ANYCAST\n");
+    driver.deliver(consumer, text(7, "x"));
+    assert_eq!(header(&driver.said(), "destination-type"), Some("ANYCAST"));
 }
 
 #[test]
 fn stomp_1_2_destination_is_identical_to_the_senders() {
     let options = Options::parse([("anycastPrefix", "/queue/")]).expect("valid parameters");
-    let mut talk = Talk::with(options).connect("accept-version:1.0\n");
+    let mut driver = Driver::with(options).connect("accept-version:1.0\n");
     for destination in ["/queue/a", "plain"] {
-        talk.types(&format!("SEND\ndestination:{destination}\n\nx^@"));
-        let message = talk.asked_send().message;
-        let mut other = Talk::connected("1.0");
+        driver.types(&format!("SEND\ndestination:{destination}\n\nx^@"));
+        let message = driver.asked_send().message;
+        let mut other = Driver::connected("1.0");
         let consumer = other.subscribed("destination:a\n");
         other.deliver(consumer, Arc::unwrap_or_clone(message));
         assert_eq!(header(&other.said(), "destination"), Some(destination));
@@ -102,7 +102,7 @@ fn stomp_1_2_destination_is_identical_to_the_senders() {
 
 #[test]
 fn stomp_1_2_user_defined_headers_pass_through() {
-    let mut sender = Talk::connected("1.2");
+    let mut sender = Driver::connected("1.2");
     sender.types(
         "SEND\ndestination:q\nfoo:bar\nfoo:old\ncontent-type:text/x\ncorrelation-id:c\ntype:t\nreply-to:r\n\
          JMSXGroupID:g\nreceipt:9\ntransaction-like:y\n\nhello^@",
@@ -193,26 +193,26 @@ fn stomp_1_2_content_length_stands_with_bytes_always_and_with_text_since_1_1() {
 
 #[test]
 fn artemis_redelivered_messages_say_so() {
-    let mut talk = Talk::connected("1.2");
-    let consumer = talk.subscribed("destination:q\nid:1\nack:client\n");
-    talk.deliver_again(consumer, text(1, "x"), 0);
-    assert_eq!(header(&talk.said(), "redelivered"), Some("false"));
-    talk.deliver_again(consumer, text(2, "x"), 1);
-    assert_eq!(header(&talk.said(), "redelivered"), Some("true"));
+    let mut driver = Driver::connected("1.2");
+    let consumer = driver.subscribed("destination:q\nid:1\nack:client\n");
+    driver.deliver_again(consumer, text(1, "x"), 0);
+    assert_eq!(header(&driver.said(), "redelivered"), Some("false"));
+    driver.deliver_again(consumer, text(2, "x"), 1);
+    assert_eq!(header(&driver.said(), "redelivered"), Some("true"));
 }
 
 #[test]
 fn a_body_of_any_size_comes_out_whole() {
     for size in [0, 1, 4095, 4096, 100_000] {
         let body: Vec<u8> = (0..size).map(|n| n as u8).collect();
-        let mut talk = Talk::connected("1.2");
-        let consumer = talk.subscribed("destination:q\nid:1\n");
-        talk.deliver(
+        let mut driver = Driver::connected("1.2");
+        let consumer = driver.subscribed("destination:q\nid:1\n");
+        driver.deliver(
             consumer,
             Message::new(Arc::from("q"), Kind::Bytes, Bytes::from(body.clone())),
         );
-        talk.deliver(consumer, text(2, "next"));
-        let said = talk.said_octets();
+        driver.deliver(consumer, text(2, "next"));
+        let said = driver.said_octets();
         let start = said
             .windows(2)
             .position(|pair| pair == b"\n\n")

@@ -8,19 +8,19 @@ use hind_model::message::{Body, Kind, Value};
 use hind_model::protocol::Connection as _;
 use hind_stomp::Options;
 
-use crate::talk::{Talk, WALL, header, summary};
+use crate::driver::{Driver, WALL, header, summary};
 
 fn sent(headers: &str) -> hind_model::command::Send {
-    let mut talk = Talk::connected("1.2");
-    talk.types(&format!("SEND\ndestination:q\n{headers}\nhello^@"));
-    talk.asked_send()
+    let mut driver = Driver::connected("1.2");
+    driver.types(&format!("SEND\ndestination:q\n{headers}\nhello^@"));
+    driver.asked_send()
 }
 
 fn refused(headers: &str) -> String {
-    let mut talk = Talk::connected("1.0");
-    talk.types(&format!("SEND\n{headers}\nhello^@"));
-    let error = talk.violated();
-    assert!(talk.asked().is_empty());
+    let mut driver = Driver::connected("1.0");
+    driver.types(&format!("SEND\n{headers}\nhello^@"));
+    let error = driver.violated();
+    assert!(driver.asked().is_empty());
     summary(&error).to_owned()
 }
 
@@ -140,7 +140,7 @@ fn artemis_prefixes_are_cut_off_and_remembered() {
         ("multicastPrefix", "/topic/,/queue/not/"),
     ])
     .expect("valid parameters");
-    let mut talk = Talk::with(options).connect("accept-version:1.2\n");
+    let mut driver = Driver::with(options).connect("accept-version:1.2\n");
     for (destination, address, prefix, routing) in [
         ("/queue/a", "a", Some("/queue/"), Some(RoutingType::Anycast)),
         (
@@ -164,17 +164,17 @@ fn artemis_prefixes_are_cut_off_and_remembered() {
         ("/other/a", "/other/a", None, None),
         ("a::b", "a::b", None, None),
     ] {
-        talk.types(&format!(
+        driver.types(&format!(
             "SEND\ndestination:{}\n\n^@",
             destination.replace(':', "\\c")
         ));
-        let send = talk.asked_send();
+        let send = driver.asked_send();
         assert_eq!(&*send.message.address, address);
         assert_eq!(send.routing, routing);
         assert_eq!(send.message.properties.text("_AMQ_PREFIX"), prefix);
     }
-    talk.types("SEND\ndestination:/queue/a\ndestination-type:MULTICAST\n\n^@");
-    assert_eq!(talk.asked_send().routing, Some(RoutingType::Multicast));
+    driver.types("SEND\ndestination:/queue/a\ndestination-type:MULTICAST\n\n^@");
+    assert_eq!(driver.asked_send().routing, Some(RoutingType::Multicast));
 }
 
 #[test]
@@ -202,17 +202,17 @@ fn stomp_1_2_a_header_value_that_makes_no_sense_is_an_error() {
 #[test]
 fn artemis_message_ids_on_request() {
     let options = Options::parse([("stompEnableMessageId", "true")]).expect("valid parameters");
-    let mut talk = Talk::with(options).connect("accept-version:1.2\n");
-    talk.types("SEND\ndestination:q\n\n^@");
-    let first = talk
+    let mut driver = Driver::with(options).connect("accept-version:1.2\n");
+    driver.types("SEND\ndestination:q\n\n^@");
+    let first = driver
         .asked_send()
         .message
         .properties
         .text("amqMessageId")
         .expect("the property is kept")
         .to_owned();
-    talk.types("SEND\ndestination:q\n\n^@");
-    let second = talk
+    driver.types("SEND\ndestination:q\n\n^@");
+    let second = driver
         .asked_send()
         .message
         .properties
@@ -231,12 +231,12 @@ fn artemis_message_ids_on_request() {
 
 #[test]
 fn a_small_body_does_not_pin_the_read_buffer_and_a_large_one_is_not_copied() {
-    let mut talk = Talk::connected("1.2");
+    let mut driver = Driver::connected("1.2");
     let body = "x".repeat(100_000);
-    talk.types(&format!(
+    driver.types(&format!(
         "SEND\ndestination:q\n\nsmall^@SEND\ndestination:q\n\n{body}^@"
     ));
-    let mut bodies = talk.asked().into_iter().map(|command| match command {
+    let mut bodies = driver.asked().into_iter().map(|command| match command {
         Command::Send(_, send) => match send.message.body.clone() {
             Body::Inline(bytes) => bytes,
             large => panic!("{large:?}"),
@@ -256,33 +256,33 @@ fn a_small_body_does_not_pin_the_read_buffer_and_a_large_one_is_not_copied() {
 #[test]
 fn a_blocked_producer_waits_and_a_blocked_consumer_goes_on() {
     for block in [Block::DiskFull, Block::AddressFull("q".into())] {
-        let mut talk = Talk::connected("1.2");
-        let consumer = talk.subscribed("destination:q\nid:1\nack:client\n");
-        talk.deliver(consumer, crate::talk::text(5, "x"));
-        talk.tell(Event::Blocked(block));
-        talk.types("ACK\nid:1,5\n\n^@");
-        assert_eq!(talk.asked_settles().len(), 1);
-        assert!(!talk.machine.paused());
-        talk.types("UNSUBSCRIBE\nid:1\n\n^@");
-        talk.asked();
-        talk.types("SEND\ndestination:q\n\na^@ACK\nid:1,6\n\n^@");
-        assert!(talk.machine.paused());
-        assert!(talk.asked().is_empty());
-        talk.types("");
-        assert!(talk.asked().is_empty());
-        talk.tell(Event::Unblocked);
-        assert_eq!(talk.asked_send().message.body, "a");
+        let mut driver = Driver::connected("1.2");
+        let consumer = driver.subscribed("destination:q\nid:1\nack:client\n");
+        driver.deliver(consumer, crate::driver::text(5, "x"));
+        driver.tell(Event::Blocked(block));
+        driver.types("ACK\nid:1,5\n\n^@");
+        assert_eq!(driver.asked_settles().len(), 1);
+        assert!(!driver.machine.paused());
+        driver.types("UNSUBSCRIBE\nid:1\n\n^@");
+        driver.asked();
+        driver.types("SEND\ndestination:q\n\na^@ACK\nid:1,6\n\n^@");
+        assert!(driver.machine.paused());
+        assert!(driver.asked().is_empty());
+        driver.types("");
+        assert!(driver.asked().is_empty());
+        driver.tell(Event::Unblocked);
+        assert_eq!(driver.asked_send().message.body, "a");
         // And what came behind it was not lost: that acknowledgement is of no message.
-        assert!(talk.violated().contains("AMQ339025"));
+        assert!(driver.violated().contains("AMQ339025"));
     }
 }
 
 #[test]
 fn a_blocked_stranger_is_refused_all_the_same() {
-    let mut talk = Talk::new();
-    talk.tell(Event::Blocked(Block::DiskFull));
-    talk.types("SEND\ndestination:q\n\na^@");
-    assert!(talk.violated().contains("AMQ339008"));
+    let mut driver = Driver::new();
+    driver.tell(Event::Blocked(Block::DiskFull));
+    driver.types("SEND\ndestination:q\n\na^@");
+    assert!(driver.violated().contains("AMQ339008"));
 }
 
 #[test]
@@ -298,16 +298,16 @@ fn stomp_1_2_a_send_that_cannot_be_processed_is_an_error_and_closes() {
         ),
         (Refusal::StorageFailure, "the broker's storage has failed"),
     ] {
-        let mut talk = Talk::connected("1.2");
-        talk.types("SEND\ndestination:q\nreceipt:r-1\n\n^@");
-        let ticket = talk.asked_send().ticket;
-        talk.refuse(ticket, refusal.clone());
-        let error = talk.given_up();
+        let mut driver = Driver::connected("1.2");
+        driver.types("SEND\ndestination:q\nreceipt:r-1\n\n^@");
+        let ticket = driver.asked_send().ticket;
+        driver.refuse(ticket, refusal.clone());
+        let error = driver.given_up();
         assert_eq!(header(&error, "message"), Some(message));
         assert_eq!(header(&error, "receipt-id"), Some("r-1"));
-        let mut talk = Talk::connected("1.2");
-        talk.types("SEND\ndestination:q\n\n^@");
-        talk.refuse(None, refusal);
-        assert_eq!(header(&talk.given_up(), "receipt-id"), None);
+        let mut driver = Driver::connected("1.2");
+        driver.types("SEND\ndestination:q\n\n^@");
+        driver.refuse(None, refusal);
+        assert_eq!(header(&driver.given_up(), "receipt-id"), None);
     }
 }

@@ -6,8 +6,8 @@ use std::collections::BTreeMap;
 use hind_model::command::{Command, ConsumerCommand};
 use hind_model::id::ConsumerId;
 
+use crate::driver::{Driver, text};
 use crate::fuzz::Random;
-use crate::talk::{Talk, text};
 
 /// Everything a conversation comes to.
 #[derive(PartialEq, Debug)]
@@ -20,19 +20,19 @@ struct Outcome {
 }
 
 fn outcome(version: &str, octets: &[u8], mut piece: impl FnMut() -> usize) -> Outcome {
-    let mut talk = Talk::connected(version);
-    let consumer = talk.subscribed("destination:q\nid:0\nack:client\n");
+    let mut driver = Driver::connected(version);
+    let consumer = driver.subscribed("destination:q\nid:0\nack:client\n");
     for n in 1..=4 {
-        talk.deliver(consumer, text(n, "x"));
+        driver.deliver(consumer, text(n, "x"));
     }
     let mut rest = octets;
     while !rest.is_empty() {
         let (now, later) = rest.split_at(piece().clamp(1, rest.len()));
-        talk.sends(now);
+        driver.sends(now);
         rest = later;
     }
     let mut credit = BTreeMap::new();
-    let mut asked = talk.asked();
+    let mut asked = driver.asked();
     asked.retain(|command| match command {
         Command::Consumer(consumer, ConsumerCommand::Credit(given)) => {
             let sum: &mut (i64, i64) = credit.entry(*consumer).or_default();
@@ -42,10 +42,10 @@ fn outcome(version: &str, octets: &[u8], mut piece: impl FnMut() -> usize) -> Ou
         _ => true,
     });
     Outcome {
-        said: talk.said_octets(),
+        said: driver.said_octets(),
         asked: format!("{asked:?}"),
         credit,
-        close: format!("{:?} {:?}", talk.close, talk.violation),
+        close: format!("{:?} {:?}", driver.close, driver.violation),
     }
 }
 

@@ -9,18 +9,18 @@ use hind_model::event::{Event, Refusal};
 use hind_model::id::ConsumerId;
 use hind_stomp::Options;
 
-use crate::talk::{Talk, header, summary, text};
+use crate::driver::{Driver, header, summary, text};
 
 fn opened(headers: &str) -> ConsumerOpen {
-    let mut talk = Talk::connected("1.2");
-    talk.types(&format!("SUBSCRIBE\ndestination:q\nid:1\n{headers}\n^@"));
-    talk.asked_open().1
+    let mut driver = Driver::connected("1.2");
+    driver.types(&format!("SUBSCRIBE\ndestination:q\nid:1\n{headers}\n^@"));
+    driver.asked_open().1
 }
 
 fn refused(version: &str, frame: &str) -> String {
-    let mut talk = Talk::connected(version);
-    talk.types(frame);
-    let error = talk.violated();
+    let mut driver = Driver::connected(version);
+    driver.types(frame);
+    let error = driver.violated();
     summary(&error).replace("\\c", ":")
 }
 
@@ -84,24 +84,24 @@ fn artemis_windows_in_bytes() {
     assert_eq!(credit("ack:client\nconsumer-window-size:-1\n"), unlimited);
     assert_eq!(credit(""), Credit::bytes(256 * 1024));
     let options = Options::parse([("stompConsumerWindowSize", "77")]).expect("valid parameters");
-    let mut talk = Talk::with(options).connect("accept-version:1.2\n");
-    talk.types("SUBSCRIBE\ndestination:q\nid:1\nack:client\n\n^@");
-    assert_eq!(talk.asked_open().1.credit, Credit::bytes(77));
+    let mut driver = Driver::with(options).connect("accept-version:1.2\n");
+    driver.types("SUBSCRIBE\ndestination:q\nid:1\nack:client\n\n^@");
+    assert_eq!(driver.asked_open().1.credit, Credit::bytes(77));
 }
 
 #[test]
 fn artemis_prefixes_of_a_subscription() {
     let options = Options::parse([("anycastPrefix", "/queue/"), ("multicastPrefix", "/topic/")])
         .expect("valid parameters");
-    let mut talk = Talk::with(options).connect("accept-version:1.2\n");
-    talk.types("SUBSCRIBE\ndestination:/queue/a\nid:1\n\n^@");
-    let open = talk.asked_open().1;
+    let mut driver = Driver::with(options).connect("accept-version:1.2\n");
+    driver.types("SUBSCRIBE\ndestination:/queue/a\nid:1\n\n^@");
+    let open = driver.asked_open().1;
     assert_eq!(
         (&*open.address, open.routing),
         ("a", Some(RoutingType::Anycast))
     );
-    talk.types("SUBSCRIBE\ndestination:/topic/a\nid:2\nsubscription-type:ANYCAST\n\n^@");
-    let open = talk.asked_open().1;
+    driver.types("SUBSCRIBE\ndestination:/topic/a\nid:2\nsubscription-type:ANYCAST\n\n^@");
+    let open = driver.asked_open().1;
     assert_eq!(
         (&*open.address, open.routing),
         ("a", Some(RoutingType::Anycast))
@@ -117,9 +117,13 @@ fn artemis_durable_subscriptions_are_queues_of_client_id_and_name() {
         "durable-subscription-name:n\ndurable-subscriber-name:x\nactivemq.subscriptionName:y\n",
         "activemq.subscriptionName:y\ndurable-subscriber-name:n\n",
     ] {
-        let mut talk = Talk::new().connect("accept-version:1.1\nhost:h\nclient-id:c\n");
-        talk.types(&format!("SUBSCRIBE\ndestination:t\nid:1\n{headers}\n^@"));
-        assert_eq!(talk.asked_open().1.subscription, named("c.n"), "{headers}");
+        let mut driver = Driver::new().connect("accept-version:1.1\nhost:h\nclient-id:c\n");
+        driver.types(&format!("SUBSCRIBE\ndestination:t\nid:1\n{headers}\n^@"));
+        assert_eq!(
+            driver.asked_open().1.subscription,
+            named("c.n"),
+            "{headers}"
+        );
     }
     let message = refused(
         "1.1",
@@ -138,20 +142,23 @@ fn stomp_1_2_subscribe_needs_a_destination() {
 #[test]
 fn artemis_subscribe_without_id_gets_one_of_its_destination() {
     for version in ["1.0", "1.1", "1.2"] {
-        let mut talk = Talk::connected(version);
-        let consumer = talk.subscribed("destination:q\n");
-        talk.deliver(consumer, text(1, "x"));
-        assert_eq!(header(&talk.said(), "subscription"), Some("subscription/q"));
+        let mut driver = Driver::connected(version);
+        let consumer = driver.subscribed("destination:q\n");
+        driver.deliver(consumer, text(1, "x"));
+        assert_eq!(
+            header(&driver.said(), "subscription"),
+            Some("subscription/q")
+        );
     }
 }
 
 #[test]
 fn stomp_1_2_different_subscriptions_need_different_ids() {
     for second in ["destination:r\nid:1\n", "destination:q\nid:1\n"] {
-        let mut talk = Talk::connected("1.2");
-        talk.subscribed("destination:q\nid:1\n");
-        talk.types(&format!("SUBSCRIBE\n{second}receipt:r\n\n^@"));
-        let error = talk.violated();
+        let mut driver = Driver::connected("1.2");
+        driver.subscribed("destination:q\nid:1\n");
+        driver.types(&format!("SUBSCRIBE\n{second}receipt:r\n\n^@"));
+        let error = driver.violated();
         assert!(summary(&error).starts_with("AMQ339016"), "{error}");
         assert_eq!(header(&error, "receipt-id"), Some("r"));
     }
@@ -159,14 +166,14 @@ fn stomp_1_2_different_subscriptions_need_different_ids() {
 
 #[test]
 fn stomp_1_2_an_id_is_free_again_after_unsubscribe() {
-    let mut talk = Talk::connected("1.2");
-    let first = talk.subscribed("destination:q\nid:1\n");
-    talk.types("UNSUBSCRIBE\nid:1\n\n^@");
+    let mut driver = Driver::connected("1.2");
+    let first = driver.subscribed("destination:q\nid:1\n");
+    driver.types("UNSUBSCRIBE\nid:1\n\n^@");
     assert_eq!(
-        talk.asked_one(),
+        driver.asked_one(),
         Command::Consumer(first, ConsumerCommand::Close(None))
     );
-    assert_ne!(talk.subscribed("destination:q\nid:1\n"), first);
+    assert_ne!(driver.subscribed("destination:q\nid:1\n"), first);
 }
 
 #[test]
@@ -188,11 +195,11 @@ fn stomp_1_2_ack_is_auto_client_or_client_individual() {
 
 #[test]
 fn stomp_1_2_a_subscription_that_cannot_be_created_is_an_error_and_closes() {
-    let mut talk = Talk::connected("1.2");
-    talk.types("SUBSCRIBE\ndestination:q\nid:1\nselector:!\nreceipt:s\n\n^@");
-    let ticket = talk.asked_open().1.ticket;
-    talk.refuse(Some(ticket), Refusal::InvalidSelector("!".to_owned()));
-    let error = talk.given_up();
+    let mut driver = Driver::connected("1.2");
+    driver.types("SUBSCRIBE\ndestination:q\nid:1\nselector:!\nreceipt:s\n\n^@");
+    let ticket = driver.asked_open().1.ticket;
+    driver.refuse(Some(ticket), Refusal::InvalidSelector("!".to_owned()));
+    let error = driver.given_up();
     assert!(summary(&error).starts_with("AMQ339016\\c "), "{error}");
     assert_eq!(header(&error, "receipt-id"), Some("s"));
     for header in ["subscription-type:QUEUE", "consumer-window-size:big"] {
@@ -205,13 +212,13 @@ fn stomp_1_2_a_subscription_that_cannot_be_created_is_an_error_and_closes() {
 
 #[test]
 fn artemis_the_receipt_of_subscribe_comes_before_the_first_message() {
-    let mut talk = Talk::connected("1.2");
-    talk.types("SUBSCRIBE\ndestination:q\nid:1\nreceipt:s\n\n^@");
-    let (consumer, open) = talk.asked_open();
-    assert_eq!(talk.said(), "");
-    talk.done(Some(open.ticket));
-    talk.deliver(consumer, text(1, "x"));
-    let said = talk.said();
+    let mut driver = Driver::connected("1.2");
+    driver.types("SUBSCRIBE\ndestination:q\nid:1\nreceipt:s\n\n^@");
+    let (consumer, open) = driver.asked_open();
+    assert_eq!(driver.said(), "");
+    driver.done(Some(open.ticket));
+    driver.deliver(consumer, text(1, "x"));
+    let said = driver.said();
     assert!(
         said.starts_with("RECEIPT\nreceipt-id:s\n\n^@\nMESSAGE\n"),
         "{said}"
@@ -220,29 +227,29 @@ fn artemis_the_receipt_of_subscribe_comes_before_the_first_message() {
 
 #[test]
 fn stomp_1_2_unsubscribe_by_id_ends_the_messages() {
-    let mut talk = Talk::connected("1.2");
-    let consumer = talk.subscribed("destination:q\nid:1\n");
-    talk.types("UNSUBSCRIBE\nid:1\nreceipt:u\n\n^@");
-    let Command::Consumer(closed, ConsumerCommand::Close(ticket)) = talk.asked_one() else {
+    let mut driver = Driver::connected("1.2");
+    let consumer = driver.subscribed("destination:q\nid:1\n");
+    driver.types("UNSUBSCRIBE\nid:1\nreceipt:u\n\n^@");
+    let Command::Consumer(closed, ConsumerCommand::Close(ticket)) = driver.asked_one() else {
         panic!("expected a close");
     };
     assert_eq!(closed, consumer);
     // What the engine had already on its way.
-    talk.deliver(consumer, text(1, "late"));
-    assert_eq!(talk.said(), "");
-    assert!(talk.asked().is_empty());
-    talk.done(ticket);
-    assert_eq!(talk.said(), "RECEIPT\nreceipt-id:u\n\n^@\n");
+    driver.deliver(consumer, text(1, "late"));
+    assert_eq!(driver.said(), "");
+    assert!(driver.asked().is_empty());
+    driver.done(ticket);
+    assert_eq!(driver.said(), "RECEIPT\nreceipt-id:u\n\n^@\n");
 }
 
 #[test]
 fn stomp_1_0_unsubscribe_by_destination() {
     for subscribe in ["destination:q\n", "destination:q\nid:7\n"] {
-        let mut talk = Talk::connected("1.0");
-        let consumer = talk.subscribed(subscribe);
-        talk.types("UNSUBSCRIBE\ndestination:q\n\n^@");
+        let mut driver = Driver::connected("1.0");
+        let consumer = driver.subscribed(subscribe);
+        driver.types("UNSUBSCRIBE\ndestination:q\n\n^@");
         assert_eq!(
-            talk.asked_one(),
+            driver.asked_one(),
             Command::Consumer(consumer, ConsumerCommand::Close(None))
         );
     }
@@ -254,10 +261,10 @@ fn artemis_unsubscribe_by_durable_name_deletes_the_subscription() {
         "id:1\ndurable-subscription-name:n\n",
         "durable-subscriber-name:n\n",
     ] {
-        let mut talk = Talk::new().connect("accept-version:1.1\nhost:h\nclient-id:c\n");
-        let consumer = talk.subscribed("destination:t\nid:1\ndurable-subscription-name:n\n");
-        talk.types(&format!("UNSUBSCRIBE\n{by}receipt:u\n\n^@"));
-        let mut commands = talk.asked();
+        let mut driver = Driver::new().connect("accept-version:1.1\nhost:h\nclient-id:c\n");
+        let consumer = driver.subscribed("destination:t\nid:1\ndurable-subscription-name:n\n");
+        driver.types(&format!("UNSUBSCRIBE\n{by}receipt:u\n\n^@"));
+        let mut commands = driver.asked();
         let Some(Command::Resource(_, ResourceCommand::DeleteQueue { queue }, ticket)) =
             commands.pop()
         else {
@@ -268,21 +275,21 @@ fn artemis_unsubscribe_by_durable_name_deletes_the_subscription() {
             commands,
             [Command::Consumer(consumer, ConsumerCommand::Close(None))]
         );
-        talk.done(Some(ticket));
-        assert_eq!(talk.said(), "RECEIPT\nreceipt-id:u\n\n^@\n");
+        driver.done(Some(ticket));
+        assert_eq!(driver.said(), "RECEIPT\nreceipt-id:u\n\n^@\n");
     }
 }
 
 #[test]
 fn artemis_a_durable_subscription_of_an_earlier_connection_can_be_deleted() {
-    let mut talk = Talk::new().connect("accept-version:1.1\nhost:h\nclient-id:c\n");
-    talk.types("UNSUBSCRIBE\ndurable-subscription-name:n\n\n^@");
-    let Command::Resource(_, ResourceCommand::DeleteQueue { queue }, ticket) = talk.asked_one()
+    let mut driver = Driver::new().connect("accept-version:1.1\nhost:h\nclient-id:c\n");
+    driver.types("UNSUBSCRIBE\ndurable-subscription-name:n\n\n^@");
+    let Command::Resource(_, ResourceCommand::DeleteQueue { queue }, ticket) = driver.asked_one()
     else {
         panic!("expected a deletion");
     };
-    talk.refuse(Some(ticket), Refusal::QueueMissing(queue));
-    assert!(summary(&talk.given_up()).contains("c.n"));
+    driver.refuse(Some(ticket), Refusal::QueueMissing(queue));
+    assert!(summary(&driver.given_up()).contains("c.n"));
 }
 
 #[test]
@@ -299,13 +306,13 @@ fn stomp_1_2_unsubscribe_must_name_an_open_subscription() {
 
 #[test]
 fn a_consumer_whose_queue_is_deleted_is_an_error_and_closes() {
-    let mut talk = Talk::connected("1.2");
-    talk.tell(Event::Detached(
+    let mut driver = Driver::connected("1.2");
+    driver.tell(Event::Detached(
         ConsumerId(9),
         Refusal::QueueMissing("q".into()),
     ));
-    assert!(talk.is_open());
-    let consumer = talk.subscribed("destination:q\nid:1\n");
-    talk.tell(Event::Detached(consumer, Refusal::QueueMissing("q".into())));
-    assert!(summary(&talk.given_up()).starts_with("AMQ229017"));
+    assert!(driver.is_open());
+    let consumer = driver.subscribed("destination:q\nid:1\n");
+    driver.tell(Event::Detached(consumer, Refusal::QueueMissing("q".into())));
+    assert!(summary(&driver.given_up()).starts_with("AMQ229017"));
 }

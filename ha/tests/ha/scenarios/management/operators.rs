@@ -3,7 +3,7 @@
 
 use hind_engine::management::facts::AcceptorFacts;
 use hind_ha::Settings;
-use hind_ha::effect::Door;
+use hind_ha::effect::HostCommand;
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::message::properties::{DUPLICATE_ID, ROUTE_TO, Value};
 
@@ -82,7 +82,10 @@ fn an_acceptor_is_stopped_and_started_by_an_operator() {
     assert_eq!(broker.result("acceptor.mqtt", "stop", ""), "null");
     assert_eq!(broker.result("acceptor.mqtt", "start", ""), "null");
     assert_eq!(broker.attribute("acceptor.mqtt", "Started"), "[true]");
-    let (stop, start) = (Door::Stop("mqtt".into()), Door::Start("mqtt".into()));
+    let (stop, start) = (
+        HostCommand::Stop("mqtt".into()),
+        HostCommand::Start("mqtt".into()),
+    );
     assert_eq!(broker.doors, [stop, start]);
 }
 

@@ -4,6 +4,9 @@
 use crate::codec::field::{Since, body};
 use crate::codec::{SimpleString, TransportConfiguration, Version};
 
+#[doc(hidden)]
+pub use crate::compat::connection::*;
+
 /// The correlation of an answer to a request that has none.
 pub const UNCORRELATED: i64 = -1;
 
@@ -204,9 +207,9 @@ impl Exception {
     }
 }
 
-/// The broker's farewell, in the form a client understands.
+/// The disconnect packet that the broker sends, in the version that the client understands.
 #[derive(Clone, PartialEq, Debug)]
-pub struct Farewell {
+pub struct DisconnectNotice {
     /// Who closes.
     pub node_id: SimpleString,
     /// Why: see [`reason`].
@@ -215,7 +218,7 @@ pub struct Farewell {
     pub target: Option<(SimpleString, TransportConfiguration)>,
 }
 
-impl Farewell {
+impl DisconnectNotice {
     /// The packet for a client of that version.
     pub fn packet(self, version: Version) -> super::Packet {
         let node_id = Some(self.node_id);

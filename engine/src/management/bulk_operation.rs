@@ -33,9 +33,9 @@ pub(super) enum Task {
     List(Listing),
 }
 
-/// A task on its way through a queue.
+/// A bulk operation and its progress through a queue.
 #[derive(Debug)]
-pub(crate) struct Sweep {
+pub(crate) struct BulkOperation {
     from: ConnectionId,
     queue: QueueId,
     task: Task,
@@ -59,7 +59,7 @@ enum Step {
     Over,
 }
 
-impl Sweep {
+impl BulkOperation {
     /// False for a message that the task would ignore.
     fn concerns(&self, message: &Message) -> bool {
         let is_selected = match &self.task {
@@ -83,7 +83,7 @@ impl Sweep {
 pub(crate) struct Pending {
     pub session: SessionId,
     pub reply: Option<Reply>,
-    pub sweep: Sweep,
+    pub sweep: BulkOperation,
 }
 
 impl Call<'_, '_> {
@@ -100,7 +100,7 @@ impl Call<'_, '_> {
         if is_busy && is_change && id.is_none() {
             return Err(busy());
         }
-        let mut sweep = Sweep {
+        let mut sweep = BulkOperation {
             from: self.from,
             queue,
             task,
@@ -167,7 +167,7 @@ impl Engine {
     }
 
     /// The result, and whether it is truncated.
-    fn end_sweep(&self, sweep: Sweep, turn: &mut Turn<'_>) -> (Outcome, bool) {
+    fn end_sweep(&self, sweep: BulkOperation, turn: &mut Turn<'_>) -> (Outcome, bool) {
         match sweep.task {
             Task::Change(change) => (self.end_change(sweep.queue, change, turn), false),
             Task::List(listing) => {
@@ -178,7 +178,7 @@ impl Engine {
     }
 
     /// The next portion of what is in memory.
-    fn sweep_memory(&mut self, sweep: &mut Sweep, turn: &mut Turn<'_>) {
+    fn sweep_memory(&mut self, sweep: &mut BulkOperation, turn: &mut Turn<'_>) {
         let mut examined = 0;
         while examined < PORTION
             && !sweep.is_over()
@@ -203,7 +203,7 @@ impl Engine {
     }
 
     /// Applies the task to a message that is in memory.
-    fn visit(&mut self, sweep: &mut Sweep, id: MessageId, turn: &mut Turn<'_>) {
+    fn visit(&mut self, sweep: &mut BulkOperation, id: MessageId, turn: &mut Turn<'_>) {
         let queue = self.state.queues.get(sweep.queue);
         let Some(entry) = queue.and_then(|queue| queue.entry(id)) else {
             return;

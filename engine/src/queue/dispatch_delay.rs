@@ -7,7 +7,7 @@ use super::Queue;
 
 /// How long a queue goes on waiting. Whether it does is in [`Pauses`](super::pause::Pauses).
 #[derive(Debug, Default)]
-pub(super) struct Muster {
+pub(super) struct DispatchDelay {
     /// It waits for more consumers no longer than this, ms since 1970.
     pub until: Option<u64>,
     /// That time has come.
@@ -38,7 +38,7 @@ impl Queue {
     /// From now on nothing is delivered until there are enough consumers, and nothing is with any of them.
     pub(super) fn muster_anew(&mut self) {
         self.pauses.muster = true;
-        self.muster = Muster::default();
+        self.muster = DispatchDelay::default();
     }
 
     /// Its last consumer has left.
@@ -64,7 +64,7 @@ impl Queue {
             let is_settled = consumers.all(|consumer| consumer.unsettled.is_empty());
             if is_settled && (enough || self.muster.is_over) {
                 self.pauses.muster = false;
-                self.muster = Muster::default();
+                self.muster = DispatchDelay::default();
             }
         }
         !self.is_still()

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a session has at hand while it deals with one packet or event.
+//! Per-call context of a session's packet and event handlers.
 
 use bytes::BytesMut;
 use hind_model::command::Command;
@@ -17,8 +17,8 @@ use crate::requests::Requests;
 /// own window is full.
 const KEPT_MAX: usize = 256 * 1024 * 1024;
 
-/// The connection as its sessions see it.
-pub(crate) struct Talk<'a> {
+/// The connection's state and output buffers, as a session's handler needs them.
+pub(crate) struct Context<'a> {
     pub options: &'a Options,
     pub dialect: Dialect,
     pub version: Version,
@@ -26,7 +26,7 @@ pub(crate) struct Talk<'a> {
     pub out: &'a mut Outbound,
 }
 
-impl Talk<'_> {
+impl Context<'_> {
     /// What the client means by a name. Old ones say in the name itself whether it is that of a queue or of a topic.
     pub fn name<'n>(&self, name: &'n str) -> Name<'n> {
         let mut name = self.options.name(name);

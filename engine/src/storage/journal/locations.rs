@@ -11,7 +11,7 @@ use super::head::generation;
 
 /// Where a key's latest record stands, and how large it is.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) struct Home {
+pub(super) struct Location {
     pub segment: Segment,
     pub size: u64,
 }
@@ -20,7 +20,7 @@ pub(super) struct Home {
 ///
 /// *Invariants*: all homes are within 2³² segments below `newest`, so that the low bits of a number tell the segment.
 #[derive(Debug, Default)]
-pub(super) struct Homes {
+pub(super) struct Locations {
     messages: MessageMap<Packed>,
     others: BTreeMap<Key, Packed>,
     newest: Segment,
@@ -32,12 +32,12 @@ struct Packed {
     size: u32,
 }
 
-impl Homes {
+impl Locations {
     pub fn len(&self) -> usize {
         self.messages.len() + self.others.len()
     }
 
-    pub fn get(&self, key: Key) -> Option<Home> {
+    pub fn get(&self, key: Key) -> Option<Location> {
         let packed = match key {
             Key::Message(id) => self.messages.get(&id),
             key => self.others.get(&key),
@@ -46,7 +46,7 @@ impl Homes {
     }
 
     /// The key moves here; where it was before.
-    pub fn insert(&mut self, key: Key, home: Home) -> Option<Home> {
+    pub fn insert(&mut self, key: Key, home: Location) -> Option<Location> {
         self.newest = self.newest.max(home.segment);
         let packed = Packed {
             generation: generation(home.segment),
@@ -59,7 +59,7 @@ impl Homes {
         before.map(|packed| self.unpack(packed))
     }
 
-    pub fn remove(&mut self, key: Key) -> Option<Home> {
+    pub fn remove(&mut self, key: Key) -> Option<Location> {
         let packed = match key {
             Key::Message(id) => self.messages.remove(&id),
             key => self.others.remove(&key),
@@ -67,9 +67,9 @@ impl Homes {
         packed.map(|packed| self.unpack(packed))
     }
 
-    fn unpack(&self, packed: Packed) -> Home {
+    fn unpack(&self, packed: Packed) -> Location {
         let behind = generation(self.newest).wrapping_sub(packed.generation);
-        Home {
+        Location {
             segment: Segment(self.newest.0 - u64::from(behind)),
             size: u64::from(packed.size),
         }
@@ -83,22 +83,22 @@ mod tests {
 
     #[test]
     fn segments_come_back_whole_where_their_low_bits_turn_over() {
-        let mut homes = Homes::default();
+        let mut locations = Locations::default();
         let turn = 1 << 32;
-        let home = |segment, size| Home {
+        let home = |segment, size| Location {
             segment: Segment(segment),
             size,
         };
         let keys = [Key::Message(MessageId(1)), Key::Branch];
         for (key, at) in keys.into_iter().zip([turn - 2, turn + 3]) {
-            assert_eq!(homes.insert(key, home(at, 48)), None);
+            assert_eq!(locations.insert(key, home(at, 48)), None);
         }
-        assert_eq!(homes.get(keys[0]), Some(home(turn - 2, 48)));
+        assert_eq!(locations.get(keys[0]), Some(home(turn - 2, 48)));
         assert_eq!(
-            homes.insert(keys[0], home(turn + 4, 56)),
+            locations.insert(keys[0], home(turn + 4, 56)),
             Some(home(turn - 2, 48))
         );
-        assert_eq!(homes.remove(keys[1]), Some(home(turn + 3, 48)));
-        assert_eq!((homes.len(), homes.get(keys[1])), (1, None));
+        assert_eq!(locations.remove(keys[1]), Some(home(turn + 3, 48)));
+        assert_eq!((locations.len(), locations.get(keys[1])), (1, None));
     }
 }

@@ -8,9 +8,9 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 /// Collects them, in the layout of [`Original::in_parts`](hind_model::message::Original).
 #[derive(Debug, Default)]
-pub(crate) struct Seams(BytesMut);
+pub(crate) struct SectionBoundaries(BytesMut);
 
-impl Seams {
+impl SectionBoundaries {
     /// So many bytes may they take: enough for a message of 1 GiB in sections of 16 KiB.
     const MAX: usize = 1 << 20;
 
@@ -51,16 +51,16 @@ mod tests {
 
     #[test]
     fn seams_come_back_as_they_went_in() {
-        let mut seams = Seams::default();
+        let mut seams = SectionBoundaries::default();
         assert!(seams.push(5, b"\0Su\xa0\x03"));
         assert!(seams.push(1 << 40, b""));
         assert!(!seams.push(1, &[0; 256]));
-        let seams = Seams::read(&seams.finish());
+        let seams = SectionBoundaries::read(&seams.finish());
         let expected = [
             (5, Bytes::from_static(b"\0Su\xa0\x03")),
             (1 << 40, Bytes::new()),
         ];
         assert_eq!(seams, expected);
-        assert_eq!(Seams::read(&Bytes::from_static(b"broken")), []);
+        assert_eq!(SectionBoundaries::read(&Bytes::from_static(b"broken")), []);
     }
 }

@@ -6,7 +6,7 @@ use bytes::Bytes;
 use hind_model::id::{MessageId, PageId, QueueId};
 use hind_model::message::Message;
 
-use super::{PORTION, Step, Sweep, Task};
+use super::{BulkOperation, PORTION, Step, Task};
 use crate::engine::{Engine, Turn};
 use crate::queue::page_cursor::Place;
 use crate::storage::page::Entries;
@@ -27,7 +27,7 @@ impl Engine {
     /// The next portion of what stands in pages. Which part of a page has to be read first, if one has.
     pub(super) fn sweep_pages(
         &mut self,
-        sweep: &mut Sweep,
+        sweep: &mut BulkOperation,
         (place, at_least): (Place, u64),
         turn: &mut Turn<'_>,
     ) -> Option<(PageId, u64)> {
@@ -91,7 +91,7 @@ impl Engine {
     /// What a part of a page has for a sweep, which goes on behind it.
     fn look_through_chunk(
         &self,
-        sweep: &mut Sweep,
+        sweep: &mut BulkOperation,
         from: Place,
         (offset, cut_short): (u64, bool),
         bytes: &Bytes,
@@ -129,7 +129,7 @@ impl Engine {
     /// Does it to messages of a page, wherever they are by now: those that the sweep takes and no consumer has.
     fn sweep_found(
         &mut self,
-        sweep: &mut Sweep,
+        sweep: &mut BulkOperation,
         page: PageId,
         found: &[(u32, Arc<Message>)],
         turn: &mut Turn<'_>,
@@ -166,7 +166,7 @@ impl Engine {
     /// The next portion of what came after messages in pages.
     pub(super) fn sweep_behind(
         &mut self,
-        sweep: &mut Sweep,
+        sweep: &mut BulkOperation,
         after: MessageId,
         turn: &mut Turn<'_>,
     ) {

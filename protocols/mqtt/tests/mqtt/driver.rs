@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A client and an engine for the machine to stand between: both say what the test tells them to.
+//! The test driver: a scripted client and a scripted engine on the two sides of the state machine.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -63,7 +63,7 @@ pub fn octets(text: &str) -> Vec<u8> {
 
 /// One conversation. What the machine says and asks is collected until the test looks at it.
 #[derive(Debug)]
-pub struct Talk {
+pub struct Driver {
     pub machine: Connection,
     pub now: Now,
     pub violation: Option<PeerViolation>,
@@ -74,7 +74,7 @@ pub struct Talk {
     login: Option<Credentials>,
 }
 
-impl Talk {
+impl Driver {
     /// A connection just accepted.
     pub fn new() -> Self {
         Self::with(Options::default())

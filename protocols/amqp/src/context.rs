@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What everybody needs who has something to say: to the client, or to the engine.
+//! Per-call context of the session and link handlers: time, options and output buffers.
 
 use std::hash::Hasher;
 
@@ -11,15 +11,15 @@ use hind_model::time::{Instant, Now};
 use rustc_hash::FxHasher;
 
 use crate::codec::{Composite, Encoder, Frame, FrameKind};
-use crate::hoard::Hoard;
 use crate::ids;
 use crate::open::Terms;
 use crate::options::Options;
+use crate::partial_budget::PartialBudget;
 use crate::ticket::Asked;
 use crate::transactions::Transactions;
 
-/// One call of the machine.
-pub(crate) struct Talk<'a> {
+/// The time, options and output buffers of one call of the state machine.
+pub(crate) struct Context<'a> {
     pub now: Now,
     pub options: &'a Options,
     /// What the client has said of itself.
@@ -29,7 +29,7 @@ pub(crate) struct Talk<'a> {
     /// When to look whether clients have given back the credit that they were to.
     pub alarm: &'a mut Option<Instant>,
     /// What messages hold that are still arriving.
-    pub hoard: &'a Hoard,
+    pub partial_budget: &'a PartialBudget,
     pub out: &'a mut Outbound,
 }
 
@@ -78,7 +78,7 @@ impl Names {
     }
 }
 
-impl Talk<'_> {
+impl Context<'_> {
     /// The links are looked at then, or before.
     pub fn wake_at(&mut self, at: Instant) {
         *self.alarm = Some(self.alarm.map_or(at, |before| before.min(at)));

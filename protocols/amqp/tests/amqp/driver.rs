@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A client and an engine for the machine to stand between: both say what the test tells them to.
+//! The test driver: a scripted client and a scripted engine on the two sides of the state machine.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -27,14 +27,14 @@ use hind_model::security::user::Identity;
 use hind_model::terminus::TerminusCommand;
 use hind_model::time::{Instant, Now};
 
-use crate::words::Said;
+use crate::words::Sent;
 
 /// Milliseconds since 1970 at which every conversation begins.
 pub const WALL: u64 = 1_700_000_000_000;
 
 /// One conversation. What the machine says and asks is collected until the test looks at it.
 #[derive(Debug)]
-pub struct Talk {
+pub struct Driver {
     pub machine: Connection,
     pub now: Now,
     pub violation: Option<PeerViolation>,
@@ -46,7 +46,7 @@ pub struct Talk {
     deliveries: u64,
 }
 
-impl Talk {
+impl Driver {
     /// A connection just accepted.
     pub fn new() -> Self {
         Self::with(Options::default())
@@ -79,11 +79,11 @@ impl Talk {
 
     /// The same, and the connection is open.
     pub fn open(self, open: &Open<'_>) -> Self {
-        let mut talk = self.let_in();
-        talk.says(open);
-        talk.agrees();
-        talk.hears(["open"]);
-        talk
+        let mut driver = self.let_in();
+        driver.says(open);
+        driver.agrees();
+        driver.hears(["open"]);
+        driver
     }
 
     /// A client with a session on channel 0.
@@ -100,17 +100,17 @@ impl Talk {
 
     /// A client that sends to `orders` on the link of handle 0.
     pub fn sending() -> Self {
-        let mut talk = Self::begun();
-        talk.attach(&sends_to("orders", 0));
-        talk
+        let mut driver = Self::begun();
+        driver.attach(&sends_to("orders", 0));
+        driver
     }
 
     /// A client that receives from `orders` on the link of handle 0, and has given credit for ten messages.
     pub fn receiving() -> Self {
-        let mut talk = Self::begun();
-        talk.attach(&receives_from("orders", 0));
-        talk.gives(0, 10);
-        talk
+        let mut driver = Self::begun();
+        driver.attach(&receives_from("orders", 0));
+        driver.gives(0, 10);
+        driver
     }
 
     /// Attaches a link, and lets the engine do what is asked for it; nothing of how is left to be looked at.
@@ -119,7 +119,7 @@ impl Talk {
         let commands = self.agrees();
         let said = self.said();
         assert!(said[0].is("attach"), "{}", said[0]);
-        let is_detach = |said: &Said| said.is("detach");
+        let is_detach = |said: &Sent| said.is("detach");
         assert!(!said.iter().any(is_detach), "refused: {}", said[1]);
         commands
     }
@@ -252,12 +252,12 @@ impl Talk {
     }
 
     /// What was said since the last look.
-    pub fn said(&mut self) -> Vec<Said> {
-        Said::all(&std::mem::take(&mut self.bytes))
+    pub fn said(&mut self) -> Vec<Sent> {
+        Sent::all(&std::mem::take(&mut self.bytes))
     }
 
     /// The only thing that was said.
-    pub fn said_one(&mut self) -> Said {
+    pub fn said_one(&mut self) -> Sent {
         let mut said = self.said();
         assert_eq!(said.len(), 1, "{said:#?}");
         said.remove(0)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A client and an engine for the machine to stand between: both say what the test tells them to.
+//! The test driver: a scripted client and a scripted engine on the two sides of the state machine.
 
 use std::borrow::Borrow;
 use std::collections::BTreeSet;
@@ -15,7 +15,7 @@ use hind_model::command::{Command, ConsumerCommand, SessionCommand, Settle};
 use hind_model::event::{Delivery, Event, Refusal};
 use hind_model::id::{ConsumerId, DeliveryId, MessageId, Ticket};
 use hind_model::message::{Kind, Message};
-use hind_model::protocol::{Close, Connection as _, Outbound, PeerViolation, Succession};
+use hind_model::protocol::{Close, Connection as _, Outbound, PeerViolation, Reattachment};
 use hind_model::security::user::{Credentials, Identity};
 use hind_model::time::{Instant, Now};
 
@@ -41,7 +41,7 @@ pub enum Mode {
 
 /// One conversation. What the machine says and asks is collected until the test looks at it.
 #[derive(Debug)]
-pub struct Talk {
+pub struct Driver {
     pub machine: Connection,
     pub version: Version,
     pub now: Now,
@@ -50,12 +50,12 @@ pub struct Talk {
     input: BytesMut,
     bytes: BytesMut,
     commands: Vec<Command>,
-    names: Vec<Succession>,
+    names: Vec<Reattachment>,
     login: Option<Credentials>,
     deliveries: u64,
 }
 
-impl Talk {
+impl Driver {
     /// A client that has only connected.
     pub fn new() -> Self {
         Self::with(Options::default())
@@ -83,10 +83,10 @@ impl Talk {
 
     /// A client with one session; nothing of how it came to be is left to be looked at.
     pub fn session(mode: Mode) -> Self {
-        let mut talk = Self::new();
-        talk.sends(b"ARTEMIS");
-        talk.creates_session(mode, -1);
-        talk
+        let mut driver = Self::new();
+        driver.sends(b"ARTEMIS");
+        driver.creates_session(mode, -1);
+        driver
     }
 
     pub fn creates_session(&mut self, mode: Mode, confirmation_window: i32) {
@@ -110,12 +110,12 @@ impl Talk {
 
     /// A session with the consumer [`CONSUMER`], whose queue has been found.
     pub fn consuming(mode: Mode, credits: i32) -> Self {
-        let mut talk = Self::session(mode);
-        talk.says(SESSION, create_consumer(0, false));
-        talk.answers_open();
-        talk.credits(credits);
-        talk.asked();
-        talk
+        let mut driver = Self::session(mode);
+        driver.says(SESSION, create_consumer(0, false));
+        driver.answers_open();
+        driver.credits(credits);
+        driver.asked();
+        driver
     }
 
     /// The engine lets the last consumer begin.
@@ -166,7 +166,7 @@ impl Talk {
 
     /// Whether the host is to look for another machine.
     pub fn is_searching(&self) -> bool {
-        matches!(self.names.last(), Some(Succession::Wanted(_)))
+        matches!(self.names.last(), Some(Reattachment::Wanted(_)))
     }
 
     /// Looks no further at what was said than that it is in whole frames.
@@ -257,7 +257,7 @@ impl Talk {
 
     /// The host has looked for the machine that this one wants its client to be given.
     pub fn is_told_that_nobody_has_it(&mut self) {
-        assert!(matches!(self.names.pop(), Some(Succession::Wanted(_))));
+        assert!(matches!(self.names.pop(), Some(Reattachment::Wanted(_))));
         let mut out = Outbound::default();
         self.machine.unknown(self.now, &mut out);
         self.collect(out);

@@ -16,7 +16,7 @@ use crate::engine::{Engine, Turn};
 ///
 /// *Invariant*: no list is empty.
 #[derive(Debug, Default)]
-pub(crate) struct Rooms {
+pub(crate) struct CreditRequests {
     waiting: BTreeMap<Block, BTreeMap<(ConnectionId, Ticket), Asked>>,
 }
 
@@ -29,7 +29,7 @@ pub(super) struct Asked {
     pub patient: bool,
 }
 
-impl Rooms {
+impl CreditRequests {
     fn take(&mut self, block: &Block) -> BTreeMap<(ConnectionId, Ticket), Asked> {
         self.waiting.remove(block).unwrap_or_default()
     }

@@ -1,25 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a client has begun to send and not ended is held in memory, on however many links.
+//! The memory budget for incomplete transfers, over all links of a connection.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
-/// How much one connection holds of messages that are still arriving, in bytes.
+/// The bytes of incomplete transfers that one connection holds in memory.
 #[derive(Clone, Default, Debug)]
-pub(crate) struct Hoard(Arc<AtomicUsize>);
+pub(crate) struct PartialBudget(Arc<AtomicUsize>);
 
 /// What of it is one message's; given back when that is dropped.
 #[derive(Default, Debug)]
 pub(crate) struct Share {
-    hoard: Hoard,
+    partial_budget: PartialBudget,
     bytes: usize,
 }
 
-impl Hoard {
+impl PartialBudget {
     /// Nothing yet, for a message that begins.
     pub fn share(&self) -> Share {
-        let hoard = self.clone();
-        Share { hoard, bytes: 0 }
+        let partial_budget = self.clone();
+        Share {
+            partial_budget,
+            bytes: 0,
+        }
     }
 
     /// Nothing is arriving, or as good as nothing.
@@ -31,7 +34,7 @@ impl Hoard {
 impl Share {
     /// The message holds so much now. `false`: with the others that is more than `max`.
     pub fn hold(&mut self, bytes: usize, max: usize) -> bool {
-        let Hoard(all) = &self.hoard;
+        let PartialBudget(all) = &self.partial_budget;
         // Only the connection itself counts here, in one thread at a time.
         let others = all.load(Ordering::Relaxed) - self.bytes;
         let fits = others + bytes <= max;
@@ -45,6 +48,8 @@ impl Share {
 
 impl Drop for Share {
     fn drop(&mut self) {
-        self.hoard.0.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.partial_budget
+            .0
+            .fetch_sub(self.bytes, Ordering::Relaxed);
     }
 }

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Queues that are gone for everybody, and whose messages leave the memory a portion a turn: a queue of a million
-//! messages is deleted without anybody waiting for it.
+//! The messages of deleted queues, which leave memory a portion per turn so that no turn is long.
 
 use hind_model::id::{AddressId, MessageId, QueueId};
 

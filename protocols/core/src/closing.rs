@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! When a client is told to go, so that none of its calls is left without an answer.
+//! When the broker disconnects a client, so that none of its calls is left without a reply.
 //!
 //! A client that comes back makes several calls on channel 1, one after the other: is this the right broker, does it still
 //! have this session, create another one. Artemis's clients wait 30 s for each answer, and hear neither a farewell nor the end
@@ -15,15 +15,15 @@ const MOMENT: Duration = Duration::from_millis(200);
 /// One without is coming back: it asks in a moment, or in a second if its machine has much to do.
 const ARRIVAL: Duration = Duration::from_millis(1_500);
 
-/// Whether the client is to go, and when.
+/// Whether the broker is about to disconnect the client, and when.
 #[derive(Debug)]
-pub(crate) struct Parting {
+pub(crate) struct Closing {
     /// When it last called, or came.
     called: Instant,
     at: Option<Instant>,
 }
 
-impl Parting {
+impl Closing {
     /// A client comes.
     pub fn new(now: Instant) -> Self {
         Self {

@@ -13,6 +13,9 @@ use super::Register;
 use crate::identity::{BrokerId, NodeId};
 use crate::pair::GRANTED;
 
+#[doc(hidden)]
+pub use crate::compat::voter::*;
+
 /// More node ids get no answer: whoever made them up is not to fill the memory.
 pub const NODES_MAX: usize = 10_000;
 
@@ -32,7 +35,7 @@ pub struct Asker {
     pub node: NodeId,
     /// Who.
     pub broker: BrokerId,
-    /// The version of the [list of seats](crate::identity::Electorate) by which it does so.
+    /// The version of the [list of seats](crate::identity::VoterSet) by which it does so.
     pub electorate: u64,
 }
 
@@ -89,11 +92,11 @@ struct Kept {
 /// holder makes of it, whatever their clocks do; one that was granted before the process came up counts as granted at that
 /// moment.
 #[derive(Clone, Debug, Default)]
-pub struct Seat {
+pub struct Voter {
     nodes: BTreeMap<NodeId, Kept>,
 }
 
-impl Seat {
+impl Voter {
     /// One that comes up with what was written down.
     pub fn recovered(votes: impl IntoIterator<Item = (NodeId, Vote)>, now: Instant) -> Self {
         let nodes = votes.into_iter().map(|(node, vote)| {
@@ -220,7 +223,7 @@ mod tests {
     }
 
     /// Whether it is done, and whether that has to be written down.
-    fn ask(seat: &mut Seat, now: u64, broker: BrokerId, ask: Ask) -> (bool, bool) {
+    fn ask(seat: &mut Voter, now: u64, broker: BrokerId, ask: Ask) -> (bool, bool) {
         let (reply, changed) = seat
             .ask(at(now), asker(broker, 0), ask)
             .expect("there is room");
@@ -229,7 +232,7 @@ mod tests {
 
     #[test]
     fn nothing_below_a_promise_is_accepted() {
-        let mut seat = Seat::default();
+        let mut seat = Voter::default();
         let (low, high) = (ballot(1, A), ballot(1, B));
         assert_eq!(ask(&mut seat, 0, A, Ask::Promise(low)), (true, true));
         assert_eq!(ask(&mut seat, 0, B, Ask::Promise(high)), (true, true));
@@ -248,7 +251,7 @@ mod tests {
 
     #[test]
     fn whoever_holds_the_lease_renews_it_without_a_write_and_nobody_else_is_promised_anything() {
-        let mut seat = Seat::default();
+        let mut seat = Voter::default();
         let first = accept(ballot(1, A), held_by(A, 1), true);
         assert_eq!(ask(&mut seat, 0, A, first.clone()), (true, true));
         assert_eq!(ask(&mut seat, 1_000, A, first), (true, false));
@@ -266,7 +269,7 @@ mod tests {
 
     #[test]
     fn whoever_lets_another_one_serve_holds_no_lease() {
-        let mut seat = Seat::default();
+        let mut seat = Voter::default();
         ask(&mut seat, 0, A, accept(ballot(1, A), held_by(A, 1), true));
         ask(&mut seat, 1, A, accept(ballot(2, A), held_by(B, 1), true));
         assert_eq!(
@@ -277,7 +280,7 @@ mod tests {
 
     #[test]
     fn who_passes_on_what_was_found_takes_no_lease_and_ends_none() {
-        let mut seat = Seat::default();
+        let mut seat = Voter::default();
         ask(&mut seat, 0, A, accept(ballot(1, A), held_by(A, 1), true));
         assert_eq!(
             ask(&mut seat, 1, B, accept(ballot(2, B), held_by(A, 1), false)),
@@ -291,13 +294,13 @@ mod tests {
 
     #[test]
     fn a_seat_that_comes_up_counts_every_lease_as_just_granted() {
-        let mut seat = Seat::default();
+        let mut seat = Voter::default();
         ask(&mut seat, 0, A, accept(ballot(1, A), held_by(A, 1), true));
         let votes: Vec<_> = seat
             .votes()
             .map(|(node, vote)| (*node, vote.clone()))
             .collect();
-        let mut seat = Seat::recovered(votes, at(5_000));
+        let mut seat = Voter::recovered(votes, at(5_000));
         assert_eq!(
             ask(&mut seat, 6_580, B, Ask::Promise(ballot(2, B))),
             (false, false)
@@ -310,7 +313,7 @@ mod tests {
 
     #[test]
     fn what_was_said_by_an_older_list_of_seats_is_void_but_for_its_lease() {
-        let mut seat = Seat::default();
+        let mut seat = Voter::default();
         let first = accept(ballot(5, A), held_by(A, 1), true);
         ask(&mut seat, 0, A, first.clone());
         let look = seat.ask(at(1), asker(A, 1), Ask::Look).expect("room");

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The active one shows its replica what it does with files beside the log, and reads to it what that lacks.
+//! Replicates page and large-message files to the backup, and sends it those that it lacks.
 
 use std::collections::VecDeque;
 
@@ -10,7 +10,7 @@ use hind_engine::storage::request::{
 };
 use hind_model::time::Now;
 
-use super::Half;
+use super::Replication;
 use crate::effect::Effects;
 use crate::node::Node;
 use crate::peer::{FileMessage, LinkId, Message, PIECE, PeerRequest};
@@ -217,7 +217,7 @@ impl Node {
 
     /// The replica lacks a file from this byte on.
     pub(super) fn lend(&mut self, link: LinkId, file: File, offset: u64, effects: &mut Effects) {
-        let lends = |half: &&mut Half| half.feed.is_some() || half.gift.is_some();
+        let lends = |half: &&mut Replication| half.feed.is_some() || half.gift.is_some();
         if let Some(half) = self.half.as_mut().filter(lends) {
             half.reads.0.push_back((file, Reader::Peer(link)));
             effects.disk.push(file.read(offset, PIECE));

@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Deprecated names of modules and types that were renamed, so that programs written for version 0.1.0 still compile.
+//!
+//! Each module here is re-exported by the crate's module of the same name. The workspace itself uses the new names.
+
+pub(crate) mod protocol {
+    #[deprecated(note = "use Reattachment")]
+    pub use crate::protocol::Reattachment as Succession;
+}
+
+pub(crate) mod user {
+    #[deprecated(note = "use SessionPermit")]
+    pub use crate::security::user::SessionPermit as Seat;
+}
