@@ -1,11 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! When the engine has to do something of itself, and doing it: scheduled messages, expiry, open transactions, client sessions, reads that
-//! are tried again, unused addresses.
+//! The timers of queues and addresses: scheduled delivery, and the periodic scans. [`jobs`](crate::jobs) runs them.
 
 use std::time::Duration;
 
 use hind_model::id::QueueId;
-use hind_model::time::{Instant, Now};
+use hind_model::time::Now;
 
 use crate::engine::{Engine, Turn};
 
@@ -15,59 +14,26 @@ const EXPIRY_PORTION: usize = 256;
 const SCHEDULE_PORTION: usize = 4_096;
 
 impl Engine {
-    /// When [`Engine::expire`] must be called at the latest.
-    pub fn deadline(&self, now: Now) -> Option<Instant> {
-        let busy = !self.dirty.is_empty() || !self.page_work.wanting.is_empty() || self.can_copy();
-        let busy =
-            busy || self.browsing.is_busy() || !self.purges.is_empty() || self.state.has_remains();
-        let busy = busy || !self.management.sweeps.is_empty() || !self.kept.is_empty();
-        if busy && !self.failed {
-            return Some(now.monotonic);
-        }
-        let alarm = self.alarms.first().map(|(at, _)| now.at_wall(*at));
-        let session = self.state.client_sessions.next_alarm();
-        let session = session.map(|at| now.at_wall(at));
-        let transaction = self.transaction_deadlines.first().map(|(at, ..)| *at);
-        // While the disk has enough to read, its next answer is what they wait for.
-        let reads_on = self.page_work.reads.len() < self.reads_max();
-        let retry = self.page_work.retries.deadline().filter(|_| reads_on);
-        [
-            alarm,
-            session,
-            transaction,
-            self.branches.deadline(),
-            retry,
-            self.slow_checks.deadline(),
-            self.claims.deadline(),
-            self.termini.deadline(),
-            self.expiry_scan,
-            self.address_scan,
-        ]
-        .into_iter()
-        .flatten()
-        .min()
-    }
-
-    /// Deadlines have passed.
-    pub fn expire(&mut self, turn: &mut Turn<'_>) {
-        self.ring_alarms(turn.now);
-        self.press_claims(turn);
-        self.expire_client_sessions(turn);
-        self.expire_termini(turn);
-        self.time_out_transactions(turn);
-        self.check_pace(turn);
-        if self.expiry_scan.is_some_and(|at| at <= turn.now.monotonic) {
+    /// Runs the scan for expired messages if its period has passed.
+    pub(crate) fn run_expiry_scan(&mut self, turn: &mut Turn<'_>) {
+        let now = turn.now.monotonic;
+        if self.expiry_scan.is_some_and(|at| at <= now) {
             self.expiry_scan = self
                 .settings
                 .expiry_scan_period
-                .map(|period| turn.now.monotonic.after(period));
+                .map(|period| now.after(period));
             self.scan_expired(turn);
         }
-        if self.address_scan.is_some_and(|at| at <= turn.now.monotonic) {
+    }
+
+    /// Runs the scan for unused addresses and queues if its period has passed.
+    pub(crate) fn run_address_scan(&mut self, turn: &mut Turn<'_>) {
+        let now = turn.now.monotonic;
+        if self.address_scan.is_some_and(|at| at <= now) {
             self.address_scan = self
                 .settings
                 .address_queue_scan_period
-                .map(|period| turn.now.monotonic.after(period));
+                .map(|period| now.after(period));
             self.delete_unused(turn);
         }
     }
@@ -101,7 +67,7 @@ impl Engine {
     }
 
     /// Lets scheduled messages whose time has come be delivered, a portion of each queue; the next is due at once.
-    fn ring_alarms(&mut self, now: Now) {
+    pub(crate) fn ring_alarms(&mut self, now: Now) {
         let due = self.alarms.range(..=(now.wall, QueueId(u64::MAX)));
         let queues: Vec<QueueId> = due.map(|(_, queue)| *queue).collect();
         for id in queues {

@@ -318,31 +318,9 @@ impl Engine {
         }
     }
 
-    /// The end of a turn: deals with what has become deliverable or expired in it, and cleans a little of the log.
-    pub fn finish(&mut self, turn: &mut Turn<'_>) {
-        if self.failed {
-            return;
-        }
-        // What expires may be delivered from where it goes, and expire there again; what comes from a page makes room for
-        // more: a few rounds, the rest next turn.
-        if !self.copies.is_empty() {
-            self.copy_retained(turn);
-        }
-        if !self.management.sweeps.is_empty() {
-            self.go_on_sweeping(turn);
-        }
-        if !self.kept.is_empty() {
-            self.give_kept(turn);
-        }
-        if !self.management.denied.is_empty() {
-            self.notify_of_denied(turn);
-        }
-        if !self.purges.is_empty() {
-            self.purge_on(turn);
-        }
-        if self.state.has_remains() {
-            self.state.clear_remains(turn.storage.live());
-        }
+    /// Dispatches, and expires what dispatch has found expired. An expired message may be delivered from its expiry address
+    /// and a paged one frees capacity, so this takes a few rounds; the rest waits for the next turn.
+    pub(crate) fn dispatch_rounds(&mut self, turn: &mut Turn<'_>) {
         for _ in 0..ROUNDS {
             self.dispatch(turn);
             let given = self.read_pages(turn);
@@ -353,20 +331,6 @@ impl Engine {
                 self.expire_message(queue, message, turn);
             }
         }
-        if self.browsing.is_busy() {
-            self.browse(turn);
-        }
-        if !self.flushes.is_empty() {
-            self.end_flushes(turn);
-        }
-        self.finish_pages(turn);
-        if !self.blocking.is_empty() {
-            self.unblock(turn);
-        }
-        self.note_global_limit(turn);
-        self.let_large_go(turn);
-        self.check_disk_budget(turn);
-        self.clean(turn);
     }
 
     /// Gives what is ready to those who want it, a portion per queue.
@@ -548,7 +512,7 @@ impl Engine {
     }
 
     /// Writes again, a little at a time, what is still alive in the oldest part of the log.
-    fn clean(&mut self, turn: &mut Turn<'_>) {
+    pub(crate) fn clean(&mut self, turn: &mut Turn<'_>) {
         const BYTES_PER_TURN: u64 = 64 * 1024;
         for key in turn.storage.cleaning(BYTES_PER_TURN) {
             if let Key::OpenPage(page) = key {

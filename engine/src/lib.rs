@@ -10,6 +10,7 @@ mod deadlines;
 pub mod engine;
 pub mod gate;
 pub mod index_set;
+mod jobs;
 pub mod large_message;
 pub mod management;
 pub mod merge;
