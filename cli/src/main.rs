@@ -41,31 +41,31 @@ fn main() -> ExitCode {
 
 fn perform(command: Command) -> Outcome {
     match command {
-        Command::Create(arguments) => crate::commands::create::create(&arguments),
-        Command::Run(arguments) => crate::commands::run::run(&arguments),
-        Command::Stop(arguments) => crate::commands::stop::stop(&arguments),
-        Command::Kill(arguments) => crate::commands::kill::kill(&arguments),
-        Command::Activation(command) => crate::commands::activation::activation(&command),
-        Command::Witness(arguments) => crate::commands::witness::witness(&arguments),
-        Command::User(command) => crate::commands::user::user(&command),
-        Command::Check(command) => crate::commands::check::check(&command),
-        Command::Producer(arguments) => crate::commands::producer::producer(&arguments),
-        Command::Consumer(arguments) => crate::commands::consumer::consumer(&arguments),
-        Command::Browser(arguments) => crate::commands::browser::browser(&arguments),
-        Command::Lock(command) => crate::commands::lock::lock(&command),
-        Command::Queue(command) => crate::commands::queue::queue(&command),
-        Command::Address(command) => crate::commands::address::address(&command),
-        Command::Data(command) => crate::commands::data::data(&command),
-        Command::Perf(command) => crate::commands::perf::perf(&command),
-        Command::Transfer(arguments) => crate::commands::transfer::transfer(&arguments),
-        Command::Shell(arguments) => crate::commands::shell::shell(&arguments),
-        Command::Connect(arguments) => crate::commands::shell::connect(&arguments),
-        Command::Mask(arguments) => crate::commands::mask::mask(&arguments),
-        Command::PerfJournal(arguments) => crate::commands::perf_journal::perf_journal(&arguments),
-        Command::Version(_) => crate::commands::version::version(),
-        Command::Pwd(_) => crate::commands::pwd::pwd(),
-        Command::Completion(arguments) => crate::commands::completion::completion(&arguments),
-        Command::Man(arguments) => crate::commands::man::man(&arguments),
+        Command::Create(arguments) => commands::create::create(&arguments),
+        Command::Run(arguments) => commands::run::run(&arguments),
+        Command::Stop(arguments) => commands::stop::stop(&arguments),
+        Command::Kill(arguments) => commands::kill::kill(&arguments),
+        Command::Activation(command) => commands::activation::activation(&command),
+        Command::Witness(arguments) => commands::witness::witness(&arguments),
+        Command::User(command) => commands::user::user(&command),
+        Command::Check(command) => commands::check::check(&command),
+        Command::Producer(arguments) => commands::producer::producer(&arguments),
+        Command::Consumer(arguments) => commands::consumer::consumer(&arguments),
+        Command::Browser(arguments) => commands::browser::browser(&arguments),
+        Command::Lock(command) => commands::lock::lock(&command),
+        Command::Queue(command) => commands::queue::queue(&command),
+        Command::Address(command) => commands::address::address(&command),
+        Command::Data(command) => commands::data::data(&command),
+        Command::Perf(command) => commands::perf::perf(&command),
+        Command::Transfer(arguments) => commands::transfer::transfer(&arguments),
+        Command::Shell(arguments) => commands::shell::shell(&arguments),
+        Command::Connect(arguments) => commands::shell::connect(&arguments),
+        Command::Mask(arguments) => commands::mask::mask(&arguments),
+        Command::PerfJournal(arguments) => commands::perf_journal::perf_journal(&arguments),
+        Command::Version(_) => commands::version::version(),
+        Command::Pwd(_) => commands::pwd::pwd(),
+        Command::Completion(arguments) => commands::completion::completion(&arguments),
+        Command::Man(arguments) => commands::man::man(&arguments),
     }
 }
 
@@ -74,10 +74,10 @@ fn perform(command: Command) -> Outcome {
 fn without_command() -> Outcome {
     if instance::from_environment().is_some() {
         if std::io::stdin().is_terminal() {
-            return crate::commands::shell::shell(&crate::commands::shell::Arguments::default());
+            return commands::shell::shell(&commands::shell::Arguments::default());
         }
         terminal::print(arguments::top_help().as_bytes());
         return Ok(());
     }
-    crate::instance::default_instance::run()
+    instance::default_instance::run()
 }

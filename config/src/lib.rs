@@ -58,7 +58,7 @@ pub struct Rejected {
 /// Reads `file` and what it includes.
 ///
 /// `read` is given file names: `file` itself, and each place where the `href` of an `xi:include` may be. It can decode
-/// the bytes with [`crate::xml::encoding::decode_xml`]. `variables` looks up the names in `${…}`: first Java system properties, then
+/// the bytes with [`encoding::decode_xml`]. `variables` looks up the names in `${…}`: first Java system properties, then
 /// the environment. The variable `user.dir` is the working directory, where includes are sought first.
 ///
 /// # Errors
@@ -122,13 +122,13 @@ fn settings_and_findings(
 ) -> (Option<Settings>, Findings) {
     let mut findings = Findings::default();
     let root = xml::read(file, &mut Source { read, variables }, &mut findings);
-    let core = root.and_then(|root| crate::xml::sections::core(root, &mut findings));
+    let core = root.and_then(|root| xml::sections::core(root, &mut findings));
     let settings = core.map(|mut core| {
         let vocabulary = Vocabulary::shared();
-        crate::xml::normalize::booleans(&mut core, vocabulary, &mut findings);
+        xml::normalize::booleans(&mut core, vocabulary, &mut findings);
         broker_properties::apply(&mut core, properties, vocabulary, variables, &mut findings);
-        crate::xml::normalize::values(&mut core, vocabulary, &mut findings);
-        crate::xml::check::core(&core, vocabulary, &mut findings);
+        xml::normalize::values(&mut core, vocabulary, &mut findings);
+        xml::check::core(&core, vocabulary, &mut findings);
         settings::read(&core, vocabulary, variables, &mut findings)
     });
     (settings, findings)

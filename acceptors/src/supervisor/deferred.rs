@@ -21,7 +21,7 @@ pub use crate::compat::deferred::*;
 /// An effect of a turn that the supervisor carries out after it.
 #[derive(Debug)]
 pub enum DeferredEffect {
-    /// Something at the doors.
+    /// A command to the host.
     Door(HostCommand),
     /// Something to log.
     Notice(Notice),
@@ -103,7 +103,7 @@ impl DeferredEffects {
         self.put(DeferredEffect::NodeBroke);
     }
 
-    /// The next chore, waiting for one. For one task only.
+    /// The next effect, waiting for one. For one task only.
     pub async fn next(&self) -> DeferredEffect {
         loop {
             if let Some(effect) = self.pop() {
