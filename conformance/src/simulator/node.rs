@@ -4,7 +4,7 @@
 //! The process does nothing itself: whatever the node and the machines ask for is queued as [`Deed`]s in order, and the
 //! world carries them out one by one. So the world can stop between any two of them, which is what a crash is.
 
-mod succession;
+mod reattach;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -32,7 +32,7 @@ use super::limits::Limits;
 use super::network::LinkId;
 use super::planted::Planted;
 use super::settings;
-use succession::Names;
+use crate::simulator::node::reattach::Names;
 
 /// One thing a process does to the world.
 #[derive(Debug)]

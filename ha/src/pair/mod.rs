@@ -21,7 +21,6 @@ mod active;
 mod arbitration;
 mod beats;
 mod data_loss;
-mod electorate;
 mod inquiry;
 mod isolation;
 mod lease;
@@ -35,6 +34,7 @@ mod probe;
 mod role;
 mod settings;
 mod topology;
+mod voter_set;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -42,6 +42,7 @@ use hind_engine::storage::{Branch, Level, PeerSynced, Position};
 use hind_model::time::Instant;
 
 use crate::identity::VoterSet;
+use crate::pair::voter_set::Proposal;
 use crate::peer::{Hello, LinkId, Loss, Message, PeerEvent, PeerRequest};
 use crate::policy::IsolationPolicy;
 pub use active::{Active, Progress};
@@ -49,7 +50,6 @@ use arbitration::Arbitration;
 use beats::Beats;
 pub use beats::{GRANTED, HELD};
 use data_loss::Damage;
-use electorate::Proposal;
 use network_check::Check;
 pub use network_check::CheckEvent;
 pub use order::{HaEvent, Order, View};

@@ -3,7 +3,7 @@
 //! "Filter Expressions". Consumers, queues, diverts, bridges and management calls all use this one language.
 //!
 //! ```
-//! use hind_engine::selector::{Fields, Selector, Value};
+//! use hind_model::selector::{Fields, Selector, Value};
 //!
 //! struct Order;
 //! impl Fields for Order {
@@ -17,7 +17,7 @@
 //! }
 //! let urgent = Selector::parse("JMSPriority > 5 AND colour IN ('red', 'blue')")?.expect("not blank");
 //! assert!(urgent.matches(&Order));
-//! # Ok::<(), hind_engine::selector::SelectorError>(())
+//! # Ok::<(), hind_model::selector::SelectorError>(())
 //! ```
 
 mod error;

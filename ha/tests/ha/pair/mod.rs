@@ -12,12 +12,12 @@
 
 mod arbiter;
 mod broker;
-mod electorate;
 mod flaw;
 mod merge;
 mod network;
 mod network_check;
 mod strangers;
+mod voter_set;
 mod walk;
 
 use std::cell::Cell;
