@@ -14,6 +14,7 @@ mod ratchet;
 mod reach;
 mod source;
 mod tree;
+mod type_sizes;
 
 use source::Source;
 use tree::{File, files, report, root};
@@ -22,6 +23,7 @@ const SPDX: &str = "SPDX-License-Identifier: Apache-2.0";
 const FILE_LINES_MAX: usize = 700;
 const MOD_FILE_LINES_MAX: usize = 500;
 const FUNCTION_LINES_MAX: usize = 100;
+const TYPE_LINES_MAX: usize = 3000;
 const README_WORDS_MAX: usize = 1200;
 
 fn text_of<'a>(files: &'a [File], path: &str) -> &'a str {
@@ -126,6 +128,18 @@ fn files_stay_short() {
     report(
         &findings,
         "A second noun is hiding in the file: name it, move it.",
+    );
+}
+
+#[test]
+fn types_stay_small() {
+    report(
+        &ratchet::findings(
+            "type_sizes.txt",
+            TYPE_LINES_MAX,
+            &type_sizes::measure(&files()),
+        ),
+        "Move a subsystem's state and methods into a struct of its own.",
     );
 }
 
