@@ -72,7 +72,7 @@ pub trait Connection: Send + fmt::Debug {
         let _ = (now, out);
     }
 
-    /// Nobody has the name it wanted ([`Reattachment::Wanted`]): it goes on by itself.
+    /// No other connection has the name that it asked for ([`Reattachment::Wanted`]), so it continues alone.
     fn unknown(&mut self, now: Now, out: &mut Outbound) {
         let _ = (now, out);
     }

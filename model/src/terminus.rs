@@ -22,7 +22,7 @@ pub enum TerminusCommand {
     Settle(Tag),
     /// Its link goes; with `closed` so does the terminus. The consumer of a source is to be closed after this.
     Detach {
-        /// Nobody will come back for it.
+        /// The client will not resume the link.
         closed: bool,
     },
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `<addresses>` and the older `<queues>`: what is there before anybody connects; and how addresses are spelled.
+//! `<addresses>` and the older `<queues>`: the addresses and queues that are deployed at the start, and the wildcard syntax.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
