@@ -18,4 +18,5 @@ pub mod selector;
 pub mod terminus;
 pub mod time;
 pub mod topology;
+pub mod uuid;
 pub mod xa;

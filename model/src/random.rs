@@ -1,5 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Randomness as the pure crates have it: from a seed handed in, so that a run can be repeated.
+//! Pseudo-random numbers for the pure crates. The host supplies the seed, so that a run can be replayed.
+
+use crate::uuid::Uuid;
 
 /// A stream of numbers from a seed (SplitMix64). For names and spreads, never for secrets.
 #[derive(Clone, Debug)]
@@ -22,9 +24,7 @@ impl Random {
 
     /// A name in the form of a UUID, version 4.
     pub fn uuid(&mut self) -> String {
-        let (a, b) = (self.number(), self.number());
-        let (high, middle, low) = (a >> 32, (a >> 16) & 0xffff, a & 0x0fff);
-        let (variant, node) = ((b >> 48) & 0x3fff | 0x8000, b & 0xffff_ffff_ffff);
-        format!("{high:08x}-{middle:04x}-4{low:03x}-{variant:04x}-{node:012x}")
+        let (high, low) = (self.number(), self.number());
+        Uuid::from_random(u128::from(high) << 64 | u128::from(low)).to_string()
     }
 }

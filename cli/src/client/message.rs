@@ -28,10 +28,7 @@ impl Ids {
 
     pub fn next(&mut self) -> Uuid {
         self.given += 1;
-        // The version and variant of a random UUID, for those who look.
-        let number = self.start.wrapping_add(u128::from(self.given));
-        let number = number & !(0xf << 76) & !(0x3 << 62) | 0x4 << 76 | 0x2 << 62;
-        Uuid(number.to_be_bytes())
+        Uuid::from_random(self.start.wrapping_add(u128::from(self.given)))
     }
 }
 

@@ -8,10 +8,10 @@ use hind_model::command::{Command, ConsumerCommand, ResourceCommand};
 use hind_model::id::{ConsumerId, SessionId};
 use hind_model::protocol::Outbound;
 use hind_model::time::{Instant, Now};
+use hind_model::uuid::Uuid;
 use rustc_hash::FxHasher;
 
 use crate::codec::{Composite, Encoder, Frame, FrameKind};
-use crate::ids;
 use crate::open::Terms;
 use crate::options::Options;
 use crate::partial_budget::PartialBudget;
@@ -73,8 +73,7 @@ impl Names {
             bits ^ bits >> 31
         };
         let bits = u128::from(half(1)) << 64 | u128::from(half(2));
-        let bits = bits & !(0xf << 76) | 4 << 76;
-        ids::hyphened((bits & !(3 << 62) | 2 << 62).to_be_bytes())
+        Uuid::from_random(bits).to_string()
     }
 }
 

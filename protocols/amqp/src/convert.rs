@@ -19,6 +19,7 @@ use hind_model::message::properties::{
 use hind_model::message::reply_to::ReplyKind;
 use hind_model::message::{self, Kind, Message, Original, PropertiesBuilder};
 use hind_model::time::Now;
+use hind_model::uuid::Uuid;
 
 use crate::codec::{Body, Encoder, Malformed, Map, Properties, Sections, Value};
 use crate::ids;
@@ -340,7 +341,7 @@ pub(crate) fn text<'a>(value: &Value<'a>) -> Cow<'a, str> {
         Value::Float(n) => Cow::Owned(n.to_string()),
         Value::Double(n) => Cow::Owned(n.to_string()),
         Value::Char(letter) => Cow::Owned(letter.to_string()),
-        Value::Uuid(bytes) => Cow::Owned(ids::hyphened(bytes)),
+        Value::Uuid(bytes) => Cow::Owned(Uuid(bytes).to_string()),
         Value::Binary(bytes) => {
             Cow::Owned(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
         }

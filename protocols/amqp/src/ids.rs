@@ -4,6 +4,8 @@
 
 use std::borrow::Cow;
 
+use hind_model::uuid::Uuid;
+
 use crate::codec::Value;
 
 /// What such texts begin with, before the type and a colon.
@@ -27,7 +29,7 @@ impl<'a> Id<'a> {
         };
         let read = match kind {
             "STRING" | "NO_PREFIX" => Some(Self::Text(rest)),
-            "UUID" => uuid(rest).map(Self::Uuid),
+            "UUID" => Uuid::parse(rest).map(|uuid| Self::Uuid(uuid.0)),
             "ULONG" => rest.parse().ok().map(Self::Ulong),
             "BINARY" => octets(rest).map(|bytes| Self::Binary(bytes.into())),
             _ => None,
@@ -52,7 +54,7 @@ pub(crate) fn write<'a>(id: &Value<'a>) -> Cow<'a, str> {
         Value::String(text) if Id::read(text) != Id::Text(text) => {
             Cow::Owned(format!("{ENCODED}STRING:{text}"))
         }
-        Value::Uuid(uuid) => Cow::Owned(format!("{ENCODED}UUID:{}", hyphened(uuid))),
+        Value::Uuid(uuid) => Cow::Owned(format!("{ENCODED}UUID:{}", Uuid(uuid))),
         Value::Ulong(number) => Cow::Owned(format!("{ENCODED}ULONG:{number}")),
         Value::Binary(bytes) => {
             let hex: String = bytes.iter().map(|byte| format!("{byte:02X}")).collect();
@@ -60,19 +62,6 @@ pub(crate) fn write<'a>(id: &Value<'a>) -> Cow<'a, str> {
         }
         _ => crate::convert::text(id),
     }
-}
-
-/// A UUID as people write it.
-pub(crate) fn hyphened(uuid: [u8; 16]) -> String {
-    let digits = format!("{:032x}", u128::from_be_bytes(uuid));
-    let parts = [0..8, 8..12, 12..16, 16..20, 20..32].map(|part| &digits[part]);
-    parts.join("-")
-}
-
-fn uuid(text: &str) -> Option<[u8; 16]> {
-    let bytes = octets(&text.replace('-', ""))?;
-    let uuid = bytes.try_into().ok()?;
-    (hyphened(uuid).eq_ignore_ascii_case(text)).then_some(uuid)
 }
 
 fn octets(hex: &str) -> Option<Vec<u8>> {

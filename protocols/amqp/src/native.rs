@@ -14,6 +14,7 @@ pub(crate) mod streaming;
 mod text;
 
 use bytes::{BufMut, Bytes};
+use hind_model::uuid::Uuid;
 
 use crate::codec::{Encoder, Items, Map, Value};
 
@@ -137,7 +138,7 @@ impl Layout {
                 put_block(bytes, out)?;
             }
             Value::String(text) => self.put_text(text, out)?,
-            Value::Uuid(bytes) => self.put_text(&uuid_text(bytes), out)?,
+            Value::Uuid(bytes) => self.put_text(&Uuid(bytes).to_string(), out)?,
             _ => return None,
         }
         Some(())
@@ -208,12 +209,6 @@ fn in_java(value: Value<'_>) -> Value<'_> {
         Value::Symbol(name) => Value::String(name),
         value => value,
     }
-}
-
-fn uuid_text(bytes: [u8; 16]) -> String {
-    let hex = format!("{:032x}", u128::from_be_bytes(bytes));
-    let parts = [0..8, 8..12, 12..16, 16..20, 20..32];
-    parts.map(|part| &hex[part]).join("-")
 }
 
 /// Runs `write` over a body; takes back what it appended unless it got to its end.

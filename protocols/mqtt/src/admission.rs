@@ -12,6 +12,7 @@ use hind_model::protocol::{Close, Login, Outbound};
 use hind_model::security::exchange::{End, Step};
 use hind_model::security::user::Identity;
 use hind_model::time::Now;
+use hind_model::uuid::Uuid;
 
 use crate::authentication::Authentication;
 use crate::codec::{self, Answer, Auth, Connect, Frame, Packet, Reason};
@@ -268,11 +269,7 @@ fn reject(connect: &Connect<'_>, not_welcome: NotWelcome, out: &mut BytesMut) ->
 /// A name that no other client has: from a number nobody can foresee, the connection and the time.
 fn unused_id(seed: u64, connection: ConnectionId, now: Now) -> String {
     let low = connection.0 ^ now.wall.rotate_left(32);
-    let [a, b, c, d, e, f, g, h] = low.to_be_bytes();
-    format!(
-        "{:08x}-{:04x}-4{:03x}-{a:02x}{b:02x}-{c:02x}{d:02x}{e:02x}{f:02x}{g:02x}{h:02x}",
-        seed >> 32,
-        seed >> 16 & 0xffff,
-        seed & 0xfff,
-    )
+    // The version is set, but not the variant, so that every bit of the connection id counts.
+    let high = seed & !0xf000 | 0x4000;
+    Uuid((u128::from(high) << 64 | u128::from(low)).to_be_bytes()).to_string()
 }
