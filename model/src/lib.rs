@@ -19,4 +19,5 @@ pub mod terminus;
 pub mod time;
 pub mod topology;
 pub mod uuid;
+pub mod value;
 pub mod xa;

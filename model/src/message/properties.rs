@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Typed properties: one encoded block, read in place, written as it is to journal and replica.
+//! The properties of a stored message, and the names of those that the broker acts on.
 //!
-//! Layout, repeated per property: key length u16, key UTF-8, tag u8, value. Tags are those of Core's typed properties
-//! (0 null, 2 boolean, 3 byte, 4 bytes, 5 short, 6 int, 7 long, 8 float, 9 double, 10 text, 11 char); numbers are big-endian,
-//! bytes and text carry a u32 length.
+//! The properties are one encoded block, which is read in place and written unchanged to the journal and the backup. Each
+//! property is a u16 name length, the name in UTF-8, and a tagged [Core value](core::Value) whose text is UTF-8 behind a
+//! u32 length.
 
 use std::borrow::Cow;
 use std::fmt;
 
 use bytes::{BufMut, Bytes, BytesMut};
+
+use crate::value::core::{self, Cursor, DecodeError, put_block, skip_value};
 
 /// The address a copied message was first sent to.
 pub const ORIGINAL_ADDRESS: &str = "_AMQ_ORIG_ADDRESS";
@@ -26,13 +28,13 @@ pub const SCHEDULED_DELIVERY: &str = "_AMQ_SCHED_DELIVERY";
 pub const DUPLICATE_ID: &str = "_AMQ_DUPL_ID";
 /// The message group.
 pub const GROUP_ID: &str = "_AMQ_GROUP_ID";
-/// The place in the message group.
+/// The sequence number within the message group.
 pub const GROUP_SEQUENCE: &str = "_AMQ_GROUP_SEQUENCE";
 /// The last-value key.
 pub const LAST_VALUE: &str = "_AMQ_LVQ_NAME";
 /// The routing type the sender asked for (byte: 0 multicast, 1 anycast).
 pub const ROUTING_TYPE: &str = "_AMQ_ROUTING_TYPE";
-/// The queues the message is meant for and no others: their numbers, eight bytes each, the highest first.
+/// The only queues that the message is routed to: their ids, eight big-endian bytes each.
 pub const ROUTE_TO: &str = "_AMQ_ROUTE_TO";
 /// The user the broker validated.
 pub const VALIDATED_USER: &str = "_AMQ_VALIDATED_USER";
@@ -48,16 +50,16 @@ pub const TEXT_IS_NULL: &str = "_AMQ_TEXT_IS_NULL";
 pub const MQTT_QOS: &str = "mqtt.qos.level";
 /// Whether it was published as a retained message (boolean).
 pub const MQTT_RETAIN: &str = "mqtt.message.retain";
-/// By what its answer can be told from others, as a client of MQTT 5.0 gives it (bytes).
+/// The Correlation Data of MQTT 5.0 (bytes).
 pub const MQTT_CORRELATION_DATA: &str = "mqtt.correlation.data";
-/// What its payload is, as a client of MQTT 5.0 says.
+/// The Content Type of MQTT 5.0.
 pub const MQTT_CONTENT_TYPE: &str = "mqtt.content.type";
-/// A property that a user of MQTT 5.0 gave it: then come its place and its name, so that those of one name stay apart and in
-/// order.
+/// The prefix of an MQTT 5.0 User Property. Its index and its name follow, so that properties of one name stay distinct and
+/// in order.
 pub const MQTT_USER_PROPERTY: &str = "mqtt.ordered.user.property.";
-/// By what its answer can be told from others, in JMS and STOMP (text, or bytes that are no text).
+/// The correlation id of JMS and STOMP (text, or bytes if it is not text).
 pub const CORRELATION_ID: &str = "JMSCorrelationID";
-/// What the broker has found out about a message: its name as a property, and as an annotation of AMQP.
+/// The properties that the broker adds to a message, each with the name of its AMQP annotation.
 pub const FOUND_OUT: [(&str, &str); 6] = [
     (ORIGINAL_ROUTING_TYPE, "x-opt-ORIG-ROUTING-TYPE"),
     (ORIGINAL_QUEUE, "x-opt-ORIG-QUEUE"),
@@ -66,9 +68,9 @@ pub const FOUND_OUT: [(&str, &str); 6] = [
     (ACTUAL_EXPIRY, "x-opt-ACTUAL-EXPIRY"),
     (INGRESS_TIMESTAMP, "x-opt-ingress-time"),
 ];
-/// The id that a sender of AMQP gave it, in the words of JMS: an answer repeats it.
+/// The AMQP `message-id` in its JMS text form. A reply repeats it as its correlation id.
 pub const NATIVE_MESSAGE_ID: &str = "NATIVE_MESSAGE_ID";
-/// Where its answer is to go, in JMS and STOMP.
+/// The reply address of JMS and STOMP.
 pub const REPLY_TO: &str = "JMSReplyTo";
 /// `content-type` of AMQP, as clients of JMS and STOMP know it from Artemis.
 pub const AMQP_CONTENT_TYPE: &str = "JMS_AMQP_ContentType";
@@ -76,9 +78,9 @@ pub const AMQP_CONTENT_TYPE: &str = "JMS_AMQP_ContentType";
 pub const AMQP_CONTENT_ENCODING: &str = "JMS_AMQP_ContentEncoding";
 /// `reply-to-group-id` of AMQP, likewise.
 pub const AMQP_REPLY_TO_GROUP_ID: &str = "JMS_AMQP_ReplyToGroupID";
-/// An annotation that a sender of AMQP gave it: then comes its name.
+/// The prefix of an AMQP message annotation; its name follows.
 pub const ANNOTATION: &str = "JMS_AMQP_MA_";
-/// What stands before the name of an annotation in a selector.
+/// The prefix of an annotation's name in a selector.
 pub const ANNOTATION_SELECTED: &str = "m.";
 /// The connection's client id, for `no-local`.
 pub const CONNECTION_CLIENT_ID: &str = "__AMQ_CID";
@@ -88,7 +90,7 @@ pub const CONNECTION_CLIENT_ID: &str = "__AMQ_CID";
 pub enum Value<'a> {
     /// Present without a value.
     Null,
-    /// A truth value.
+    /// True or false.
     Boolean(bool),
     /// 8 bits, signed.
     Byte(i8),
@@ -110,7 +112,44 @@ pub enum Value<'a> {
     Char(u16),
 }
 
-impl Value<'_> {
+impl<'a> From<Value<'a>> for core::Value<'a, &'a str> {
+    #[inline]
+    fn from(value: Value<'a>) -> Self {
+        match value {
+            Value::Null => Self::Null,
+            Value::Boolean(value) => Self::Boolean(value),
+            Value::Byte(value) => Self::Byte(value),
+            Value::Bytes(value) => Self::Bytes(value),
+            Value::Short(value) => Self::Short(value),
+            Value::Int(value) => Self::Int(value),
+            Value::Long(value) => Self::Long(value),
+            Value::Float(value) => Self::Float(value),
+            Value::Double(value) => Self::Double(value),
+            Value::Text(value) => Self::Text(value),
+            Value::Char(value) => Self::Char(value),
+        }
+    }
+}
+
+impl<'a> Value<'a> {
+    /// Converts a Core value; `text` supplies the UTF-8 of a string.
+    #[inline]
+    pub fn from_core<T>(value: core::Value<'a, T>, text: impl FnOnce(T) -> &'a str) -> Self {
+        match value {
+            core::Value::Null => Self::Null,
+            core::Value::Boolean(value) => Self::Boolean(value),
+            core::Value::Byte(value) => Self::Byte(value),
+            core::Value::Bytes(value) => Self::Bytes(value),
+            core::Value::Short(value) => Self::Short(value),
+            core::Value::Int(value) => Self::Int(value),
+            core::Value::Long(value) => Self::Long(value),
+            core::Value::Float(value) => Self::Float(value),
+            core::Value::Double(value) => Self::Double(value),
+            core::Value::Text(value) => Self::Text(text(value)),
+            core::Value::Char(value) => Self::Char(value),
+        }
+    }
+
     /// The value as an integer: any integer type, or text that is one (STOMP has no other type).
     pub fn as_integer(&self) -> Option<i64> {
         match *self {
@@ -156,29 +195,26 @@ impl Properties {
 
     /// Takes an encoded block after checking every length, tag and text in it; `None` if it is malformed.
     pub fn decode(block: Bytes) -> Option<Self> {
-        let mut rest = &block[..];
-        while !rest.is_empty() {
-            rest = read(rest)?.2;
+        let mut cursor = Cursor::new(&block);
+        while !cursor.is_empty() {
+            read_property(&mut cursor)?;
         }
         Some(Self(block))
     }
 
-    /// No properties at all.
+    /// Whether there are no properties.
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
     /// The value of the first property of that name.
     pub fn get(&self, name: &str) -> Option<Value<'_>> {
-        // The engine asks each message for several that most do not have: the others are stepped over unread.
-        let mut rest = &self.0[..];
-        loop {
-            let (key, value) = read_key(rest)?;
-            if key == name.as_bytes() {
-                return read_value(value).map(|(value, _)| value);
-            }
-            rest = value.get(1 + value_length(value)?..)?;
+        // The engine looks up several properties that most messages lack, so other values are skipped without decoding.
+        let mut cursor = Cursor::new(&self.0);
+        while read_key(&mut cursor)? != name.as_bytes() {
+            skip_value(&mut cursor).ok()?;
         }
+        read_value(&mut cursor)
     }
 
     /// The text of that property, if it is text.
@@ -191,7 +227,7 @@ impl Properties {
 
     /// All properties in order.
     pub fn iter(&self) -> Iter<'_> {
-        Iter(&self.0)
+        Iter(Cursor::new(&self.0))
     }
 
     /// A builder that starts with these properties, except those named.
@@ -212,15 +248,13 @@ impl fmt::Debug for Properties {
 
 /// Iterates over `(name, value)`.
 #[derive(Clone, Debug)]
-pub struct Iter<'a>(&'a [u8]);
+pub struct Iter<'a>(Cursor<'a>);
 
 impl<'a> Iterator for Iter<'a> {
     type Item = (&'a str, Value<'a>);
 
     fn next(&mut self) -> Option<Self::Item> {
-        let (key, value, rest) = read(self.0)?;
-        self.0 = rest;
-        Some((key, value))
+        read_property(&mut self.0)
     }
 }
 
@@ -229,7 +263,7 @@ impl<'a> Iterator for Iter<'a> {
 pub struct PropertiesBuilder(BytesMut);
 
 impl PropertiesBuilder {
-    /// A builder with room for `bytes` bytes.
+    /// A builder with a capacity of `bytes` bytes.
     pub fn with_capacity(bytes: usize) -> Self {
         Self(BytesMut::with_capacity(bytes))
     }
@@ -242,40 +276,7 @@ impl PropertiesBuilder {
         let out = &mut self.0;
         out.put_u16(length);
         out.put_slice(key.as_bytes());
-        match value {
-            Value::Null => out.put_u8(0),
-            Value::Boolean(b) => out.put_slice(&[2, u8::from(b)]),
-            Value::Byte(n) => {
-                out.put_u8(3);
-                out.put_i8(n);
-            }
-            Value::Bytes(bytes) => put_block(out, 4, bytes),
-            Value::Short(n) => {
-                out.put_u8(5);
-                out.put_i16(n);
-            }
-            Value::Int(n) => {
-                out.put_u8(6);
-                out.put_i32(n);
-            }
-            Value::Long(n) => {
-                out.put_u8(7);
-                out.put_i64(n);
-            }
-            Value::Float(n) => {
-                out.put_u8(8);
-                out.put_f32(n);
-            }
-            Value::Double(n) => {
-                out.put_u8(9);
-                out.put_f64(n);
-            }
-            Value::Text(text) => put_block(out, 10, text.as_bytes()),
-            Value::Char(unit) => {
-                out.put_u8(11);
-                out.put_u16(unit);
-            }
-        }
+        core::Value::from(value).put(out, |text, out| put_block(text.as_bytes(), out));
         true
     }
 
@@ -285,83 +286,26 @@ impl PropertiesBuilder {
     }
 }
 
-fn put_block(out: &mut BytesMut, tag: u8, block: &[u8]) {
-    out.put_u8(tag);
-    out.put_u32(u32::try_from(block.len()).expect("a frame, and so a value, is far below 4 GiB"));
-    out.put_slice(block);
+/// Reads a name and its value.
+#[inline]
+fn read_property<'a>(from: &mut Cursor<'a>) -> Option<(&'a str, Value<'a>)> {
+    let key = str::from_utf8(read_key(from)?).ok()?;
+    Some((key, read_value(from)?))
 }
 
-fn take(bytes: &[u8], n: usize) -> Option<(&[u8], &[u8])> {
-    (bytes.len() >= n).then(|| bytes.split_at(n))
+#[inline]
+fn read_key<'a>(from: &mut Cursor<'a>) -> Option<&'a [u8]> {
+    let length = from.u16().ok()?;
+    from.take(length.into()).ok()
 }
 
-fn number<const N: usize>(bytes: &[u8]) -> Option<([u8; N], &[u8])> {
-    let (head, rest) = take(bytes, N)?;
-    Some((head.try_into().ok()?, rest))
-}
-
-fn read(bytes: &[u8]) -> Option<(&str, Value<'_>, &[u8])> {
-    let (key, rest) = read_key(bytes)?;
-    let key = std::str::from_utf8(key).ok()?;
-    let (value, rest) = read_value(rest)?;
-    Some((key, value, rest))
-}
-
-fn read_key(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
-    let (length, rest) = number::<2>(bytes)?;
-    take(rest, usize::from(u16::from_be_bytes(length)))
-}
-
-/// How long the value behind a tag is, in bytes.
-fn value_length(tagged: &[u8]) -> Option<usize> {
-    Some(match tagged.first()? {
-        0 => 0,
-        2 | 3 => 1,
-        5 | 11 => 2,
-        6 | 8 => 4,
-        7 | 9 => 8,
-        4 | 10 => 4 + u32::from_be_bytes(number(&tagged[1..])?.0) as usize,
-        _ => return None,
-    })
-}
-
-/// A tag and what it announces.
-fn read_value(bytes: &[u8]) -> Option<(Value<'_>, &[u8])> {
-    let ([tag], bytes) = number::<1>(bytes)?;
-    macro_rules! fixed {
-        ($variant:ident, $type:ty) => {{
-            let (raw, rest) = number(bytes)?;
-            (Value::$variant(<$type>::from_be_bytes(raw)), rest)
-        }};
-    }
-    Some(match tag {
-        0 => (Value::Null, bytes),
-        2 => {
-            let ([b], rest) = number::<1>(bytes)?;
-            (Value::Boolean(b != 0), rest)
-        }
-        3 => fixed!(Byte, i8),
-        4 => {
-            let (block, rest) = read_block(bytes)?;
-            (Value::Bytes(block), rest)
-        }
-        5 => fixed!(Short, i16),
-        6 => fixed!(Int, i32),
-        7 => fixed!(Long, i64),
-        8 => fixed!(Float, f32),
-        9 => fixed!(Double, f64),
-        10 => {
-            let (block, rest) = read_block(bytes)?;
-            (Value::Text(std::str::from_utf8(block).ok()?), rest)
-        }
-        11 => fixed!(Char, u16),
-        _ => return None,
-    })
-}
-
-fn read_block(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
-    let (length, rest) = number::<4>(bytes)?;
-    take(rest, u32::from_be_bytes(length) as usize)
+#[inline]
+fn read_value<'a>(from: &mut Cursor<'a>) -> Option<Value<'a>> {
+    let value = core::Value::read(from, |from| {
+        let length = from.u32()?;
+        str::from_utf8(from.take(length as usize)?).or(Err(DecodeError::Text))
+    });
+    Some(Value::from_core(value.ok()?, |text| text))
 }
 
 #[cfg(test)]
@@ -369,7 +313,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn every_type_comes_back_as_it_went_in() {
+    fn every_type_round_trips() {
         let values = [
             ("null", Value::Null),
             ("boolean", Value::Boolean(true)),
@@ -396,7 +340,7 @@ mod tests {
     }
 
     #[test]
-    fn a_block_cut_anywhere_is_refused_or_shorter() {
+    fn a_truncated_block_is_rejected_unless_it_ends_between_properties() {
         let mut builder = PropertiesBuilder::default();
         builder.push("a", Value::Text("b"));
         builder.push("c", Value::Long(1));

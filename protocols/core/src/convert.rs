@@ -117,7 +117,7 @@ fn engine_properties(from: codec::Properties<'_>, text: &mut String) -> properti
             append(value, text);
         }
         let (key, behind) = text.split_at(end);
-        builder.push(key, engine_value(value, behind));
+        builder.push(key, message::Value::from_core(value, |_| behind));
     }
     builder.finish()
 }
@@ -139,38 +139,6 @@ fn size((key, value): (Utf16<'_>, codec::Value<'_>)) -> usize {
 fn append(from: Utf16<'_>, text: &mut String) {
     if !from.append_to(text) {
         text.push_str(&from.to_text_lossy());
-    }
-}
-
-fn engine_value<'a>(value: codec::Value<'a>, text: &'a str) -> message::Value<'a> {
-    match value {
-        codec::Value::Null => message::Value::Null,
-        codec::Value::Boolean(value) => message::Value::Boolean(value),
-        codec::Value::Byte(value) => message::Value::Byte(value),
-        codec::Value::Bytes(value) => message::Value::Bytes(value),
-        codec::Value::Short(value) => message::Value::Short(value),
-        codec::Value::Int(value) => message::Value::Int(value),
-        codec::Value::Long(value) => message::Value::Long(value),
-        codec::Value::Float(value) => message::Value::Float(value),
-        codec::Value::Double(value) => message::Value::Double(value),
-        codec::Value::Text(_) => message::Value::Text(text),
-        codec::Value::Char(value) => message::Value::Char(value),
-    }
-}
-
-fn core_value(value: message::Value<'_>) -> codec::Value<'_, &str> {
-    match value {
-        message::Value::Null => codec::Value::Null,
-        message::Value::Boolean(value) => codec::Value::Boolean(value),
-        message::Value::Byte(value) => codec::Value::Byte(value),
-        message::Value::Bytes(value) => codec::Value::Bytes(value),
-        message::Value::Short(value) => codec::Value::Short(value),
-        message::Value::Int(value) => codec::Value::Int(value),
-        message::Value::Long(value) => codec::Value::Long(value),
-        message::Value::Float(value) => codec::Value::Float(value),
-        message::Value::Double(value) => codec::Value::Double(value),
-        message::Value::Text(value) => codec::Value::Text(value),
-        message::Value::Char(value) => codec::Value::Char(value),
     }
 }
 
@@ -204,7 +172,7 @@ pub(crate) fn head(
     let shown = body.amend(message, properties);
     let shown = shown.map(|(name, value)| match &reply_to {
         Some(address) if name == REPLY_TO => (name, codec::Value::Text(address.as_str())),
-        _ => (name, core_value(value)),
+        _ => (name, value.into()),
     });
     let published = message.published.as_ref().map_or(0, |_| PUBLISHED);
     let room = 2 * message.carried_size() + published;

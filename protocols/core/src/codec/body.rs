@@ -4,11 +4,9 @@
 use std::borrow::Cow;
 
 use bytes::{BufMut, Bytes, BytesMut};
-
-use super::Malformed;
-use super::cursor::Cursor;
-use super::properties::{Properties, Value};
-use super::text::{Utf16, put_java, put_simple, read_java};
+use hind_model::value::core::{
+    Cursor, DecodeError, Properties, Utf16, Value, put_java, put_simple, read_java,
+};
 
 /// The types of messages that say how to read a body.
 pub mod kind {
@@ -56,7 +54,7 @@ impl<'a> Body<'a> {
         Self::checked(kind, body).unwrap_or(Self::Opaque(body))
     }
 
-    fn checked(kind: i8, body: &'a [u8]) -> Result<Self, Malformed> {
+    fn checked(kind: i8, body: &'a [u8]) -> Result<Self, DecodeError> {
         let mut cursor = Cursor::new(body);
         let view = match kind {
             kind::TEXT if cursor.bool()? => Self::Text(Some(Utf16::read(&mut cursor)?)),
@@ -75,7 +73,7 @@ impl<'a> Body<'a> {
         if cursor.is_empty() {
             Ok(view)
         } else {
-            Err(Malformed::Truncated)
+            Err(DecodeError::Truncated)
         }
     }
 }
@@ -100,7 +98,7 @@ impl<'a> Stream<'a> {
     }
 }
 
-fn read_element<'a>(from: &mut Cursor<'a>) -> Result<Element<'a>, Malformed> {
+fn read_element<'a>(from: &mut Cursor<'a>) -> Result<Element<'a>, DecodeError> {
     Value::read(from, |from| {
         if from.bool()? {
             read_java(from).map(Cow::Owned).map(Some)

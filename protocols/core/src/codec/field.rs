@@ -2,9 +2,8 @@
 //! How each type that a packet may carry is read and written. A packet is its fields in order: [`body!`] says which.
 
 use bytes::{BufMut, Bytes, BytesMut};
+use hind_model::value::core::{Cursor, put_java, put_simple, read_java};
 
-use super::cursor::Cursor;
-use super::text::{put_java, put_simple, read_java};
 use super::{Malformed, SimpleString, Version};
 
 /// The body of one packet while it is read.
@@ -172,7 +171,8 @@ macro_rules! number {
             const LEAST: usize = size_of::<Self>();
 
             fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-                from.cursor.$type()
+                Ok(from.cursor.$type()?)
+
             }
 
             fn write(&self, to: &mut Writer<'_>) {
@@ -187,7 +187,7 @@ impl Field for bool {
     const LEAST: usize = 1;
 
     fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        from.cursor.bool()
+        Ok(from.cursor.bool()?)
     }
 
     /// Packet fields are written 0xFF. (Inside a message block a boolean is 1.)
@@ -211,7 +211,7 @@ impl Field for String {
     const PRESENT: u8 = 1;
 
     fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        read_java(&mut from.cursor)
+        Ok(read_java(&mut from.cursor)?)
     }
 
     fn write(&self, to: &mut Writer<'_>) {
@@ -224,7 +224,7 @@ impl Field for SimpleString {
     const PRESENT: u8 = 1;
 
     fn read(from: &mut Reader<'_>) -> Result<Self, Malformed> {
-        Self::read(&mut from.cursor)
+        Ok(Self::read(&mut from.cursor)?)
     }
 
     fn write(&self, to: &mut Writer<'_>) {

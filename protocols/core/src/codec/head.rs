@@ -4,11 +4,11 @@
 use std::borrow::Cow;
 
 use bytes::{BufMut, Bytes, BytesMut};
+use hind_model::value::core::{
+    Cursor, Properties, PropertiesBuilder, Utf16, Value, put_properties, put_simple,
+};
 
-use super::cursor::Cursor;
 use super::field::{Field, Reader, Writer};
-use super::properties::{Properties, PropertiesBuilder, Value, put_all};
-use super::text::{Utf16, put_simple};
 use super::{Malformed, Uuid};
 
 /// The message id, in bytes.
@@ -44,7 +44,7 @@ impl Head {
         }
         let user_id_at = bytes.len() - cursor.left();
         if cursor.bool()? {
-            cursor.sixteen()?;
+            cursor.array::<16>()?;
         }
         let fixed_at = bytes.len() - cursor.left();
         cursor.take(FIXED)?;
@@ -67,7 +67,7 @@ impl Head {
     pub fn user_id(&self) -> Option<Uuid> {
         let mut cursor = self.cursor(self.user_id_at as usize);
         if cursor.bool().ok()? {
-            cursor.sixteen().ok().map(Uuid)
+            cursor.array().ok().map(Uuid)
         } else {
             None
         }
@@ -194,7 +194,7 @@ impl HeadBuilder<'_> {
         room: usize,
         buffer: &mut BytesMut,
     ) -> Head {
-        self.finish_around(room, buffer, |out| put_all(properties, out))
+        self.finish_around(room, buffer, |out| put_properties(properties, out))
     }
 
     fn finish_around(

@@ -3,6 +3,8 @@
 
 use std::fmt;
 
+use hind_model::value::core::DecodeError;
+
 /// What is wrong with a frame. The connection it came on cannot be read any further, except after
 /// [`Malformed::UnknownPacket`], where only this frame is lost.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -30,6 +32,17 @@ pub enum Malformed {
     MessageEnd(i32),
     /// A federation policy of an unknown class.
     Policy,
+}
+
+impl From<DecodeError> for Malformed {
+    fn from(error: DecodeError) -> Self {
+        match error {
+            DecodeError::Truncated => Self::Truncated,
+            DecodeError::Length(length) => Self::Length(length),
+            DecodeError::Text => Self::Text,
+            DecodeError::Tag(tag) => Self::Tag(tag),
+        }
+    }
 }
 
 impl fmt::Display for Malformed {

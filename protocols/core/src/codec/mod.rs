@@ -1,19 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Bytes ↔ packets of all versions. Knows neither the engine nor the state of a connection.
+//! Encodes and decodes the packets of all protocol versions. It knows neither the engine nor the state of a connection.
 //!
 //! ```text
-//! bytes ─▶ frame (length, type, channel) ─▶ packet (the table) ─▶ packet/… (one file per noun)
-//!                                              │                     └─ field ─ cursor · text · transport · xid
-//!                                              └─ Send, Receive ─▶ message ─▶ head ─▶ properties
+//! bytes ─▶ frame (length, type, channel) ─▶ packet (the table) ─▶ packet/… (one file per subject)
+//!                                              │                     └─ field · transport · xid
+//!                                              └─ Send, Receive ─▶ message ─▶ head
 //!                                                                     └─ body (text, map, stream …)
 //! ```
-//! A packet is declared as its fields in the order of the wire; the type of a field says how it is written. Bodies of
-//! messages are slices of what was read, heads are kept as they came, and properties are read when somebody asks. No
-//! length is believed before it was compared with what is left of its frame.
+//! A packet is declared as its fields in wire order, and the type of a field determines its encoding. Strings and typed
+//! properties come from [`hind_model::value::core`]. A message's body and head are slices of the input, and its properties
+//! are decoded on demand. Every length is checked against the rest of its frame before it is used.
 
 pub mod announcement;
 mod body;
-mod cursor;
 mod dialect;
 mod field;
 mod frame;
@@ -23,8 +22,6 @@ mod kind;
 mod malformed;
 mod message;
 pub mod packet;
-mod properties;
-mod text;
 mod transport;
 mod version;
 mod xid;
@@ -37,12 +34,11 @@ pub use field::{Form, Since, Splice, Trailing};
 pub use frame::{Frame, channel};
 pub use head::{Head, HeadBuilder};
 pub use hind_model::uuid::Uuid;
+pub use hind_model::value::core::{Properties, PropertiesBuilder, SimpleString, Utf16, Value};
 pub use kind::Kind;
 pub use malformed::Malformed;
 pub use message::Message;
 pub use packet::Packet;
-pub use properties::{Properties, PropertiesBuilder, Value};
-pub use text::{SimpleString, Utf16};
 pub use transport::{NETTY_CONNECTOR_FACTORY, NamedParameter, Parameter, TransportConfiguration};
 pub use version::{Layout, Version};
 pub use xid::Xid;

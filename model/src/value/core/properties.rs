@@ -1,125 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Typed properties: the block behind a message's head, and the whole body of a map message.
+//! Core's typed properties: the last part of a message's head, and the whole body of a map message.
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-use super::Malformed;
-use super::cursor::Cursor;
+use super::cursor::{Cursor, DecodeError};
+use super::tagged::{Value, put_block};
 use super::text::{Utf16, put_simple};
 
-const NULL: u8 = 0;
-const BOOLEAN: u8 = 2;
-const BYTE: u8 = 3;
-const BYTES: u8 = 4;
-const SHORT: u8 = 5;
-const INT: u8 = 6;
-const LONG: u8 = 7;
-const FLOAT: u8 = 8;
-const DOUBLE: u8 = 9;
-const TEXT: u8 = 10;
-const CHAR: u8 = 11;
-
-/// The fewest bytes of a property: an empty key and a null.
+/// The minimum size of a property, in bytes: an empty name and a null.
 const LEAST: usize = 5;
 
-/// One typed value. `T` is how text is held: the encoding of properties and that of streams differ.
-#[derive(Clone, Copy, PartialEq, Debug)]
-pub enum Value<'a, T = Utf16<'a>> {
-    /// Present without a value.
-    Null,
-    /// A truth value.
-    Boolean(bool),
-    /// 8 bits, signed.
-    Byte(i8),
-    /// Opaque bytes.
-    Bytes(&'a [u8]),
-    /// 16 bits, signed.
-    Short(i16),
-    /// 32 bits, signed.
-    Int(i32),
-    /// 64 bits, signed.
-    Long(i64),
-    /// 32 bits, IEEE 754.
-    Float(f32),
-    /// 64 bits, IEEE 754.
-    Double(f64),
-    /// Text.
-    Text(T),
-    /// One UTF-16 code unit.
-    Char(u16),
-}
-
-impl<'a, T> Value<'a, T> {
-    /// Reads a tag and what it announces.
-    pub(super) fn read(
-        from: &mut Cursor<'a>,
-        text: impl FnOnce(&mut Cursor<'a>) -> Result<T, Malformed>,
-    ) -> Result<Self, Malformed> {
-        Ok(match from.u8()? {
-            NULL => Self::Null,
-            BOOLEAN => Self::Boolean(from.bool()?),
-            BYTE => Self::Byte(from.i8()?),
-            BYTES => Self::Bytes(from.block()?),
-            SHORT => Self::Short(from.i16()?),
-            INT => Self::Int(from.i32()?),
-            LONG => Self::Long(from.i64()?),
-            FLOAT => Self::Float(from.f32()?),
-            DOUBLE => Self::Double(from.f64()?),
-            TEXT => Self::Text(text(from)?),
-            CHAR => Self::Char(from.u16()?),
-            tag => return Err(Malformed::Tag(tag)),
-        })
-    }
-
-    /// Appends tag and value.
-    pub(super) fn put(&self, out: &mut BytesMut, text: impl FnOnce(&T, &mut BytesMut)) {
-        match self {
-            Self::Null => out.put_u8(NULL),
-            Self::Boolean(value) => out.put_slice(&[BOOLEAN, u8::from(*value)]),
-            Self::Byte(value) => {
-                out.put_u8(BYTE);
-                out.put_i8(*value);
-            }
-            Self::Bytes(value) => {
-                out.put_u8(BYTES);
-                out.put_i32(i32::try_from(value.len()).expect("a value is far below 2 GiB"));
-                out.put_slice(value);
-            }
-            Self::Short(value) => {
-                out.put_u8(SHORT);
-                out.put_i16(*value);
-            }
-            Self::Int(value) => {
-                out.put_u8(INT);
-                out.put_i32(*value);
-            }
-            Self::Long(value) => {
-                out.put_u8(LONG);
-                out.put_i64(*value);
-            }
-            Self::Float(value) => {
-                out.put_u8(FLOAT);
-                out.put_f32(*value);
-            }
-            Self::Double(value) => {
-                out.put_u8(DOUBLE);
-                out.put_f64(*value);
-            }
-            Self::Text(value) => {
-                out.put_u8(TEXT);
-                text(value, out);
-            }
-            Self::Char(value) => {
-                out.put_u8(CHAR);
-                out.put_u16(*value);
-            }
-        }
-    }
-}
-
-/// Properties where they lie, read when somebody asks.
+/// A borrowed block of typed properties, decoded on demand.
 ///
-/// *Invariant*: every length and tag was checked by [`Properties::read`], so walking along them cannot fail.
+/// *Invariant*: every length and tag was checked by [`Properties::read`], so iterating cannot fail.
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
 pub struct Properties<'a> {
     count: usize,
@@ -127,8 +20,9 @@ pub struct Properties<'a> {
 }
 
 impl<'a> Properties<'a> {
-    /// The next block, checked to its end.
-    pub(super) fn read(from: &mut Cursor<'a>) -> Result<Self, Malformed> {
+    /// Reads a block and checks every entry.
+    #[inline]
+    pub fn read(from: &mut Cursor<'a>) -> Result<Self, DecodeError> {
         if !from.bool()? {
             return Ok(Self::default());
         }
@@ -141,8 +35,9 @@ impl<'a> Properties<'a> {
         Ok(Self { count, entries })
     }
 
-    /// A block that was read before, without what may be behind it.
-    pub(super) fn checked(block: &'a [u8]) -> Self {
+    /// A view of exactly one block that [`Properties::read`] has accepted.
+    #[inline]
+    pub fn checked(block: &'a [u8]) -> Self {
         match block.split_first_chunk::<5>() {
             Some((&[_, a, b, c, d], entries)) => Self {
                 count: u32::from_be_bytes([a, b, c, d]) as usize,
@@ -152,31 +47,36 @@ impl<'a> Properties<'a> {
         }
     }
 
-    /// How many there are.
+    /// The number of properties.
+    #[inline]
     pub const fn len(&self) -> usize {
         self.count
     }
 
-    /// There are none.
+    /// Whether there are no properties.
+    #[inline]
     pub const fn is_empty(&self) -> bool {
         self.count == 0
     }
 
     /// The value of the first property of that name.
+    #[inline]
     pub fn get(&self, name: &str) -> Option<Value<'a>> {
         self.iter()
             .find(|(key, _)| *key == *name)
             .map(|(_, value)| value)
     }
 
-    /// All of them in the order of the wire, which means nothing to clients but is kept.
+    /// The properties in wire order. Clients give that order no meaning, but it is preserved.
+    #[inline]
     pub fn iter(&self) -> impl Iterator<Item = (Utf16<'a>, Value<'a>)> + use<'a> {
         let mut cursor = Cursor::new(self.entries);
         std::iter::from_fn(move || read_entry(&mut cursor).ok())
     }
 }
 
-fn read_entry<'a>(from: &mut Cursor<'a>) -> Result<(Utf16<'a>, Value<'a>), Malformed> {
+#[inline]
+fn read_entry<'a>(from: &mut Cursor<'a>) -> Result<(Utf16<'a>, Value<'a>), DecodeError> {
     Ok((Utf16::read(from)?, Value::read(from, Utf16::read)?))
 }
 
@@ -188,7 +88,8 @@ pub struct PropertiesBuilder {
 }
 
 impl PropertiesBuilder {
-    /// Appends a property; whether there is one of that name already is the caller's business.
+    /// Appends a property, without checking for another of that name.
+    #[inline]
     pub fn push(&mut self, name: &str, value: &Value<'_, &str>) {
         put_entry(name, value, &mut self.entries);
         self.count += 1;
@@ -209,7 +110,8 @@ impl PropertiesBuilder {
     }
 
     /// Appends the block to a buffer; one without properties is a single zero.
-    pub(super) fn put(&self, out: &mut BytesMut) {
+    #[inline]
+    pub fn put(&self, out: &mut BytesMut) {
         if self.count == 0 {
             out.put_u8(0);
         } else {
@@ -220,12 +122,13 @@ impl PropertiesBuilder {
         }
     }
 
-    /// How long the block is, in bytes.
-    pub(super) fn encoded_len(&self) -> usize {
+    /// An upper bound on the length of the block, in bytes.
+    #[inline]
+    pub fn encoded_len(&self) -> usize {
         5 + self.entries.len()
     }
 
-    /// The block by itself: the body of a map message.
+    /// The encoded block, which is also the body of a map message.
     pub fn finish(&self) -> Bytes {
         let mut out = BytesMut::with_capacity(self.encoded_len());
         self.put(&mut out);
@@ -233,13 +136,15 @@ impl PropertiesBuilder {
     }
 }
 
+#[inline]
 fn put_entry(name: &str, value: &Value<'_, &str>, out: &mut BytesMut) {
     put_simple(name, out);
     value.put(out, |text, out| put_simple(text, out));
 }
 
-/// Appends a block of properties that are in no builder.
-pub(super) fn put_all<'a>(
+/// Appends a block of properties without the intermediate buffer of a [`PropertiesBuilder`].
+#[inline]
+pub fn put_properties<'a>(
     properties: impl Iterator<Item = (&'a str, Value<'a, &'a str>)>,
     out: &mut BytesMut,
 ) {
@@ -258,10 +163,9 @@ pub(super) fn put_all<'a>(
     }
 }
 
+#[inline]
 fn put_units(text: &Utf16<'_>, out: &mut BytesMut) {
-    let bytes = text.as_bytes();
-    out.put_i32(i32::try_from(bytes.len()).expect("it was read behind a length of 32 bits"));
-    out.put_slice(bytes);
+    put_block(text.as_bytes(), out);
 }
 
 #[cfg(test)]
@@ -311,7 +215,7 @@ mod tests {
     }
 
     #[test]
-    fn a_copy_is_the_same_bytes() {
+    fn copied_properties_encode_to_the_same_bytes() {
         let bytes = block();
         let properties = Properties::read(&mut Cursor::new(&bytes)).expect("just written");
         let mut copy = PropertiesBuilder::default();
@@ -320,16 +224,16 @@ mod tests {
         }
         assert_eq!(copy.finish(), bytes);
         let mut out = BytesMut::new();
-        put_all(all().into_iter(), &mut out);
+        put_properties(all().into_iter(), &mut out);
         assert_eq!(out, bytes);
         out.clear();
-        put_all(std::iter::empty(), &mut out);
+        put_properties(std::iter::empty(), &mut out);
         assert_eq!(out[..], [0]);
         assert_eq!(PropertiesBuilder::default().finish()[..], [0]);
     }
 
     #[test]
-    fn a_block_that_ends_anywhere_but_at_its_end_is_refused() {
+    fn a_truncated_block_an_unknown_tag_and_an_impossible_count_are_rejected() {
         let bytes = block();
         for end in 0..bytes.len() {
             assert!(Properties::read(&mut Cursor::new(&bytes[..end])).is_err());
@@ -337,12 +241,12 @@ mod tests {
         let unknown_tag = [1, 0, 0, 0, 1, 0, 0, 0, 0, 1];
         assert_eq!(
             Properties::read(&mut Cursor::new(&unknown_tag)),
-            Err(Malformed::Tag(1))
+            Err(DecodeError::Tag(1))
         );
         let many = [1, 0x7f, 0xff, 0xff, 0xff, 0, 0, 0, 0, 0];
         assert_eq!(
             Properties::read(&mut Cursor::new(&many)),
-            Err(Malformed::Length(i32::MAX))
+            Err(DecodeError::Length(i32::MAX))
         );
     }
 }

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The two encodings of text: simple strings (`ss`, UTF-16 with the low byte first) and Java strings (`str`, which has
-//! three forms by length).
+//! Core's two string encodings: `SimpleString` (little-endian UTF-16) and Java strings, which have three forms by length.
 
 use std::borrow::Cow;
 use std::fmt;
@@ -8,57 +7,67 @@ use std::ops::Deref;
 
 use bytes::{BufMut, BytesMut};
 
-use super::Malformed;
-use super::cursor::Cursor;
+use super::cursor::{Cursor, DecodeError};
 
-/// Up to here a Java string is written as bare code units.
+/// A Java string of up to this many code units is written as bare big-endian units.
 const BARE_UNITS_MAX: usize = 8;
-/// Up to here as modified UTF-8; what is longer is a whole simple string.
+/// A Java string of up to this many code units is written as modified UTF-8, and a longer one as a simple string.
 const MODIFIED_UNITS_MAX: usize = 0xffe;
 
-/// Text as it lies in a message: UTF-16 code units, low byte first. Unpaired surrogates are possible: Java allows them.
+/// A borrowed simple string: little-endian UTF-16. It may hold unpaired surrogates, which Java allows.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub struct Utf16<'a>(&'a [u8]);
 
 impl<'a> Utf16<'a> {
-    /// The next simple string.
-    pub(super) fn read(from: &mut Cursor<'a>) -> Result<Self, Malformed> {
+    /// Reads a simple string.
+    #[inline]
+    pub fn read(from: &mut Cursor<'a>) -> Result<Self, DecodeError> {
         let bytes = from.block()?;
         if bytes.len() % 2 == 1 {
-            return Err(Malformed::Length(
+            return Err(DecodeError::Length(
                 i32::try_from(bytes.len()).unwrap_or(i32::MAX),
             ));
         }
         Ok(Self(bytes))
     }
 
-    /// The bytes as they lie in the message.
+    /// Text without a length prefix. An odd last byte is ignored.
+    pub fn from_units(bytes: &'a [u8]) -> Self {
+        Self(&bytes[..bytes.len() & !1])
+    }
+
+    /// The encoded bytes, without their length.
+    #[inline]
     pub const fn as_bytes(self) -> &'a [u8] {
         self.0
     }
 
     /// The code units.
+    #[inline]
     pub fn units(self) -> impl Iterator<Item = u16> + 'a {
         let (pairs, _) = self.0.as_chunks::<2>();
         pairs.iter().map(|pair| u16::from_le_bytes(*pair))
     }
 
-    /// The text, if every surrogate has its other half.
+    /// The text; `None` if it holds an unpaired surrogate.
+    #[inline]
     pub fn to_text(self) -> Option<String> {
         let mut text = String::new();
         self.append_to(&mut text).then_some(text)
     }
 
-    /// Appends the text, if every surrogate has its other half; whether it did. For one who reads many and keeps none.
+    /// Appends the text to a buffer that the caller reuses. Returns `false` and appends nothing if it holds an unpaired
+    /// surrogate.
+    #[inline]
     pub fn append_to(self, text: &mut String) -> bool {
         let (pairs, _) = self.0.as_chunks::<2>();
-        // Both loops go over whole units so that the compiler can take many at once.
+        // Both loops run over whole units, so that the compiler can vectorise them.
         let units = || pairs.iter().map(|pair| u16::from_le_bytes(*pair));
         if units().fold(0, |seen, unit| seen | unit) < 0x80 {
-            // Names and most values are: no look at every unit by itself.
+            // Names and most values are ASCII and need no decoding.
             let mut bytes = std::mem::take(text).into_bytes();
             bytes.extend(units().map(|unit| unit as u8));
-            *text = String::from_utf8(bytes).expect("text, and ASCII behind it");
+            *text = String::from_utf8(bytes).expect("UTF-8 followed by ASCII is UTF-8");
             return true;
         }
         let length = text.len();
@@ -75,7 +84,7 @@ impl<'a> Utf16<'a> {
         true
     }
 
-    /// The text, with a replacement character for each surrogate that has no other half.
+    /// The text, with U+FFFD for each unpaired surrogate.
     pub fn to_text_lossy(self) -> String {
         char::decode_utf16(self.units())
             .map(|character| character.unwrap_or(char::REPLACEMENT_CHARACTER))
@@ -84,6 +93,7 @@ impl<'a> Utf16<'a> {
 }
 
 impl PartialEq<str> for Utf16<'_> {
+    #[inline]
     fn eq(&self, other: &str) -> bool {
         self.units().eq(other.encode_utf16())
     }
@@ -95,34 +105,39 @@ impl fmt::Debug for Utf16<'_> {
     }
 }
 
-/// Text that a packet carries as a simple string. (A plain `String` in a packet is written as a Java string.)
+/// Owned text that is encoded as a simple string. A plain `String` in a packet is encoded as a Java string.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Default)]
 pub struct SimpleString(pub String);
 
 impl SimpleString {
-    pub(super) fn read(from: &mut Cursor<'_>) -> Result<Self, Malformed> {
+    /// Reads a simple string, and rejects unpaired surrogates.
+    #[inline]
+    pub fn read(from: &mut Cursor<'_>) -> Result<Self, DecodeError> {
         Utf16::read(from)?
             .to_text()
             .map(Self)
-            .ok_or(Malformed::Text)
+            .ok_or(DecodeError::Text)
     }
 }
 
 impl Deref for SimpleString {
     type Target = str;
 
+    #[inline]
     fn deref(&self) -> &str {
         &self.0
     }
 }
 
 impl From<&str> for SimpleString {
+    #[inline]
     fn from(text: &str) -> Self {
         Self(text.to_owned())
     }
 }
 
 impl From<String> for SimpleString {
+    #[inline]
     fn from(text: String) -> Self {
         Self(text)
     }
@@ -135,7 +150,8 @@ impl fmt::Debug for SimpleString {
 }
 
 /// Appends a simple string.
-pub(super) fn put_simple(text: &str, out: &mut BytesMut) {
+#[inline]
+pub fn put_simple(text: &str, out: &mut BytesMut) {
     let start = out.len() + 4;
     if text.is_ascii() {
         out.reserve(4 + 2 * text.len());
@@ -143,7 +159,7 @@ pub(super) fn put_simple(text: &str, out: &mut BytesMut) {
         out.resize(start + 2 * text.len(), 0);
         let (pairs, _) = out[start..].as_chunks_mut::<2>();
         for (pair, byte) in pairs.iter_mut().zip(text.bytes()) {
-            // Both bytes, so that the compiler can write many pairs at once.
+            // Writing both bytes lets the compiler vectorise the loop.
             *pair = [byte, 0];
         }
     } else {
@@ -154,20 +170,21 @@ pub(super) fn put_simple(text: &str, out: &mut BytesMut) {
     }
 }
 
+#[inline]
 fn length(bytes: usize) -> i32 {
     i32::try_from(bytes).expect("a text is far below 2 GiB")
 }
 
 /// Reads a Java string.
-pub(super) fn read_java(from: &mut Cursor<'_>) -> Result<String, Malformed> {
+pub fn read_java(from: &mut Cursor<'_>) -> Result<String, DecodeError> {
     let number = from.i32()?;
-    let units = usize::try_from(number).map_err(|_| Malformed::Length(number))?;
+    let units = usize::try_from(number).map_err(|_| DecodeError::Length(number))?;
     if units <= BARE_UNITS_MAX {
         let (pairs, _) = from.take(2 * units)?.as_chunks::<2>();
         let units = pairs.iter().map(|pair| u16::from_be_bytes(*pair));
         return char::decode_utf16(units)
             .collect::<Result<_, _>>()
-            .map_err(|_| Malformed::Text);
+            .map_err(|_| DecodeError::Text);
     }
     if units <= MODIFIED_UNITS_MAX {
         let length = usize::from(from.u16()?);
@@ -176,13 +193,13 @@ pub(super) fn read_java(from: &mut Cursor<'_>) -> Result<String, Malformed> {
     SimpleString::read(from).map(|text| text.0)
 }
 
-/// Modified UTF-8: every code unit by itself in one to three bytes, so a character beyond the first plane takes six; and
-/// NUL is one byte, other than in Java's class files.
-fn read_modified(bytes: &[u8]) -> Result<Cow<'_, str>, Malformed> {
+/// Modified UTF-8 encodes each code unit in one to three bytes, so a surrogate pair takes six. NUL takes one byte, unlike
+/// in Java's class files.
+fn read_modified(bytes: &[u8]) -> Result<Cow<'_, str>, DecodeError> {
     if bytes.is_ascii() {
         return std::str::from_utf8(bytes)
             .map(Cow::Borrowed)
-            .map_err(|_| Malformed::Text);
+            .map_err(|_| DecodeError::Text);
     }
     let mut units = Vec::with_capacity(bytes.len());
     let mut rest = bytes;
@@ -194,22 +211,22 @@ fn read_modified(bytes: &[u8]) -> Result<Cow<'_, str>, Malformed> {
                 bits(byte, 0x0f, 12) | bits(*second, 0x3f, 6) | bits(*third, 0x3f, 0),
                 3,
             ),
-            _ => return Err(Malformed::Text),
+            _ => return Err(DecodeError::Text),
         };
         units.push(unit);
         rest = &rest[length..];
     }
     String::from_utf16(&units)
         .map(Cow::Owned)
-        .map_err(|_| Malformed::Text)
+        .map_err(|_| DecodeError::Text)
 }
 
 fn bits(byte: u8, mask: u8, shift: u32) -> u16 {
     u16::from(byte & mask) << shift
 }
 
-/// Appends a Java string. Which of its forms is decided by the number of code units alone.
-pub(super) fn put_java(text: &str, out: &mut BytesMut) {
+/// Appends a Java string. The number of code units alone decides its form.
+pub fn put_java(text: &str, out: &mut BytesMut) {
     let units = if text.is_ascii() {
         text.len()
     } else {
@@ -280,11 +297,11 @@ mod tests {
     }
 
     #[test]
-    fn half_characters_are_refused_where_text_is_wanted_and_kept_where_it_is_not() {
+    fn unpaired_surrogates_are_rejected_in_strings_and_kept_in_utf16() {
         let lone = [0, 0, 0, 2, 0x00, 0xd8];
         assert_eq!(
             SimpleString::read(&mut Cursor::new(&lone)),
-            Err(Malformed::Text)
+            Err(DecodeError::Text)
         );
         let kept = Utf16::read(&mut Cursor::new(&lone)).expect("well-formed as code units");
         assert_eq!(kept.as_bytes(), &lone[4..]);
@@ -293,11 +310,11 @@ mod tests {
         assert!(!kept.append_to(&mut text) && text == "before");
         assert!(Utf16::read(&mut Cursor::new(&[0, 0, 0, 1, 7])).is_err());
         let bare = [0, 0, 0, 1, 0xd8, 0x00];
-        assert_eq!(read_java(&mut Cursor::new(&bare)), Err(Malformed::Text));
+        assert_eq!(read_java(&mut Cursor::new(&bare)), Err(DecodeError::Text));
         for modified in [&[0xed, 0xa0, 0x80][..], &[0xc3], &[0xe2, 0x82], &[0x80]] {
             let mut bytes = vec![0, 0, 0, 9, 0, modified.len() as u8];
             bytes.extend_from_slice(modified);
-            assert_eq!(read_java(&mut Cursor::new(&bytes)), Err(Malformed::Text));
+            assert_eq!(read_java(&mut Cursor::new(&bytes)), Err(DecodeError::Text));
         }
     }
 
