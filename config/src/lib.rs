@@ -24,7 +24,7 @@ mod xml;
 
 pub use broker_properties::BrokerProperties;
 pub use error::{ConfigError, Effective, Level, Note, Origin, Position};
-pub use hind_ha::policy;
+pub use hind_model::ha::policy;
 pub use settings::Settings;
 pub use uri::Parameter;
 pub use xml::encoding;

@@ -1,15 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Everything a configuration says, typed.
 
-use hind_engine::address::divert::DivertDeployment;
-use hind_engine::address::matches::Matches;
-use hind_engine::audit::Audit;
-use hind_engine::management::facts::MessageRbac;
 use hind_model::address::name::WildcardSyntax;
 use hind_model::address::settings::AddressSettingsOverrides;
+use hind_model::settings::{Audit, DivertDeployment, Matches, MessageRbac};
 
-use hind_ha::cluster::Cluster;
-use hind_ha::policy::HaPolicy;
+use hind_model::ha::cluster::Cluster;
+use hind_model::ha::policy::HaPolicy;
 
 use crate::broker::acceptors::{self, Acceptor};
 use crate::broker::addresses::{self, Address};

@@ -4,10 +4,10 @@
 // a benchmark measures wall time and prints it; nothing here is part of the engine
 #![allow(clippy::disallowed_methods, clippy::print_stdout)]
 
-use hind_engine::address::matches::Matches;
 use hind_engine::routing::wildcard::AddressTree;
 use hind_model::address::name::WildcardSyntax;
 use hind_model::selector::{Fields, Selector, Value};
+use hind_model::settings::Matches;
 use std::hint::black_box;
 use std::time::Instant;
 

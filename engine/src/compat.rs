@@ -13,6 +13,8 @@ pub(crate) mod root {
 pub(crate) mod address {
     #[deprecated(note = "use hind_model::address")]
     pub use hind_model::address::{name, routing_type, settings};
+    #[deprecated(note = "use hind_model::settings::matches")]
+    pub use hind_model::settings::matches;
 }
 
 pub(crate) mod client_session {

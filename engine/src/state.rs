@@ -195,7 +195,9 @@ impl State {
     /// The settings that rule an address, merged.
     pub fn settings_of(settings: &Settings, address: &str) -> Arc<AddressSettings> {
         Arc::new(AddressSettings::merged(
-            settings.address_settings.all(&settings.ruled_name(address)),
+            settings
+                .address_settings
+                .all(&settings.lookup_name(address)),
         ))
     }
 

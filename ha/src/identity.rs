@@ -12,6 +12,8 @@ use hind_engine::storage::history::{History, last_common};
 use hind_engine::storage::layout::{Reader, Sink};
 use hind_engine::storage::{Branch, Position};
 
+pub use hind_model::ha::NodeId;
+
 #[doc(hidden)]
 pub use crate::compat::identity::*;
 
@@ -24,10 +26,6 @@ const PREAMBLE: usize = 16;
 /// One installation; random, written once, never shared.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct BrokerId(pub [u8; 16]);
-
-/// What the brokers of a pair share: the NodeID that clients and clusters see.
-#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
-pub struct NodeId(pub [u8; 16]);
 
 impl BrokerId {
     /// Its first eight bytes, by which records name their branch's holder.
@@ -43,41 +41,8 @@ impl BrokerId {
 
 impl fmt::Display for BrokerId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_uuid(f, self.0)
+        NodeId(self.0).fmt(f)
     }
-}
-
-impl fmt::Display for NodeId {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_uuid(f, self.0)
-    }
-}
-
-impl NodeId {
-    /// That of a broker that is not part of a node yet.
-    pub const NONE: Self = Self([0; 16]);
-
-    /// The one that a `coordination-id` stands for: a UUID, or up to 16 bytes of text; `None`: it is longer.
-    pub fn named(text: &str) -> Option<Self> {
-        let mut id = [0; 16];
-        let digits: String = text.chars().filter(|it| *it != '-').collect();
-        if let (32, 36, Ok(number)) = (digits.len(), text.len(), u128::from_str_radix(&digits, 16))
-        {
-            id = number.to_be_bytes();
-        } else {
-            id.get_mut(..text.len())?.copy_from_slice(text.as_bytes());
-        }
-        Some(Self(id))
-    }
-}
-
-/// As a UUID, in lower case.
-fn write_uuid(f: &mut fmt::Formatter<'_>, id: [u8; 16]) -> fmt::Result {
-    for (n, byte) in id.iter().enumerate() {
-        let dash = if [4, 6, 8, 10].contains(&n) { "-" } else { "" };
-        write!(f, "{dash}{byte:02x}")?;
-    }
-    Ok(())
 }
 
 /// How much of what was acknowledged this broker knows itself to hold.

@@ -6,9 +6,7 @@
 
 pub mod activation;
 pub mod arbiter;
-pub mod cluster;
 mod compat;
-pub mod connector;
 pub mod effect;
 pub mod identity;
 pub mod input;
@@ -18,8 +16,8 @@ pub mod members;
 pub mod node;
 pub mod pair;
 pub mod peer;
-pub mod policy;
 pub mod replication;
 pub mod shared_store;
 
+pub use hind_model::ha::{cluster, connector, policy};
 pub use node::{Node, Seed, Settings};

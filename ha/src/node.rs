@@ -2,15 +2,13 @@
 //! The whole broker as one value: storage, activation and engine, driven by whichever host owns it.
 
 use std::collections::VecDeque;
-use std::sync::Arc;
 
 use hind_engine::engine::{Engine, Turn};
 use hind_engine::management::facts::NodeRequest;
 use hind_engine::notice::Notice;
-use hind_engine::settings::Settings as EngineSettings;
 use hind_engine::storage::record::BranchStart;
 use hind_engine::storage::request::{Completion, Request};
-use hind_engine::storage::{Branch, JournalSettings, LateTail, Manifest, Position, Storage};
+use hind_engine::storage::{Branch, LateTail, Manifest, Position, Storage};
 use hind_model::event::Event;
 use hind_model::time::{Instant, Now};
 
@@ -20,29 +18,11 @@ use crate::identity::NodeState;
 use crate::input::{Input, Operation};
 use crate::integrity::{Checkpoint, Integrity, Scrub, Startup};
 use crate::members::Members;
-use crate::pair::{Pair, PairSettings, Role};
-use crate::policy::HaPolicy;
+use crate::pair::{Pair, Role};
 use crate::replication::Replication;
-use crate::shared_store::{Store, StoreSettings};
+use crate::shared_store::Store;
 
-/// Everything a node is told at start.
-#[derive(Clone, Debug, Default)]
-pub struct Settings {
-    /// What the engine is told.
-    pub engine: EngineSettings,
-    /// What the journal is told.
-    pub journal: JournalSettings,
-    /// How it stands to other nodes.
-    pub policy: HaPolicy,
-    /// Which half of a replicated pair it is, if it is one.
-    pub pair: Option<PairSettings>,
-    /// Whether it offers the other broker of that pair failover by network check.
-    pub fails_over_by_network_check: bool,
-    /// Which half of a pair over one disk it is, if it is one.
-    pub store: Option<StoreSettings>,
-    /// Where the other nodes of its cluster reach it (`host:port`), if it is in one and no half of a pair.
-    pub address: Option<Arc<str>>,
-}
+pub use hind_model::ha::NodeSettings as Settings;
 
 /// Randomness for names and ids, from the host.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

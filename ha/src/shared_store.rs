@@ -24,20 +24,8 @@ use crate::activation::stage::Stage;
 use crate::effect::{Effects, HostCommand};
 use crate::node::Node;
 use crate::pair::HaEvent;
-use crate::policy::Standby;
 
-/// What the configuration says of this half of the pair.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct StoreSettings {
-    /// It is the primary.
-    pub primary: bool,
-    /// Where its clients reach it (`host:port`), if that is written anywhere.
-    pub address: Option<Arc<str>>,
-    /// Whoever waits takes over when this one stops in order; if not, it is waited for.
-    pub failover_on_shutdown: bool,
-    /// What it does when the primary is back.
-    pub standby: Standby,
-}
+pub use hind_model::ha::StoreSettings;
 
 /// What the last one that served wants to happen while it is gone.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

@@ -12,3 +12,11 @@ pub(crate) mod user {
     #[deprecated(note = "use SessionPermit")]
     pub use crate::security::user::SessionPermit as Seat;
 }
+
+impl crate::settings::Audit {
+    /// The former name of [`Self::is_enabled`].
+    #[deprecated(note = "use is_enabled")]
+    pub const fn hears(self, logger: crate::settings::AuditLogger) -> bool {
+        self.is_enabled(logger)
+    }
+}

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The types that the engine and the protocols share: messages, commands, events, identifiers and time.
+//! The types that the engine, the protocols and the configuration share: messages, commands, events, identifiers, time and settings.
 //!
-//! A protocol depends on this crate and not on the engine, so an edit to the engine rebuilds no protocol.
+//! The protocols and the configuration depend on this crate and not on the engine, so an edit to the engine rebuilds neither.
 #![forbid(unsafe_code)]
 
 pub mod address;
@@ -9,12 +9,15 @@ pub mod client_session;
 pub mod command;
 mod compat;
 pub mod event;
+pub mod ha;
 pub mod id;
+pub mod json;
 pub mod message;
 pub mod protocol;
 pub mod random;
 pub mod security;
 pub mod selector;
+pub mod settings;
 pub mod terminus;
 pub mod time;
 pub mod topology;

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `<cluster-connections>` and what belongs to them: who else is there, and how a member proves that it belongs here.
 
-use hind_ha::cluster::{
+use hind_model::address::settings::Factor;
+use hind_model::ha::cluster::{
     Cluster, ClusterConnection, ClusterUser, DiscoveryGroup, MessageLoadBalancing, Peers,
 };
-use hind_model::address::settings::Factor;
 
 use crate::broker::connectors::Connectors;
 use crate::broker::udp_groups;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `<connectors>`: how brokers are reached, and who refers to them by name.
 
-use hind_ha::connector::Connector;
+use hind_model::ha::connector::Connector;
 use hind_model::topology;
 
 use crate::broker::acceptors::{effective, named, tls};

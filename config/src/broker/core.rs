@@ -4,7 +4,7 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_engine::management::facts::MessageRbac;
+use hind_model::settings::MessageRbac;
 
 use crate::error::{ConfigError, Findings};
 use crate::xml::Element;

@@ -3,8 +3,8 @@
 
 use std::sync::Arc;
 
-use hind_engine::address::divert::{ADD_HEADERS, DivertDeployment, DivertRouting};
 use hind_model::address::routing_type::RoutingType;
+use hind_model::settings::{ADD_HEADERS, DivertDeployment, DivertRouting};
 
 use crate::broker::addresses::{Address, filter};
 use crate::error::{ConfigError, Findings};

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `<ha-policy>`: how this broker stands to the other one of its pair, in today's words and in the older ones.
 
-use hind_ha::cluster::Cluster;
-use hind_ha::identity::NodeId;
-use hind_ha::policy::{
+use hind_model::ha::NodeId;
+use hind_model::ha::cluster::Cluster;
+use hind_model::ha::policy::{
     Arbiter, ArbiterLoss, HaPolicy, IsolationPolicy, MergePolicy, Replication, ReplicationRole,
     SharedStore, SharedStoreRole, Standby, Vote,
 };

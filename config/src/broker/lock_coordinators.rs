@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use hind_ha::policy::LockService;
+use hind_model::ha::policy::LockService;
 
 use crate::broker::acceptors::{Acceptor, named};
 use crate::broker::lock_service::{self, Surroundings};

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use hind_ha::policy::{Etcd, LockService, TlsParameters, ZooKeeper};
+use hind_model::ha::policy::{Etcd, LockService, TlsParameters, ZooKeeper};
 
 use crate::error::{ConfigError, Effective, Findings, Level, Origin};
 use crate::nearest::nearest;

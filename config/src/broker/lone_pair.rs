@@ -3,8 +3,8 @@
 
 use std::collections::BTreeSet;
 
-use hind_ha::cluster::{Cluster, ClusterConnection, Peers};
-use hind_ha::policy::{Arbiter, HaPolicy, Replication, Vote};
+use hind_model::ha::cluster::{Cluster, ClusterConnection, Peers};
+use hind_model::ha::policy::{Arbiter, HaPolicy, Replication, Vote};
 
 use crate::broker::network_check::NetworkCheck;
 use crate::error::{Findings, Level};

@@ -4,9 +4,9 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use hind_engine::management::facts::{AcceptorFacts, BrokerFacts, LockFacts};
-use hind_engine::management::json::Json;
-use hind_ha::policy::{Arbiter, HaPolicy, ReplicationRole, SharedStoreRole};
+use hind_model::ha::policy::{Arbiter, HaPolicy, ReplicationRole, SharedStoreRole};
+use hind_model::json::Json;
+use hind_model::settings::{AcceptorFacts, BrokerFacts, LockFacts};
 
 use crate::broker::acceptors::Acceptor;
 use crate::broker::lock_coordinators::LockCoordinator;

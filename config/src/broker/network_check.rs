@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use hind_ha::policy::{Arbiter, HaPolicy, IsolationPolicy};
+use hind_model::ha::policy::{Arbiter, HaPolicy, IsolationPolicy};
 
 use crate::error::{Findings, Level};
 use crate::xml::Element;

@@ -4,11 +4,12 @@
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
-use hind_engine::address::matches::Matches;
-use hind_engine::settings::{AddressDeployment, QueueDeployment};
-use hind_engine::storage::JournalSettings;
 use hind_model::address::queue_options::{QueueOptions, QueueOptionsOverrides};
 use hind_model::address::settings::{AddressSettings, AddressSettingsOverrides};
+use hind_model::ha::NodeSettings;
+use hind_model::settings::{
+    AddressDeployment, EngineSettings, JournalSettings, Limits, Matches, QueueDeployment,
+};
 
 use crate::broker::addresses::{Address, Queue};
 use crate::broker::paging::GlobalMaxSize;
@@ -19,8 +20,8 @@ impl Settings {
     /// (`Limits`) is not written in broker.xml and stays at its defaults; a `global-max-size` that is a share of the
     /// memory is not limited here: who knows the memory sets it.
     #[must_use]
-    pub fn node(&self) -> hind_ha::node::Settings {
-        hind_ha::node::Settings {
+    pub fn node(&self) -> NodeSettings {
+        NodeSettings {
             engine: self.engine(),
             journal: self.storage(),
             pair: None,
@@ -41,9 +42,9 @@ impl Settings {
         limits.collect()
     }
 
-    fn engine(&self) -> hind_engine::settings::Settings {
+    fn engine(&self) -> EngineSettings {
         let address_settings = self.matches(&self.address_settings);
-        hind_engine::settings::Settings {
+        EngineSettings {
             addresses: self
                 .addresses
                 .iter()
@@ -79,7 +80,7 @@ impl Settings {
                 GlobalMaxSize::PercentOfMemory(_) => None,
             },
             global_max_messages: self.limits.global_max_messages,
-            limits: hind_engine::settings::Limits::default(),
+            limits: Limits::default(),
             management: self.facts(),
         }
     }

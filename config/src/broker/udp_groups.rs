@@ -4,7 +4,7 @@
 use std::net::IpAddr;
 use std::time::Duration;
 
-use hind_ha::cluster::{BroadcastGroup, DiscoveryGroup, UdpGroup};
+use hind_model::ha::cluster::{BroadcastGroup, DiscoveryGroup, UdpGroup};
 
 use crate::broker::connectors::Connectors;
 use crate::error::{ConfigError, Findings};

@@ -10,7 +10,7 @@ use crate::nearest::nearest;
 use crate::properties_file::{Entry, PropertiesFile};
 use crate::security::login_grammar::hint;
 pub use file_pattern::{FilePattern, Part, Unit};
-use hind_engine::audit::Audit;
+use hind_model::settings::Audit;
 use rollover::Unread;
 pub use rollover::{Numbering, Rollover, Trigger};
 use std::collections::BTreeMap;

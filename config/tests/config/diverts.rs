@@ -2,8 +2,8 @@
 //! `<diverts>` as the manual writes them, and what is wrong with others.
 
 use hind_config::load;
-use hind_engine::address::divert::{DivertDeployment, DivertRouting};
 use hind_model::address::routing_type::RoutingType;
+use hind_model::settings::{DivertDeployment, DivertRouting};
 
 fn read(diverts: &str) -> Result<Vec<DivertDeployment>, Vec<String>> {
     let text = format!(

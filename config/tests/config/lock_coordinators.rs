@@ -4,7 +4,7 @@
 use std::time::Duration;
 
 use hind_config::{ConfigError, Loaded, load};
-use hind_ha::policy::LockService;
+use hind_model::ha::policy::LockService;
 
 /// A broker.xml with this lock coordinator, and an acceptor that names `clients`.
 fn read(lock: &str) -> Result<Loaded, Vec<ConfigError>> {

@@ -3,7 +3,7 @@
 
 use hind_config::broker::acceptors::{Acceptor, Protocol};
 use hind_config::{Level, Loaded, examine};
-use hind_ha::cluster::Peers;
+use hind_model::ha::cluster::Peers;
 
 /// The settings, or the errors.
 fn read(inside: &str) -> Result<Loaded, Vec<String>> {

@@ -3,7 +3,6 @@
 
 use std::time::Duration;
 
-use hind_engine::address::matches::Matches;
 use hind_engine::settings::{AddressDeployment, QueueDeployment};
 use hind_engine::storage::JournalSettings;
 use hind_model::address::name::WildcardSyntax;
@@ -11,6 +10,7 @@ use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::address::settings::{AddressSettingsOverrides, Factor};
 use hind_model::security::permissions::{Permission, Permissions};
+use hind_model::settings::Matches;
 
 use super::amqp;
 use super::client::FORBIDDEN;

@@ -22,18 +22,16 @@ pub(crate) struct FullDisk {
     held: BTreeSet<AddressId>,
 }
 
-impl Settings {
-    /// The limit of the disk that is reached; `total` and `free` in bytes.
-    fn reached(&self, total: u64, free: u64) -> Option<DiskLimit> {
-        let used = u128::from(total.saturating_sub(free)) * 100;
-        let too_used = |max: u8| used >= u128::from(total) * u128::from(max) && total > 0;
-        if self.min_disk_free.is_some_and(|min| free <= min) {
-            Some(DiskLimit::MinDiskFree)
-        } else if self.max_disk_usage.is_some_and(too_used) {
-            Some(DiskLimit::MaxDiskUsage)
-        } else {
-            None
-        }
+/// The limit of the disk that is reached; `total` and `free` in bytes.
+fn reached_limit(settings: &Settings, total: u64, free: u64) -> Option<DiskLimit> {
+    let used = u128::from(total.saturating_sub(free)) * 100;
+    let too_used = |max: u8| used >= u128::from(total) * u128::from(max) && total > 0;
+    if settings.min_disk_free.is_some_and(|min| free <= min) {
+        Some(DiskLimit::MinDiskFree)
+    } else if settings.max_disk_usage.is_some_and(too_used) {
+        Some(DiskLimit::MaxDiskUsage)
+    } else {
+        None
     }
 }
 
@@ -42,7 +40,7 @@ impl Engine {
     /// `disk-full-policy`.
     pub fn disk_usage(&mut self, total: u64, free: u64, turn: &mut Turn<'_>) {
         self.management.disk = (total, free);
-        self.disk_budget.configured = self.settings.reached(total, free);
+        self.disk_budget.configured = reached_limit(&self.settings, total, free);
         self.apply_disk_limits(turn);
     }
 
@@ -222,7 +220,11 @@ mod tests {
                 min_disk_free,
                 ..Settings::default()
             };
-            assert_eq!(settings.reached(total, free), reached, "{free} of {total}");
+            assert_eq!(
+                reached_limit(&settings, total, free),
+                reached,
+                "{free} of {total}"
+            );
         }
     }
 }

@@ -6,7 +6,6 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::address::name::WildcardSyntax;
-use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Refusal;
 use hind_model::id::AddressId;
 use hind_model::message::Message;
@@ -17,42 +16,7 @@ use crate::notice::Notice;
 use crate::routing::wildcard::AddressTree;
 use crate::storage::record::{SettingKind, SettingRecord};
 
-/// A divert as an operator describes it.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct DivertDeployment {
-    /// Its name, unique among diverts.
-    pub name: Arc<str>,
-    /// What is sent here is diverted; may have wildcards.
-    pub address: Arc<str>,
-    /// Where to, one or several; an FQQN names one queue.
-    pub forwarding: Vec<Arc<str>>,
-    /// Selects what is diverted; empty = everything.
-    pub filter: String,
-    /// What it diverts does not go to the queues of `address`.
-    pub exclusive: bool,
-    /// The routing type of what it diverts.
-    pub routing: DivertRouting,
-    /// Properties that what it diverts is given (`AddHeadersTransformer`).
-    pub headers: Vec<(Arc<str>, Arc<str>)>,
-    /// Those of one address that share this name take what they divert in turn; `None`: it shares none.
-    pub routing_name: Option<Arc<str>>,
-}
-
-/// The one transformer of the Java broker that is not an operator's own class.
-pub const ADD_HEADERS: &str =
-    "org.apache.activemq.artemis.core.server.transformer.AddHeadersTransformer";
-
-/// What a divert does with the routing type that a message was sent with.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum DivertRouting {
-    /// It has none any more: the forwarding address decides.
-    #[default]
-    Strip,
-    /// It keeps it.
-    Pass,
-    /// It has this one.
-    Set(RoutingType),
-}
+pub use hind_model::settings::{ADD_HEADERS, DivertDeployment, DivertRouting};
 
 /// A divert at work.
 #[derive(Debug)]

@@ -7,7 +7,6 @@ pub mod divert;
 pub mod full_policy;
 pub mod ledger;
 pub mod lifecycle;
-pub mod matches;
 pub(crate) mod origins;
 pub mod page;
 mod page_limit;

@@ -19,38 +19,7 @@ use hind_model::terminus::{End, TerminusCommand};
 use crate::engine::{Engine, Turn};
 use crate::notice::Notice;
 
-/// Which of the loggers speak.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Audit {
-    /// Whatever is asked for, by clients and by management.
-    pub base: bool,
-    /// What has become of it: resources made and deleted, users let in and refused, connections.
-    pub resource: bool,
-    /// Every message that is sent, consumed and acknowledged.
-    pub message: bool,
-}
-
-impl Audit {
-    /// Whether this one speaks.
-    pub const fn hears(self, logger: AuditLogger) -> bool {
-        match logger {
-            AuditLogger::Base => self.base,
-            AuditLogger::Resource => self.resource,
-            AuditLogger::Message => self.message,
-        }
-    }
-}
-
-/// One of them.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum AuditLogger {
-    /// `org.apache.activemq.audit.base`
-    Base,
-    /// `org.apache.activemq.audit.resource`
-    Resource,
-    /// `org.apache.activemq.audit.message`
-    Message,
-}
+pub use hind_model::settings::{Audit, AuditLogger};
 
 impl Engine {
     /// Has a logger say what somebody does, if it is on: `User WHO what`.
@@ -62,7 +31,7 @@ impl Engine {
         what: impl FnOnce() -> String,
         turn: &mut Turn<'_>,
     ) {
-        if self.settings.audit.hears(logger) {
+        if self.settings.audit.is_enabled(logger) {
             let text = format!("AMQ{number}: User {} {}", self.caller(who), what());
             turn.notices.push(Notice::Audit(logger, text));
         }
@@ -118,7 +87,7 @@ impl Engine {
         let remote = self.clients.get(from).map(|client| client.facts.remote());
         let caller = caller(Some(identity), remote.as_deref());
         let mut say = |logger, text: String| {
-            if self.settings.audit.hears(logger) {
+            if self.settings.audit.is_enabled(logger) {
                 turn.notices.push(Notice::Audit(logger, text));
             }
         };

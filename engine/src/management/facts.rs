@@ -1,90 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What management shows and the engine cannot know: said by the host.
 
-use std::collections::BTreeMap;
 use std::net::SocketAddr;
 use std::sync::Arc;
 
 use hind_model::topology::Member;
 
-use super::json::Json;
+pub use hind_model::settings::{AcceptorFacts, BrokerFacts, LockFacts, MessageRbac};
 
 #[doc(hidden)]
 pub use crate::compat::facts::*;
-
-/// What is known of the broker when it starts.
-#[derive(Clone, PartialEq, Debug)]
-pub struct BrokerFacts {
-    /// Where requests are sent (`management-address`).
-    pub address: Arc<str>,
-    /// Where notifications are sent (`management-notification-address`).
-    pub notification_address: Arc<str>,
-    /// The broker's name.
-    pub name: Arc<str>,
-    /// The version that clients are told: that of the Artemis this broker stands for.
-    pub version: Arc<str>,
-    /// What every request needs leave for beside `manage`; `None`: nothing.
-    pub message_rbac: Option<MessageRbac>,
-    /// Its acceptors.
-    pub acceptors: Vec<AcceptorFacts>,
-    /// The locks that decide whether some of them are open.
-    pub locks: Vec<LockFacts>,
-    /// Attributes that repeat the configuration, by the name of their getter, such as `getJournalDirectory`.
-    pub configuration: BTreeMap<String, Json>,
-}
-
-impl Default for BrokerFacts {
-    /// The addresses of Artemis's code, and nothing known.
-    fn default() -> Self {
-        Self {
-            address: "activemq.management".into(),
-            notification_address: "activemq.notifications".into(),
-            name: "localhost".into(),
-            version: "".into(),
-            message_rbac: None,
-            acceptors: Vec::new(),
-            locks: Vec::new(),
-            configuration: BTreeMap::new(),
-        }
-    }
-}
-
-/// Leave for each method of a resource (`management-message-rbac`): whoever calls it needs the permission `view` or `edit`
-/// on the address `PREFIX.RESOURCE.METHOD`, as `mops.queue.orders.getMessageCount`.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct MessageRbac {
-    /// How those addresses begin (`management-rbac-prefix`).
-    pub prefix: Arc<str>,
-    /// `view` is enough for methods whose names begin so (`view-permission-method-match-pattern`).
-    pub view: Vec<Arc<str>>,
-}
-
-impl MessageRbac {
-    /// What the manual says they are.
-    pub const PREFIX: &str = "mops";
-    /// The same.
-    pub const VIEW: [&str; 6] = ["get", "is", "count", "list", "browse", "query"];
-}
-
-/// A door for clients.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct AcceptorFacts {
-    /// Its name.
-    pub name: Arc<str>,
-    /// What stands behind `?` in its URI, with host and port.
-    pub parameters: BTreeMap<String, String>,
-    /// It is open while this lock coordinator holds its lock.
-    pub lock: Option<Arc<str>>,
-}
-
-/// A lock coordinator.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct LockFacts {
-    /// Its name.
-    pub name: Arc<str>,
-    /// The lock's, the same for all that ask for it.
-    pub id: Arc<str>,
-}
 
 /// How it stands with a lock.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

@@ -14,7 +14,6 @@ mod broker;
 mod bulk_operation;
 pub(crate) mod divert;
 pub mod facts;
-pub mod json;
 mod message;
 mod notification;
 pub mod operation;
@@ -24,6 +23,8 @@ mod resource;
 pub(crate) mod security_settings;
 mod send;
 mod view;
+
+pub use hind_model::json;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;

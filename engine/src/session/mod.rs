@@ -151,7 +151,7 @@ impl Session {
         let permissions = of_queue.or_else(|| {
             settings
                 .security
-                .most_specific(&settings.ruled_name(address))
+                .most_specific(&settings.lookup_name(address))
         });
         if permissions
             .is_some_and(|permissions| permissions.allows(permission, &self.identity.roles))

@@ -42,24 +42,28 @@ impl MadeSettings {
     }
 }
 
-impl Settings {
-    /// Lets a setting rule; `None`: that of the configuration, if it has one. What cannot be read, because a later version
-    /// has written it, changes nothing.
-    fn rule(&mut self, configured: &Self, kind: SettingKind, pattern: &str, text: Option<&str>) {
-        match kind {
-            SettingKind::Address => {
-                let made = text.and_then(|text| address_settings::parse(text).ok());
-                let ruling = made.or_else(|| configured.address_settings.get(pattern).cloned());
-                self.address_settings.put(pattern, ruling);
-            }
-            SettingKind::Security => {
-                let made = text.and_then(|text| security_settings::parse(text).ok());
-                let ruling = made.or_else(|| configured.security.get(pattern).cloned());
-                self.security.put(pattern, ruling);
-            }
-            // The engine makes them when it has the log behind it.
-            SettingKind::Divert => {}
+/// Lets a setting rule; `None`: that of the configuration, if it has one. What cannot be read, because a later version
+/// has written it, changes nothing.
+fn override_setting(
+    settings: &mut Settings,
+    configured: &Settings,
+    kind: SettingKind,
+    pattern: &str,
+    text: Option<&str>,
+) {
+    match kind {
+        SettingKind::Address => {
+            let made = text.and_then(|text| address_settings::parse(text).ok());
+            let ruling = made.or_else(|| configured.address_settings.get(pattern).cloned());
+            settings.address_settings.put(pattern, ruling);
         }
+        SettingKind::Security => {
+            let made = text.and_then(|text| security_settings::parse(text).ok());
+            let ruling = made.or_else(|| configured.security.get(pattern).cloned());
+            settings.security.put(pattern, ruling);
+        }
+        // The engine makes them when it has the log behind it.
+        SettingKind::Divert => {}
     }
 }
 
@@ -80,7 +84,13 @@ impl State {
 
     /// Lets a setting rule; `None`: that of the configuration, if it has one.
     fn rule(&mut self, kind: SettingKind, pattern: &str, text: Option<&str>) {
-        Arc::make_mut(&mut self.settings).rule(&self.configured, kind, pattern, text);
+        override_setting(
+            Arc::make_mut(&mut self.settings),
+            &self.configured,
+            kind,
+            pattern,
+            text,
+        );
         if kind == SettingKind::Address {
             self.merge_settings_anew(pattern);
         }
@@ -90,7 +100,8 @@ impl State {
     pub(super) fn let_made_rule(&mut self) {
         let settings = Arc::make_mut(&mut self.settings);
         for record in self.made.0.values() {
-            settings.rule(
+            override_setting(
+                settings,
                 &self.configured,
                 record.kind,
                 &record.name,
@@ -112,7 +123,7 @@ impl State {
         let matches = &self.settings.address_settings;
         let addresses = self.addresses.iter();
         let ruled = addresses.filter(|address| {
-            matches.rules(pattern, &self.settings.ruled_name(&address.record.name))
+            matches.rules(pattern, &self.settings.lookup_name(&address.record.name))
         });
         ruled.map(|address| address.record.id).collect()
     }

@@ -8,12 +8,12 @@ use hind_model::security::permissions::Permissions;
 
 use super::{AddressDeployment, Settings};
 use crate::address::divert::{DivertDeployment, Diverts};
-use crate::address::matches::Matches;
 use crate::audit::Audit;
 use crate::engine::{Engine, Turn};
 use crate::management::facts::AcceptorFacts;
 use crate::notice::Notice;
 use crate::state::State;
+use hind_model::settings::Matches;
 
 /// What counts as soon as the configuration says it; everything else of [`Settings`] waits for a restart.
 #[derive(Clone, PartialEq, Debug)]
@@ -45,21 +45,21 @@ impl From<Settings> for Reloadable {
     }
 }
 
-impl Settings {
-    fn take(&mut self, anew: Reloadable) {
-        self.addresses = anew.addresses;
-        self.diverts = anew.diverts;
-        self.address_settings = anew.address_settings;
-        self.security = anew.security;
-        self.audit = anew.audit;
-        self.management.acceptors = anew.acceptors;
+impl Reloadable {
+    fn apply_to(self, settings: &mut Settings) {
+        settings.addresses = self.addresses;
+        settings.diverts = self.diverts;
+        settings.address_settings = self.address_settings;
+        settings.security = self.security;
+        settings.audit = self.audit;
+        settings.management.acceptors = self.acceptors;
     }
 }
 
 impl State {
     /// This is configured now. What operators have made goes on ruling where it names the same match.
     fn configure(&mut self, anew: Reloadable) {
-        Arc::make_mut(&mut self.configured).take(anew);
+        anew.apply_to(Arc::make_mut(&mut self.configured));
         self.settings = Arc::clone(&self.configured);
         self.let_made_rule();
         for id in self.addresses.ids() {

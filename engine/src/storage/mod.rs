@@ -12,14 +12,13 @@ pub mod part;
 mod pieces;
 pub mod record;
 pub mod request;
-mod settings;
 
+pub use hind_model::settings::JournalSettings;
 pub use journal::{
     Content, Damage, Footprint, Foreign, LateTail, Liveness, Manifest, ManifestError, PeerSynced,
     Recovered, Replay, Salvage, Salvaged, Scarcity, SegmentCheck, Storage, Stretch, Visitor,
 };
 pub use level::Level;
-pub use settings::JournalSettings;
 
 use std::fmt;
 

@@ -32,7 +32,6 @@ mod order;
 mod passive;
 mod probe;
 mod role;
-mod settings;
 mod topology;
 mod voter_set;
 
@@ -50,12 +49,12 @@ use arbitration::Arbitration;
 use beats::Beats;
 pub use beats::{GRANTED, HELD};
 use data_loss::Damage;
+pub use hind_model::ha::PairSettings;
 use network_check::Check;
 pub use network_check::CheckEvent;
 pub use order::{HaEvent, Order, View};
 use probe::Probe;
 pub use role::{AfterHandOver, Role};
-pub use settings::PairSettings;
 use topology::Announced;
 
 #[doc(hidden)]

@@ -3,13 +3,13 @@
 
 use std::time::Duration;
 
-use hind_ha::cluster::{ClusterConnection, MessageLoadBalancing, Peers};
-use hind_ha::connector::Connector;
-use hind_ha::policy::{
+use hind_model::address::settings::Factor;
+use hind_model::ha::cluster::{ClusterConnection, MessageLoadBalancing, Peers};
+use hind_model::ha::connector::Connector;
+use hind_model::ha::policy::{
     Arbiter, ArbiterLoss, Etcd, HaPolicy, IsolationPolicy, LockService, MergePolicy, Replication,
     ReplicationRole, SharedStore, SharedStoreRole, Standby, TlsParameters, Vote, ZooKeeper,
 };
-use hind_model::address::settings::Factor;
 
 use crate::error::{Findings, Level, Note};
 use crate::settings::Settings;

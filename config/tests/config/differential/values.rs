@@ -5,9 +5,8 @@ use std::collections::BTreeMap;
 
 use hind_config::Settings;
 use hind_config::policy::{HaPolicy, ReplicationRole, SharedStoreRole};
-use hind_engine::address::divert::DivertRouting;
-use hind_engine::settings::QueueDeployment;
 use hind_model::security::permissions::Permission;
+use hind_model::settings::{DivertRouting, QueueDeployment};
 
 /// Setting → value. "None", "unlimited" and −1 are the empty text.
 type Group = BTreeMap<String, String>;

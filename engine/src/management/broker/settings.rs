@@ -269,7 +269,7 @@ impl crate::engine::Engine {
     }
 
     fn permitted(&self, address: &str) -> Vec<(String, [bool; 12])> {
-        let address = self.settings.ruled_name(address);
+        let address = self.settings.lookup_name(address);
         let permissions = self.settings.security.most_specific(&address);
         permissions.map_or_else(Vec::new, security_settings::roles)
     }

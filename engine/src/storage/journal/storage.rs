@@ -9,9 +9,9 @@ mod upkeep;
 use std::collections::VecDeque;
 use std::mem;
 
+use super::super::JournalSettings;
 use super::super::record::{BranchStart, Key, Note, Record};
 use super::super::request::{Batch, Request, Segment};
-use super::super::settings::JournalSettings;
 use super::super::{Branch, Position};
 use super::collector::Collector;
 use super::head::{Head, record_size};

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Permissions where the engine does what they are about.
 
-use hind_engine::address::matches::Matches;
 use hind_ha::Settings;
 use hind_model::address::name::WildcardSyntax;
 use hind_model::address::routing_type::RoutingType::{Anycast, Multicast};
 use hind_model::command::*;
 use hind_model::security::permissions::{Permission, Permissions};
+use hind_model::settings::Matches;
 
 use crate::scenarios::broker::*;
 use crate::scenarios::client::attach;

@@ -5,7 +5,6 @@ use crate::scenarios::broker::*;
 
 use std::sync::Arc;
 
-use hind_engine::address::matches::Matches;
 use hind_engine::storage::request::Completion;
 use hind_ha::Settings;
 use hind_ha::effect::HostCommand;
@@ -18,6 +17,7 @@ use hind_model::event::{Event, Refusal};
 use hind_model::id::*;
 use hind_model::message::properties::{self, Value};
 use hind_model::security::permissions::{Permission, Permissions};
+use hind_model::settings::Matches;
 
 #[test]
 fn a_durable_send_is_neither_confirmed_nor_delivered_before_it_is_stored() {

@@ -6,7 +6,6 @@ use crate::scenarios::client::*;
 use crate::scenarios::merging::{available, heal};
 use crate::scenarios::pairs::Pair;
 
-use hind_engine::address::matches::Matches;
 use hind_engine::storage::JournalSettings;
 use hind_ha::Settings;
 use hind_ha::input::{Input, Operation};
@@ -16,6 +15,7 @@ use hind_model::client_session::SessionExpiry;
 use hind_model::command::*;
 use hind_model::message::Qos;
 use hind_model::security::permissions::{Permission, Permissions};
+use hind_model::settings::Matches;
 
 /// A broker with somebody who listens for wills.
 fn broker() -> Broker {

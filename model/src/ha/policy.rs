@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How a node stands to other nodes: what `<ha-policy>` says, typed.
+//! The `<ha-policy>` element as typed settings.
 //!
-//! Fields carry the XML's names in snake_case, and the defaults of the Java broker's code (which differ here and there
-//! from its manual). What only Hind knows says so.
+//! Fields have the XML names in snake_case and the defaults of Artemis's code, which sometimes differ from its manual.
+//! Settings that only Hind has are marked as Hind's own.
 
 use std::fmt;
 use std::time::Duration;
 
-use hind_model::words;
+use crate::words;
 
-use crate::connector::Connector;
+use super::connector::Connector;
 
-/// What `<ha-policy>` says.
+/// The `<ha-policy>` of a broker.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub enum HaPolicy {
     /// No peer: active as soon as its log is recovered. `<primary-only>`, the older `<live-only>`, or nothing.
@@ -24,7 +24,7 @@ pub enum HaPolicy {
 }
 
 impl HaPolicy {
-    /// Whether it stands by while both of a pair are there.
+    /// Whether the broker is configured as a backup.
     #[must_use]
     pub const fn is_backup(&self) -> bool {
         match self {
@@ -34,31 +34,31 @@ impl HaPolicy {
         }
     }
 
-    /// Whether cluster connections and all that belongs to them act: so far only to hold a pair together.
+    /// Whether the cluster connections are used. So far they only connect a pair.
     #[must_use]
     pub const fn uses_cluster(&self) -> bool {
         !matches!(self, Self::PrimaryOnly)
     }
 }
 
-/// One of a pair that keeps two copies of everything (`<replication>`).
+/// The settings of a broker in a replicated pair (`<replication>`).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Replication {
-    /// Which of the two it is when both are there.
+    /// Primary or backup.
     pub role: ReplicationRole,
     /// A backup pairs only with a primary of the same group; `None` (default): with any that has no backup.
     pub group_name: Option<String>,
-    /// The cluster connection by which the pair finds itself; `None` (default): the first one.
+    /// The cluster connection over which the pair connects; `None` (default): the first one.
     pub cluster_name: Option<String>,
     /// How many older copies (`oldreplica.N`) stay when this node takes over another's data; `None`: all. Default 2.
     pub max_saved_replicated_journals_size: Option<u32>,
-    /// How long the last step of a first copy may take, and each wait on the way there. Default 30 s.
+    /// The timeout for the last step of the initial synchronization, and for each wait before it. Default 30 s.
     pub initial_replication_sync_timeout: Duration,
     /// The pause before a backup tries the next primary. Default 2 s.
     pub retry_replication_wait: Duration,
-    /// Who decides which of the two may be active when they cannot see each other.
+    /// The arbiter that decides which broker is active in a network partition.
     pub arbiter: Arbiter,
-    /// What an active node does when its arbiter is gone and nobody else holds a copy. Hind's own; default `stop`.
+    /// What an active broker without an in-sync backup does when the arbiter is unreachable. Hind's own; default `stop`.
     pub arbiter_loss: ArbiterLoss,
     /// `min-in-sync`, 1 (default) or 2. Hind's own; it has no effect, and the value 2 gives a warning.
     pub min_in_sync: u32,
@@ -85,13 +85,13 @@ impl Replication {
     }
 }
 
-/// The part of one side of a replicated pair.
+/// The configured role of a broker in a replicated pair.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ReplicationRole {
     /// `<primary>`, the older `<master>`: active while both are there.
     Primary {
-        /// `check-for-active-server`, the older `check-for-live-server`; default false. Only kept for what it says: a
-        /// node of a pair always asks whether its peer is active before it serves.
+        /// `check-for-active-server`, the older `check-for-live-server`; default false. It has no effect: a broker of a
+        /// pair always checks whether its peer is active before it activates.
         check_for_active_server: bool,
         /// With a lock manager: the node id that competing primaries share; `None` (default): its own.
         coordination_id: Option<String>,
@@ -110,7 +110,7 @@ impl ReplicationRole {
     pub const BACKUP: Self = Self::Backup(Standby::DEFAULT);
 }
 
-/// What every kind of backup does about the return of its primary.
+/// The failback settings of a backup.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Standby {
     /// An active backup gives way to its primary once that has everything; false: the primary stays passive. Default
@@ -121,32 +121,32 @@ pub struct Standby {
 }
 
 impl Standby {
-    /// As when nothing is written.
+    /// The defaults.
     pub const DEFAULT: Self = Self {
         allow_failback: true,
         restart_backup: true,
     };
 }
 
-/// The third party that a replicated pair asks.
+/// The service that decides which broker of a replicated pair may be active.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Arbiter {
-    /// Neither `<manager>` nor `<witness>`: the other brokers of the cluster vote; a pair without others has nobody to
-    /// ask and keeps to [`Vote::isolation_policy`].
+    /// Neither `<manager>` nor `<witness>`: the other brokers of the cluster vote. A pair without other brokers follows
+    /// [`Vote::isolation_policy`].
     Members(Vote),
-    /// `<witness>`, Hind's own: a broker, or `hind witness`, which holds no messages; of several, most decide.
+    /// `<witness>`, Hind's own: a broker, or `hind witness`, which holds no messages. Of several, the majority decides.
     Witnesses(Vec<Connector>),
     /// `<manager>`: a lock outside the cluster.
     Lock(LockService),
 }
 
-/// How the members of a cluster decide.
+/// The settings of quorum voting by the members of a cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Vote {
     /// What the pair does when its two sides cannot see each other. Hind's own. `None` (default): `safe`, or the network
     /// check if both brokers have one, until there are enough brokers in the cluster to vote.
     pub isolation_policy: Option<IsolationPolicy>,
-    /// So many brokers have to be there before they vote; `None` (default): three.
+    /// How many brokers the cluster needs before they vote; `None` (default): three.
     pub quorum_size: Option<u32>,
     /// How often a backup asks before it gives up and stands by anew. Default 12.
     pub vote_retries: u32,
@@ -154,12 +154,12 @@ pub struct Vote {
     pub vote_retry_wait: Duration,
     /// How long the answers to one vote may take. Default 30 s, written in seconds.
     pub quorum_vote_wait: Duration,
-    /// Default false. Only kept for what it says: a node that lost its peer always asks before it goes on alone.
+    /// Default false. It has no effect: a broker that lost its peer always requests a vote before it continues alone.
     pub vote_on_replication_failure: bool,
 }
 
 impl Vote {
-    /// As when nothing is written.
+    /// The defaults.
     pub const DEFAULT: Self = Self {
         isolation_policy: None,
         quorum_size: None,
@@ -171,13 +171,13 @@ impl Vote {
 }
 
 words! {
-    /// Who goes on when the two sides of a pair cannot see each other and there is no third party.
+    /// Which broker of a pair without an arbiter is active in a network partition.
     IsolationPolicy {
-        /// The active one; the other takes over only when it is certain that the active one is dead.
+        /// The active broker; the backup takes over only with proof that the active broker is dead.
         Safe = "safe",
-        /// The one that stands by; the active one stops first.
+        /// The backup; the active broker stops first.
         SafeStandby = "safe-standby",
-        /// Both; what they accepted apart is merged when they meet.
+        /// Both; their messages are merged when they reconnect.
         Available = "available",
     }
 }
@@ -218,7 +218,7 @@ pub enum LockService {
     Etcd(Etcd),
 }
 
-/// How a lock manager is spoken to under TLS: what connectors say of it (`trustStorePath` …), passwords in the clear.
+/// The TLS parameters for a lock manager, named as in connectors (`trustStorePath` …), with unmasked passwords.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct TlsParameters(pub Vec<(String, String)>);
 
@@ -230,12 +230,12 @@ impl fmt::Debug for TlsParameters {
     }
 }
 
-/// How etcd is reached.
+/// The connection settings for etcd.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Etcd {
     /// `http://host:port` or `https://…` of each server (`endpoints`, between commas).
     pub endpoints: Vec<String>,
-    /// For those under `https`.
+    /// Used for `https` endpoints.
     pub tls: TlsParameters,
     /// What all keys begin with (`prefix`). Default `/hind`.
     pub prefix: String,
@@ -257,7 +257,7 @@ impl fmt::Debug for Etcd {
     }
 }
 
-/// How ZooKeeper is reached: the properties of the Java broker's.
+/// The connection settings for ZooKeeper, with Artemis's property names.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ZooKeeper {
     /// `host:port` between commas, maybe followed by a path (`connect-string`).
@@ -295,21 +295,21 @@ impl ZooKeeper {
     }
 }
 
-/// One of a pair over one disk (`<shared-store>`).
+/// The settings of a broker in a shared-store pair (`<shared-store>`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SharedStore {
-    /// Which of the two it is when both are there.
+    /// Primary or backup.
     pub role: SharedStoreRole,
     /// An orderly stop lets the other one take over; false (default): it leaves the other one waiting.
     pub failover_on_shutdown: bool,
 }
 
-/// The part of one side of a pair over one disk.
+/// The configured role of a broker in a shared-store pair.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum SharedStoreRole {
     /// `<primary>`, the older `<master>`: active while both are there.
     Primary {
-        /// Whoever starts it waits until it is active. Default true.
+        /// Whether starting the broker blocks until it is active. Default true.
         wait_for_activation: bool,
     },
     /// `<backup>`, the older `<slave>`: waits for the lock of the store.

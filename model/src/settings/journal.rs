@@ -6,10 +6,10 @@
 pub struct JournalSettings {
     /// `journal-file-size`, bytes of one segment.
     pub file_size: u64,
-    /// `journal-compact-min-files`: 0 = never clean; any other number allows it.
+    /// `journal-compact-min-files`: 0 disables compaction; any other number enables it.
     pub compact_min_files: u32,
-    /// `journal-compact-percentage`. Kept for broker.xml; what rules is that the log never exceeds twice what is live
-    /// plus two segments.
+    /// `journal-compact-percentage`. It has no effect: compaction keeps the journal within twice the live data plus two
+    /// segments.
     pub compact_percentage: u8,
     /// `journal-pool-files`: how many released files the host keeps for reuse; −1 = all.
     pub pool_files: i32,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How a broker is reached: one `<connector>`.
+//! A `<connector>`: the address at which a broker is reached.
 
-/// A broker's address as it is written in broker.xml and told to clients and other members.
+/// A broker's address as broker.xml gives it and as it is announced to clients and cluster members.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Connector {
     /// Unique among the connectors of a broker.
@@ -10,7 +10,7 @@ pub struct Connector {
     pub host: String,
     /// Never 0.
     pub port: u16,
-    /// What else its URI says: names and values in the order written, percent-decoded, names and values checked.
+    /// The URI's parameters in their written order, percent-decoded and validated.
     pub parameters: Vec<(String, String)>,
 }
 

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Addresses that nobody has named, such as those of temporary queues: what rules them is looked up under `uuid-namespace`
-//! (manual, chapter Address Model, UUID Resources).
+//! Lookup of settings under `uuid-namespace` for addresses with generated names, such as those of temporary queues (manual,
+//! chapter Address Model, UUID Resources).
 
 use std::borrow::Cow;
 
-use super::Settings;
+use super::EngineSettings;
 
-impl Settings {
+impl EngineSettings {
     /// The name by which settings and permissions of an address are looked up.
-    pub(crate) fn ruled_name<'a>(&self, address: &'a str) -> Cow<'a, str> {
+    #[inline]
+    pub fn lookup_name<'a>(&self, address: &'a str) -> Cow<'a, str> {
         match &self.uuid_namespace {
             Some(namespace) if is_uuid(address) || is_openwire_uuid(address) => {
                 Cow::Owned(format!("{namespace}{}{address}", self.wildcard.delimiter))
@@ -46,14 +47,14 @@ mod tests {
 
     #[test]
     fn only_names_that_are_uuids_stand_under_the_namespace() {
-        let settings = Settings {
+        let settings = EngineSettings {
             uuid_namespace: Some("temp".into()),
-            ..Settings::default()
+            ..EngineSettings::default()
         };
         let core = "c7ef2580-210f-11f0-bef5-3ce1a1d12939";
-        assert_eq!(settings.ruled_name(core), format!("temp.{core}"));
+        assert_eq!(settings.lookup_name(core), format!("temp.{core}"));
         let openwire = "ID:localhost-45187-1745501083698-10000:1:10001";
-        assert_eq!(settings.ruled_name(openwire), format!("temp.{openwire}"));
+        assert_eq!(settings.lookup_name(openwire), format!("temp.{openwire}"));
         for other in [
             "orders",
             "",
@@ -63,8 +64,8 @@ mod tests {
             "1-2-3:4",
             "a-1-2-3:4:x",
         ] {
-            assert_eq!(settings.ruled_name(other), other);
+            assert_eq!(settings.lookup_name(other), other);
         }
-        assert_eq!(Settings::default().ruled_name(core), core);
+        assert_eq!(EngineSettings::default().lookup_name(core), core);
     }
 }

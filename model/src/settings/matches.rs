@@ -2,7 +2,7 @@
 //! Hierarchical matching: which of the configured patterns rule a name, most specific first (manual, chapters "Address
 //! Settings" and "Authentication & Authorization").
 
-use hind_model::address::name::{QUALIFIER, WildcardSyntax};
+use crate::address::name::{QUALIFIER, WildcardSyntax};
 
 use std::cmp::{Ordering, Reverse};
 use std::collections::BTreeMap;

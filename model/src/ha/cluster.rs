@@ -1,26 +1,26 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How brokers find each other: cluster connections, and groups that announce and discover by multicast.
+//! Cluster connections, broadcast groups and discovery groups as typed settings.
 //!
-//! Fields carry the XML's names in snake_case, and the defaults of the Java broker's code. Whatever one element refers
-//! to by name is resolved: a connection holds its connectors.
+//! Fields have the XML names in snake_case and the defaults of Artemis's code. References by name are resolved: a
+//! connection holds its connectors.
 
 use std::fmt;
 use std::net::IpAddr;
 use std::time::Duration;
 
-use hind_model::address::settings::Factor;
-use hind_model::words;
+use crate::address::settings::Factor;
+use crate::words;
 
-use crate::connector::Connector;
+use super::connector::Connector;
 
-/// Everything that broker.xml says about other brokers, but for the policy.
+/// The cluster settings of broker.xml, without the HA policy.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Cluster {
-    /// By what members prove that they belong here; `None`: nobody may join.
+    /// The credentials of cluster members; `None`: no broker may join.
     pub user: Option<ClusterUser>,
     /// In the order of the file; their names differ.
     pub connections: Vec<ClusterConnection>,
-    /// Whom this broker announces by multicast.
+    /// The groups in which this broker announces its connectors.
     pub broadcast_groups: Vec<BroadcastGroup>,
 }
 
@@ -36,7 +36,7 @@ impl Cluster {
     }
 }
 
-/// `cluster-user` and `cluster-password`, never the ones that everybody knows.
+/// `cluster-user` and `cluster-password`; never Artemis's published defaults.
 #[derive(Clone, PartialEq, Eq)]
 pub struct ClusterUser {
     /// The same for all members.
@@ -53,15 +53,14 @@ impl fmt::Debug for ClusterUser {
     }
 }
 
-/// One `<cluster-connection>`: who the other members are, and how they are talked to.
+/// A `<cluster-connection>`: how this broker finds and connects to the other members.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ClusterConnection {
     /// Unique.
     pub name: String,
-    /// Which addresses it spreads over the members: beginnings between commas, `!` before one that it leaves out;
-    /// empty (default): all.
+    /// The addresses that are load-balanced: comma-separated prefixes, where `!` excludes one; empty (default): all.
     pub address: String,
-    /// By which the others reach this broker.
+    /// The connector at which the other members reach this broker.
     pub connector: Connector,
     /// Where the others are.
     pub peers: Peers,
@@ -101,7 +100,7 @@ pub struct ClusterConnection {
     pub notification_attempts: u32,
     /// How often the whole topology is waited for at start; `None`: without end. Default 30.
     pub topology_scanner_attempts: Option<u32>,
-    /// How it calls itself towards the others.
+    /// The client id of its connections to other members.
     pub client_id: Option<String>,
 }
 
@@ -137,22 +136,22 @@ impl ClusterConnection {
     }
 }
 
-/// Where the other members are.
+/// How the other members are found.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Peers {
-    /// `<static-connectors>`: these, and whom they know.
+    /// `<static-connectors>`: these brokers, and the members that they announce.
     Static {
         /// Maybe none: the others come to us.
         connectors: Vec<Connector>,
-        /// These and nobody else. Default false.
+        /// Whether only the listed brokers are connected to. Default false.
         allow_direct_connections_only: bool,
     },
-    /// `<discovery-group-ref>`: whoever announces itself there.
+    /// `<discovery-group-ref>`: the brokers that announce themselves in the group.
     Discovered(DiscoveryGroup),
 }
 
 impl Peers {
-    /// Nobody is written.
+    /// No peers are configured.
     pub const NONE: Self = Self::Static {
         connectors: Vec::new(),
         allow_direct_connections_only: false,
@@ -164,42 +163,42 @@ words! {
     MessageLoadBalancing {
         /// Only this one.
         Off = "OFF",
-        /// All in turn, wanted there or not.
+        /// All, round-robin, with or without a matching consumer.
         Strict = "STRICT",
-        /// In turn those that have a consumer for it.
+        /// Those with a matching consumer, round-robin.
         OnDemand = "ON_DEMAND",
-        /// This one; what nobody takes here moves to where somebody does.
+        /// This one; messages without a local consumer are redistributed.
         OffWithRedistribution = "OFF_WITH_REDISTRIBUTION",
     }
 }
 
-/// A `<broadcast-group>`: says again and again by which connectors this broker is reached.
+/// A `<broadcast-group>`: announces this broker's connectors periodically.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BroadcastGroup {
     /// Unique among broadcast groups.
     pub name: String,
-    /// Where it says so.
+    /// The multicast group to send to.
     pub udp: UdpGroup,
     /// How often. Default 2 s.
     pub broadcast_period: Duration,
-    /// What it says.
+    /// The connectors to announce.
     pub connectors: Vec<Connector>,
 }
 
-/// A `<discovery-group>`: hears who announces itself.
+/// A `<discovery-group>`: receives the announcements of other brokers.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct DiscoveryGroup {
     /// Unique among discovery groups.
     pub name: String,
     /// Where it listens.
     pub udp: UdpGroup,
-    /// Who has been silent for so long is forgotten. Default 10 s.
+    /// A broker that has not announced itself for this long is removed. Default 10 s.
     pub refresh_timeout: Duration,
     /// How long the first announcement is waited for. Default 10 s.
     pub initial_wait_timeout: Duration,
 }
 
-/// An address of many.
+/// A UDP multicast group, and the local address from which it is used.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct UdpGroup {
     /// A multicast address (`group-address`).

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What management is asked and answers, as JSON: the members of an object stay in the order in which Artemis writes them,
-//! which is why this is a type of its own. Reading and writing are serde's.
+//! The JSON value of the management API, read and written by `serde_json`.
+//!
+//! It is a type of its own so that objects keep Artemis's member order and integers stay within Java's `long`.
 
 mod read;
 
@@ -14,11 +15,11 @@ use serde::{Serialize, Serializer};
 pub enum Json {
     /// `null`.
     Null,
-    /// A truth value.
+    /// A boolean.
     Flag(bool),
-    /// A whole number.
+    /// An integer.
     Number(i64),
-    /// Another number, for people to read.
+    /// A floating-point number.
     Fraction(f64),
     /// Text.
     Text(String),

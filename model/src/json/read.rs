@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! JSON as clients write it (RFC 8259). Whatever comes, the answer is a value or what is wrong with it and where.
+//! Parsing of [`Json`] (RFC 8259).
 
 use std::fmt;
 
@@ -8,10 +8,10 @@ use serde::de::{Deserialize, Deserializer, MapAccess, SeqAccess, Visitor};
 use super::Json;
 
 impl Json {
-    /// Reads a text that holds one value.
+    /// Parses a text that holds one value.
     ///
     /// # Errors
-    /// It does not, or nests deeper than 128; what is wrong, and where.
+    /// The reason and its position, if the text is malformed or nests deeper than 128 levels.
     pub fn parse(text: &str) -> Result<Self, String> {
         serde_json::from_str(text).map_err(|error| error.to_string())
     }

@@ -1,0 +1,21 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Typed settings of the engine and its journal.
+//!
+//! `hind-config` builds them from broker.xml and `hind-engine` uses them; neither crate depends on the other.
+
+mod audit;
+mod deployment;
+mod engine;
+mod facts;
+mod journal;
+pub mod matches;
+mod uuid_namespace;
+
+pub use audit::{Audit, AuditLogger};
+pub use deployment::{
+    ADD_HEADERS, AddressDeployment, DivertDeployment, DivertRouting, QueueDeployment,
+};
+pub use engine::{EngineSettings, Limits};
+pub use facts::{AcceptorFacts, BrokerFacts, LockFacts, MessageRbac};
+pub use journal::JournalSettings;
+pub use matches::Matches;
