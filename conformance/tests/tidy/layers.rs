@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Who may know whom: edges between packages (Cargo.toml) and between modules (paths in the code).
+//! Allowed dependencies: edges between packages (Cargo.toml) and between modules (paths in the code).
 
 use crate::source::Source;
 use crate::tree::{File, table};
 
 /// A row of `layers.txt`.
-struct Rule {
-    kind: String,
-    place: String,
-    words: Vec<String>,
+pub struct Rule {
+    pub kind: String,
+    pub place: String,
+    pub words: Vec<String>,
 }
 
-fn rules(kind: &str) -> Vec<Rule> {
+/// The rows of `layers.txt` that begin with `kind`.
+pub fn rules(kind: &str) -> Vec<Rule> {
     let rows = table("layers.txt").into_iter().map(|mut row| {
         assert!(
             row.len() >= 2,
@@ -135,7 +136,7 @@ pub fn package_findings(files: &[File]) -> Vec<String> {
 }
 
 /// The module a file is, as the parts after `crate`.
-fn module_of(path: &str) -> Vec<&str> {
+pub fn module_of(path: &str) -> Vec<&str> {
     let inside = path.split_once("/src/").map_or("", |(_, inside)| inside);
     let mut parts: Vec<&str> = inside.trim_end_matches(".rs").split('/').collect();
     if matches!(parts.last(), Some(&"mod" | &"lib" | &"main")) {
@@ -145,7 +146,7 @@ fn module_of(path: &str) -> Vec<&str> {
 }
 
 /// `self::a` and `super::a` as seen from `file`, written from `crate`.
-fn absolute(file: &str, path: &str) -> String {
+pub fn absolute(file: &str, path: &str) -> String {
     let mut module = module_of(file);
     let mut rest = path;
     while let Some(after) = rest
@@ -216,7 +217,7 @@ pub fn module_findings(files: &[File]) -> Vec<String> {
     findings
 }
 
-/// Rows of `layers.txt` whose place is gone: a table nobody checks rots.
+/// Rows of `layers.txt` whose place no longer exists.
 pub fn stale_rules(files: &[File], built: impl Fn(&str) -> bool) -> Vec<String> {
     let mut findings = Vec::new();
     for kind in ["package", "package-refuses", "module", "module-live"] {
@@ -261,21 +262,14 @@ mod tests {
         assert_eq!(names, ["hind-engine", "bytes", "x"]);
     }
 
-    fn file(path: &str, text: &str) -> File {
-        File {
-            path: path.to_owned(),
-            text: text.to_owned(),
-        }
-    }
-
     #[test]
     fn an_edge_against_the_arrow_is_found() {
         let files = [
-            file(
+            File::new(
                 "engine/Cargo.toml",
                 "name = \"hind-engine\"\n[dependencies]\nhind-ha.workspace = true\ntokio = \"1\"",
             ),
-            file(
+            File::new(
                 "ha/Cargo.toml",
                 "name = \"hind-ha\"\n[dependencies]\nhind-engine.workspace = true",
             ),
@@ -297,14 +291,15 @@ mod tests {
         ];
         for text in knows {
             assert_eq!(
-                module_findings(&[file("protocols/stomp/src/codec/frame.rs", text)]).len(),
+                module_findings(&[File::new("protocols/stomp/src/codec/frame.rs", text)]).len(),
                 1,
                 "{text}"
             );
         }
         let innocent = "// hind_engine::x\nfn f() { crate::codec::g(\"hind_engine::x\") }";
         assert!(
-            module_findings(&[file("protocols/stomp/src/codec/frame.rs", innocent)]).is_empty()
+            module_findings(&[File::new("protocols/stomp/src/codec/frame.rs", innocent)])
+                .is_empty()
         );
     }
 }

@@ -2,7 +2,7 @@
 //! The repository polices itself: layering, lengths, names, documents, clause lists.
 //!
 //! Each test here is one rule and says what to do about a finding. The data files in `tidy/` are the tables
-//! (who may know whom) and the ratchets (today's exceptions, a list that may only shrink).
+//! (allowed dependencies) and the ratchets (today's exceptions, a list that may only shrink).
 
 use std::collections::BTreeMap;
 
@@ -10,6 +10,7 @@ mod clauses;
 mod documents;
 mod layers;
 mod names;
+mod order;
 mod ratchet;
 mod reach;
 mod source;
@@ -102,6 +103,14 @@ fn modules_know_only_what_their_layer_may() {
 }
 
 #[test]
+fn modules_use_only_modules_below_them() {
+    report(
+        &order::findings(&files()),
+        "Move the item down, or pass its value in; the order is in tidy/layers.txt.",
+    );
+}
+
+#[test]
 fn layer_table_names_only_places_that_exist() {
     // Rows for protocols that are still to come stand in the table before their folder does.
     let built = |place: &str| !place.starts_with("protocols/");
@@ -131,14 +140,13 @@ fn files_stay_short() {
     );
 }
 
+/// With `--nocapture`, this also lists the largest types.
 #[test]
 fn types_stay_small() {
+    let sizes = type_sizes::measure(&files());
+    eprintln!("Lines of methods:\n{}", type_sizes::largest(&sizes, 20));
     report(
-        &ratchet::findings(
-            "type_sizes.txt",
-            TYPE_LINES_MAX,
-            &type_sizes::measure(&files()),
-        ),
+        &ratchet::findings("type_sizes.txt", TYPE_LINES_MAX, &sizes),
         "Move a subsystem's state and methods into a struct of its own.",
     );
 }

@@ -8,9 +8,10 @@ use std::ops::Range;
 pub struct Source {
     pub code: String,
     tests: Vec<Range<usize>>,
+    inline_modules: Vec<Range<usize>>,
 }
 
-/// A function with a body: its name, the byte where `fn` stands, and its first and last line (from 1).
+/// A function with a body: its name, and its first and last line (from 1).
 pub struct Function {
     pub name: String,
     pub first_line: usize,
@@ -27,7 +28,16 @@ impl Source {
     pub fn new(text: &str) -> Source {
         let code = blank(text);
         let tests = test_regions(&code);
-        Source { code, tests }
+        let mut source = Source {
+            code,
+            tests,
+            inline_modules: Vec::new(),
+        };
+        source.inline_modules = source
+            .words("mod")
+            .filter_map(|at| source.body(at))
+            .collect();
+        source
     }
 
     /// The number of the line that holds byte `at`, from 1.
@@ -56,6 +66,25 @@ impl Source {
             })
     }
 
+    /// The offset and the name of each item that `keyword` introduces, such as `struct` or `mod`.
+    pub fn items<'a>(&'a self, keyword: &'a str) -> impl Iterator<Item = (usize, String)> + 'a {
+        self.words(keyword).filter_map(move |at| {
+            let name = identifier(self.code[at + keyword.len()..].trim_start())?;
+            Some((at, name))
+        })
+    }
+
+    /// The bytes from `{` to its `}` of the item that begins at `at`; none when a `;` comes first.
+    pub fn body(&self, at: usize) -> Option<Range<usize>> {
+        body(&self.code, at)
+    }
+
+    /// The number of `mod name { … }` blocks around byte `at`.
+    pub fn inline_depth(&self, at: usize) -> usize {
+        let modules = self.inline_modules.iter();
+        modules.filter(|module| module.contains(&at)).count()
+    }
+
     /// Every function that has a body, nested ones too.
     pub fn functions(&self) -> Vec<Function> {
         self.words("fn")
@@ -73,9 +102,8 @@ impl Source {
         })
     }
 
-    /// Every path this file names: `use` trees written out, and paths in the code, as `a::b::c`.
-    /// The offset is where the path (or its `use`) begins.
-    pub fn paths(&self) -> Vec<(usize, String)> {
+    /// The `use` trees written out as `a::b::c`, each with the offset of its `use`.
+    pub fn imports(&self) -> Vec<(usize, String)> {
         let mut found = Vec::new();
         for at in self.words("use") {
             // `use<'a>` in a return type is no import.
@@ -91,6 +119,12 @@ impl Source {
                 .join(" ");
             expand(&tree, "", &mut |path| found.push((at, path)));
         }
+        found
+    }
+
+    /// Every path this file names: its [`imports`](Self::imports), and the paths in the code with their offsets.
+    pub fn paths(&self) -> Vec<(usize, String)> {
+        let mut found = self.imports();
         for (at, _) in self.code.match_indices("::") {
             let start = self.code[..at]
                 .rfind(|c| !is_name(c))
@@ -155,7 +189,6 @@ fn expand(tree: &str, prefix: &str, found: &mut impl FnMut(String)) {
     }
 }
 
-/// The bytes from `{` to its `}` of the item that begins at `at`; none when a `;` comes first.
 fn body(code: &str, at: usize) -> Option<Range<usize>> {
     let mut nesting = 0;
     let mut open = None;
@@ -182,9 +215,10 @@ fn test_regions(code: &str) -> Vec<Range<usize>> {
     let mut regions = Vec::new();
     for attribute in ["#[cfg(test)]", "#[test]"] {
         for (at, _) in code.match_indices(attribute) {
-            if let Some(body) = body(code, at + attribute.len()) {
-                regions.push(at..body.end);
-            }
+            let item = at + attribute.len();
+            let end = body(code, item).map(|body| body.end);
+            let end = end.or_else(|| code[item..].find(';').map(|semicolon| item + semicolon));
+            regions.extend(end.map(|end| at..end));
         }
     }
     regions

@@ -4,6 +4,8 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use crate::source::Source;
+
 /// Folders that are built, not written.
 const NOT_SOURCES: &[&str] = &[
     ".git",
@@ -22,6 +24,13 @@ pub struct File {
 }
 
 impl File {
+    pub fn new(path: &str, text: &str) -> File {
+        File {
+            path: path.to_owned(),
+            text: text.to_owned(),
+        }
+    }
+
     pub fn is_rust(&self) -> bool {
         self.path.ends_with(".rs")
     }
@@ -37,6 +46,28 @@ impl File {
                 .last()
                 .is_some_and(|name| *name == "tests.rs" || name.ends_with("_tests.rs"))
     }
+}
+
+/// The Rust files that are not test code, neither by their path nor by a `#[cfg(test)] mod name;` above them.
+pub fn live_sources(files: &[File]) -> Vec<&File> {
+    let sources = || {
+        files
+            .iter()
+            .filter(|file| file.is_rust() && !file.is_test())
+    };
+    let mut test_modules = Vec::new();
+    for file in sources().filter(|file| file.text.contains("#[cfg(test)]")) {
+        let endings = ["/mod.rs", "/lib.rs", "/main.rs", ".rs"];
+        let folder = endings.iter().find_map(|end| file.path.strip_suffix(end));
+        let folder = folder.expect("a Rust file ends with .rs");
+        let source = Source::new(&file.text);
+        for (_, name) in source.items("mod").filter(|(at, _)| source.in_test(*at)) {
+            test_modules.extend([format!("{folder}/{name}.rs"), format!("{folder}/{name}/")]);
+        }
+    }
+    sources()
+        .filter(|file| !test_modules.iter().any(|test| file.path.starts_with(test)))
+        .collect()
 }
 
 /// The workspace root: the parent of the folder this package lives in.
@@ -93,16 +124,26 @@ fn relative(root: &Path, path: &Path) -> String {
     inside.to_string_lossy().replace('\\', "/")
 }
 
-/// A data file of tidy: its lines without comments and blanks, each split at white space.
+/// A data file of tidy: its rows without comments, each split at white space. An indented line continues a row.
 pub fn table(name: &str) -> Vec<Vec<String>> {
     let path = root().join("conformance/tests/tidy").join(name);
     let text =
         fs::read_to_string(&path).unwrap_or_else(|error| panic!("{}: {error}", path.display()));
-    text.lines()
-        .map(|line| line.split('#').next().unwrap_or_default())
-        .filter(|line| !line.trim().is_empty())
-        .map(|line| line.split_whitespace().map(str::to_owned).collect())
-        .collect()
+    rows(&text)
+}
+
+fn rows(text: &str) -> Vec<Vec<String>> {
+    let mut rows: Vec<Vec<String>> = Vec::new();
+    for line in text.lines() {
+        let line = line.split('#').next().unwrap_or_default();
+        let words = line.split_whitespace().map(str::to_owned);
+        match rows.last_mut() {
+            _ if line.trim().is_empty() => {}
+            Some(row) if line.starts_with(char::is_whitespace) => row.extend(words),
+            _ => rows.push(words.collect()),
+        }
+    }
+    rows
 }
 
 /// Ends a check: every finding in one message, with what to do about it.
@@ -113,4 +154,15 @@ pub fn report(findings: &[String], advice: &str) {
         findings.len(),
         findings.join("\n  ")
     );
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn an_indented_line_continues_the_row_above() {
+        let text = "# head\na b # one\n  # two\n    c\n\nd\n";
+        assert_eq!(rows(text), [vec!["a", "b", "c"], vec!["d"]]);
+    }
 }
