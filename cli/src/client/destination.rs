@@ -9,6 +9,7 @@ use hind_core::codec::packet::queue::{
     SharedQueueDetails,
 };
 use hind_core::codec::{Form, Packet, Since};
+use hind_model::address::subscription_name;
 use std::fmt;
 
 const MULTICAST: i8 = 0;
@@ -208,15 +209,12 @@ impl fmt::Display for Destination {
 impl Subscription {
     /// What Artemis's client calls the queue behind it.
     fn queue_name(&self, client_id: Option<&str>) -> String {
-        let escape = |text: &str| text.replace('\\', "\\\\").replace('.', "\\.");
-        let owned = |name: &String| match client_id {
-            Some(client_id) => format!("{}.{}", escape(client_id), escape(name)),
-            None => escape(name),
-        };
         match self {
             Self::Plain => Ids::new().next().to_string(),
-            Self::Durable(name) | Self::SharedDurable(name) => owned(name),
-            Self::Shared(name) => format!("nonDurable.{}", owned(name)),
+            Self::Durable(name) | Self::SharedDurable(name) => {
+                subscription_name::core(client_id, name, true)
+            }
+            Self::Shared(name) => subscription_name::core(client_id, name, false),
         }
     }
 }

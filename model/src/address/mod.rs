@@ -5,3 +5,4 @@ pub mod name;
 pub mod queue_options;
 pub mod routing_type;
 pub mod settings;
+pub mod subscription_name;

@@ -4,6 +4,7 @@
 
 use std::sync::Arc;
 
+use hind_model::address::subscription_name;
 use hind_model::command::Subscription;
 
 use crate::codec::{Attach, Source};
@@ -62,13 +63,10 @@ impl Name<'_> {
         // Several links of one subscription have numbers behind their name.
         let bare = || self.link.split('|').next().unwrap_or(self.link);
         if cx.options.core_subscription_names {
-            return core_name(container, bare(), self.volatile).into();
+            return subscription_name::core(container, bare(), !self.volatile).into();
         }
         let link = if self.shared { bare() } else { self.link };
-        let mut queue = match container {
-            Some(container) => format!("{container}.{link}"),
-            None => link.to_owned(),
-        };
+        let mut queue = subscription_name::unescaped(container, link);
         if self.shared && self.volatile {
             queue.push_str(":shared-volatile");
         }
@@ -76,15 +74,5 @@ impl Name<'_> {
             queue.push_str(":global");
         }
         queue.into()
-    }
-}
-
-/// What clients of Core call it (`amqp-use-core-subscription-naming`).
-fn core_name(client: Option<&str>, name: &str, volatile: bool) -> String {
-    let escaped = |text: &str| text.replace('\\', "\\\\").replace('.', "\\.");
-    let prefix = if volatile { "nonDurable." } else { "" };
-    match client {
-        Some(client) => format!("{prefix}{}.{}", escaped(client), escaped(name)),
-        None => format!("{prefix}{}", escaped(name)),
     }
 }

@@ -5,6 +5,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::address::routing_type::RoutingType;
+use hind_model::address::subscription_name;
 use hind_model::command::{
     ConsumerOpen, Credit, Deliveries, Outcome, Settle, Settling, Subscription as SubscriptionQueue,
 };
@@ -453,7 +454,7 @@ fn durable_queue(frame: &Frame<'_>, client_id: Option<&str>) -> Result<Option<Ar
     .find_map(|header| frame.header(header));
     match (name, client_id) {
         (None, _) => Ok(None),
-        (Some(name), Some(client_id)) => Ok(Some(Arc::from(format!("{client_id}.{name}")))),
+        (Some(name), Some(_)) => Ok(Some(subscription_name::unescaped(client_id, name).into())),
         (Some(_), None) => {
             let text = "AMQ339027: Cannot create a subscriber on the durable subscription if the client-id of the \
                         connection is not set";
