@@ -1,157 +1,136 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The application properties of a message of AMQP, read where they stand when somebody asks for them [AMQP 3.2.5].
+//! The application properties of an AMQP message, decoded on demand from the stored bytes [AMQP 3.2.5].
 //!
-//! Most messages go from one client of AMQP to another, and nobody does. Only what the broker itself acts on, and values that
-//! have to be written out as text, are copied into [`Properties`](super::Properties) when the message arrives.
+//! Most messages go from one AMQP client to another, and their properties are never read. Only those that the broker
+//! acts on, and values that must be converted to text, are copied into [`Properties`](super::Properties) on arrival.
 
 use super::properties::{NATIVE_MESSAGE_ID, Value};
+use crate::value::amqp::{self, descriptor, raw};
 
-/// Keys and values in turn, as AMQP encodes them.
+/// The encoded entries of an `application-properties` map.
 ///
-/// Nothing has to be true of them: what cannot be read is no property, nor is what cannot be found behind it.
+/// The bytes are not validated. An entry that cannot be decoded is ignored, and so is everything after a value whose
+/// length is unknown.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct ApplicationProperties<'a>(&'a [u8]);
 
 impl<'a> ApplicationProperties<'a> {
-    /// Those of the bare message that begins with these bytes.
+    /// Finds the section in the first bytes of a bare message; empty if there is none.
     pub fn of(bare: &'a [u8]) -> Self {
         let section = |bytes: &'a [u8]| {
-            let (descriptor, rest) = split(bytes.strip_prefix(&[0])?)?;
-            let (value, rest) = split(rest)?;
-            Some((descriptor, value, rest))
+            let (code, rest) = raw::split_descriptor(bytes)?;
+            let (value, rest) = raw::split(rest)?;
+            Some((code, value, rest))
         };
-        // At most the section `properties` stands before them.
+        // Only the `properties` section can precede them.
         let sections = std::iter::successors(section(bare), |(.., rest)| section(rest));
-        let found = sections.take(2).find(|(descriptor, ..)| {
-            matches!(descriptor, [0x53, 0x74] | [0x80, 0, 0, 0, 0, 0, 0, 0, 0x74])
-                || name(descriptor) == Some(b"amqp:application-properties:map")
-        });
+        let found = sections
+            .take(2)
+            .find(|(code, ..)| *code == Some(descriptor::APPLICATION_PROPERTIES));
         found.map_or_else(Self::default, |(_, map, _)| Self::of_map(map))
     }
 
-    /// The entries of an encoded map; none if it is no map.
+    /// The entries of an encoded map; empty if the value is not a map.
     pub(super) fn of_map(map: &'a [u8]) -> Self {
-        match map {
-            [0xc1, _, _, pairs @ ..] | [0xd1, _, _, _, _, _, _, _, _, pairs @ ..] => Self(pairs),
-            _ => Self::default(),
-        }
+        Self(raw::map_entries(map).unwrap_or_default())
     }
 
-    /// How long they are as they are encoded, in bytes.
+    /// The encoded length in bytes.
     pub const fn size(self) -> usize {
         self.0.len()
     }
 
-    /// The first one of that name that is read in place.
+    /// The first property with this name, unless it is one of [`ApplicationProperties::unread`].
     pub fn get(self, wanted: &str) -> Option<Value<'a>> {
         let (name, value) = self.pairs().find(|(name, _)| *name == wanted.as_bytes())?;
-        simple(value).filter(|_| !is_the_brokers(name))
+        simple(value).filter(|_| !is_reserved(name))
     }
 
-    /// All that are read in place, in their order.
+    /// The properties that are read in place, in their order.
     pub fn iter(self) -> impl Iterator<Item = (&'a str, Value<'a>)> {
-        let pairs = self.pairs().filter(|(name, _)| !is_the_brokers(name));
+        let pairs = self.pairs().filter(|(name, _)| !is_reserved(name));
         pairs.filter_map(|(name, value)| Some((str::from_utf8(name).ok()?, simple(value)?)))
     }
 
-    /// The others, with their values as they are encoded: they are seen only if they are copied.
+    /// The properties that are not read in place, with their encoded values: those that the broker acts on, and chars
+    /// and UUIDs. They are visible only if the caller copies them.
     pub fn unread(self) -> impl Iterator<Item = (&'a str, &'a [u8])> {
-        let is_no_text_yet = |value: &[u8]| matches!(value, [0x73 | 0x98, ..]);
+        let needs_conversion = |value: &[u8]| matches!(value, [raw::CHAR | raw::UUID, ..]);
         let pairs = self.pairs();
-        let pairs =
-            pairs.filter(move |(name, value)| is_the_brokers(name) || is_no_text_yet(value));
+        let pairs = pairs.filter(move |(name, value)| is_reserved(name) || needs_conversion(value));
         pairs.filter_map(|(name, value)| Some((str::from_utf8(name).ok()?, value)))
     }
 
     fn pairs(self) -> impl Iterator<Item = (&'a [u8], &'a [u8])> {
         let mut rest = self.0;
         let all = std::iter::from_fn(move || {
-            let (key, behind) = split(rest)?;
+            let (key, after) = raw::split(rest)?;
             let value;
-            (value, rest) = split(behind)?;
+            (value, rest) = raw::split(after)?;
             Some((key, value))
         });
         all.filter_map(|(key, value)| Some((name(key)?, value)))
     }
 }
 
-/// Whether the engine or a protocol may look for a property of this name, or take it away.
-fn is_the_brokers(name: &[u8]) -> bool {
+/// Whether the engine or a protocol may look up or remove a property with this name.
+fn is_reserved(name: &[u8]) -> bool {
     let prefixes: [&[u8]; 4] = [b"_", b"JMS", b"mqtt.", NATIVE_MESSAGE_ID.as_bytes()];
     prefixes.iter().any(|prefix| name.starts_with(prefix))
 }
 
-/// The first encoded value, and what follows it: every constructor says how far that is [AMQP 1.2].
-pub(super) fn split(bytes: &[u8]) -> Option<(&[u8], &[u8])> {
-    let (mut rest, mut left) = (bytes, 1_usize);
-    while left > 0 {
-        let (constructor, data) = rest.split_first()?;
-        let length = match constructor >> 4 {
-            // A descriptor and a value follow.
-            _ if *constructor == 0 => {
-                left += 2;
-                0
-            }
-            0x4 => 0,
-            width @ 0x5..=0x9 => 1 << (width - 5),
-            0xa | 0xc | 0xe => 1 + usize::from(*data.first()?),
-            0xb | 0xd | 0xf => {
-                (u32::from_be_bytes(*data.first_chunk()?) as usize).checked_add(4)?
-            }
-            _ => return None,
-        };
-        rest = data.get(length..)?;
-        left -= 1;
-    }
-    Some(bytes.split_at(bytes.len() - rest.len()))
+/// The name in an encoded key. A property's name is shorter than 64 KiB.
+fn name(key: &[u8]) -> Option<&[u8]> {
+    raw::text(key).filter(|name| name.len() <= usize::from(u16::MAX))
 }
 
-/// The bytes of a string or a symbol that a property may be called by.
-pub(super) fn name(encoded: &[u8]) -> Option<&[u8]> {
-    match encoded {
-        [0xa1 | 0xa3, _, name @ ..] | [0xb1 | 0xb3, 0, 0, _, _, name @ ..] => Some(name),
-        _ => None,
-    }
-}
-
-/// One encoded value, if it is of a type that other protocols know [AMQP 1.6]. Numbers without a sign stay as wide as they are if
-/// that can be.
+/// Decodes one value, if other protocols have a type for it [AMQP 1.6].
+///
+/// An unsigned number keeps its width if it fits, and otherwise takes the next wider type; a `ulong` keeps its bits.
 pub fn simple(encoded: &[u8]) -> Option<Value<'_>> {
-    let (constructor, data) = encoded.split_first()?;
-    macro_rules! number {
-        ($type:ty) => {
-            <$type>::from_be_bytes(data.try_into().ok()?)
-        };
+    // More lenient than the decoder: a symbol need not be ASCII, and any byte but 0 is true.
+    if let Some(text) = raw::text(encoded) {
+        return str::from_utf8(text).ok().map(Value::Text);
     }
-    macro_rules! unsigned {
-        ($type:ty, $same:ident, $wider:ident) => {{
-            let n = number!($type);
-            n.try_into().map_or(Value::$wider(n.into()), Value::$same)
-        }};
+    if let [raw::BOOLEAN, byte] = encoded {
+        return Some(Value::Boolean(*byte != 0));
     }
-    Some(match constructor {
-        0x40 => Value::Null,
-        0x41 | 0x42 => Value::Boolean(*constructor == 0x41),
-        0x56 => Value::Boolean(number!(u8) != 0),
-        0x43 => Value::Int(0),
-        0x44 => Value::Long(0),
-        0x50 => unsigned!(u8, Byte, Short),
-        0x51 => Value::Byte(number!(i8)),
-        0x52 => Value::Int(number!(u8).into()),
-        0x53 => Value::Long(number!(u8).into()),
-        0x54 => Value::Int(number!(i8).into()),
-        0x55 => Value::Long(number!(i8).into()),
-        0x60 => unsigned!(u16, Short, Int),
-        0x61 => Value::Short(number!(i16)),
-        0x70 => unsigned!(u32, Int, Long),
-        0x71 => Value::Int(number!(i32)),
-        0x72 => Value::Float(number!(f32)),
-        0x80 | 0x81 | 0x83 => Value::Long(number!(i64)),
-        0x82 => Value::Double(number!(f64)),
-        0xa0 => Value::Bytes(data.get(1..)?),
-        0xb0 => Value::Bytes(data.get(4..)?),
-        0xa1 | 0xa3 => Value::Text(str::from_utf8(data.get(1..)?).ok()?),
-        0xb1 | 0xb3 => Value::Text(str::from_utf8(data.get(4..)?).ok()?),
+    Some(match amqp::Value::read(encoded).ok()?.to_java_type() {
+        amqp::Value::Null => Value::Null,
+        amqp::Value::Boolean(truth) => Value::Boolean(truth),
+        amqp::Value::Byte(n) => Value::Byte(n),
+        amqp::Value::Short(n) => Value::Short(n),
+        amqp::Value::Int(n) => Value::Int(n),
+        amqp::Value::Long(n) => Value::Long(n),
+        amqp::Value::Float(n) => Value::Float(n),
+        amqp::Value::Double(n) => Value::Double(n),
+        amqp::Value::Binary(bytes) => Value::Bytes(bytes),
         _ => return None,
     })
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_value_that_the_decoder_refuses_does_not_hide_the_properties_after_it() {
+        let nested = [[0, 0x53, 1].repeat(40), vec![raw::NULL]].concat();
+        let entries = [
+            &b"\xa1\x06nested"[..],
+            &nested,
+            b"\xa1\x06broken\xa1\x01\xff",
+            b"\xa1\x06symbol\xa3\x02\xc3\xa9",
+            b"\xa1\x04flag\x56\x02",
+            b"\xa1\x05ubyte\x50\xff",
+        ]
+        .concat();
+        let read: Vec<_> = ApplicationProperties(&entries).iter().collect();
+        let expected = [
+            ("symbol", Value::Text("é")),
+            ("flag", Value::Boolean(true)),
+            ("ubyte", Value::Short(255)),
+        ];
+        assert_eq!(read, expected);
+    }
 }

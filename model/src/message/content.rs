@@ -8,9 +8,10 @@ use std::borrow::Cow;
 
 use bytes::{BufMut, Bytes};
 
-use super::application::{name, split};
 use super::properties::{CONTENT_TYPE, TEXT_IS_NULL};
 use super::{Body, Kind, Message, Original, Value};
+use crate::value::amqp::descriptor::{AMQP_SEQUENCE, AMQP_VALUE, DATA};
+use crate::value::amqp::raw;
 
 /// The body is a zlib stream of the body as Core encodes it (boolean).
 pub const COMPRESSED: &str = "_AMQ_LARGE_COMPRESSED";
@@ -47,30 +48,23 @@ pub enum Encoding {
 }
 
 impl Encoding {
-    /// Finds the body section behind the properties [AMQP 3.2]. `None`: it is a value for which JMS has no message type,
+    /// Finds the body section after the properties [AMQP 3.2]. `None`: it is a value for which JMS has no message type,
     /// such as a number or an array.
     fn of(original: &Original) -> Option<Self> {
         let mut rest = original.head();
         while !rest.is_empty() {
-            let (descriptor, value) = split(rest.strip_prefix(&[0])?)?;
-            let code = match (descriptor, name(descriptor)) {
-                ([0x53, code] | [0x80, 0, 0, 0, 0, 0, 0, 0, code], _) => *code,
-                (_, Some(b"amqp:data:binary")) => 0x75,
-                (_, Some(b"amqp:amqp-sequence:list")) => 0x76,
-                (_, Some(b"amqp:amqp-value:*")) => 0x77,
-                _ => 0,
-            };
-            return Some(match (code, value.first()?) {
-                (0x75, _) => Self::Data,
-                (0x76, _) => Self::Sequence,
-                (0x77, 0x40) => Self::Null,
-                (0x77, 0xa1 | 0xb1) => Self::String,
-                (0x77, 0xa0 | 0xb0) => Self::Binary,
-                (0x77, 0xc1 | 0xd1) => Self::Map,
-                (0x77, 0x45 | 0xc0 | 0xd0) => Self::List,
-                (0x77, _) => return None,
+            let (code, value) = raw::split_descriptor(rest)?;
+            return Some(match (code, *value.first()?) {
+                (Some(DATA), _) => Self::Data,
+                (Some(AMQP_SEQUENCE), _) => Self::Sequence,
+                (Some(AMQP_VALUE), raw::NULL) => Self::Null,
+                (Some(AMQP_VALUE), raw::STR8 | raw::STR32) => Self::String,
+                (Some(AMQP_VALUE), raw::VBIN8 | raw::VBIN32) => Self::Binary,
+                (Some(AMQP_VALUE), raw::MAP8 | raw::MAP32) => Self::Map,
+                (Some(AMQP_VALUE), raw::LIST0 | raw::LIST8 | raw::LIST32) => Self::List,
+                (Some(AMQP_VALUE), _) => return None,
                 _ => {
-                    rest = split(value)?.1;
+                    rest = raw::split(value)?.1;
                     continue;
                 }
             });

@@ -1,21 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What AMQP encodes around the body of a message, kept so that a client of AMQP is given the message byte for byte as it was
-//! sent. Everybody else reads properties and body, most properties from here.
+//! The AMQP encoding around a message's body, kept so that an AMQP consumer receives the bare message byte for byte.
+//!
+//! Other protocols read the body and the properties; most properties are decoded from here on demand.
 
 use std::fmt;
 
 use smallvec::SmallVec;
 
-use super::application::{self, ApplicationProperties};
+use super::application::ApplicationProperties;
+use crate::value::amqp::{Items, Value, descriptor, raw};
 
-/// A message as its sender has encoded it, without its body or with it.
+/// The bytes of an AMQP message as its sender encoded it, normally without the content of the body.
 ///
-/// Its parts lie behind one another, because every message of AMQP has them: annotations, head, tail and seams. What stands
-/// before a body and says no more than that it is one needs no memory of its own.
+/// The annotations, head, tail and section boundaries share one buffer. A message that has only a body section needs no
+/// allocation.
 #[derive(Clone, PartialEq, Eq, Hash)]
 pub struct Original {
     parts: SmallVec<[u8; 16]>,
-    /// How long the annotations are, in bytes.
+    /// The length of the annotations in bytes.
     annotations: u32,
     head: u32,
     seams: u32,
@@ -24,23 +26,25 @@ pub struct Original {
 }
 
 impl Original {
-    /// What stands around a body.
+    /// The encoding around a body that is stored separately.
     pub fn new(annotations: &[u8], head: &[u8], tail: &[u8]) -> Self {
         Self::of([annotations, head, tail], &[], false)
     }
 
-    /// A message whose body is a translation for others.
+    /// The whole encoding of a message whose stored body is a conversion for other protocols.
     pub fn whole(annotations: &[u8], message: &[u8]) -> Self {
         Self::of([annotations, message, &[]], &[], true)
     }
 
-    /// What stands around a body that lies in a file, and between its parts, where its sender has written it in several: for each
-    /// the length of the part before (u64, little-endian), and as a block with a length in one byte what follows on it.
+    /// The encoding around a large body that may have several `data` sections.
+    ///
+    /// `boundaries` has one entry for each section but the last: its length (u64, little-endian), then the bytes
+    /// between it and the content of the next section, preceded by their length (u8).
     pub fn in_parts(annotations: &[u8], head: &[u8], tail: &[u8], seams: &[u8]) -> Self {
         Self::of([annotations, head, tail], seams, false)
     }
 
-    /// Annotations, head and tail, which stand around the body.
+    /// `around` is the annotations, the head and the tail.
     fn of(around: [&[u8]; 3], seams: &[u8], is_whole: bool) -> Self {
         let length = |part: &[u8]| u32::try_from(part.len()).expect("what is read is below 4 GiB");
         let [annotations, head, tail] = around;
@@ -61,19 +65,20 @@ impl Original {
         }
     }
 
-    /// The same, of a message that has its application properties nowhere else; `false`: it has none, or copies of them all.
+    /// Sets whether application properties are read from this encoding. `false`: the message has none, or all are
+    /// copied into its [`Properties`](super::Properties).
     #[must_use]
     pub fn lending(mut self, lends_properties: bool) -> Self {
         self.lends_properties = lends_properties;
         self
     }
 
-    /// What [`Original::lending`] has said.
+    /// Whether application properties are read from this encoding.
     pub const fn lends_properties(&self) -> bool {
         self.lends_properties
     }
 
-    /// The properties that the message has nowhere else.
+    /// The application properties that are read from this encoding.
     pub fn properties(&self) -> ApplicationProperties<'_> {
         match self.lends_properties {
             true => ApplicationProperties::of(self.head()),
@@ -81,9 +86,9 @@ impl Original {
         }
     }
 
-    /// The routing type that the annotations name, by itself or as the kind of a JMS destination: 0 multicast, 1 anycast.
+    /// The routing type that the annotations name, directly or by the kind of JMS destination: 0 multicast, 1 anycast.
     pub(super) fn asked_routing(&self) -> Option<i8> {
-        let (_descriptor, map) = application::split(self.annotations().strip_prefix(&[0])?)?;
+        let (_, map) = raw::split_descriptor(self.annotations())?;
         let number = |name| ApplicationProperties::of_map(map).get(name)?.as_integer();
         match (number("x-opt-routing-type"), number("x-opt-jms-dest")) {
             (Some(0), _) | (None, Some(1 | 3)) => Some(0),
@@ -100,8 +105,8 @@ impl Original {
         }
     }
 
-    /// Takes the parts as they were stored: those around the body together, with the lengths of the first two. `None`: they are
-    /// longer.
+    /// Restores a stored encoding from [`Original::around`] and the lengths of the annotations and the head. `None`:
+    /// those lengths exceed `around`.
     pub fn stored(
         around: &[u8],
         annotations: u32,
@@ -114,37 +119,37 @@ impl Original {
         Some(Self::of([annotations, head, tail], seams, is_whole))
     }
 
-    /// What stands around the body, together.
+    /// The annotations, the head and the tail as one slice.
     pub fn around(&self) -> &[u8] {
         &self.parts[..self.parts.len() - self.seams as usize]
     }
 
-    /// What is said beside the message, and may be added to on its way.
+    /// The encoded `message-annotations` section; empty if there is none.
     pub fn annotations(&self) -> &[u8] {
         &self.parts[..self.annotations as usize]
     }
 
-    /// What stands before the body; all of the message, if [`Original::is_whole`].
+    /// The bare message up to the content of the body, or all of it if [`Original::is_whole`].
     pub fn head(&self) -> &[u8] {
         &self.parts[self.annotations as usize..][..self.head as usize]
     }
 
-    /// What follows the body.
+    /// The bytes after the content of the body, such as a footer.
     pub fn tail(&self) -> &[u8] {
         &self.around()[self.annotations as usize + self.head as usize..]
     }
 
-    /// What stands between the parts of the body, see [`Original::in_parts`].
+    /// The bytes between the `data` sections of the body; see [`Original::in_parts`].
     pub fn seams(&self) -> &[u8] {
         &self.parts[self.parts.len() - self.seams as usize..]
     }
 
-    /// The message's body is a translation for others: its head is all that its sender has written.
+    /// Whether the head is the whole bare message, and the stored body is a conversion for other protocols.
     pub fn is_whole(&self) -> bool {
         self.is_whole
     }
 
-    /// What it takes of the memory, in bytes.
+    /// The memory that it takes, in bytes.
     pub fn size(&self) -> u64 {
         self.parts.len() as u64
     }
@@ -153,45 +158,43 @@ impl Original {
 /// The start of a bare message with another `absolute-expiry-time` [AMQP 3.2.4]; `None` if it has none.
 fn with_expiry(bare: &[u8], expiration: u64) -> Option<Vec<u8>> {
     const FIELDS_BEFORE: usize = 8;
-    const TIMESTAMP: u8 = 0x83;
-    let (descriptor, rest) = application::split(bare.strip_prefix(&[0])?)?;
-    let is_properties = matches!(descriptor, [0x53, 0x73] | [0x80, 0, 0, 0, 0, 0, 0, 0, 0x73])
-        || application::name(descriptor) == Some(b"amqp:properties:list");
-    let (list, behind) = application::split(rest).filter(|_| is_properties)?;
-    let (count, fields) = match list {
-        [0xc0, _, count, fields @ ..] => (u32::from(*count), fields),
-        [0xd0, _, _, _, _, a, b, c, d, fields @ ..] => {
-            (u32::from_be_bytes([*a, *b, *c, *d]), fields)
-        }
-        _ => return None,
+    let (Some(descriptor::PROPERTIES), rest) = raw::split_descriptor(bare)? else {
+        return None;
     };
-    let from_expiry =
-        (0..FIELDS_BEFORE).try_fold(fields, |rest, _| Some(application::split(rest)?.1))?;
-    let ([TIMESTAMP, ..], after) = application::split(from_expiry)? else {
+    let descriptor = &bare[..bare.len() - rest.len()];
+    let (list, later_sections) = raw::split(rest)?;
+    let Value::List(Items {
+        count,
+        encoded: fields,
+    }) = Value::read(list).ok()?
+    else {
+        return None;
+    };
+    let from_expiry = (0..FIELDS_BEFORE).try_fold(fields, |rest, _| Some(raw::split(rest)?.1))?;
+    let ([raw::TIMESTAMP, ..], after) = raw::split(from_expiry)? else {
         return None;
     };
     let before = &fields[..fields.len() - from_expiry.len()];
     let expiry = match expiration {
-        0 => vec![0x40],
+        0 => vec![raw::NULL],
         at => [
-            &[TIMESTAMP][..],
+            &[raw::TIMESTAMP][..],
             &at.min(i64::MAX.cast_unsigned()).to_be_bytes(),
         ]
         .concat(),
     };
     let size = u32::try_from(4 + before.len() + expiry.len() + after.len()).ok()?;
-    let (size, count) = (size.to_be_bytes(), count.to_be_bytes());
+    let (size, count) = (size.to_be_bytes(), u32::try_from(count).ok()?.to_be_bytes());
     Some(
         [
-            &[0],
             descriptor,
-            &[0xd0],
+            &[raw::LIST32],
             &size,
             &count,
             before,
             &expiry,
             after,
-            behind,
+            later_sections,
         ]
         .concat(),
     )

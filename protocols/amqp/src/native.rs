@@ -119,7 +119,7 @@ enum Layout {
 impl Layout {
     /// Appends a value behind its tag; `None`: Core has no type for it.
     fn put(self, value: Value<'_>, out: &mut Vec<u8>) -> Option<()> {
-        match in_java(value) {
+        match value.to_java_type() {
             Value::Null if self == Self::Stream => out.put_slice(&[TEXT, 0]),
             Value::Null => out.put_u8(NULL),
             Value::Boolean(truth) => out.put_slice(&[BOOLEAN, self.truth(truth)]),
@@ -194,20 +194,6 @@ impl Layout {
             Self::Map => truth.into(),
             Self::Stream => 0_u8.wrapping_sub(truth.into()),
         }
-    }
-}
-
-/// A value as one of a type that Java has too. A number without sign keeps its width if it has room there, and else takes
-/// the next, as Artemis does with properties; a `ulong` beyond the longest keeps its bits, and so is read as negative.
-fn in_java(value: Value<'_>) -> Value<'_> {
-    match value {
-        Value::Ubyte(n) => i8::try_from(n).map_or(Value::Short(n.into()), Value::Byte),
-        Value::Ushort(n) => i16::try_from(n).map_or(Value::Int(n.into()), Value::Short),
-        Value::Uint(n) => i32::try_from(n).map_or(Value::Long(n.into()), Value::Int),
-        Value::Ulong(n) => Value::Long(n.cast_signed()),
-        Value::Timestamp(at) => Value::Long(at),
-        Value::Symbol(name) => Value::String(name),
-        value => value,
     }
 }
 

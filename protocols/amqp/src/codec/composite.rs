@@ -1,67 +1,66 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Composite types: lists whose places are fields with names [AMQP 1.4].
+//! Composite types: described lists whose items are named fields [AMQP 1.4].
 
-use super::Malformed;
-use super::cursor::Cursor;
-use super::encoder::Encoder;
-use super::value::{Described, Descriptor, Items, Map, Value};
+use hind_model::value::amqp::{
+    Cursor, Described, Descriptor, Encoder, Items, Malformed, Map, Value,
+};
 
-/// A type that is a list of fields.
+/// A type that is encoded as a described list of fields.
 pub trait Composite<'a>: Sized {
-    /// What describes it.
+    /// The numeric descriptor.
     const CODE: u64;
 
-    /// Reads its fields.
+    /// Reads the fields from the items of the list.
     ///
     /// # Errors
-    /// One of them lacks a value that it has to have, or has one of another type.
+    /// A mandatory field is missing, or a field has the wrong type.
     fn fields(items: Items<'a>) -> Result<Self, Malformed>;
 
-    /// Writes them; the answer is how many, without those at the end that have no value.
+    /// Writes the fields without trailing nulls, and returns how many it wrote.
     fn write_fields(&self, out: &mut Encoder<'_>) -> usize;
 
-    /// Reads it from what was described so.
+    /// Reads the fields from a described value. The caller has checked the descriptor.
     ///
     /// # Errors
-    /// It is no list, or a field is wrong.
+    /// The value is not a list, or a field is invalid.
     fn of(described: &Described<'a>) -> Result<Self, Malformed> {
         Self::fields(described.items()?)
     }
 
-    /// Writes it with its descriptor.
+    /// Writes the descriptor and the list.
     fn write(&self, out: &mut Encoder<'_>) {
         out.descriptor(Descriptor::Code(Self::CODE));
         out.list(|out| self.write_fields(out));
     }
 }
 
-/// What may stand in a field.
+/// A type that can be a field of a [`Composite`].
 pub trait Field<'a>: Sized {
-    /// The value; `None`: it is of another type.
+    /// Converts a decoded value; `None` if it has the wrong type.
     fn read(value: Value<'a>) -> Option<Self>;
 
-    /// The value at the beginning of these bytes and how long it is, if it is encoded in one of the few ways that nearly all
-    /// are: what comes with every message is not to take the long way over a [`Value`].
+    /// Fast path for the most common encodings: the field at the start of the bytes and its encoded length, without
+    /// building a [`Value`]. `None` falls back to [`Field::read`].
     fn glance(_encoded: &'a [u8]) -> Option<(Self, usize)> {
         None
     }
 
-    /// What it is where nothing is said; `None`: something has to be.
+    /// The default for a null or omitted field; `None` if the field is mandatory.
     fn unsaid() -> Option<Self> {
         None
     }
 
-    /// Writes it; `false`: a null, which says nothing.
+    /// Writes the field. Returns `false` if it wrote a null, which may be omitted at the end of the list.
     fn write(&self, out: &mut Encoder<'_>) -> bool;
 }
 
-/// Reads the fields of a list one after the other.
-pub(super) struct Reading<'a> {
+/// Reads the fields of a list in order.
+pub(super) struct FieldReader<'a> {
     cursor: Cursor<'a>,
     left: usize,
 }
 
-impl<'a> Reading<'a> {
+impl<'a> FieldReader<'a> {
     pub fn new(items: Items<'a>) -> Self {
         Self {
             cursor: Cursor::new(items.encoded),
@@ -69,12 +68,12 @@ impl<'a> Reading<'a> {
         }
     }
 
-    /// The next one. Those that are not there any more, and nulls, say nothing.
+    /// Reads the next field. An omitted or null field has its default.
     pub fn next<T: Field<'a>>(&mut self) -> Result<T, Malformed> {
-        const UNSAID: Malformed =
-            Malformed::field("AMQP 1.4", "a field has no value that has to have one");
+        const MISSING: Malformed =
+            Malformed::field("AMQP 1.4", "a mandatory field is missing or null");
         let Some(left) = self.left.checked_sub(1) else {
-            return T::unsaid().ok_or(UNSAID);
+            return T::unsaid().ok_or(MISSING);
         };
         self.left = left;
         if let Some((read, length)) = T::glance(self.cursor.rest()) {
@@ -82,58 +81,57 @@ impl<'a> Reading<'a> {
             return Ok(read);
         }
         match Value::next(&mut self.cursor)? {
-            Value::Null => T::unsaid().ok_or(UNSAID),
-            value => T::read(value).ok_or(Malformed::field(
-                "AMQP 1.4",
-                "a field has a value of another type",
-            )),
+            Value::Null => T::unsaid().ok_or(MISSING),
+            value => {
+                T::read(value).ok_or(Malformed::field("AMQP 1.4", "a field has the wrong type"))
+            }
         }
     }
 
-    /// Nothing may follow.
+    /// Checks that no field is left.
     pub fn end(self) -> Result<(), Malformed> {
         match self.left {
             0 => Ok(()),
             _ => Err(Malformed::encoding(
                 "AMQP 1.4",
-                "a composite value has more fields than its type",
+                "a composite value has more fields than its type defines",
             )),
         }
     }
 }
 
-/// Writes fields; those at the end that say nothing are left out.
-pub(super) struct Writing<'o, 'b> {
+/// Writes the fields of a list in order, and omits trailing nulls.
+pub(super) struct FieldWriter<'o, 'b> {
     out: &'o mut Encoder<'b>,
     written: usize,
-    /// How many there are up to the last that says something, and where that ends.
-    said: (usize, usize),
+    /// The field count and the buffer length after the last field that is not null.
+    kept: (usize, usize),
 }
 
-impl<'o, 'b> Writing<'o, 'b> {
+impl<'o, 'b> FieldWriter<'o, 'b> {
     pub fn new(out: &'o mut Encoder<'b>) -> Self {
-        let said = (0, out.len());
+        let kept = (0, out.len());
         Self {
             out,
             written: 0,
-            said,
+            kept,
         }
     }
 
     pub fn next<'a>(&mut self, field: &impl Field<'a>) {
         self.written += 1;
         if field.write(self.out) {
-            self.said = (self.written, self.out.len());
+            self.kept = (self.written, self.out.len());
         }
     }
 
     pub fn end(self) -> usize {
-        self.out.truncate(self.said.1);
-        self.said.0
+        self.out.truncate(self.kept.1);
+        self.kept.0
     }
 }
 
-/// Types by their fields in order. One that borrows calls its lifetime `'a`.
+/// Defines composite types from their fields in wire order. A type that borrows must name its lifetime `'a`.
 macro_rules! composite {
     ($($(#[$doc:meta])* $name:ident$(<$life:lifetime>)? = $code:literal {
         $($(#[$field_doc:meta])* $field:ident: $type:ty,)*
@@ -148,72 +146,25 @@ macro_rules! composite {
             const CODE: u64 = $code;
 
             fn fields(items: $crate::codec::Items<'a>) -> Result<Self, $crate::codec::Malformed> {
-                let mut reading = $crate::codec::composite::Reading::new(items);
+                let mut reader = $crate::codec::composite::FieldReader::new(items);
                 let read = Self {
-                    $($field: reading.next()?,)*
+                    $($field: reader.next()?,)*
                 };
-                reading.end()?;
+                reader.end()?;
                 Ok(read)
             }
 
             fn write_fields(&self, out: &mut $crate::codec::Encoder<'_>) -> usize {
-                let mut writing = $crate::codec::composite::Writing::new(out);
-                $(writing.next(&self.$field);)*
-                writing.end()
+                let mut writer = $crate::codec::composite::FieldWriter::new(out);
+                $(writer.next(&self.$field);)*
+                writer.end()
             }
         }
     )+};
 }
 pub(super) use composite;
 
-/// The number of a type that a peer calls by its name.
-pub(super) fn code_of(name: &str) -> Option<u64> {
-    const NAMES: [(&str, u64); 38] = [
-        ("amqp:open:list", 0x10),
-        ("amqp:begin:list", 0x11),
-        ("amqp:attach:list", 0x12),
-        ("amqp:flow:list", 0x13),
-        ("amqp:transfer:list", 0x14),
-        ("amqp:disposition:list", 0x15),
-        ("amqp:detach:list", 0x16),
-        ("amqp:end:list", 0x17),
-        ("amqp:close:list", 0x18),
-        ("amqp:error:list", 0x1d),
-        ("amqp:received:list", 0x23),
-        ("amqp:accepted:list", 0x24),
-        ("amqp:rejected:list", 0x25),
-        ("amqp:released:list", 0x26),
-        ("amqp:modified:list", 0x27),
-        ("amqp:source:list", 0x28),
-        ("amqp:target:list", 0x29),
-        ("amqp:delete-on-close:list", 0x2b),
-        ("amqp:delete-on-no-links:list", 0x2c),
-        ("amqp:delete-on-no-messages:list", 0x2d),
-        ("amqp:delete-on-no-links-or-messages:list", 0x2e),
-        ("amqp:coordinator:list", 0x30),
-        ("amqp:declare:list", 0x31),
-        ("amqp:discharge:list", 0x32),
-        ("amqp:declared:list", 0x33),
-        ("amqp:transactional-state:list", 0x34),
-        ("amqp:sasl-mechanisms:list", 0x40),
-        ("amqp:sasl-init:list", 0x41),
-        ("amqp:sasl-challenge:list", 0x42),
-        ("amqp:sasl-response:list", 0x43),
-        ("amqp:sasl-outcome:list", 0x44),
-        ("amqp:header:list", 0x70),
-        ("amqp:delivery-annotations:map", 0x71),
-        ("amqp:message-annotations:map", 0x72),
-        ("amqp:properties:list", 0x73),
-        ("amqp:application-properties:map", 0x74),
-        ("amqp:data:binary", 0x75),
-        ("amqp:amqp-sequence:list", 0x76),
-    ];
-    const BODIES: [(&str, u64); 2] = [("amqp:amqp-value:*", 0x77), ("amqp:footer:map", 0x78)];
-    let mut all = NAMES.iter().chain(&BODIES);
-    all.find_map(|(known, code)| (*known == name).then_some(*code))
-}
-
-/// Which end of a link somebody is.
+/// The role of a link endpoint [AMQP 2.8.1].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Role {
     Sender,
@@ -244,7 +195,7 @@ impl Field<'_> for Role {
     }
 }
 
-/// A truth value that is false where nothing is said.
+/// A boolean whose default is `false`.
 impl Field<'_> for bool {
     fn read(value: Value<'_>) -> Option<Self> {
         match value {
@@ -327,7 +278,7 @@ fn binary(encoded: &[u8]) -> Option<(&[u8], usize)> {
     Some((rest.get(..length)?, encoded.len() - rest.len() + length))
 }
 
-/// Any value at all, but none.
+/// A value of any type except null.
 impl<'a> Field<'a> for Value<'a> {
     fn read(value: Value<'a>) -> Option<Self> {
         Some(value)
@@ -366,7 +317,7 @@ impl<'a, T: Field<'a>> Field<'a> for Option<T> {
     }
 }
 
-/// A symbol where one is meant, not a text.
+/// A field of type `symbol`; a plain `&str` field is a `string`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Symbol<'a>(pub &'a str);
 
@@ -384,8 +335,8 @@ impl<'a> Field<'a> for Symbol<'a> {
     }
 }
 
-/// Any number of symbols [AMQP 1.4, `multiple`]. One may stand alone, and is read so; written are arrays, as proton does: there
-/// are clients that read nothing else.
+/// A field with any number of symbols [AMQP 1.4, `multiple`]. A single symbol is accepted too. It is always written as
+/// an array, as Proton does, because some clients read nothing else.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Symbols<'a>(pub Vec<&'a str>);
 

@@ -2,11 +2,9 @@
 //! Protocol headers and frames [AMQP 2.2, 2.3].
 
 use bytes::{BufMut, BytesMut};
+use hind_model::value::amqp::{Cursor, Malformed};
 
-use super::Malformed;
-use super::cursor::Cursor;
-
-/// What is spoken behind a protocol header.
+/// The protocol layer that a protocol header announces.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ProtocolId {
     Amqp = 0,
@@ -14,27 +12,27 @@ pub enum ProtocolId {
     Sasl = 3,
 }
 
-/// The first eight bytes of each peer [AMQP 2.2].
+/// The first eight bytes that each peer sends [AMQP 2.2].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ProtocolHeader(pub ProtocolId);
 
 impl ProtocolHeader {
-    /// How long it is, in bytes.
+    /// The length in bytes.
     pub const LENGTH: usize = 8;
 
-    /// Reads one; `None`: these bytes are none that is known.
+    /// Reads a header; `None` if it is not one of AMQP 1.0.
     pub fn read(bytes: [u8; Self::LENGTH]) -> Option<Self> {
         let all = [ProtocolId::Amqp, ProtocolId::Tls, ProtocolId::Sasl].map(Self);
         all.into_iter().find(|header| header.bytes() == bytes)
     }
 
-    /// As it is sent.
+    /// The header as it is sent.
     pub const fn bytes(self) -> [u8; Self::LENGTH] {
         [b'A', b'M', b'Q', b'P', self.0 as u8, 1, 0, 0]
     }
 }
 
-/// Which performatives are in a frame.
+/// The frame type [AMQP 2.3.1].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum FrameKind {
     Amqp = 0,
@@ -45,50 +43,50 @@ pub enum FrameKind {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Frame<'a> {
     pub kind: FrameKind,
-    /// 0 in a frame of SASL.
+    /// 0 in a SASL frame.
     pub channel: u16,
-    /// A performative and its payload; empty: it only says that the peer is there.
+    /// A performative and its payload. Empty in a heartbeat [AMQP 2.4.5].
     pub body: &'a [u8],
-    /// How long all of it is, in bytes.
+    /// The size of the whole frame in bytes.
     pub length: usize,
 }
 
 impl<'a> Frame<'a> {
-    /// What stands in front of the body.
+    /// The length of the fixed frame header in bytes.
     const HEAD: usize = 8;
 
-    /// The next frame, if all of it is there. `max`: how long it may be, in bytes.
+    /// Reads the frame at the start of `input`; `None` if it is incomplete. `max` is the largest allowed size in bytes.
     ///
     /// # Errors
-    /// It is longer, or its head is none.
+    /// The frame exceeds `max`, or its header is invalid.
     pub fn next(input: &'a [u8], max: usize) -> Result<Option<Self>, Malformed> {
         let mut cursor = Cursor::new(input);
         let Ok(length) = cursor.length(true) else {
             return Ok(None);
         };
         if length < Self::HEAD {
-            let detail = "a frame is shorter than its head";
+            let detail = "the frame size is less than the 8 bytes of a frame header";
             return Err(Malformed::framing("AMQP 2.3.1", detail));
         }
         if length > max {
-            let detail = "a frame is longer than was agreed";
+            let detail = "the frame size exceeds max-frame-size";
             return Err(Malformed::framing("AMQP 2.3.1", detail));
         }
         let Some(frame) = input.get(..length) else {
             return Ok(None);
         };
-        // What there may be between the fixed head and the body means nothing yet.
+        // The extended header is ignored.
         let offset = usize::from(frame[4]) * 4;
         let body = frame.get(offset..).filter(|_| offset >= Self::HEAD);
         let body = body.ok_or(Malformed::framing(
             "AMQP 2.3.1",
-            "the body of a frame begins where none can be",
+            "the data offset of a frame points outside its body",
         ))?;
         let kind = match frame[5] {
             0 => FrameKind::Amqp,
             1 => FrameKind::Sasl,
             _ => {
-                let detail = "there is no such type of frame";
+                let detail = "the frame type is neither AMQP (0) nor SASL (1)";
                 return Err(Malformed::framing("AMQP 2.3.1", detail));
             }
         };

@@ -1,28 +1,29 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Bytes ↔ types, performatives and message sections. Knows neither the engine nor the state of a connection.
+//! Encodes and decodes frames, performatives and message sections. It knows neither the engine nor a connection's
+//! state.
 //!
 //! ```text
 //! bytes ─▶ frame (size, channel) ─▶ performative ─▶ terminus │ state          payload ─▶ section
-//!                                     └─ composite (fields of a list) ─ value ─ cursor
+//!                                     └─ composite (fields of a list) ─ value
 //! ```
-//! Everything borrows from the bytes it was read from: what a list or a map holds is looked at when somebody asks for it, and
-//! nothing is allocated that a length has announced and the bytes do not have.
+//! Decoded types borrow from the input. Lists and maps are decoded on demand, and no size or count from the wire causes
+//! an allocation.
+//!
+//! [`Value`], [`Encoder`] and [`Malformed`] are defined in [`hind_model::value::amqp`], because the engine reads AMQP
+//! values too.
 
 mod composite;
-mod cursor;
-mod encoder;
 mod frame;
-mod malformed;
 mod performative;
 mod section;
 mod state;
 mod terminus;
-mod value;
 
 pub use composite::{Composite, Field, Role, Symbol, Symbols};
-pub use encoder::Encoder;
 pub use frame::{Frame, FrameKind, ProtocolHeader, ProtocolId};
-pub use malformed::Malformed;
+pub use hind_model::value::amqp::{
+    Array, Described, Descriptor, Encoder, Items, Malformed, Map, Value,
+};
 pub use performative::{
     Attach, Begin, Close, Detach, Disposition, End, ErrorCondition, Flow, Open, Performative,
     SaslChallenge, SaslInit, SaslMechanisms, SaslOutcome, SaslPerformative, SaslResponse, Transfer,
@@ -30,4 +31,3 @@ pub use performative::{
 pub use section::{Body, BodyHead, Header, Properties, Sections};
 pub use state::{DeliveryState, Modified, Outcome, Received, Rejected, TransactionalState};
 pub use terminus::{Coordinator, Declare, Discharge, Source, Target, TargetOrCoordinator};
-pub use value::{Array, Described, Descriptor, Items, Map, Value};

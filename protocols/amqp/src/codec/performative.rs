@@ -1,163 +1,162 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What peers say to each other: the performatives of transport and of SASL [AMQP 2.7, 5.3.3].
+//! The performatives of the transport and SASL layers [AMQP 2.7, 5.3.3].
 
+use hind_model::value::amqp::{Cursor, Encoder, Malformed, Map, Value};
+
+use super::Composite;
 use super::composite::{Field, Role, Symbol, Symbols, composite};
-use super::cursor::Cursor;
-use super::encoder::Encoder;
 use super::state::DeliveryState;
 use super::terminus::{Source, TargetOrCoordinator};
-use super::value::{Map, Value};
-use super::{Composite, Malformed};
 
 composite! {
-    /// A connection begins [AMQP 2.7.1].
+    /// Negotiates the parameters of a connection [AMQP 2.7.1].
     Open<'a> = 0x10 {
-        /// Who speaks.
+        /// The id of the sending container.
         container_id: &'a str,
-        /// Whom it wants to speak to.
+        /// The name of the target host.
         hostname: Option<&'a str>,
-        /// The largest frame that it takes, in bytes; `None`: any.
+        /// The largest frame that the sender accepts, in bytes; `None`: no limit.
         max_frame_size: Option<u32>,
-        /// The highest channel that it takes; `None`: 65,535.
+        /// The highest channel number that the sender accepts; `None`: 65,535.
         channel_max: Option<u16>,
-        /// After so many milliseconds without a frame it gives the peer up.
+        /// Milliseconds without a frame after which the sender closes the connection.
         idle_time_out: Option<u32>,
         outgoing_locales: Symbols<'a>,
         incoming_locales: Symbols<'a>,
-        /// What it can do.
+        /// The extensions that the sender supports.
         offered_capabilities: Symbols<'a>,
-        /// What it would like the peer to.
+        /// The extensions that the sender may use if the peer supports them.
         desired_capabilities: Symbols<'a>,
         properties: Option<Map<'a>>,
     }
-    /// A session begins [AMQP 2.7.2].
+    /// Begins a session on a channel [AMQP 2.7.2].
     Begin<'a> = 0x11 {
-        /// The peer's channel, if this answers one that it has begun.
+        /// The peer's channel, if this frame answers the peer's begin.
         remote_channel: Option<u16>,
         next_outgoing_id: u32,
-        /// Transfers that may come.
+        /// The number of transfers that the sender can receive.
         incoming_window: u32,
-        /// Transfers that may go.
+        /// The number of transfers that the sender can send.
         outgoing_window: u32,
-        /// The highest handle; `None`: any.
+        /// The highest handle that the sender accepts; `None`: no limit.
         handle_max: Option<u32>,
         offered_capabilities: Symbols<'a>,
         desired_capabilities: Symbols<'a>,
         properties: Option<Map<'a>>,
     }
-    /// A link is attached [AMQP 2.7.3].
+    /// Attaches a link to a session [AMQP 2.7.3].
     Attach<'a> = 0x12 {
         name: &'a str,
-        /// What it is called in this session.
+        /// The sender's number for the link in this session.
         handle: u32,
         role: Role,
-        /// 0 unsettled, 1 settled, 2 (default) either.
+        /// 0 unsettled, 1 settled, 2 mixed (default).
         snd_settle_mode: Option<u8>,
-        /// 0 (default): settled when it has arrived; 1: when the sender has settled it.
+        /// 0 first (default): the receiver settles at once; 1 second: it settles after the sender.
         rcv_settle_mode: Option<u8>,
         source: Option<Box<Source<'a>>>,
         target: Option<TargetOrCoordinator<'a>>,
-        /// Deliveries that were under way when it was detached, by their tags.
+        /// The states of the deliveries that were unsettled when the link was detached, by tag.
         unsettled: Option<Map<'a>>,
-        /// There are more of them than fit in here.
+        /// `unsettled` lacks entries that did not fit into the frame.
         incomplete_unsettled: bool,
-        /// A sender has to say.
+        /// Mandatory if `role` is sender.
         initial_delivery_count: Option<u32>,
-        /// In bytes; `None` or 0: any.
+        /// In bytes; `None` or 0: no limit.
         max_message_size: Option<u64>,
         offered_capabilities: Symbols<'a>,
         desired_capabilities: Symbols<'a>,
         properties: Option<Map<'a>>,
     }
-    /// How much may be sent [AMQP 2.7.4].
+    /// Updates the flow control state of a session, and optionally of a link [AMQP 2.7.4].
     #[derive(Default)]
     Flow<'a> = 0x13 {
         next_incoming_id: Option<u32>,
         incoming_window: u32,
         next_outgoing_id: u32,
         outgoing_window: u32,
-        /// Of a link; `None`: of the session alone.
+        /// The link; `None`: the frame has only session state.
         handle: Option<u32>,
         delivery_count: Option<u32>,
         link_credit: Option<u32>,
         /// Messages that the sender could send.
         available: Option<u32>,
-        /// Credit that cannot be used is to be used up.
+        /// The sender must use up its credit, even if it has too few messages.
         drain: bool,
-        /// The same is to be told in return.
+        /// The peer is asked to reply with its own state.
         echo: bool,
         properties: Option<Map<'a>>,
     }
-    /// A message, or a part of one [AMQP 2.7.5].
+    /// Carries a message or a part of one [AMQP 2.7.5].
     #[derive(Default)]
     Transfer<'a> = 0x14 {
         handle: u32,
         delivery_id: Option<u32>,
         delivery_tag: Option<&'a [u8]>,
         message_format: Option<u32>,
-        /// It is enough that one part says so.
+        /// The delivery is settled if any of its transfers sets this.
         settled: bool,
-        /// Further parts follow.
+        /// More transfers of this delivery follow.
         more: bool,
         rcv_settle_mode: Option<u8>,
         state: Option<DeliveryState<'a>>,
         resume: bool,
-        /// It is not to be counted as sent.
+        /// The delivery is discarded.
         aborted: bool,
         batchable: bool,
     }
-    /// What became of deliveries [AMQP 2.7.6].
+    /// Reports the state of a range of deliveries [AMQP 2.7.6].
     Disposition<'a> = 0x15 {
         role: Role,
         first: u32,
-        /// `None`: the first alone.
+        /// `None`: the range is only `first`.
         last: Option<u32>,
         settled: bool,
         state: Option<DeliveryState<'a>>,
         batchable: bool,
     }
-    /// A link is detached [AMQP 2.7.7].
+    /// Detaches a link from its session [AMQP 2.7.7].
     Detach<'a> = 0x16 {
         handle: u32,
-        /// And with it its terminus.
+        /// The link is closed, which also destroys its terminus.
         closed: bool,
         error: Option<ErrorCondition<'a>>,
     }
-    /// A session ends [AMQP 2.7.8].
+    /// Ends a session [AMQP 2.7.8].
     End<'a> = 0x17 {
         error: Option<ErrorCondition<'a>>,
     }
-    /// A connection ends [AMQP 2.7.9].
+    /// Closes a connection [AMQP 2.7.9].
     Close<'a> = 0x18 {
         error: Option<ErrorCondition<'a>>,
     }
-    /// What was wrong [AMQP 2.8.14].
+    /// The specification's `error` type: a condition with details [AMQP 2.8.14].
     ErrorCondition<'a> = 0x1d {
         condition: Symbol<'a>,
         description: Option<&'a str>,
         info: Option<Map<'a>>,
     }
-    /// The ways to log in [AMQP 5.3.3.1].
+    /// The SASL mechanisms that the server offers [AMQP 5.3.3.1].
     SaslMechanisms<'a> = 0x40 {
         sasl_server_mechanisms: Symbols<'a>,
     }
-    /// The one that is taken [AMQP 5.3.3.2].
+    /// The client's choice of mechanism, with its initial response [AMQP 5.3.3.2].
     SaslInit<'a> = 0x41 {
         mechanism: Symbol<'a>,
         initial_response: Option<&'a [u8]>,
         hostname: Option<&'a str>,
     }
-    /// The client is to say more [AMQP 5.3.3.3].
+    /// A challenge from the server [AMQP 5.3.3.3].
     SaslChallenge<'a> = 0x42 {
         challenge: &'a [u8],
     }
-    /// It does [AMQP 5.3.3.4].
+    /// The client's response to a challenge [AMQP 5.3.3.4].
     SaslResponse<'a> = 0x43 {
         response: &'a [u8],
     }
-    /// How that has ended [AMQP 5.3.3.5].
+    /// The result of the SASL exchange [AMQP 5.3.3.5].
     SaslOutcome<'a> = 0x44 {
-        /// 0 in order, 1 not that user, 2 an error, 3 one that stays, 4 one that passes.
+        /// 0 ok, 1 authentication failed, 2 system error, 3 permanent system error, 4 transient system error.
         code: u8,
         additional_data: Option<&'a [u8]>,
     }
@@ -188,10 +187,10 @@ macro_rules! performatives {
         }
 
         impl<'a> $all<'a> {
-            /// The one that a frame begins with, and what follows it there.
+            /// Reads the performative at the start of a frame body, and returns it with the payload.
             ///
             /// # Errors
-            /// There is none, or it is wrong.
+            /// The body does not start with a valid performative of this frame type.
             pub fn read(body: &'a [u8]) -> Result<(Self, &'a [u8]), Malformed> {
                 let mut cursor = Cursor::new(body);
                 let Value::Described(described) = Value::next(&mut cursor)? else {
@@ -207,15 +206,17 @@ macro_rules! performatives {
     };
 }
 
-const NO_PERFORMATIVE: Malformed =
-    Malformed::framing("AMQP 2.3.2", "a frame does not begin with a performative");
+const NO_PERFORMATIVE: Malformed = Malformed::framing(
+    "AMQP 2.3.2",
+    "the frame body does not start with a performative",
+);
 
 performatives! {
-    /// What a frame of type AMQP says.
+    /// The performative of an AMQP frame.
     Performative { Open, Begin, Attach, Flow, Transfer, Disposition, Detach, End, Close, }
 }
 
 performatives! {
-    /// What a frame of type SASL says.
+    /// The performative of a SASL frame.
     SaslPerformative { SaslMechanisms, SaslInit, SaslChallenge, SaslResponse, SaslOutcome, }
 }

@@ -1,29 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The sections of a message [AMQP 3.2].
 //!
-//! Header and annotations belong to the way, and are written anew on every part of it. What follows them is the bare message:
-//! it is passed on as it came, byte for byte.
+//! The header and annotations may change at each hop. The sections after them are the bare message, which is forwarded
+//! byte for byte.
 
+use hind_model::value::amqp::descriptor::{
+    AMQP_SEQUENCE, AMQP_VALUE, APPLICATION_PROPERTIES, DATA, DELIVERY_ANNOTATIONS, FOOTER,
+    MESSAGE_ANNOTATIONS,
+};
+use hind_model::value::amqp::{Cursor, Descriptor, Items, Malformed, Map, Value};
+
+use super::Composite;
 use super::composite::{Field as _, composite};
-use super::cursor::Cursor;
-use super::value::{Items, Map, Value};
-use super::{Composite, Malformed};
 
 composite! {
-    /// How it is to be delivered [AMQP 3.2.1].
+    /// The transport header of a message [AMQP 3.2.1].
     Header = 0x70 {
-        /// It has to outlive a restart.
+        /// The message must survive a restart.
         durable: bool,
-        /// 4 if nothing is said.
+        /// The default is 4.
         priority: Option<u8>,
-        /// Milliseconds.
+        /// The time to live in milliseconds.
         ttl: Option<u32>,
-        /// Nobody else has had it.
+        /// No other link has acquired the message.
         first_acquirer: bool,
-        /// Attempts before this one that have failed.
+        /// The number of earlier failed delivery attempts.
         delivery_count: Option<u32>,
     }
-    /// What is the same on every part of the way [AMQP 3.2.4].
+    /// The immutable standard properties of a message [AMQP 3.2.4].
     #[derive(Default)]
     Properties<'a> = 0x73 {
         message_id: Option<Value<'a>>,
@@ -43,7 +47,7 @@ composite! {
 }
 
 impl<'a> Properties<'a> {
-    /// Those with which a bare message begins, if it does, and what follows them.
+    /// The properties at the start of a bare message, if it has any, and the bytes after them.
     pub fn leading(bare: &'a [u8]) -> Option<(Self, &'a [u8])> {
         let mut cursor = Cursor::new(bare);
         match Value::next(&mut cursor).ok()? {
@@ -55,61 +59,53 @@ impl<'a> Properties<'a> {
     }
 }
 
-/// What a body is [AMQP 3.2.6 to 3.2.8].
+/// The body of a message [AMQP 3.2.6 to 3.2.8].
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
 pub enum Body<'a> {
-    /// There is none, which the specification does not allow, and some send.
+    /// No body section. The specification requires one, but some clients omit it.
     #[default]
     Missing,
-    /// Bytes: those of the first section; `true`: others follow.
+    /// The content of the first `data` section, and whether more follow.
     Data(&'a [u8], bool),
-    /// Lists, each in a section; this is the first.
+    /// The list in the first `amqp-sequence` section.
     Sequence(Value<'a>),
-    /// One value.
+    /// An `amqp-value` section.
     Value(Value<'a>),
 }
 
-/// A message taken apart as far as its body.
+/// The decoded sections of a message, without the footer.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub struct Sections<'a> {
     pub header: Option<Header>,
-    /// From this peer to the next alone.
+    /// Annotations for the next hop only.
     pub delivery_annotations: Option<Map<'a>>,
     pub message_annotations: Option<Map<'a>>,
-    /// The same as it came, with what says that it is this.
+    /// The `message-annotations` section as it was encoded, with its descriptor.
     pub annotations: &'a [u8],
     pub properties: Option<Properties<'a>>,
     pub application_properties: Option<Map<'a>>,
     pub body: Body<'a>,
-    /// All that is passed on as it came.
+    /// The encoded bare message and footer, which are forwarded unchanged.
     pub bare: &'a [u8],
 }
 
-const DELIVERY_ANNOTATIONS: u64 = 0x71;
-const MESSAGE_ANNOTATIONS: u64 = 0x72;
-const APPLICATION_PROPERTIES: u64 = 0x74;
-const DATA: u64 = 0x75;
-const SEQUENCE: u64 = 0x76;
-const VALUE: u64 = 0x77;
-const FOOTER: u64 = 0x78;
-
-/// The head of a body that is one run of bytes or text: what follows can be passed on as it arrives.
+/// The location of a body that is a binary or a string, and can therefore be streamed as it arrives.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct BodyHead {
-    /// Where its section begins, in bytes from the start of the message.
+    /// The offset of the body section from the start of the message, in bytes.
     pub section: usize,
-    /// Where its content does.
+    /// The offset of the section's content.
     pub content: usize,
-    /// How long that is, in bytes.
+    /// The length of the content in bytes.
     pub length: u64,
-    /// It is text, not bytes.
+    /// The content is a string, not a binary.
     pub is_text: bool,
-    /// It is a data section, on which others may follow.
+    /// It is a `data` section, so more sections may follow.
     pub is_data: bool,
 }
 
 impl BodyHead {
-    /// Looks for it in the beginning of a message. `None`: it has not come yet, or the body is something else.
+    /// Finds the body in the first bytes of a message. `None`: it has not arrived yet, or has another type.
     pub fn find(message: &[u8]) -> Option<Self> {
         let mut cursor = Cursor::new(message);
         loop {
@@ -120,10 +116,10 @@ impl BodyHead {
             }
             let code = match Value::next(&mut ahead).ok()? {
                 Value::Ulong(code) => code,
-                Value::Symbol(name) => super::composite::code_of(name)?,
+                Value::Symbol(name) => Descriptor::Name(name).code()?,
                 _ => return None,
             };
-            if matches!(code, DATA | VALUE) {
+            if matches!(code, DATA | AMQP_VALUE) {
                 let constructor = ahead.byte().ok()?;
                 let is_text = matches!(constructor, 0xa1 | 0xb1);
                 if !is_text && !matches!(constructor, 0xa0 | 0xb0) {
@@ -144,28 +140,31 @@ impl BodyHead {
 }
 
 impl<'a> Sections<'a> {
-    /// Takes a message apart.
+    /// Decodes the sections of a message.
     ///
     /// # Errors
-    /// A section cannot be read, or stands where it must not.
+    /// A section is malformed or out of order.
     pub fn read(message: &'a [u8]) -> Result<Self, Malformed> {
         let mut sections = Self::default();
         sections.fill(message)?;
         Ok(sections)
     }
 
-    /// The same where nothing is there yet. They are 600 bytes, which each message would have to carry about.
+    /// Like [`Sections::read`], but fills a default value in place, which avoids moving 600 bytes for each message.
     ///
     /// # Errors
-    /// As of [`Sections::read`].
+    /// As for [`Sections::read`].
     pub fn fill(&mut self, message: &'a [u8]) -> Result<(), Malformed> {
         const ORDER: Malformed = Malformed::encoding(
             "AMQP 3.2",
-            "a section of a message stands where it must not",
+            "a message section is unknown, repeated or out of order",
         );
         let map = |value| match value {
             Value::Map(map) => Ok(Some(map)),
-            _ => Err(Malformed::encoding("AMQP 3.2", "a section is no map")),
+            _ => Err(Malformed::encoding(
+                "AMQP 3.2",
+                "an annotations or application-properties section is not a map",
+            )),
         };
         let mut cursor = Cursor::new(message);
         let mut last = 0;
@@ -173,11 +172,11 @@ impl<'a> Sections<'a> {
         while !cursor.is_empty() {
             let rest = cursor.rest();
             let Value::Described(section) = Value::next(&mut cursor)? else {
-                let detail = "a message is made of sections";
+                let detail = "a message contains a value that is not a section";
                 return Err(Malformed::encoding("AMQP 3.2", detail));
             };
             let code = section.descriptor.code().unwrap_or_default();
-            let is_body = matches!(code, DATA | SEQUENCE);
+            let is_body = matches!(code, DATA | AMQP_SEQUENCE);
             if code < last || (code == last && !is_body) {
                 return Err(ORDER);
             }
@@ -193,7 +192,7 @@ impl<'a> Sections<'a> {
                 }
                 Properties::CODE => self.properties = Some(Properties::of(&section)?),
                 APPLICATION_PROPERTIES => self.application_properties = map(section.value()?)?,
-                DATA | SEQUENCE | VALUE => {
+                DATA | AMQP_SEQUENCE | AMQP_VALUE => {
                     let value = match <&[u8]>::glance(section.encoded) {
                         Some((bytes, _)) => Value::Binary(bytes),
                         None => section.value()?,
@@ -209,7 +208,7 @@ impl<'a> Sections<'a> {
         Ok(())
     }
 
-    /// The bytes of all data sections, one behind the other.
+    /// The concatenated content of all `data` sections.
     pub fn all_data(&self) -> bytes::Bytes {
         let mut all = bytes::BytesMut::new();
         for value in self.all(DATA) {
@@ -220,15 +219,15 @@ impl<'a> Sections<'a> {
         all.freeze()
     }
 
-    /// The values of all sequence sections as one list; it is written to `out` if there are several.
+    /// The items of all `amqp-sequence` sections as one list. `out` holds it if there are several sections.
     pub fn all_items<'o>(&'o self, out: &'o mut bytes::BytesMut) -> Items<'o> {
         if let Body::Sequence(Value::List(only)) = self.body
-            && self.all(SEQUENCE).nth(1).is_none()
+            && self.all(AMQP_SEQUENCE).nth(1).is_none()
         {
             return only;
         }
         let mut count = 0;
-        for value in self.all(SEQUENCE) {
+        for value in self.all(AMQP_SEQUENCE) {
             if let Value::List(items) = value {
                 count += items.count;
                 out.extend_from_slice(items.encoded);
@@ -240,7 +239,7 @@ impl<'a> Sections<'a> {
         }
     }
 
-    /// What the sections of one kind hold.
+    /// The values of all sections with this descriptor code.
     fn all(&self, code: u64) -> impl Iterator<Item = Value<'a>> {
         let mut cursor = Cursor::new(self.bare);
         let sections = std::iter::from_fn(move || Value::next(&mut cursor).ok());
@@ -254,12 +253,12 @@ impl<'a> Sections<'a> {
         match (code, self.body, *value) {
             (DATA, Body::Missing, Value::Binary(bytes)) => Ok(Body::Data(bytes, false)),
             (DATA, Body::Data(first, _), Value::Binary(_)) => Ok(Body::Data(first, true)),
-            (SEQUENCE, Body::Missing, list @ Value::List(_)) => Ok(Body::Sequence(list)),
-            (SEQUENCE, body @ Body::Sequence(_), Value::List(_)) => Ok(body),
-            (VALUE, Body::Missing, value) => Ok(Body::Value(value)),
+            (AMQP_SEQUENCE, Body::Missing, list @ Value::List(_)) => Ok(Body::Sequence(list)),
+            (AMQP_SEQUENCE, body @ Body::Sequence(_), Value::List(_)) => Ok(body),
+            (AMQP_VALUE, Body::Missing, value) => Ok(Body::Value(value)),
             _ => Err(Malformed::encoding(
                 "AMQP 3.2",
-                "a message has two kinds of bodies",
+                "a message mixes kinds of body section, or a body section has the wrong type",
             )),
         }
     }

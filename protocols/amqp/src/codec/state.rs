@@ -1,74 +1,74 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What is known of a delivery, and what became of it [AMQP 3.4, 4.5.8].
+//! Delivery states and outcomes [AMQP 3.4, 4.5.8].
+
+use hind_model::value::amqp::{Described, Encoder, Map, Value};
 
 use super::composite::{Field, composite};
-use super::encoder::Encoder;
-use super::value::{Described, Map, Value};
 use super::{Composite, ErrorCondition};
 
 composite! {
-    /// So much of the message has arrived [AMQP 3.4.1].
+    /// How much of a message the receiver has [AMQP 3.4.1].
     Received = 0x23 {
-        /// Which section the sender may go on from.
+        /// The section from which the sender may resume.
         section_number: u32,
-        /// And from where in it, in bytes.
+        /// The offset in that section, in bytes.
         section_offset: u64,
     }
-    /// The message cannot be dealt with [AMQP 3.4.3].
+    /// The outcome for a message that is invalid and cannot be processed [AMQP 3.4.3].
     Rejected<'a> = 0x25 {
-        /// Why.
+        /// The reason, an encoded [`ErrorCondition`].
         error: Option<Described<'a>>,
     }
-    /// It goes back changed [AMQP 3.4.5].
+    /// The outcome for a message that was not processed and returns to its source with changes [AMQP 3.4.5].
     Modified<'a> = 0x27 {
-        /// It counts as an attempt.
+        /// The delivery counts as a failed attempt.
         delivery_failed: bool,
-        /// It is not to come here again.
+        /// The message must not be redelivered on this link.
         undeliverable_here: bool,
-        /// To be put in the place of those of the same names.
+        /// Annotations that replace those with the same keys.
         message_annotations: Option<Map<'a>>,
     }
-    /// It is so when the transaction commits [AMQP 4.5.8].
+    /// The state of a delivery that is part of a transaction [AMQP 4.5.8].
     TransactionalState<'a> = 0x34 {
-        /// Which.
+        /// The id of the transaction.
         txn_id: &'a [u8],
-        /// What then.
+        /// The outcome that applies if the transaction commits.
         outcome: Option<Described<'a>>,
     }
-    /// A transaction has begun [AMQP 4.5.6].
+    /// The outcome of a successful declare [AMQP 4.5.6].
     Declared<'a> = 0x33 {
-        /// Its name.
+        /// The id of the new transaction.
         txn_id: &'a [u8],
     }
 }
 
-/// What becomes of a delivery in the end.
+/// A terminal delivery state [AMQP 3.4].
 #[derive(Clone, PartialEq, Debug)]
 pub enum Outcome<'a> {
-    /// It has been dealt with.
+    /// The message was processed.
     Accepted,
-    /// It never can be; the error says why.
+    /// The message cannot be processed, for the given reason.
     Rejected(Option<ErrorCondition<'a>>),
-    /// Nothing was done with it.
+    /// The message was not processed and returns to its source unchanged.
     Released,
-    /// It goes back changed.
+    /// The message was not processed and returns to its source with changes.
     Modified(Modified<'a>),
-    /// Of a request to begin a transaction.
+    /// A transaction with this id was declared.
     Declared(&'a [u8]),
 }
 
-/// What is known of a delivery.
+/// The state of a delivery in a transfer or disposition [AMQP 3.4].
 #[derive(Clone, PartialEq, Debug)]
 pub enum DeliveryState<'a> {
-    /// So much of it has arrived.
+    /// The message has arrived in part.
     Received(Received),
-    /// It has come to an end.
+    /// The delivery has an outcome.
     Outcome(Outcome<'a>),
-    /// It is so when this transaction commits.
+    /// The delivery is part of a transaction.
     Transactional {
-        /// Which.
+        /// The id of the transaction.
         txn_id: &'a [u8],
-        /// What then; `None`: a message is sent in it.
+        /// The outcome that applies if it commits; `None` on a transfer that posts a message.
         outcome: Option<Outcome<'a>>,
     },
 }
@@ -77,7 +77,7 @@ const ACCEPTED: u64 = 0x24;
 const RELEASED: u64 = 0x26;
 
 impl<'a> Outcome<'a> {
-    /// `None`: it is none of those that are known.
+    /// `None` if the value is not a known, valid outcome.
     fn of(described: &Described<'a>) -> Option<Self> {
         Some(match described.descriptor.code()? {
             ACCEPTED if described.is_list() => Self::Accepted,

@@ -1,76 +1,76 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The two ends of a link, and what is said to a coordinator of transactions [AMQP 3.5, 4.5].
+//! The source and target of a link, and the transaction coordinator with its requests [AMQP 3.5, 4.5].
+
+use hind_model::value::amqp::{Described, Encoder, Map, Value};
 
 use super::Composite;
 use super::composite::{Field, Symbol, Symbols, composite};
-use super::encoder::Encoder;
-use super::value::{Described, Map, Value};
 
 composite! {
-    /// Where messages come from [AMQP 3.5.3].
+    /// The terminus from which a link takes messages [AMQP 3.5.3].
     #[derive(Default)]
     Source<'a> = 0x28 {
-        /// The node, by its name.
+        /// The address of the node.
         address: Option<Value<'a>>,
-        /// What of the terminus outlives the link: 0 nothing, 1 its settings, 2 deliveries that are not settled as well.
+        /// What is retained durably: 0 nothing, 1 the configuration, 2 also the unsettled state.
         durable: Option<u32>,
-        /// When the time-out of the terminus begins to run.
+        /// The event that starts `timeout`.
         expiry_policy: Option<Symbol<'a>>,
-        /// In seconds.
+        /// Seconds for which an expiring terminus is retained.
         timeout: Option<u32>,
-        /// The node is to be made.
+        /// The peer is asked to create the node.
         dynamic: bool,
-        /// How.
+        /// The properties of the node to create.
         dynamic_node_properties: Option<Map<'a>>,
         /// `move` or `copy`.
         distribution_mode: Option<Symbol<'a>>,
-        /// Which messages are wanted.
+        /// The filters that a message must pass.
         filter: Option<Map<'a>>,
-        /// What becomes of deliveries whose link goes.
+        /// The outcome of deliveries that are settled without one, or whose source is destroyed.
         default_outcome: Option<Described<'a>>,
-        /// What may become of any.
+        /// The outcomes that the link supports.
         outcomes: Symbols<'a>,
-        /// What else it can do.
+        /// The extensions that are supported or desired.
         capabilities: Symbols<'a>,
     }
-    /// Where messages go [AMQP 3.5.4].
+    /// The terminus to which a link delivers messages [AMQP 3.5.4].
     #[derive(Default)]
     Target<'a> = 0x29 {
-        /// The node, by its name; `None`: each message says where it goes.
+        /// The address of the node; `None` for an anonymous relay, which routes by each message's `to`.
         address: Option<Value<'a>>,
-        /// As of a source.
+        /// As [`Source::durable`].
         durable: Option<u32>,
-        /// As of a source.
+        /// As [`Source::expiry_policy`].
         expiry_policy: Option<Symbol<'a>>,
-        /// In seconds.
+        /// As [`Source::timeout`].
         timeout: Option<u32>,
-        /// The node is to be made.
+        /// The peer is asked to create the node.
         dynamic: bool,
-        /// How.
+        /// The properties of the node to create.
         dynamic_node_properties: Option<Map<'a>>,
-        /// What else it can do.
+        /// The extensions that are supported or desired.
         capabilities: Symbols<'a>,
     }
-    /// Who begins and ends transactions [AMQP 4.5.1].
+    /// The target of a link that declares and discharges transactions [AMQP 4.5.1].
     Coordinator<'a> = 0x30 {
-        /// What it can do.
+        /// The kinds of transaction that are supported or desired.
         capabilities: Symbols<'a>,
     }
-    /// Begin a transaction [AMQP 4.5.2].
+    /// A request to begin a transaction [AMQP 4.5.2].
     Declare<'a> = 0x31 {
-        /// The one that this is a part of.
+        /// The distributed transaction that the new one belongs to.
         global_id: Option<Value<'a>>,
     }
-    /// End it [AMQP 4.5.3].
+    /// A request to end a transaction [AMQP 4.5.3].
     Discharge<'a> = 0x32 {
-        /// Which.
+        /// The id of the transaction.
         txn_id: &'a [u8],
-        /// Nothing of it is to happen.
+        /// Roll back instead of committing.
         fail: bool,
     }
 }
 
-/// What a sender may be attached to.
+/// The `target` field of an attach frame.
 #[derive(Clone, PartialEq, Debug)]
 pub enum TargetOrCoordinator<'a> {
     Target(Box<Target<'a>>),

@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Why bytes are not what they should be.
+//! The error for bytes that are not valid AMQP.
 
 use std::fmt;
 
-/// Bytes that break the encoding, or a performative that lacks what it has to have.
+/// A violation of the AMQP encoding or framing, or an invalid field of a composite value.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Malformed {
-    /// The clause that is broken.
+    /// The violated clause of the specification.
     pub clause: &'static str,
-    /// The error condition that the peer is told.
+    /// The error condition for the peer.
     pub condition: &'static str,
-    /// What is wrong.
+    /// The description for the peer and the log.
     pub detail: &'static str,
 }
 
 impl Malformed {
-    /// The bytes cannot be read (`amqp:decode-error`).
+    /// The bytes cannot be decoded (`amqp:decode-error`).
     pub const fn encoding(clause: &'static str, detail: &'static str) -> Self {
         Self {
             clause,
@@ -24,7 +24,7 @@ impl Malformed {
         }
     }
 
-    /// A field has no value, or one that it cannot have (`amqp:invalid-field`).
+    /// A mandatory field is missing, or a field has an invalid value (`amqp:invalid-field`).
     pub const fn field(clause: &'static str, detail: &'static str) -> Self {
         Self {
             clause,
@@ -33,7 +33,7 @@ impl Malformed {
         }
     }
 
-    /// The frame breaks the rules of framing (`amqp:connection:framing-error`).
+    /// The frame header or body is invalid (`amqp:connection:framing-error`).
     pub const fn framing(clause: &'static str, detail: &'static str) -> Self {
         Self {
             clause,

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The types of AMQP and their encodings [AMQP 1.3, 1.6].
+//! Decodes AMQP values [AMQP 1.3, 1.6].
 
-use super::Malformed;
-use super::cursor::Cursor;
+use super::{Cursor, Descriptor, Malformed};
 
-/// One value, borrowed from its encoding.
+/// A value of any AMQP type. It borrows from its encoding; the contents of compound values are decoded on demand.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum Value<'a> {
     Null,
@@ -19,11 +18,11 @@ pub enum Value<'a> {
     Long(i64),
     Float(f32),
     Double(f64),
-    /// IEEE 754-2008, as its bytes.
+    /// An IEEE 754-2008 decimal, not interpreted.
     Decimal32([u8; 4]),
-    /// The same.
+    /// An IEEE 754-2008 decimal, not interpreted.
     Decimal64([u8; 8]),
-    /// The same.
+    /// An IEEE 754-2008 decimal, not interpreted.
     Decimal128([u8; 16]),
     Char(char),
     /// Milliseconds since 1970 UTC.
@@ -38,50 +37,33 @@ pub enum Value<'a> {
     Described(Described<'a>),
 }
 
-/// What says how a described value is meant.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Descriptor<'a> {
-    /// Of a domain and a number in it.
-    Code(u64),
-    /// By its name.
-    Name(&'a str),
-}
-
-impl Descriptor<'_> {
-    /// The number of a type of the specification, by whichever of the two it is called.
-    pub fn code(&self) -> Option<u64> {
-        match *self {
-            Self::Code(code) => Some(code),
-            Self::Name(name) => super::composite::code_of(name),
-        }
-    }
-}
-
-/// A value and what says how it is meant.
+/// A value with a descriptor that gives it a meaning [AMQP 1.2].
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Described<'a> {
-    /// How it is meant.
+    /// The descriptor.
     pub descriptor: Descriptor<'a>,
-    /// The value, encoded.
+    /// The encoded value.
     pub encoded: &'a [u8],
 }
 
 impl<'a> Described<'a> {
-    /// What is described is a list.
-    pub(super) fn is_list(&self) -> bool {
+    /// Whether the value is a list.
+    #[inline]
+    pub fn is_list(&self) -> bool {
         matches!(self.encoded, [0x45 | 0xc0 | 0xd0, ..])
     }
 
     /// The fields of a composite value [AMQP 1.4].
     ///
     /// # Errors
-    /// It cannot be read, or is no list.
-    pub(super) fn items(&self) -> Result<Items<'a>, Malformed> {
+    /// The value is malformed or not a list.
+    #[inline]
+    pub fn items(&self) -> Result<Items<'a>, Malformed> {
         if let [0xc0, length, count, encoded @ ..] = self.encoded
             && usize::from(*length) == encoded.len() + 1
             && usize::from(*count) <= encoded.len()
         {
-            // A short list, as nearly all are.
+            // Fast path for `list8`, the most common encoding.
             let count = usize::from(*count);
             return Ok(Items { count, encoded });
         }
@@ -89,31 +71,33 @@ impl<'a> Described<'a> {
             Value::List(items) => Ok(items),
             _ => Err(Malformed::encoding(
                 "AMQP 1.4",
-                "a composite value is no list",
+                "a composite value is not a list",
             )),
         }
     }
 
-    /// The value.
+    /// Decodes the value.
     ///
     /// # Errors
-    /// It cannot be read.
+    /// The value is malformed.
+    #[inline]
     pub fn value(&self) -> Result<Value<'a>, Malformed> {
         Value::read(self.encoded)
     }
 }
 
-/// The values of a list, or the keys and values of a map in turn.
+/// The items of a list, or the alternating keys and values of a map.
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
 pub struct Items<'a> {
-    /// How many there are.
+    /// The number of items.
     pub count: usize,
-    /// All of them, encoded one behind the other.
+    /// The encoded items.
     pub encoded: &'a [u8],
 }
 
 impl<'a> Items<'a> {
-    /// One after the other; ends behind the first that cannot be read.
+    /// Decodes the items in order, and ends after the first error.
+    #[inline]
     pub fn iter(&self) -> impl Iterator<Item = Result<Value<'a>, Malformed>> + use<'a> {
         let mut cursor = Cursor::new(self.encoded);
         let mut left = self.count;
@@ -128,12 +112,13 @@ impl<'a> Items<'a> {
     }
 }
 
-/// A map.
+/// An AMQP map, whose items are alternating keys and values.
 #[derive(Clone, Copy, PartialEq, Debug, Default)]
 pub struct Map<'a>(pub Items<'a>);
 
 impl<'a> Map<'a> {
-    /// Its keys and values in their order; ends behind the first that cannot be read.
+    /// Decodes the entries in order, and ends after the first error.
+    #[inline]
     pub fn iter(
         &self,
     ) -> impl Iterator<Item = Result<(Value<'a>, Value<'a>), Malformed>> + use<'a> {
@@ -145,7 +130,7 @@ impl<'a> Map<'a> {
         })
     }
 
-    /// The value under a symbol or text of that name.
+    /// The first value whose key is the symbol or string `name`.
     pub fn get(&self, name: &str) -> Option<Value<'a>> {
         let mut all = self.iter().map_while(Result::ok);
         let found = all.find(
@@ -155,16 +140,18 @@ impl<'a> Map<'a> {
     }
 }
 
-/// Values of one type. Of those that have no data of their own there are no more than somebody could send one by one.
+/// An AMQP array: values that share one constructor.
+///
+/// An array of zero-width values, such as nulls, has at most 65,536 elements.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct Array<'a> {
-    /// How many there are.
+    /// The number of elements.
     pub count: usize,
     constructor: u8,
-    /// Of those that are described.
+    /// The descriptor of the elements, if they are described.
     descriptor: Option<Descriptor<'a>>,
     data: &'a [u8],
-    /// All that follows the count.
+    /// Everything after the count.
     pub(super) encoded: &'a [u8],
 }
 
@@ -174,7 +161,7 @@ impl<'a> Array<'a> {
     fn read(mut cursor: Cursor<'a>, count: usize) -> Result<Self, Malformed> {
         let encoded = cursor.rest();
         if count == 0 && encoded.is_empty() {
-            // It says of what it has none; but fe2o3-amqp, for one, does not.
+            // An empty array must have a constructor too, but fe2o3-amqp omits it.
             return Ok(Self {
                 count,
                 constructor: 0x40,
@@ -186,7 +173,7 @@ impl<'a> Array<'a> {
         let mut constructor = cursor.byte()?;
         let mut descriptor = None;
         if constructor == 0 {
-            descriptor = Some(described_by(Value::next(&mut cursor)?)?);
+            descriptor = Some(to_descriptor(Value::next(&mut cursor)?)?);
             constructor = cursor.byte()?;
         }
         let has_data = constructor >> 4 != 4;
@@ -199,7 +186,7 @@ impl<'a> Array<'a> {
         {
             return Err(Malformed::encoding(
                 "AMQP 1.6.24",
-                "an array says that it has more than it can have",
+                "the count of an array exceeds its size",
             ));
         }
         Ok(Self {
@@ -211,12 +198,14 @@ impl<'a> Array<'a> {
         })
     }
 
-    /// How its values are meant, if they are described.
+    /// The descriptor of the elements, if they are described.
+    #[inline]
     pub fn descriptor(&self) -> Option<Descriptor<'a>> {
         self.descriptor
     }
 
-    /// One after the other, without their descriptor; ends behind the first that cannot be read.
+    /// Decodes the elements in order, without their descriptor, and ends after the first error.
+    #[inline]
     pub fn iter(&self) -> impl Iterator<Item = Result<Value<'a>, Malformed>> + use<'a> {
         let mut cursor = Cursor::new(self.data);
         let (mut left, constructor) = (self.count, self.constructor);
@@ -231,38 +220,44 @@ impl<'a> Array<'a> {
     }
 }
 
-fn described_by(value: Value<'_>) -> Result<Descriptor<'_>, Malformed> {
+fn to_descriptor(value: Value<'_>) -> Result<Descriptor<'_>, Malformed> {
     match value {
         Value::Ulong(code) => Ok(Descriptor::Code(code)),
         Value::Symbol(name) => Ok(Descriptor::Name(name)),
         _ => Err(Malformed::encoding(
             "AMQP 1.2",
-            "a descriptor is neither a number nor a symbol",
+            "a descriptor is neither a ulong nor a symbol",
         )),
     }
 }
 
 impl<'a> Value<'a> {
-    /// The one value that these bytes are.
+    /// Decodes exactly one value.
     ///
     /// # Errors
-    /// They are none, or more than one.
+    /// The value is malformed, or bytes follow it.
+    #[inline]
     pub fn read(bytes: &'a [u8]) -> Result<Self, Malformed> {
         let mut cursor = Cursor::new(bytes);
         let value = Self::next(&mut cursor)?;
         match cursor.is_empty() {
             true => Ok(value),
-            false => Err(Malformed::encoding("AMQP 1.2", "something follows a value")),
+            false => Err(Malformed::encoding(
+                "AMQP 1.2",
+                "unexpected bytes follow a value",
+            )),
         }
     }
 
-    pub(super) fn next(cursor: &mut Cursor<'a>) -> Result<Self, Malformed> {
+    /// Decodes the value at the cursor and advances past it. Fails if the value is malformed.
+    #[inline]
+    pub fn next(cursor: &mut Cursor<'a>) -> Result<Self, Malformed> {
         let constructor = cursor.byte()?;
         if constructor != 0 {
             return Self::data(constructor, cursor);
         }
         if let [0x53, code, ..] = *cursor.rest() {
-            // A number in one byte, as nearly all are.
+            // Fast path for `smallulong`, the most common descriptor.
             cursor.bytes(2)?;
             return Ok(Self::Described(Described {
                 descriptor: Descriptor::Code(code.into()),
@@ -271,9 +266,9 @@ impl<'a> Value<'a> {
         }
         let descriptor = Cursor::new(cursor.encoded()?);
         let descriptor = match descriptor.rest().first() {
-            // Its own descriptor would have to be looked at in turn.
-            Some(0) | None => described_by(Value::Null)?,
-            Some(_) => described_by(Self::read(descriptor.rest())?)?,
+            // A descriptor that is itself described is refused, which avoids recursion.
+            Some(0) | None => to_descriptor(Value::Null)?,
+            Some(_) => to_descriptor(Self::read(descriptor.rest())?)?,
         };
         Ok(Self::Described(Described {
             descriptor,
@@ -281,10 +276,30 @@ impl<'a> Value<'a> {
         }))
     }
 
-    /// What stands behind a constructor.
+    /// Converts an unsigned number, timestamp or symbol to the nearest type that Java has, as Artemis does.
+    ///
+    /// An unsigned number keeps its width if it fits, and otherwise takes the next wider type. A `ulong` above
+    /// `i64::MAX` keeps its bits and becomes negative.
+    #[inline]
+    #[must_use]
+    pub fn to_java_type(self) -> Self {
+        match self {
+            Self::Ubyte(n) => i8::try_from(n).map_or(Self::Short(n.into()), Self::Byte),
+            Self::Ushort(n) => i16::try_from(n).map_or(Self::Int(n.into()), Self::Short),
+            Self::Uint(n) => i32::try_from(n).map_or(Self::Long(n.into()), Self::Int),
+            Self::Ulong(n) => Self::Long(n.cast_signed()),
+            Self::Timestamp(at) => Self::Long(at),
+            Self::Symbol(name) => Self::String(name),
+            value => value,
+        }
+    }
+
+    /// Decodes the data that follows `constructor`.
+    #[inline]
     fn data(constructor: u8, cursor: &mut Cursor<'a>) -> Result<Self, Malformed> {
-        const NO_TEXT: Malformed = Malformed::encoding("AMQP 1.6.20", "a text is not UTF-8");
-        const NO_SYMBOL: Malformed = Malformed::encoding("AMQP 1.6.21", "a symbol is not ASCII");
+        const NOT_UTF_8: Malformed =
+            Malformed::encoding("AMQP 1.6.20", "a string is not valid UTF-8");
+        const NOT_ASCII: Malformed = Malformed::encoding("AMQP 1.6.21", "a symbol is not ASCII");
         macro_rules! number {
             ($variant:ident, $type:ty) => {
                 Self::$variant(<$type>::from_be_bytes(cursor.array()?))
@@ -307,7 +322,7 @@ impl<'a> Value<'a> {
                 0 => Self::Boolean(false),
                 1 => Self::Boolean(true),
                 _ => {
-                    let detail = "a truth value is neither 0 nor 1";
+                    let detail = "a boolean is neither 0 nor 1";
                     return Err(Malformed::encoding("AMQP 1.6.2", detail));
                 }
             },
@@ -320,7 +335,7 @@ impl<'a> Value<'a> {
                 let letter = char::from_u32(u32::from_be_bytes(cursor.array()?));
                 Self::Char(letter.ok_or(Malformed::encoding(
                     "AMQP 1.6.16",
-                    "there is no such letter",
+                    "a char is not a Unicode scalar value",
                 ))?)
             }
             0x74 => Self::Decimal32(cursor.array()?),
@@ -336,19 +351,20 @@ impl<'a> Value<'a> {
                 let bytes = cursor.bytes(length)?;
                 match constructor & 0xf {
                     0 => Self::Binary(bytes),
-                    1 => Self::String(std::str::from_utf8(bytes).map_err(|_| NO_TEXT)?),
-                    _ if !bytes.is_ascii() => return Err(NO_SYMBOL),
-                    _ => Self::Symbol(std::str::from_utf8(bytes).map_err(|_| NO_SYMBOL)?),
+                    1 => Self::String(std::str::from_utf8(bytes).map_err(|_| NOT_UTF_8)?),
+                    _ if !bytes.is_ascii() => return Err(NOT_ASCII),
+                    _ => Self::Symbol(std::str::from_utf8(bytes).map_err(|_| NOT_ASCII)?),
                 }
             }
             0xc0 | 0xc1 | 0xd0 | 0xd1 | 0xe0 | 0xf0 => return Self::compound(constructor, cursor),
             _ => {
-                let detail = "there is no such constructor";
+                let detail = "a value has an unknown format code";
                 return Err(Malformed::encoding("AMQP 1.6", detail));
             }
         })
     }
 
+    #[inline]
     fn compound(constructor: u8, cursor: &mut Cursor<'a>) -> Result<Self, Malformed> {
         let length = cursor.data_length(constructor)?;
         let mut inside = Cursor::new(cursor.bytes(length)?);
@@ -357,9 +373,9 @@ impl<'a> Value<'a> {
             return Array::read(inside, count).map(Self::Array);
         }
         let encoded = inside.rest();
-        // Each has a constructor at least.
+        // Each item takes at least one byte.
         if count > encoded.len() {
-            let detail = "a list or map says that it has more than it can have";
+            let detail = "the count of a list or map exceeds its size";
             return Err(Malformed::encoding("AMQP 1.6.22", detail));
         }
         let items = Items { count, encoded };
@@ -469,7 +485,7 @@ mod tests {
     #[test]
     fn amqp_1_6_a_length_or_count_that_the_bytes_do_not_have_costs_nothing() {
         let rows: [&[u8]; 9] = [
-            // Four thousand million nulls in five bytes, as an array and as a list.
+            // Four billion nulls in five bytes, as an array and as a list.
             &[0xf0, 0, 0, 0, 5, 0xff, 0xff, 0xff, 0xff, 0x40],
             &[0xd0, 0, 0, 0, 5, 0xff, 0xff, 0xff, 0xff, 0x40],
             &[0xd1, 0, 0, 0, 6, 0, 0, 0, 1, 0x40, 0x40],

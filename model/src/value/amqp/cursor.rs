@@ -1,49 +1,60 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Reading along encoded values [AMQP 1.2].
+//! A read position in encoded AMQP values [AMQP 1.2].
 
 use super::Malformed;
 
-/// What is left to be read.
+/// The bytes that have not been read yet. Every read fails with [`Malformed`] if too few are left.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Cursor<'a>(&'a [u8]);
+pub struct Cursor<'a>(&'a [u8]);
 
-const TRUNCATED: Malformed = Malformed::encoding("AMQP 1.2", "a value ends too early");
+const TRUNCATED: Malformed = Malformed::encoding("AMQP 1.2", "an encoded value is truncated");
 
-/// A described value may stand in another one as its descriptor: so deep, nobody goes on reading.
+/// The limit for described values that are nested in one another.
 const DEPTH_MAX: usize = 32;
 
 impl<'a> Cursor<'a> {
+    /// A cursor at the start of `bytes`.
+    #[inline]
     pub const fn new(bytes: &'a [u8]) -> Self {
         Self(bytes)
     }
 
-    /// What has not been read.
+    /// The unread bytes.
+    #[inline]
     pub const fn rest(self) -> &'a [u8] {
         self.0
     }
 
+    /// Whether all bytes have been read.
+    #[inline]
     pub const fn is_empty(self) -> bool {
         self.0.is_empty()
     }
 
-    /// The next `length` bytes.
+    /// Reads the next `length` bytes.
+    #[inline]
     pub fn bytes(&mut self, length: usize) -> Result<&'a [u8], Malformed> {
         let (bytes, rest) = self.0.split_at_checked(length).ok_or(TRUNCATED)?;
         self.0 = rest;
         Ok(bytes)
     }
 
+    /// Reads the next `N` bytes.
+    #[inline]
     pub fn array<const N: usize>(&mut self) -> Result<[u8; N], Malformed> {
         let (bytes, rest) = self.0.split_first_chunk().ok_or(TRUNCATED)?;
         self.0 = rest;
         Ok(*bytes)
     }
 
+    /// Reads the next byte.
+    #[inline]
     pub fn byte(&mut self) -> Result<u8, Malformed> {
         self.array().map(u8::from_be_bytes)
     }
 
-    /// A length or a count: in one byte, or in four if `wide`.
+    /// Reads a size or count: one byte, or four if `wide`.
+    #[inline]
     pub fn length(&mut self, wide: bool) -> Result<usize, Malformed> {
         match wide {
             true => self.array().map(|bytes| u32::from_be_bytes(bytes) as usize),
@@ -51,10 +62,17 @@ impl<'a> Cursor<'a> {
         }
     }
 
-    /// The next value as it is encoded, its constructor included.
+    /// Reads the next value without decoding it, and returns it with its constructor.
+    #[inline]
     pub fn encoded(&mut self) -> Result<&'a [u8], Malformed> {
+        self.encoded_within(DEPTH_MAX)
+    }
+
+    /// Like [`Cursor::encoded`], with another limit for nested described values.
+    #[inline]
+    pub(super) fn encoded_within(&mut self, depth_max: usize) -> Result<&'a [u8], Malformed> {
         let all = self.0;
-        // What nearly all are.
+        // Fast path for the most common constructors.
         match *all {
             [0xa0 | 0xa1 | 0xa3 | 0xc0 | 0xc1, length, ..] => {
                 return self.bytes(2 + usize::from(length));
@@ -71,14 +89,14 @@ impl<'a> Cursor<'a> {
             left -= 1;
             match self.byte()? {
                 // A descriptor, and the value that it describes.
-                0 if depth < DEPTH_MAX => {
+                0 if depth < depth_max => {
                     depth += 1;
                     left += 2;
                 }
                 0 => {
                     return Err(Malformed::encoding(
                         "AMQP 1.2",
-                        "described values stand too deep in one another",
+                        "described values are nested more than 32 deep",
                     ));
                 }
                 constructor => {
@@ -90,7 +108,8 @@ impl<'a> Cursor<'a> {
         Ok(&all[..all.len() - self.0.len()])
     }
 
-    /// How long the data behind a constructor is; reads the size if there is one.
+    /// The length of the data that follows a constructor. Reads the size field if the type has one.
+    #[inline]
     pub fn data_length(&mut self, constructor: u8) -> Result<usize, Malformed> {
         Ok(match constructor >> 4 {
             0x4 => 0,
@@ -104,7 +123,7 @@ impl<'a> Cursor<'a> {
             _ => {
                 return Err(Malformed::encoding(
                     "AMQP 1.2",
-                    "there is no such constructor",
+                    "a value has an unknown format code",
                 ));
             }
         })

@@ -1,36 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Writing values [AMQP 1.6]: in the shortest encoding that each has.
+//! Writes AMQP values, each in its shortest encoding [AMQP 1.6].
 
 use bytes::{BufMut, BytesMut};
 
-use super::value::{Descriptor, Value};
+use super::{Descriptor, Value};
 
-/// Appends values to a buffer.
+/// Appends encoded AMQP values to a buffer.
 #[derive(Debug)]
 pub struct Encoder<'b>(&'b mut BytesMut);
 
 impl<'b> Encoder<'b> {
-    /// One that appends here.
+    /// An encoder that appends to `out`.
+    #[inline]
     pub fn new(out: &'b mut BytesMut) -> Self {
         Self(out)
     }
 
-    /// What has been written so far, and what was there before.
+    /// The length of the buffer, including what it held before.
+    #[inline]
     pub fn len(&self) -> usize {
         self.0.len()
     }
 
-    /// Nothing is there.
+    /// Whether the buffer is empty.
+    #[inline]
     pub fn is_empty(&self) -> bool {
         self.0.is_empty()
     }
 
-    /// A value that is encoded already.
+    /// Appends a value that is already encoded.
+    #[inline]
     pub fn encoded(&mut self, value: &[u8]) {
         self.0.put_slice(value);
     }
 
-    /// A value. One that was read is written as it was, if it holds others.
+    /// Appends a value. The contents of a list, map, array or described value are copied as they were encoded.
+    #[inline]
     pub fn value(&mut self, value: &Value<'_>) {
         let out = &mut *self.0;
         match *value {
@@ -82,7 +87,8 @@ impl<'b> Encoder<'b> {
         }
     }
 
-    /// What says how the next value is meant.
+    /// Appends the descriptor of a described value; the value itself must follow.
+    #[inline]
     pub fn descriptor(&mut self, descriptor: Descriptor<'_>) {
         self.0.put_u8(0);
         self.value(&match descriptor {
@@ -91,16 +97,19 @@ impl<'b> Encoder<'b> {
         });
     }
 
-    /// What stands in front of so many bytes, which follow.
+    /// Appends the constructor and size of a binary; its `length` bytes must follow.
+    #[inline]
     pub fn binary_head(&mut self, length: usize) {
         self.variable_head(0xa0, length);
     }
 
-    /// What stands in front of a text of so many bytes, which follow.
+    /// Appends the constructor and size of a string; its `length` bytes must follow.
+    #[inline]
     pub fn string_head(&mut self, length: usize) {
         self.variable_head(0xa1, length);
     }
 
+    #[inline]
     fn variable_head(&mut self, narrow: u8, length: usize) {
         match u8::try_from(length) {
             Ok(length) => self.0.put_slice(&[narrow, length]),
@@ -111,12 +120,14 @@ impl<'b> Encoder<'b> {
         }
     }
 
-    /// A map of the keys and values that `write` appends; `count` is of both.
+    /// Appends a map whose entries `write` appends. `count` is the number of keys plus values.
+    #[inline]
     pub fn map(&mut self, count: usize, write: impl FnOnce(&mut Self)) {
         self.compound(0xc1, count, write);
     }
 
-    /// A list of the values that `write` appends: it says how many.
+    /// Appends a list whose items `write` appends and counts.
+    #[inline]
     pub fn list(&mut self, write: impl FnOnce(&mut Self) -> usize) {
         let start = self.0.len();
         self.0.put_slice(&[0xc0, 0, 0]);
@@ -128,7 +139,7 @@ impl<'b> Encoder<'b> {
         self.close(start, count);
     }
 
-    /// An array of symbols.
+    /// Appends an array of symbols.
     pub fn symbols(&mut self, all: &[&str]) {
         self.compound(0xe0, all.len(), |it| {
             let is_wide = all.iter().any(|symbol| symbol.len() > usize::from(u8::MAX));
@@ -143,11 +154,13 @@ impl<'b> Encoder<'b> {
         });
     }
 
-    /// Takes back what was written behind that place.
+    /// Shortens the buffer to `length` bytes.
+    #[inline]
     pub fn truncate(&mut self, length: usize) {
         self.0.truncate(length);
     }
 
+    #[inline]
     fn compound(&mut self, narrow: u8, count: usize, write: impl FnOnce(&mut Self)) {
         let start = self.0.len();
         self.0.put_slice(&[narrow, 0, 0]);
@@ -155,7 +168,8 @@ impl<'b> Encoder<'b> {
         self.close(start, count);
     }
 
-    /// Writes size and count of what began at `start`, in one byte each if both have room there.
+    /// Fills in the size and count of the compound value at `start`, and widens them to four bytes if necessary.
+    #[inline]
     fn close(&mut self, start: usize, count: usize) {
         const HEAD: usize = 3;
         const WIDE: usize = 9;
@@ -174,11 +188,13 @@ impl<'b> Encoder<'b> {
     }
 }
 
+#[inline]
 fn fixed(constructor: u8, bytes: &[u8], out: &mut BytesMut) {
     out.put_u8(constructor);
     out.put_slice(bytes);
 }
 
+#[inline]
 fn variable(narrow: u8, bytes: &[u8], out: &mut BytesMut) {
     match u8::try_from(bytes.len()) {
         Ok(length) => out.put_slice(&[narrow, length]),
@@ -190,17 +206,18 @@ fn variable(narrow: u8, bytes: &[u8], out: &mut BytesMut) {
     out.put_slice(bytes);
 }
 
+#[inline]
 fn wide(length: usize) -> [u8; 4] {
     let length = u32::try_from(length);
     length
-        .expect("what is written fits into a frame or a message, far below 4 GiB")
+        .expect("a frame or message is far below 4 GiB")
         .to_be_bytes()
 }
 
 #[cfg(test)]
 mod tests {
-    use super::super::value::{Items, Map};
     use super::*;
+    use crate::value::amqp::{Items, Map};
 
     #[test]
     fn amqp_1_6_what_is_written_reads_as_it_was_in_the_shortest_form() {
