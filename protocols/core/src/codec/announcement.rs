@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The datagram by which a broker announces itself to others and to clients that look for one.
+//! The UDP datagram by which a broker announces itself to discovery groups.
 
 use bytes::{Bytes, BytesMut};
 
@@ -7,19 +7,19 @@ use super::field::{Field, Reader, Writer, body};
 use super::{Malformed, TransportConfiguration, Version};
 
 body! {
-    /// What a `<broadcast-group>` says, again and again.
+    /// The datagram that a `<broadcast-group>` sends periodically.
     Announcement {
-        /// Who says it. Receivers keep the latest word of each.
+        /// The sender's node id. Receivers keep the latest announcement of each node.
         node_id: String,
-        /// Another for each run: two that have the same node id and not the same of this are a mistake.
+        /// Unique to one run of the sender. Two values for one node id indicate a misconfiguration.
         run: String,
-        /// How it is reached.
+        /// The connectors by which the sender is reached.
         connectors: Vec<TransportConfiguration>,
     }
 }
 
 impl Announcement {
-    /// The whole datagram.
+    /// Encodes the whole datagram.
     pub fn encode(&self) -> Bytes {
         let mut out = BytesMut::new();
         self.write(&mut Writer {
@@ -31,10 +31,10 @@ impl Announcement {
         out.freeze()
     }
 
-    /// Reads one.
+    /// Decodes a datagram.
     ///
     /// # Errors
-    /// It is none.
+    /// The datagram is not an announcement.
     pub fn decode(datagram: &Bytes) -> Result<Self, Malformed> {
         Reader::new(datagram, Version::NEWEST, 1).read()
     }
@@ -45,16 +45,16 @@ mod tests {
     use super::*;
 
     #[test]
-    fn an_announcement_is_laid_out_as_artemis_does_and_comes_back() {
-        let said = Announcement {
+    fn an_announcement_has_the_layout_of_artemis_and_round_trips() {
+        let announcement = Announcement {
             node_id: "n".to_owned(),
             run: "r".to_owned(),
             connectors: vec![TransportConfiguration::tcp("c", "h", 1)],
         };
-        let datagram = said.encode();
-        // Two texts below nine characters, each in two bytes; a count.
+        let datagram = announcement.encode();
+        // Two short Java strings with two bytes per character, then the connector count.
         assert_eq!(datagram[..16], *b"\0\0\0\x01\0n\0\0\0\x01\0r\0\0\0\x01");
-        assert_eq!(Announcement::decode(&datagram), Ok(said));
+        assert_eq!(Announcement::decode(&datagram), Ok(announcement));
         for length in 0..datagram.len() {
             assert!(Announcement::decode(&datagram.slice(..length)).is_err());
         }

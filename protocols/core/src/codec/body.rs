@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the body of a message means, by the message's type.
+//! Decodes and encodes the body of a message according to the message's type.
 
 use std::borrow::Cow;
 
@@ -8,9 +8,9 @@ use hind_model::value::core::{
     Cursor, DecodeError, Properties, Utf16, Value, put_java, put_simple, read_java,
 };
 
-/// The types of messages that say how to read a body.
+/// The message types, which determine the encoding of the body.
 pub mod kind {
-    /// No meaning; a JMS `Message` has no body at all.
+    /// An untyped body. A plain JMS `Message` has none.
     pub const DEFAULT: i8 = 0;
     /// A serialised Java object.
     pub const OBJECT: i8 = 2;
@@ -28,10 +28,10 @@ pub mod kind {
     pub const EMBEDDED_LARGE: i8 = 8;
 }
 
-/// A value of a stream: as a property, but text may be null and is a Java string.
+/// A value of a stream message. Unlike in a property, text may be null and is a Java string.
 pub type Element<'a> = Value<'a, Option<Cow<'a, str>>>;
 
-/// A view of a body.
+/// A borrowed view of a message body, decoded according to the message's type.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Body<'a> {
     /// Text, which may be null.
@@ -44,7 +44,7 @@ pub enum Body<'a> {
     Stream(Stream<'a>),
     /// A serialised Java object; empty for null.
     Object(&'a [u8]),
-    /// Of another type, or not what its type demands: broken by its sender, or compressed.
+    /// A body of another type, or one that is invalid for its type because it is malformed or compressed.
     Opaque(&'a [u8]),
 }
 
@@ -78,9 +78,9 @@ impl<'a> Body<'a> {
     }
 }
 
-/// A sequence of typed values.
+/// The body of a stream message: a sequence of typed values.
 ///
-/// *Invariant*: it was walked along to its end once, so walking along it again cannot fail.
+/// *Invariant*: it was decoded to its end once, so iterating cannot fail.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Stream<'a>(&'a [u8]);
 
@@ -157,7 +157,7 @@ mod tests {
     use crate::codec::PropertiesBuilder;
 
     #[test]
-    fn each_kind_of_body_is_read_as_it_is_written() {
+    fn each_kind_of_body_round_trips() {
         let text = text_body(Some("grün"));
         assert!(matches!(Body::of(kind::TEXT, &text), Body::Text(Some(t)) if t == *"grün"));
         assert_eq!(Body::of(kind::TEXT, &text_body(None)), Body::Text(None));
@@ -196,7 +196,7 @@ mod tests {
     }
 
     #[test]
-    fn a_body_that_is_not_what_its_kind_demands_is_opaque() {
+    fn a_body_that_is_invalid_for_its_kind_is_opaque() {
         for kind in [kind::TEXT, kind::MAP, kind::STREAM, kind::OBJECT] {
             let zlib = [0x78, 0x9c, 0x03, 0x00];
             assert_eq!(Body::of(kind, &zlib), Body::Opaque(&zlib), "{kind}");

@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The first bytes of a connection: by which name a client calls the protocol.
+//! The protocol name that a client sends before its first frame.
 
 use bytes::{Buf, BytesMut};
 
-/// Whose client it is. Which packets it sends depends on its version, not on this; which names it uses may:
-/// [`hornetq`](super::hornetq).
+/// Whether a client is Artemis's or HornetQ's. This decides some names (see [`hornetq`](super::hornetq)); the packets depend
+/// only on the [`Version`](super::Version).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Dialect {
-    /// Artemis's, of any version.
+    /// An Artemis client of any version.
     Artemis,
-    /// HornetQ's.
+    /// A HornetQ client.
     HornetQ,
 }
 
 impl Dialect {
-    /// What such a client sends before its first frame; it is not answered.
+    /// The bytes that the client sends before its first frame. They get no reply.
     pub const fn handshake(self) -> &'static [u8; 7] {
         match self {
             Self::Artemis => b"ARTEMIS",
@@ -22,9 +22,9 @@ impl Dialect {
         }
     }
 
-    /// Takes the handshake off the front; `None`: there is none. Very old HornetQ clients begin with a frame at once.
+    /// Takes the handshake from `input`; `None`: there is none. Very old HornetQ clients begin with a frame.
     ///
-    /// `input` holds at least as many bytes as a handshake has, or as the client will ever send.
+    /// The caller waits until `input` is as long as a handshake, or the client has stopped sending.
     pub fn take(input: &mut BytesMut) -> Option<Self> {
         let dialect = [Self::Artemis, Self::HornetQ]
             .into_iter()

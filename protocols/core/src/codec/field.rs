@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How each type that a packet may carry is read and written. A packet is its fields in order: [`body!`] says which.
+//! The encoding of each field type. A packet is its fields in order, as declared with [`body!`].
 
 use bytes::{BufMut, Bytes, BytesMut};
 use hind_model::value::core::{Cursor, put_java, put_simple, read_java};
 
 use super::{Malformed, SimpleString, Version};
 
-/// The body of one packet while it is read.
+/// The state of decoding one packet.
 #[derive(Debug)]
 pub(super) struct Reader<'a> {
     pub cursor: Cursor<'a>,
-    /// What the cursor walks along; slices of it are given out.
+    /// The frame body that the cursor reads; fields borrow slices of it.
     source: &'a Bytes,
-    /// Who wrote it.
+    /// The sender's version.
     pub version: Version,
-    /// Which of its forms the packet has: 1 for those that have one.
+    /// The form of the packet; 1 if it has only one.
     pub form: u8,
 }
 
@@ -39,20 +39,20 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// A piece of a frame that its writer left out because it is too long to be copied.
+/// A large body that the encoder left out of its buffer, so that it is sent without being copied.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Splice {
-    /// Where it belongs, in bytes from the start of the buffer that was written to.
+    /// The offset in the buffer at which the body belongs, in bytes.
     pub at: usize,
-    /// What belongs there.
+    /// The bytes that belong there.
     pub body: Bytes,
 }
 
-/// The body of one packet while it is written.
+/// The state of encoding one packet.
 #[derive(Debug)]
 pub(super) struct Writer<'a> {
     pub out: &'a mut BytesMut,
-    /// Who will read it.
+    /// The receiver's version.
     pub version: Version,
     /// Bodies from this size on are left out; in bytes.
     pub splice_from: usize,
@@ -61,7 +61,7 @@ pub(super) struct Writer<'a> {
 }
 
 impl Writer<'_> {
-    /// Appends bytes that came in as a slice and may go out as one.
+    /// Appends a message body, or records it as the [`Splice`] if it is large.
     pub fn put_body(&mut self, body: &Bytes) {
         if body.len() >= self.splice_from && self.splice.is_none() {
             self.splice = Some(Splice {
@@ -80,11 +80,11 @@ impl Writer<'_> {
     }
 }
 
-/// Something that a packet may carry.
+/// A type that can be a field of a packet.
 pub(super) trait Field: Sized {
-    /// The fewest bytes it takes.
+    /// The minimum encoded size, in bytes.
     const LEAST: usize;
-    /// What is written before it where it may be absent. Artemis marks texts with 1 and everything else with 0xFF.
+    /// The flag before an optional value that is present. Artemis writes 1 before strings and 0xFF before everything else.
     const PRESENT: u8 = 0xff;
 
     fn read(from: &mut Reader<'_>) -> Result<Self, Malformed>;
@@ -116,8 +116,8 @@ macro_rules! body {
 }
 pub(super) use body;
 
-/// Declares fields of which a sender may know only the first few: the list ends with the frame. How many were on the
-/// wire is remembered, so that what is read is written as it was; what was not there has its default.
+/// Declares fields of which an older sender may omit the last ones: the list ends with the frame. Omitted fields get their
+/// defaults, and `known` records how many were present, so that a packet is encoded as it was decoded.
 macro_rules! open_body {
     ($(#[$doc:meta])* $name:ident { $($(#[$field_doc:meta])* $field:ident: $type:ty,)+ }) => {
         $(#[$doc])*
@@ -232,7 +232,7 @@ impl Field for SimpleString {
     }
 }
 
-/// Bytes behind their length; a slice of the frame.
+/// Length-prefixed bytes, as a slice of the frame.
 impl Field for Bytes {
     const LEAST: usize = 4;
 
@@ -282,7 +282,7 @@ impl<T: Field> Field for Box<T> {
     }
 }
 
-/// Elements behind their count. Room is reserved for no more than the frame can hold.
+/// A count and the elements. No more capacity is reserved than the frame can fill.
 impl<T: Field> Field for Vec<T> {
     const LEAST: usize = 4;
 
@@ -303,8 +303,7 @@ impl<T: Field> Field for Vec<T> {
     }
 }
 
-/// A field that only versions from `VERSION` on know, at the end of its packet; others neither send nor are sent it. It
-/// may be missing even so.
+/// A trailing field that exists only from protocol version `VERSION` on. Even then it may be missing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Since<const VERSION: i32, T>(pub Option<T>);
 
@@ -329,7 +328,7 @@ impl<const VERSION: i32, T: Field> Field for Since<VERSION, T> {
     }
 }
 
-/// A field that only the forms of a packet from `FORM` on have (the 2 of `_V2`). With it the packet takes that form.
+/// A field that exists only from form `FORM` of its packet on (the 2 of `_V2`). Setting it selects that form.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Form<const FORM: u8, T>(pub Option<T>);
 

@@ -5,45 +5,45 @@ use bytes::{Buf, Bytes, BytesMut};
 
 use super::{Kind, Malformed};
 
-/// What is in front of every frame and not counted by it, in bytes.
+/// The size of the length field, which does not count itself, in bytes.
 const LENGTH: usize = 4;
 /// Type and channel, in bytes.
 const TYPE_AND_CHANNEL: usize = 1 + 8;
 
-/// Channels that are there without being opened.
+/// The ids of the channels that every connection has.
 pub mod channel {
-    /// Life signs, topology, farewells.
+    /// Pings, topology and disconnects.
     pub const CONTROL: i64 = 0;
-    /// Sessions are opened, found again and checked here.
+    /// Session creation, reattachment and the failover check.
     pub const SESSION: i64 = 1;
     /// Replication between brokers.
     pub const REPLICATION: i64 = 2;
-    /// Members of a cluster.
+    /// Packets between cluster members.
     pub const CLUSTER: i64 = 3;
     /// Federation.
     pub const FEDERATION: i64 = 4;
-    /// The first that a client may choose for a session.
+    /// The lowest id that a client may choose for a session's channel.
     pub const FIRST_OF_SESSIONS: i64 = 10;
 }
 
-/// One whole frame; its body is a slice of what was read.
+/// One complete frame. Its body is a slice of the input.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Frame {
-    /// Which packet it holds.
+    /// The packet type; see [`Frame::kind`].
     pub number: i8,
-    /// On which channel.
+    /// The channel id.
     pub channel: i64,
-    /// The fields of the packet, not looked at yet.
+    /// The undecoded fields of the packet.
     pub body: Bytes,
 }
 
 impl Frame {
-    /// Takes the next frame off the front; `None`: it is not all there. Nothing is reserved for what is missing.
+    /// Takes the next frame from `input`; `None`: it is incomplete. No memory is reserved for the missing bytes.
     ///
-    /// `limit` is how long a frame may be, in bytes.
+    /// `limit` is the maximum size of a frame, in bytes.
     ///
     /// # Errors
-    /// The length is impossible or beyond the limit.
+    /// The length is invalid or exceeds the limit.
     pub fn take(input: &mut BytesMut, limit: usize) -> Result<Option<Self>, Malformed> {
         let Some(whole) = Self::length(input, limit)? else {
             return Ok(None);
@@ -62,7 +62,7 @@ impl Frame {
         }))
     }
 
-    /// How long the next frame is with its length, in bytes; `None`: not even that is there.
+    /// The size of the next frame including its length field, in bytes; `None`: that field is incomplete.
     ///
     /// # Errors
     /// As [`Frame::take`].
@@ -85,15 +85,15 @@ impl Frame {
         Ok(Some(whole))
     }
 
-    /// How long it is with its length, in bytes: what it costs in credit and in confirmation windows.
+    /// The size including the length field, in bytes. Credit and confirmation windows count this size.
     pub const fn size(&self) -> usize {
         LENGTH + TYPE_AND_CHANNEL + self.body.len()
     }
 
-    /// Which packet it holds.
+    /// The packet type.
     ///
     /// # Errors
-    /// None that is known here.
+    /// The type is unknown.
     pub fn kind(&self) -> Result<Kind, Malformed> {
         Kind::from_number(self.number).ok_or(Malformed::UnknownPacket(self.number))
     }
@@ -108,7 +108,7 @@ mod tests {
     ];
 
     #[test]
-    fn a_frame_is_taken_when_all_of_it_is_there() {
+    fn a_frame_is_taken_only_when_it_is_complete() {
         let mut input = BytesMut::new();
         for byte in PING {
             assert_eq!(Frame::take(&mut input, 100), Ok(None));
@@ -123,7 +123,7 @@ mod tests {
     }
 
     #[test]
-    fn lengths_that_cannot_be_are_refused_from_four_bytes() {
+    fn an_invalid_length_is_rejected_before_the_rest_of_the_frame_arrives() {
         for length in [i32::MIN, -1, 0, 8] {
             let mut input = BytesMut::from(&length.to_be_bytes()[..]);
             assert_eq!(

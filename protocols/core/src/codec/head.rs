@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The head of a message: everything but its body, kept as it came.
+//! The head of a message: everything but its body, kept in encoded form.
 
 use std::borrow::Cow;
 
@@ -13,30 +13,30 @@ use super::{Malformed, Uuid};
 
 /// The message id, in bytes.
 const ID: usize = 8;
-/// Where the flag before the address tells whether there is one.
+/// The flag before an address or user id that is not null.
 const PRESENT: u8 = 1;
 /// From the type to the priority: type, durable, expiration, timestamp, priority.
 const FIXED: usize = 1 + 1 + 8 + 8 + 1;
 
-/// The head of a message, from its id to its last property; behind the id in the bytes its sender wrote.
+/// The header fields and properties of a message. All but the id stay in the bytes that the sender wrote.
 ///
-/// Only the id is ever changed; whoever wants more makes a new one with [`HeadBuilder`].
+/// Only the id can be changed; [`HeadBuilder`] makes a new head.
 ///
 /// *Invariant*: every length in the bytes was checked, so the getters cannot fail.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Head {
-    /// Given by the broker; 0 from a sender.
+    /// The message id that the broker assigns; 0 from a producer.
     pub id: i64,
-    /// What is behind the id, from the flag before the address on.
+    /// The bytes after the id, starting with the flag before the address.
     encoded: Bytes,
-    /// Where the flag before the user id lies.
+    /// The offset of the flag before the user id.
     user_id_at: u32,
-    /// Where the type lies.
+    /// The offset of the message type.
     fixed_at: u32,
 }
 
 impl Head {
-    /// Checks what is behind the id to its end: where the flag before the user id and where the type lies, and its length.
+    /// Validates the bytes after the id. Returns `user_id_at`, `fixed_at` and their length.
     fn check(bytes: &[u8]) -> Result<(u32, u32, usize), Malformed> {
         let mut cursor = Cursor::new(bytes);
         if cursor.bool()? {
@@ -63,7 +63,7 @@ impl Head {
         }
     }
 
-    /// The sender's id for it.
+    /// The id that the producer assigned: the UUID of the `JMSMessageID`.
     pub fn user_id(&self) -> Option<Uuid> {
         let mut cursor = self.cursor(self.user_id_at as usize);
         if cursor.bool().ok()? {
@@ -73,12 +73,12 @@ impl Head {
         }
     }
 
-    /// What the body means: see [`Body`](super::Body).
+    /// The message type; see [`Body`](super::Body).
     pub fn kind(&self) -> i8 {
         self.encoded[self.fixed_at as usize].cast_signed()
     }
 
-    /// Survives a restart.
+    /// Whether the message survives a restart.
     pub fn is_durable(&self) -> bool {
         self.encoded[self.fixed_at as usize + 1] != 0
     }
@@ -93,7 +93,7 @@ impl Head {
         self.number(10)
     }
 
-    /// 0 to 9, as the sender wrote it: nobody has checked.
+    /// The priority as the producer sent it: normally 0 to 9, but not validated.
     pub fn priority(&self) -> i8 {
         self.encoded[self.fixed_at as usize + 18].cast_signed()
     }
@@ -103,12 +103,12 @@ impl Head {
         Properties::checked(&self.encoded[self.fixed_at as usize + FIXED..])
     }
 
-    /// How long it is, in bytes.
+    /// The encoded length, in bytes.
     pub fn encoded_len(&self) -> usize {
         ID + self.encoded.len()
     }
 
-    /// A builder that starts with all of this but the properties.
+    /// A builder with the header fields of this head and no properties.
     pub fn to_builder(&self) -> HeadBuilder<'static> {
         HeadBuilder {
             id: self.id,
@@ -156,18 +156,18 @@ impl Field for Head {
     }
 }
 
-/// What the head of a new message is to say.
+/// The header fields and properties of a new message.
 #[derive(Clone, Debug, Default)]
 pub struct HeadBuilder<'a> {
-    /// Given by the broker; 0 from a sender.
+    /// The message id that the broker assigns; 0 from a producer.
     pub id: i64,
     /// The address it is sent to.
     pub address: Option<Cow<'a, str>>,
-    /// The sender's id for it.
+    /// The id that the producer assigned: the UUID of the `JMSMessageID`.
     pub user_id: Option<Uuid>,
-    /// What the body means.
+    /// The message type; see [`Body`](super::Body).
     pub kind: i8,
-    /// Survives a restart.
+    /// Whether the message survives a restart.
     pub durable: bool,
     /// When it expires, ms since 1970; 0: never.
     pub expiration: i64,
@@ -180,14 +180,14 @@ pub struct HeadBuilder<'a> {
 }
 
 impl HeadBuilder<'_> {
-    /// The head.
+    /// Encodes the head.
     pub fn finish(&self) -> Head {
         let room = self.properties.encoded_len();
         self.finish_around(room, &mut BytesMut::new(), |out| self.properties.put(out))
     }
 
-    /// The head with other properties than those of the builder, which take about `room` bytes: written once, straight to
-    /// where they stay, which is `buffer`, an empty one.
+    /// Encodes the head with `properties` instead of the builder's, directly into the empty `buffer`. `room` estimates their
+    /// size in bytes.
     pub fn finish_with<'p>(
         &self,
         properties: impl Iterator<Item = (&'p str, Value<'p, &'p str>)>,

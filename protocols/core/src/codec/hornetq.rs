@@ -1,27 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What HornetQ clients and those of Artemis 1.x call differently: addresses, properties, filter identifiers, classes.
+//! The names that differ for HornetQ and Artemis 1.x clients: addresses, properties, filter identifiers and classes.
 //!
-//! The layout of their messages is that of their version: [`Layout`](super::Layout).
+//! Their message [`Layout`](super::Layout) follows from their version.
 
 use std::borrow::Cow;
 
 use super::{Head, NamedParameter, TransportConfiguration, Version};
 
-/// What such a client expects to find behind a name, by the prefix it puts before it.
+/// The kind of JMS destination that such a client indicates by the prefix of an address.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Destination {
     /// A queue; anycast.
     Queue,
     /// A topic; multicast.
     Topic,
-    /// A queue that goes with its connection.
+    /// A queue that is deleted with its connection.
     TemporaryQueue,
-    /// A topic that goes with its connection.
+    /// A topic that is deleted with its connection.
     TemporaryTopic,
 }
 
 impl Destination {
-    /// All there are.
+    /// All kinds.
     pub const ALL: [Self; 4] = [
         Self::Queue,
         Self::Topic,
@@ -39,7 +39,7 @@ impl Destination {
         }
     }
 
-    /// What a name is for, and the name without its prefix; `None`: it has none.
+    /// The kind of destination and the name without its prefix; `None`: the name has no prefix.
     pub fn split(name: &str) -> Option<(Self, &str)> {
         Self::ALL.into_iter().find_map(|destination| {
             name.strip_prefix(destination.prefix())
@@ -47,7 +47,7 @@ impl Destination {
         })
     }
 
-    /// Whether one queue gets a message, and not all.
+    /// Whether the destination is a queue.
     pub const fn is_anycast(self) -> bool {
         matches!(self, Self::Queue | Self::TemporaryQueue)
     }
@@ -67,14 +67,12 @@ const PROPERTIES: [(&str, &str); 10] = [
     ("_HQ_LVQ_NAME", "_AMQ_LVQ_NAME"),
 ];
 
-/// The head of a message that a HornetQ client sent, with the properties under Artemis's names; `None`: nothing in it
-/// has another name.
+/// The head of a message from a HornetQ client, with its properties under Artemis's names; `None`: no name differs.
 pub fn admitted(head: &Head) -> Option<Head> {
     renamed(head, |(old, new)| (old, new))
 }
 
-/// The head of a message for a HornetQ client, with the properties under HornetQ's names; `None`: nothing in it has
-/// another name.
+/// The head of a message for a HornetQ client, with its properties under HornetQ's names; `None`: no name differs.
 pub fn shown(head: &Head) -> Option<Head> {
     renamed(head, |(old, new)| (new, old))
 }
@@ -99,7 +97,7 @@ fn renamed(
     Some(builder.finish())
 }
 
-/// What HornetQ's filters call the fields of a message, without the `HQ` that the broker's say as `AMQ`.
+/// The header fields in a filter, without the prefix: `HQ` in HornetQ, `AMQ` in Artemis.
 const FIELDS: [&str; 6] = [
     "Durable",
     "Priority",
@@ -109,7 +107,7 @@ const FIELDS: [&str; 6] = [
     "Size",
 ];
 
-/// A filter of a HornetQ client in the broker's words. What stands between quotes is left alone.
+/// Translates the filter of a HornetQ client to Artemis's identifiers. String literals are unchanged.
 pub fn filter(text: &str) -> Cow<'_, str> {
     let mut out = String::new();
     let mut copied = 0;
@@ -130,7 +128,7 @@ pub fn filter(text: &str) -> Cow<'_, str> {
     Cow::Owned(out)
 }
 
-/// The identifiers in a filter, each with its place. In `'it''s'` the quote in the middle closes and opens.
+/// The identifiers in a filter, each with its offset. In `'it''s'` the quote in the middle closes and opens.
 fn identifiers(text: &str) -> impl Iterator<Item = (usize, &str)> {
     let is_part = |c: char| c.is_alphanumeric() || c == '_' || c == '$';
     let mut quoted = false;
@@ -204,7 +202,7 @@ mod tests {
     }
 
     #[test]
-    fn properties_change_their_names_on_the_way_in_and_back_on_the_way_out() {
+    fn properties_are_renamed_to_artemis_names_and_back() {
         let mut builder = HeadBuilder::default();
         builder.properties.push("__HQ_CID", &Value::Text("c"));
         builder.properties.push("_HQ_GROUP_ID", &Value::Text("g"));
@@ -232,7 +230,7 @@ mod tests {
     }
 
     #[test]
-    fn filters_speak_of_the_same_fields() {
+    fn filter_identifiers_are_translated_outside_string_literals() {
         for (hornetq, broker) in [
             ("HQPriority > 4", "AMQPriority > 4"),
             (
@@ -255,7 +253,7 @@ mod tests {
     }
 
     #[test]
-    fn connectors_are_spelt_as_the_client_reads_them() {
+    fn connectors_have_hornetq_names_before_version_126() {
         let mut tcp = TransportConfiguration::tcp("a", "h", 61616);
         tcp.parameters[0].key = "sslEnabled".to_owned();
         let old = connector(&tcp, Version::spoken_with(125));

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The numbers of the packets, and the names by which Artemis's operators know them.
+//! The packet type numbers and their names in Artemis.
 
 macro_rules! kinds {
     ($($name:ident = $id:literal, $text:literal $(, form $form:literal)?;)+) => {
-        /// What the third field of a frame says it is: a packet, in one of the forms it has had.
+        /// The type byte of a frame. Each form of a packet (`_V2`, `_V3` …) has a type of its own.
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
         #[repr(i8)]
         pub enum Kind {
@@ -14,10 +14,10 @@ macro_rules! kinds {
         }
 
         impl Kind {
-            /// All there are.
+            /// All packet types.
             pub const ALL: &[Self] = &[$(Self::$name),+];
 
-            /// The packet of that number, if there is one.
+            /// The type with that number, if there is one.
             pub const fn from_number(number: i8) -> Option<Self> {
                 match number {
                     $($id => Some(Self::$name),)+
@@ -25,19 +25,19 @@ macro_rules! kinds {
                 }
             }
 
-            /// Its number.
+            /// The number on the wire.
             pub const fn number(self) -> i8 {
                 self as i8
             }
 
-            /// Artemis's name for it.
+            /// Artemis's name of the type.
             pub const fn name(self) -> &'static str {
                 match self {
                     $(Self::$name => $text,)+
                 }
             }
 
-            /// Which of its packet's forms it is: 2 for `_V2`, 1 if there is no other.
+            /// The form of the packet: 2 for `_V2`, and 1 for a type without a suffix.
             pub(super) const fn form(self) -> u8 {
                 match self {
                     $($(Self::$name => $form,)?)+

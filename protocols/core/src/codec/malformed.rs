@@ -1,34 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Why bytes are not a packet.
+//! Decoding errors.
 
 use std::fmt;
 
 use hind_model::value::core::DecodeError;
 
-/// What is wrong with a frame. The connection it came on cannot be read any further, except after
-/// [`Malformed::UnknownPacket`], where only this frame is lost.
+/// Why a frame cannot be decoded. The connection cannot be read any further, except after [`Malformed::UnknownPacket`], where
+/// only this frame is lost.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Malformed {
-    /// The length is less than a type and a channel take, or negative.
+    /// The length is negative, or too small for a type and a channel.
     FrameLength(i32),
     /// The frame is longer than the connection allows; lengths in bytes.
     FrameTooLong {
-        /// What it says it takes.
+        /// The size that the frame declares.
         length: usize,
-        /// What it may take.
+        /// The maximum size.
         limit: usize,
     },
-    /// No packet has that number.
+    /// The packet type is unknown.
     UnknownPacket(i8),
     /// The frame ends before the packet does.
     Truncated,
-    /// A length or a count is negative, or more than what is left of the frame can hold.
+    /// A length or count is negative, or exceeds the rest of the frame.
     Length(i32),
-    /// A text is not well-formed in the encoding it came in.
+    /// A string is not valid in its encoding.
     Text,
-    /// A typed value has a tag that means nothing.
+    /// A typed value has an unknown tag.
     Tag(u8),
-    /// A message's end of body or end of message is not where it can be.
+    /// A message's end-of-body or end-of-message offset is invalid.
     MessageEnd(i32),
     /// A federation policy of an unknown class.
     Policy,
@@ -48,17 +48,22 @@ impl From<DecodeError> for Malformed {
 impl fmt::Display for Malformed {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::FrameLength(length) => write!(f, "a frame cannot be {length} bytes long"),
+            Self::FrameLength(length) => write!(f, "invalid frame length {length}"),
             Self::FrameTooLong { length, limit } => {
-                write!(f, "a frame of {length} bytes exceeds the limit of {limit}")
+                write!(
+                    f,
+                    "a frame of {length} bytes exceeds the limit of {limit} bytes"
+                )
             }
-            Self::UnknownPacket(id) => write!(f, "no packet has the number {id}"),
-            Self::Truncated => f.write_str("a frame ends before its packet does"),
-            Self::Length(length) => write!(f, "a length of {length} does not fit its frame"),
-            Self::Text => f.write_str("a text is not well-formed"),
-            Self::Tag(tag) => write!(f, "no typed value has the tag {tag}"),
-            Self::MessageEnd(end) => write!(f, "a message cannot end at offset {end}"),
-            Self::Policy => f.write_str("a federation policy is of an unknown class"),
+            Self::UnknownPacket(id) => write!(f, "unknown packet type {id}"),
+            Self::Truncated => {
+                f.write_str("truncated packet: the frame ends before its last field")
+            }
+            Self::Length(length) => write!(f, "invalid length or count {length} in a packet"),
+            Self::Text => f.write_str("invalid UTF-16 or modified UTF-8 in a string"),
+            Self::Tag(tag) => write!(f, "unknown type tag {tag} in a packet"),
+            Self::MessageEnd(end) => write!(f, "invalid end offset {end} in a message"),
+            Self::Policy => f.write_str("unknown federation policy class"),
         }
     }
 }

@@ -7,24 +7,23 @@ use super::field::{Field, Reader, Writer};
 use super::head::Head;
 use super::{Body, Layout, Malformed};
 
-/// What the offsets in a message count besides its body: length, type and channel of the frame, which is to say the bytes
-/// before the message ...
+/// The offsets in a message count from the start of the frame, so they include its length, type and channel.
 const FRAME_HEAD: i32 = 13;
-/// ... and in the older layout the first offset, too.
+/// In the older layout they also include the first offset.
 const OFFSET: i32 = 4;
 
-/// A message: the bytes its sender wrote, in two slices. In which layout they are sent on is decided by who receives them:
-/// the two differ only in the offsets around the body.
+/// A message, as two slices of the bytes that its sender wrote. The receiver's version decides the [`Layout`] in which it is
+/// sent on; the layouts differ only in the offsets around the body.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Message {
-    /// The body; what it means depends on the kind.
+    /// The body, encoded according to the message type.
     pub body: Bytes,
-    /// Everything else.
+    /// The header fields and properties.
     pub head: Head,
 }
 
 impl Message {
-    /// A view of the body as its kind has it; what does not look like its kind is opaque.
+    /// Decodes the body according to the message type. An invalid body is [`Body::Opaque`].
     pub fn view(&self) -> Body<'_> {
         Body::of(self.head.kind(), &self.body)
     }
@@ -76,7 +75,7 @@ impl Field for Message {
     }
 }
 
-/// Where the older layout says a message ends: counted from the first byte of its frame.
+/// The end-of-message offset of the older layout, counted from the start of the frame.
 fn end_of_message(body: usize, head: &Head) -> i64 {
     i64::from(FRAME_HEAD + OFFSET + OFFSET) + body as i64 + head.encoded_len() as i64
 }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How a client dials a broker: a connector of broker.xml on the wire.
+//! The wire form of a connector of broker.xml.
 
 use bytes::BufMut;
 
 use super::Malformed;
 use super::field::{Field, Reader, Writer, body};
 
-/// What a connector over TCP names as its factory.
+/// The factory class of a TCP connector.
 pub const NETTY_CONNECTOR_FACTORY: &str =
     "org.apache.activemq.artemis.core.remoting.impl.netty.NettyConnectorFactory";
 
@@ -15,10 +15,10 @@ const INT: i8 = 1;
 const LONG: i8 = 2;
 const TEXT: i8 = 3;
 
-/// The value of one parameter. Artemis sends numbers as text too.
+/// The value of a connector parameter. Artemis also sends numbers as text.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Parameter {
-    /// A truth value.
+    /// True or false.
     Boolean(bool),
     /// 32 bits, signed.
     Int(i32),
@@ -64,7 +64,7 @@ impl Field for Parameter {
 }
 
 body! {
-    /// One parameter of a connector. A key with the prefix `$.EP.` is one of the extra ones.
+    /// One parameter of a connector. Keys with the prefix `$.EP.` are Artemis's extra parameters.
     NamedParameter {
         /// Its key, such as `host`.
         key: String,
@@ -72,13 +72,13 @@ body! {
         value: Parameter,
     }
 
-    /// A connector.
+    /// A connector: how a client or a cluster member reaches a broker.
     TransportConfiguration {
         /// Its name in broker.xml.
         name: String,
-        /// The Java class that makes it.
+        /// The Java class of the connector factory.
         factory: String,
-        /// Where it leads, and how.
+        /// Host, port and other parameters.
         parameters: Vec<NamedParameter>,
     }
 }

@@ -1,34 +1,34 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The version a client announces, and what it decides about the bytes.
+//! Protocol versions, and the encodings that depend on them.
 
 /// How a message is laid out inside its packet.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Layout {
-    /// HornetQ and Artemis 1.x: a second offset, behind the body, says where the message ends.
+    /// HornetQ and Artemis 1.x: a second offset, after the body, gives the end of the message.
     TwoEnds,
     /// Artemis 2.x: only the end of the body is given; the rest delimits itself.
     OneEnd,
 }
 
-/// A version of the protocol that both ends of a connection speak.
+/// The protocol version that both ends of a connection use.
 ///
-/// It belongs to a connection, not to a packet: the client says it first in SUBSCRIBE_TOPOLOGY_V2, else in
-/// CREATESESSION, and from then on it governs both what is read and what is written.
+/// The client announces it in SUBSCRIBE_TOPOLOGY_V2, or else in CREATESESSION. From then on it governs both decoding and
+/// encoding.
 ///
-/// *Invariant*: [`Version::OLDEST`] ≤ it ≤ [`Version::NEWEST`].
+/// *Invariant*: [`Version::OLDEST`] ≤ version ≤ [`Version::NEWEST`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Version(i32);
 
 impl Version {
-    /// HornetQ 2.1; the oldest that Artemis 2 still admits.
+    /// HornetQ 2.1, the oldest version that Artemis 2 accepts.
     pub const OLDEST: Self = Self(121);
-    /// Artemis 2.37 and later; what a broker announces to every client.
+    /// Artemis 2.37 and later. The broker announces it to every client.
     pub const NEWEST: Self = Self(136);
-    /// The last one before the message layout and the address prefixes changed: Artemis 1.5.
+    /// Artemis 1.5, the last version with [`Layout::TwoEnds`] and with `jms.` prefixes in addresses.
     pub const LAST_OF_TWO_ENDS: Self = Self(128);
 
-    /// The version to speak with a client that announced `number`: a newer client is expected to know the newest version
-    /// here, an older one is a stranger ([`Version::is_admitted`] says so) whose bytes are read as the oldest.
+    /// The version to use with a client that announced `number`, clamped to the supported range. [`Version::is_admitted`]
+    /// decides whether such a client gets a session.
     pub const fn spoken_with(number: i32) -> Self {
         if number < Self::OLDEST.0 {
             Self::OLDEST
@@ -39,7 +39,7 @@ impl Version {
         }
     }
 
-    /// Whether a session may be created by a client that announced `number`; if not, the answer is EXCEPTION 108.
+    /// Whether a client that announced `number` may create a session. If not, the reply is EXCEPTION 108.
     pub const fn is_admitted(number: i32) -> bool {
         number >= Self::OLDEST.0 && number <= Self::NEWEST.0
     }
@@ -58,7 +58,7 @@ impl Version {
         }
     }
 
-    /// Which of the forms of DISCONNECT the client understands: 1 to 3.
+    /// The form of DISCONNECT that the client understands: 1 to 3.
     pub const fn disconnect_form(self) -> u8 {
         match self.0 {
             ..=124 => 1,
@@ -67,8 +67,8 @@ impl Version {
         }
     }
 
-    /// Which of the forms of CLUSTER_TOPOLOGY the client is sent: 1 to 4. A broker that is not clustered never used the
-    /// third, and nobody knows whether the clients of that time would mind.
+    /// The form of CLUSTER_TOPOLOGY that the client is sent: 1 to 4. A broker that is not clustered never used the third, and
+    /// it is not known whether the clients of that time accept it from one.
     pub const fn topology_form(self, clustered: bool) -> u8 {
         match self.0 {
             ..=121 => 1,
@@ -79,7 +79,7 @@ impl Version {
         }
     }
 
-    /// Which of the forms of SESS_QUEUEQUERY_RESP the client waits for: 1 to 3. Any other is not an answer to it.
+    /// The only form of SESS_QUEUEQUERY_RESP that the client accepts as its response: 1 to 3.
     pub const fn queue_query_form(self) -> u8 {
         match self.0 {
             ..=125 => 1,
@@ -88,7 +88,7 @@ impl Version {
         }
     }
 
-    /// Which of the forms of SESS_BINDINGQUERY_RESP the client waits for: 1 to 5. Any other is not an answer to it.
+    /// The only form of SESS_BINDINGQUERY_RESP that the client accepts as its response: 1 to 5.
     pub const fn binding_query_form(self) -> u8 {
         match self.0 {
             ..=125 => 1,
@@ -106,7 +106,7 @@ impl Version {
 }
 
 impl Default for Version {
-    /// What a connection speaks before the client has said anything about it.
+    /// The version of a connection whose client has not announced one yet.
     fn default() -> Self {
         Self::NEWEST
     }

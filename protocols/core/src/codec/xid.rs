@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The name of an XA transaction branch.
+//! The id of an XA transaction branch.
 
 use bytes::Bytes;
 
 use super::field::body;
 
 body! {
-    /// Names a branch of a distributed transaction. The branch qualifier is written before the global id.
+    /// Identifies a branch of a distributed transaction. The branch qualifier is encoded before the global id.
     Xid {
-        /// Which kind of names these are; −1 is no name at all.
+        /// The format of the other two fields; −1 is the null XID.
         format_id: i32,
-        /// Which branch; at most 64 bytes in the XA specification, which nobody checks here.
+        /// Identifies the branch. XA allows at most 64 bytes; that limit is not checked here.
         branch_qualifier: Bytes,
-        /// Which transaction; the same limit.
+        /// Identifies the transaction, with the same unchecked limit.
         global_transaction_id: Bytes,
     }
 }

@@ -1,65 +1,65 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Addresses: created, asked about.
+//! Packets that create and query addresses.
 
 use crate::codec::field::{Form, body};
 use crate::codec::{Kind, SimpleString};
 
 body! {
-    /// Creates an address, unless it is there.
+    /// Creates an address, unless it exists.
     CreateAddress {
-        /// Its name.
+        /// The name of the address.
         address: SimpleString,
         /// 0 multicast, 1 anycast.
         routing_types: Vec<i8>,
-        /// An answer is expected.
+        /// The client waits for a response.
         requires_response: bool,
-        /// The client's wish, not its user's.
+        /// The client library creates it automatically, not at the application's request.
         auto_created: bool,
     }
 
-    /// Asks about an address.
+    /// Queries an address and its queues.
     BindingQuery {
-        /// Which.
+        /// The name of the address.
         address: SimpleString,
     }
 
-    /// What is known about an address.
+    /// The response to [`BindingQuery`].
     BindingQueryResponse {
-        /// There is one.
+        /// The address exists.
         exists: bool,
         /// The queues bound to it.
         queues: Vec<SimpleString>,
-        /// Queues would be created by being used.
+        /// The setting `auto-create-queues`.
         auto_create_queues: Form<2, bool>,
-        /// It would be created by being used.
+        /// The setting `auto-create-addresses`.
         auto_create_addresses: Form<3, bool>,
-        /// How its queues would be.
+        /// The defaults for its queues.
         defaults: Form<4, Box<QueueDefaults>>,
-        /// What it may be used for.
+        /// Its routing types.
         routing: Form<5, SupportedRouting>,
     }
 
-    /// How a queue of an address would be if nothing is said about it.
+    /// The queue defaults in the settings of an address.
     QueueDefaults {
-        /// It is emptied when its last consumer goes.
+        /// The queue is purged when its last consumer closes.
         purge_on_no_consumers: bool,
-        /// How many consumers it may have; −1: any number.
+        /// The maximum number of consumers; −1: no limit.
         consumers_max: i32,
-        /// One consumer at a time.
+        /// All messages go to one consumer.
         exclusive: Option<bool>,
         /// A newer message replaces an older one.
         last_value: Option<bool>,
-        /// The property by which messages replace one another.
+        /// The property that holds the last-value key.
         last_value_key: Option<SimpleString>,
-        /// Consuming does not remove.
+        /// Consuming a message does not remove it.
         non_destructive: Option<bool>,
-        /// Nothing is dispatched before so many consumers are there,
+        /// The number of consumers that dispatch waits for.
         consumers_before_dispatch: Option<i32>,
-        /// or so many ms have passed.
+        /// How long dispatch waits for them at most, in ms.
         delay_before_dispatch: Option<i64>,
     }
 
-    /// What an address may be used for; neither if there is none.
+    /// The routing types of an address. Both are false if it does not exist.
     SupportedRouting {
         /// Every queue gets a copy.
         multicast: bool,
@@ -69,7 +69,7 @@ body! {
 }
 
 impl BindingQueryResponse {
-    /// Leaves out what a client of an older version would not take for an answer: `form` is that of its version.
+    /// Removes the fields that `form` lacks. A client accepts only the form of its version.
     #[must_use]
     pub fn in_form(mut self, form: u8) -> Self {
         self.auto_create_queues.limit(form);
@@ -79,7 +79,7 @@ impl BindingQueryResponse {
         self
     }
 
-    /// The packet it is.
+    /// The packet type that the fields present require.
     pub(super) fn kind(&self) -> Kind {
         let form = self
             .auto_create_queues

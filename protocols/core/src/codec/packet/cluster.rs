@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What members of a cluster say to each other on channel 3.
+//! Packets between cluster members, on channel 3.
 
 use crate::codec::field::{Trailing, body};
 use crate::codec::{SimpleString, TransportConfiguration};
 
 body! {
-    /// A member shows that it is one.
+    /// Authenticates a connection as that of a cluster member.
     ClusterConnect {
         /// The cluster's user.
         user: String,
@@ -13,53 +13,53 @@ body! {
         password: String,
     }
 
-    /// Whether it may stay.
+    /// The response to [`ClusterConnect`].
     ClusterConnectReply {
-        /// It may.
+        /// The credentials are valid.
         authorized: bool,
     }
 
-    /// A member tells how it is reached.
+    /// A member announces its connectors.
     NodeAnnounce {
-        /// Which; a backup gives its primary's.
+        /// The member's node id; a backup gives its primary's.
         node_id: String,
         /// The group within which backups pair.
         backup_group_name: Option<String>,
-        /// It is a backup.
+        /// The sender is a backup.
         backup: bool,
-        /// The age of the news.
+        /// Orders the announcements of one node; the highest is current.
         current_event_id: i64,
-        /// How it is reached.
+        /// The sender's connector.
         connector: Option<TransportConfiguration>,
-        /// How its backup is reached.
+        /// The connector of its backup.
         backup_connector: Option<TransportConfiguration>,
-        /// The group within which messages are handed on.
+        /// The group within which it scales down.
         scale_down_group_name: Option<String>,
     }
 
-    /// A member that goes tells who has its messages now.
+    /// A member that stops announces which node has taken over its messages.
     ScaleDownAnnouncement {
-        /// Who has them.
+        /// The node that has the messages now.
         target_node_id: SimpleString,
-        /// Who had them.
+        /// The node that stops.
         scaled_down_node_id: SimpleString,
     }
 
-    /// A member asks for, or gives, a vote. Seen in the source of Artemis, never on the wire.
+    /// A request for a quorum vote, or its reply. The layout is from Artemis's source; it was never recorded.
     QuorumVote {
-        /// What is voted on.
+        /// The name of the vote handler.
         handler: SimpleString,
         /// The vote.
         vote: bool,
-        /// About whom, where the question is whether anybody is connected to a node.
+        /// The subject of a vote on whether a node is reachable.
         connected_to: Trailing<ConnectedTo>,
     }
 
-    /// The node a vote is about.
+    /// The node that a [`QuorumVote`] is about.
     ConnectedTo {
-        /// Which.
+        /// Its node id.
         node_id: String,
-        /// How it is reached, as text.
+        /// Its connector, as text.
         transport_configuration: Option<String>,
     }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What concerns a whole connection: life signs, farewells, and the answers that any request may get.
+//! Packets that concern a whole connection: pings, disconnects and the generic responses.
 
 use crate::codec::field::{Since, body};
 use crate::codec::{SimpleString, TransportConfiguration, Version};
@@ -7,185 +7,186 @@ use crate::codec::{SimpleString, TransportConfiguration, Version};
 #[doc(hidden)]
 pub use crate::compat::connection::*;
 
-/// The correlation of an answer to a request that has none.
+/// The correlation id of a response to a request without one.
 pub const UNCORRELATED: i64 = -1;
 
 body! {
-    /// A life sign, which is answered by the same.
+    /// A heartbeat. The broker echoes it.
     Ping {
-        /// How long the sender may be silent, in ms; −1: for ever.
+        /// How long the sender may be silent, in ms; −1: no limit.
         connection_ttl: i64,
     }
 
-    /// The broker is about to close the connection; for clients before 125.
+    /// The broker is about to close the connection; for clients before version 125.
     Disconnect {
-        /// Who closes.
+        /// The node that closes the connection.
         node_id: Option<SimpleString>,
     }
 
-    /// The same, for clients before 131.
+    /// [`Disconnect`] with a scale-down target, for clients before version 131.
     DisconnectV2 {
-        /// Who closes.
+        /// The node that closes the connection.
         node_id: Option<SimpleString>,
-        /// Who has its messages now, if they went somewhere.
+        /// The node that has taken over its messages, if any.
         scale_down_node_id: Option<SimpleString>,
     }
 
-    /// The same, with a reason.
+    /// [`Disconnect`] with a reason and a redirect target.
     DisconnectV3 {
-        /// Who closes.
+        /// The node that closes the connection.
         node_id: Option<SimpleString>,
-        /// Why: see [`reason`].
+        /// One of the numbers in [`reason`].
         reason: i8,
-        /// Whom to go to.
+        /// The node that the client should connect to.
         target_node_id: Option<SimpleString>,
-        /// How to get there.
+        /// The connector of that node.
         target_connector: Option<TransportConfiguration>,
     }
 
     /// The broker has closed a consumer, usually because its queue is gone.
     DisconnectConsumer {
-        /// Which one.
+        /// The consumer.
         consumer_id: i64,
     }
 
-    /// The broker gives up a consumer that is too slow, with its connection.
+    /// The broker closes the connection of a slow consumer.
     DisconnectConsumerKill {
-        /// Who closes.
+        /// The node that closes the connection.
         node_id: Option<SimpleString>,
     }
 
-    /// A request has failed. Whoever waits for an answer on the channel takes this for it, so it is never sent unasked.
+    /// A request has failed. Any call that is blocked on the channel takes this as its response, so it is never sent
+    /// unsolicited.
     Exception {
-        /// What kind of failure; the numbers stand in [`code`].
+        /// One of the numbers in [`code`].
         code: i32,
-        /// What happened.
+        /// The error text.
         message: Option<String>,
-        /// That of the request, if it has one.
+        /// The correlation id of the request, if it has one.
         correlation: Since<130, i64>,
     }
 
-    /// A request has been done, and there is nothing to say about it.
+    /// A request has succeeded and has no result.
     NullResponse {
-        /// That of the request, or [`UNCORRELATED`]; without it the client goes on waiting.
+        /// The correlation id of the request, or [`UNCORRELATED`]. Without this field the client keeps waiting.
         correlation: Since<130, i64>,
     }
 
-    /// What has been received and dealt with need not be kept for another time.
+    /// Confirms packets as processed, so that the peer can drop them from its resend cache.
     PacketsConfirmed {
-        /// The number of the last such packet; the first one on a channel has the number 0.
+        /// The number of the last confirmed packet. The first packet on a channel is number 0.
         command_id: i32,
     }
 }
 
-/// Why a broker closes: the numbers of DISCONNECT_V3.
+/// The reasons in DISCONNECT_V3.
 pub mod reason {
     /// No reason is given.
     pub const NONE: i8 = -1;
-    /// Another member is to serve this client.
+    /// The client should connect to another broker.
     pub const REDIRECT: i8 = 0;
-    /// The same, after a critical failure.
+    /// [`REDIRECT`] after a critical failure.
     pub const REDIRECT_CRITICAL: i8 = 1;
-    /// The messages have moved to another member. Artemis says so whenever it is stopped, if need be without a target.
+    /// The messages have moved to another member. Artemis gives this reason whenever it stops, even without a target.
     pub const SCALE_DOWN: i8 = 2;
-    /// The same, after a critical failure.
+    /// [`SCALE_DOWN`] after a critical failure.
     pub const SCALE_DOWN_CRITICAL: i8 = 3;
     /// The broker stops.
     pub const SHUT_DOWN: i8 = 4;
-    /// The same, after a critical failure.
+    /// [`SHUT_DOWN`] after a critical failure.
     pub const SHUT_DOWN_CRITICAL: i8 = 5;
 }
 
-/// The failures that clients tell apart: the numbers of EXCEPTION.
+/// The codes in EXCEPTION: Artemis's `ActiveMQExceptionType`.
 pub mod code {
-    /// Something is wrong in the broker.
+    /// An internal error of the broker.
     pub const INTERNAL_ERROR: i32 = 0;
-    /// A packet that is not understood.
+    /// The packet is not supported.
     pub const UNSUPPORTED_PACKET: i32 = 1;
-    /// The connection is not there any more.
+    /// There is no connection.
     pub const NOT_CONNECTED: i32 = 2;
-    /// Nothing was heard for too long.
+    /// The connection has timed out.
     pub const CONNECTION_TIMED_OUT: i32 = 3;
     /// The connection was closed.
     pub const DISCONNECTED: i32 = 4;
-    /// A call was given up by a failover.
+    /// A blocking call was abandoned because of a failover.
     pub const UNBLOCKED: i32 = 5;
     /// The disk failed.
     pub const IO_ERROR: i32 = 6;
-    /// No queue of that name.
+    /// The queue does not exist.
     pub const QUEUE_DOES_NOT_EXIST: i32 = 100;
-    /// A queue of that name is there already.
+    /// The queue already exists.
     pub const QUEUE_EXISTS: i32 = 101;
-    /// Something closed was used.
+    /// The session, producer or consumer is closed.
     pub const OBJECT_CLOSED: i32 = 102;
-    /// A filter that cannot be read.
+    /// The filter has a syntax error.
     pub const INVALID_FILTER_EXPRESSION: i32 = 103;
-    /// Not now, or not like this.
+    /// The request is not valid in the current state.
     pub const ILLEGAL_STATE: i32 = 104;
-    /// Not with that user.
+    /// The user is not authenticated or not authorised.
     pub const SECURITY_EXCEPTION: i32 = 105;
-    /// No address of that name.
+    /// The address does not exist.
     pub const ADDRESS_DOES_NOT_EXIST: i32 = 106;
-    /// An address of that name is there already.
+    /// The address already exists.
     pub const ADDRESS_EXISTS: i32 = 107;
-    /// The client's version is not spoken.
+    /// The client's protocol version is not supported.
     pub const INCOMPATIBLE_CLIENT_SERVER_VERSIONS: i32 = 108;
     /// The body of a large message is broken.
     pub const LARGE_MESSAGE_ERROR_BODY: i32 = 110;
-    /// The transaction is undone.
+    /// The transaction was rolled back.
     pub const TRANSACTION_ROLLED_BACK: i32 = 111;
-    /// Not yet: the client tries again at once.
+    /// The session cannot be created now; the client retries at once.
     pub const SESSION_CREATION_REJECTED: i32 = 112;
-    /// A duplicate in a transaction.
+    /// A transaction contains a duplicate message.
     pub const DUPLICATE_ID_REJECTED: i32 = 113;
-    /// Metadata that another session has, such as its client id.
+    /// Another session has the same unique metadata, such as a client id.
     pub const DUPLICATE_METADATA: i32 = 114;
-    /// Nobody knows how the transaction ended.
+    /// The outcome of the transaction is unknown.
     pub const TRANSACTION_OUTCOME_UNKNOWN: i32 = 115;
     /// The primary has a replica already.
     pub const ALREADY_REPLICATING: i32 = 116;
-    /// An interceptor does not let the packet through.
+    /// An interceptor has rejected the packet.
     pub const INTERCEPTOR_REJECTED_PACKET: i32 = 117;
-    /// A transient queue is not shared like that.
+    /// A shared queue exists with another address or filter.
     pub const INVALID_TRANSIENT_QUEUE_USE: i32 = 118;
-    /// The other end closed.
+    /// The peer has closed the connection.
     pub const REMOTE_DISCONNECT: i32 = 119;
-    /// The transaction took too long.
+    /// The transaction has timed out.
     pub const TRANSACTION_TIMEOUT: i32 = 120;
     /// The address is full.
     pub const ADDRESS_FULL: i32 = 210;
     /// A large message was not finished.
     pub const LARGE_MESSAGE_INTERRUPTED: i32 = 211;
-    /// Not with that cluster password.
+    /// The cluster credentials are wrong.
     pub const CLUSTER_SECURITY_EXCEPTION: i32 = 212;
-    /// Not built.
+    /// The operation is not implemented.
     pub const NOT_IMPLEMENTED: i32 = 213;
-    /// The queue has as many consumers as it may.
+    /// The queue has reached `max-consumers`.
     pub const MAX_CONSUMER_LIMIT_EXCEEDED: i32 = 214;
     /// The address is not of that routing type.
     pub const UNEXPECTED_ROUTING_TYPE_FOR_ADDRESS: i32 = 215;
-    /// A queue cannot be configured like that.
+    /// The queue configuration is invalid.
     pub const INVALID_QUEUE_CONFIGURATION: i32 = 216;
     /// The address cannot be deleted.
     pub const DELETE_ADDRESS_ERROR: i32 = 217;
-    /// Something that must be there is null.
+    /// A required value is null.
     pub const NULL_REF: i32 = 218;
     /// The broker is stopping.
     pub const SHUTDOWN_ERROR: i32 = 219;
     /// The replica did not answer.
     pub const REPLICATION_TIMEOUT: i32 = 220;
-    /// No divert of that name.
+    /// The divert does not exist.
     pub const DIVERT_DOES_NOT_EXIST: i32 = 221;
-    /// Another member is to serve this client.
+    /// A connection router sends the client to another broker.
     pub const ROUTING: i32 = 222;
-    /// The broker took too long.
+    /// The operation has timed out.
     pub const TIMEOUT: i32 = 223;
-    /// Anything else.
+    /// Any other failure.
     pub const GENERIC_EXCEPTION: i32 = 999;
 }
 
 impl NullResponse {
-    /// The answer to a request of that correlation.
+    /// The response to a request with that correlation id.
     pub const fn to(correlation: Option<i64>) -> Self {
         Self {
             correlation: Since(Some(match correlation {
@@ -197,7 +198,7 @@ impl NullResponse {
 }
 
 impl Exception {
-    /// The answer to a request of that correlation; to one without it, the answer has none either.
+    /// The failure response to a request, with the request's correlation id if it has one.
     pub fn to(correlation: Option<i64>, code: i32, message: impl Into<String>) -> Self {
         Self {
             code,
@@ -210,11 +211,11 @@ impl Exception {
 /// The disconnect packet that the broker sends, in the version that the client understands.
 #[derive(Clone, PartialEq, Debug)]
 pub struct DisconnectNotice {
-    /// Who closes.
+    /// The node that closes the connection.
     pub node_id: SimpleString,
-    /// Why: see [`reason`].
+    /// One of the numbers in [`reason`].
     pub reason: i8,
-    /// Whom to go to, and how.
+    /// The node that the client should connect to, and its connector.
     pub target: Option<(SimpleString, TransportConfiguration)>,
 }
 

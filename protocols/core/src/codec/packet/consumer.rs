@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Consumers: messages out, whole and in parts, the credit for them, and their acknowledgement.
+//! Packets of consumers: creation, credit, deliveries and acknowledgements.
 
 use bytes::Bytes;
 
@@ -9,79 +9,79 @@ use crate::codec::{Head, Message, SimpleString};
 body! {
     /// Opens a consumer.
     CreateConsumer {
-        /// The client's number for it within its session, from 0 on.
+        /// The id that the client gives the consumer within its session, from 0 on.
         id: i64,
         /// The queue, or `address::queue`.
         queue: SimpleString,
-        /// Which messages.
+        /// The consumer's filter.
         filter: Option<SimpleString>,
-        /// Messages are shown and stay.
+        /// The consumer is a browser: messages stay on the queue.
         browse_only: bool,
-        /// An answer, which is that to a queue query, is expected.
+        /// The client waits for a response, which is that to a queue query.
         requires_response: bool,
-        /// Before those of lower priority.
+        /// Consumers with a higher priority are served first.
         priority: Since<130, i32>,
     }
 
-    /// Closes it.
+    /// Closes a consumer.
     CloseConsumer {
-        /// Which.
+        /// The consumer.
         consumer_id: i64,
     }
 
-    /// Credit for a consumer.
+    /// Grants credit to a consumer.
     ConsumerCredits {
-        /// Which.
+        /// The consumer.
         consumer_id: i64,
-        /// How much more, in bytes of frames; −1: without limit; 0: what is left is taken back.
+        /// Additional credit, in bytes of frames; −1: unlimited; 0: the remaining credit is withdrawn.
         credits: i32,
     }
 
-    /// Asks for everything there is, and a mark behind it.
+    /// Asks for all available messages, followed by a marker message.
     ForceDelivery {
-        /// For which consumer.
+        /// The consumer.
         consumer_id: i64,
-        /// What the mark is to carry.
+        /// The number that the marker carries.
         sequence: i64,
     }
 
-    /// A message is consumed: that one, or all up to it in the order of their delivery.
+    /// Acknowledges one message, or all messages up to it in the order of delivery.
     Acknowledge {
-        /// By which consumer.
+        /// The consumer.
         consumer_id: i64,
-        /// Which message.
+        /// The id of the message.
         message_id: i64,
-        /// An answer is expected.
+        /// The client waits for a response.
         requires_response: bool,
     }
 
-    /// A message had expired when the client got it. Not answered.
+    /// The client found a message expired. There is no response.
     Expired {
-        /// Delivered to which consumer.
+        /// The consumer.
         consumer_id: i64,
-        /// Which message.
+        /// The id of the message.
         message_id: i64,
     }
 
-    /// A message.
+    /// Delivers a message.
     Receive {
         /// The message.
         message: Message,
-        /// For which consumer.
+        /// The consumer.
         consumer_id: i64,
-        /// Which attempt this is, from 1 on; 0 for browsers.
+        /// The number of this delivery attempt, from 1 on; 0 for browsers.
         delivery_count: i32,
     }
 
-    /// A message of which the body follows.
+    /// Begins the delivery of a large message. Its body follows in [`ReceiveContinuation`] packets.
     ReceiveLarge {
-        /// For which consumer.
+        /// The consumer.
         consumer_id: i64,
-        /// Which attempt this is, from 1 on.
+        /// The number of this delivery attempt, from 1 on.
         delivery_count: i32,
-        /// How large the body is as it is stored, in bytes.
+        /// The total size of the parts that follow, in bytes.
         size: i64,
-        /// All but the body.
+        /// The header fields and properties.
         head: Head,
     }
 
@@ -91,7 +91,7 @@ body! {
         body: Bytes,
         /// More parts follow.
         continues: bool,
-        /// For which consumer.
+        /// The consumer.
         consumer_id: i64,
     }
 }

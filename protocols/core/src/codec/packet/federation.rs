@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A broker asks another to be its upstream, on channel 4. From the source of Artemis, never seen on the wire.
+//! The packet of downstream federation, on channel 4. The layout is from Artemis's source; it was never recorded.
 
 use crate::codec::field::{Field, Reader, Writer, body};
 use crate::codec::{Malformed, TransportConfiguration};
@@ -10,23 +10,23 @@ const QUEUE_POLICY: &str =
     "org.apache.activemq.artemis.core.config.federation.FederationQueuePolicyConfiguration";
 
 body! {
-    /// The other is to connect back and take what the policies name.
+    /// Asks the receiver to connect back to the sender as its upstream and to federate what the policies match.
     FederationDownstreamConnect {
-        /// The federation.
+        /// The name of the federation.
         name: String,
-        /// As whom to connect back.
+        /// The credentials for the connection back.
         credentials: Option<Credentials>,
         /// What is federated.
         policies: Vec<Policy>,
-        /// What happens to messages on the way.
+        /// The transformers that the policies refer to.
         transformers: Vec<FederationTransformer>,
-        /// The way.
+        /// The connection and the policies that it uses.
         stream: FederationStream,
     }
 
     /// A user and a password.
     Credentials {
-        /// Who.
+        /// The user name.
         user: String,
         /// The password.
         password: String,
@@ -36,121 +36,121 @@ body! {
     FederationTransformer {
         /// Its name.
         name: String,
-        /// The Java class that does it.
+        /// The Java class of the transformer.
         class: String,
-        /// How it is set up.
+        /// The properties that it is initialised with.
         properties: Vec<TransformerProperty>,
     }
 
     /// One setting of a transformer.
     TransformerProperty {
-        /// Which.
+        /// The name of the property.
         key: String,
-        /// To what.
+        /// The value of the property.
         value: String,
     }
 
-    /// A connection and what goes over it.
+    /// A federation connection and its policies.
     FederationStream {
         /// Its name.
         name: String,
-        /// How it is kept.
+        /// The connection settings.
         connection: FederationConnection,
         /// The names of its policies.
         policy_references: Vec<String>,
-        /// Where to connect back to.
+        /// The connector to connect back to.
         upstream: TransportConfiguration,
     }
 
-    /// How a connection is kept. Durations in ms.
+    /// The settings of a federation connection. Durations are in ms.
     FederationConnection {
-        /// As whom.
+        /// The user name.
         user: Option<String>,
         /// The password.
         password: Option<String>,
         /// One connection for several streams.
         share_connection: bool,
-        /// How much lower than local consumers.
+        /// Added to the priority of federated consumers.
         priority_adjustment: i32,
-        /// How often the other is looked after.
+        /// The interval of the failure check.
         client_failure_check_period: i64,
-        /// How long the other may be silent.
+        /// How long the peer may be silent.
         connection_ttl: i64,
-        /// How long until the next attempt.
+        /// The delay before a reconnect attempt.
         retry_interval: i64,
-        /// How much longer each time.
+        /// The factor by which that delay grows.
         retry_interval_multiplier: f64,
         /// Artemis writes the interval again where its maximum belongs.
         retry_interval_max: i64,
-        /// How often at first; −1: for ever.
+        /// The number of attempts for the first connection; −1: no limit.
         initial_connect_attempts: i32,
-        /// How often later; −1: for ever.
+        /// The number of reconnect attempts; −1: no limit.
         reconnect_attempts: i32,
-        /// How long a call may take,
+        /// The timeout of a blocking call.
         call_timeout: i64,
-        /// and during a failover.
+        /// The timeout of a blocking call during failover.
         call_failover_timeout: i64,
     }
 
-    /// Which addresses are federated.
+    /// A policy that selects the addresses to federate.
     AddressPolicy {
         /// Its name.
         name: String,
-        /// The upstream's queue goes when nobody uses it,
+        /// The queue on the upstream is deleted when it has no consumers.
         auto_delete: Option<bool>,
-        /// so many ms later,
+        /// The delay before that deletion, in ms.
         auto_delete_delay: Option<i64>,
-        /// and if no more than so many messages are in it.
+        /// The most messages that the queue may hold to be deleted.
         auto_delete_message_count: Option<i64>,
-        /// Over how many brokers.
+        /// The maximum number of brokers that a message passes.
         hops_max: i32,
         /// The transformer's name.
         transformer: Option<String>,
-        /// Which.
+        /// The patterns to federate.
         includes: Vec<AddressMatcher>,
-        /// But not these.
+        /// The patterns to exclude.
         excludes: Vec<AddressMatcher>,
-        /// What is diverted there counts as wanted.
+        /// Diverts count as demand.
         enable_divert_bindings: bool,
     }
 
-    /// A pattern.
+    /// A pattern in an [`AddressPolicy`].
     AddressMatcher {
-        /// For addresses.
+        /// The address pattern.
         address: String,
     }
 
-    /// Which queues are federated.
+    /// A policy that selects the queues to federate.
     QueuePolicy {
         /// Its name.
         name: String,
         /// Consumers that are federated themselves count, too.
         include_federated: bool,
-        /// How much lower than local consumers.
+        /// Added to the priority of federated consumers.
         priority_adjustment: Option<i32>,
         /// The transformer's name.
         transformer: Option<String>,
-        /// Which.
+        /// The patterns to federate.
         includes: Vec<QueueMatcher>,
-        /// But not these.
+        /// The patterns to exclude.
         excludes: Vec<QueueMatcher>,
     }
 
-    /// Two patterns.
+    /// A pattern in a [`QueuePolicy`].
     QueueMatcher {
-        /// For addresses.
+        /// The address pattern.
         address: Option<String>,
-        /// For queues.
+        /// The queue pattern.
         queue: Option<String>,
     }
 }
 
-/// What is federated; on the wire behind the name of a Java class.
+/// A federation policy. On the wire, the name of its Java class precedes it.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Policy {
-    /// Addresses.
+    /// A policy for addresses.
     Address(AddressPolicy),
-    /// Queues.
+    /// A policy for queues.
     Queue(QueuePolicy),
 }
 

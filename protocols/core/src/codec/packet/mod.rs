@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! All packets: one file per noun, and the table that leads from a number to its packet.
+//! All packets, one file per subject, and the table that maps each packet type to its body.
 
 pub mod address;
 pub mod cluster;
@@ -52,7 +52,7 @@ macro_rules! packets {
         one { $($name:ident($body:ty) = $kind:ident;)+ }
         forms { $($many:ident($many_body:ty) = $($many_kind:ident)|+;)+ }
     ) => {
-        /// A packet of either direction. What its fields mean stands with its body.
+        /// A packet in either direction. The fields are documented on the body types.
         #[derive(Clone, PartialEq, Debug)]
         pub enum Packet {
             $(
@@ -66,7 +66,7 @@ macro_rules! packets {
         }
 
         impl Packet {
-            /// Which packet it is, in which of its forms.
+            /// The packet type, which includes the form.
             pub fn kind(&self) -> Kind {
                 match self {
                     $(Self::$name(_) => Kind::$kind,)+
@@ -199,25 +199,24 @@ packets! {
 }
 
 impl Packet {
-    /// Reads the packet of a frame from a peer that speaks that version. Bytes behind it are those of a newer peer, and
-    /// left alone.
+    /// Decodes the packet of a frame from a peer of that version. Trailing bytes are fields of a newer peer and are ignored.
     ///
     /// # Errors
-    /// What is wrong with the frame. No more memory has been taken by then than its elements would if they were there: at
-    /// most 24 bytes for each of the frame (for patterns of federation; names and branches take 6).
+    /// The frame is malformed. By then no more memory was allocated than a valid frame needs: at most 24 bytes per byte of the
+    /// frame (for federation matchers; names and XIDs take 6).
     pub fn decode(frame: &Frame, version: Version) -> Result<Self, Malformed> {
         let kind = frame.kind()?;
         Self::read(kind, &mut Reader::new(&frame.body, version, kind.form()))
     }
 
-    /// Appends the packet as a whole frame for a peer that speaks that version.
+    /// Appends the packet as a complete frame for a peer of that version.
     pub fn encode(&self, channel: i64, version: Version, out: &mut BytesMut) {
         let spliced = self.encode_around(channel, version, usize::MAX, out);
         debug_assert_eq!(spliced, None);
     }
 
-    /// The same, but if it carries a body of at least `splice_from` bytes, that is left out, and returned with its place:
-    /// the caller sends what is before, then the body, then what is behind it, and nothing large is copied.
+    /// Like [`Packet::encode`], but leaves out a body of at least `splice_from` bytes and returns it with its offset. The
+    /// caller sends it between the two parts of the buffer, so that it is not copied.
     pub fn encode_around(
         &self,
         channel: i64,
@@ -245,7 +244,7 @@ impl Packet {
         splice
     }
 
-    /// What it takes with its frame, in bytes, if it is a message; little, else.
+    /// The buffer capacity to reserve for the frame, in bytes.
     fn room(&self, splice_from: usize) -> usize {
         const AROUND: usize = 64;
         let message = match self {

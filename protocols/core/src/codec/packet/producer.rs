@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Producers: messages in, whole and in parts, and the credit for them.
+//! Packets of producers: registration, credit and messages.
 
 use bytes::Bytes;
 
@@ -7,43 +7,44 @@ use crate::codec::field::{Field, Reader, Since, Writer, body};
 use crate::codec::{Head, Malformed, Message, SimpleString};
 
 body! {
-    /// A message.
+    /// Sends a message.
     Send {
         /// The message.
         message: Message,
-        /// An answer is expected.
+        /// The client waits for a response.
         requires_response: bool,
-        /// What the answer is to carry; 0 if none is wanted.
+        /// The correlation id for the response; 0 if the client wants none.
         correlation: Since<130, i64>,
-        /// Which producer sends; one that nobody knows is nothing to worry about.
+        /// The id of the producer. An unknown id is not an error.
         sender: Since<134, i32>,
     }
 
-    /// A message of which the body follows. Not answered; it replaces one that is unfinished.
+    /// Begins a large message, whose body follows in [`SendContinuation`] packets. It gets no response, and it replaces an
+    /// unfinished large message.
     SendLarge {
-        /// All but the body.
+        /// The header fields and properties.
         head: Head,
     }
 
-    /// Announces a producer.
+    /// Registers a producer.
     CreateProducer {
-        /// The client's number for it within its session, from 1 on.
+        /// The id that the client gives the producer within its session, from 1 on.
         id: i32,
-        /// Where it sends to; `None`: to where each message says.
+        /// Its address; `None`: an anonymous producer.
         address: Option<SimpleString>,
     }
 
-    /// Takes it back. The broker may never have heard of it.
+    /// Unregisters a producer, which need not have been registered.
     RemoveProducer {
-        /// Which.
+        /// The producer.
         id: i32,
     }
 
-    /// Credit for producers: asked for, given, and refused because the address is full.
+    /// Producer credit: the body of the request, of the grant, and of the refusal for a full address.
     ProducerCredits {
-        /// How much, in bytes of encoded messages.
+        /// The amount, in bytes of encoded messages.
         credits: i32,
-        /// For which address.
+        /// The address that the credit is for.
         address: SimpleString,
     }
 }
@@ -56,11 +57,11 @@ pub struct SendContinuation {
     /// `None`: more parts follow. In the last part, how large the whole body is before it was compressed, in bytes; −1 if
     /// its sender does not know.
     pub total: Option<i64>,
-    /// An answer is expected.
+    /// The client waits for a response.
     pub requires_response: bool,
-    /// What the answer is to carry.
+    /// The correlation id for the response.
     pub correlation: Since<130, i64>,
-    /// Which producer sends.
+    /// The id of the producer.
     pub sender: Since<134, i32>,
 }
 

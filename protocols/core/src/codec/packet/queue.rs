@@ -1,44 +1,44 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Queues: created, deleted, asked about.
+//! Packets that create, delete and query queues.
 
 use crate::codec::field::{Form, Trailing, body, open_body};
 use crate::codec::{Kind, SimpleString};
 
-/// No routing type is wanted; the others are 0 multicast and 1 anycast.
+/// No routing type is specified. The others are 0 for multicast and 1 for anycast.
 pub const ROUTING_UNSET: i8 = -1;
 
 open_body! {
-    /// What may be said about a new queue; what is null is taken from the address settings. Older clients know fewer.
+    /// The options of a new queue. A null option is taken from the address settings. Older clients send fewer.
     QueueOptions {
-        /// One consumer at a time.
+        /// All messages go to one consumer.
         exclusive: Option<bool>,
         /// A newer message replaces an older one.
         last_value: Option<bool>,
-        /// … that has the same value of this property.
+        /// The property that holds the last-value key.
         last_value_key: Option<SimpleString>,
-        /// Consuming does not remove.
+        /// Consuming a message does not remove it.
         non_destructive: Option<bool>,
-        /// Nothing is dispatched before so many consumers are there,
+        /// The number of consumers that dispatch waits for.
         consumers_before_dispatch: Option<i32>,
-        /// or so many ms have passed.
+        /// How long dispatch waits for them at most, in ms.
         delay_before_dispatch: Option<i64>,
-        /// Groups are assigned anew when a consumer comes.
+        /// Message groups are reassigned when a consumer is added.
         group_rebalance: Option<bool>,
-        /// How many groups are told apart; −1: all.
+        /// The number of buckets for message groups; −1: no limit.
         group_buckets: Option<i32>,
-        /// It goes when nobody uses it,
+        /// The queue is deleted when it has no consumers.
         auto_delete: Option<bool>,
-        /// so many ms later,
+        /// The delay before that deletion, in ms.
         auto_delete_delay: Option<i64>,
-        /// and if no more than so many messages are in it.
+        /// The most messages that the queue may hold to be deleted.
         auto_delete_message_count: Option<i64>,
         /// The property that marks the first message of a group.
         group_first_key: Option<SimpleString>,
-        /// No more than so many messages are kept; −1: all.
+        /// The size of a ring queue, in messages; −1: not a ring queue.
         ring_size: Option<i64>,
         /// Messages are routed to it.
         enabled: Option<bool>,
-        /// Dispatch pauses while groups are assigned anew.
+        /// Dispatch pauses while message groups are reassigned.
         group_rebalance_pause_dispatch: Option<bool>,
     }
 }
@@ -46,15 +46,15 @@ open_body! {
 body! {
     /// What the second form of [`CreateQueue`] adds.
     QueueDetails {
-        /// The client's wish, not its user's.
+        /// The client library creates it automatically, not at the application's request.
         auto_created: bool,
         /// 0 multicast, 1 anycast, or [`ROUTING_UNSET`].
         routing_type: i8,
-        /// How many consumers it may have; −1: any number.
+        /// The maximum number of consumers; −1: no limit.
         consumers_max: i32,
-        /// It is emptied when its last consumer goes.
+        /// The queue is purged when its last consumer closes.
         purge_on_no_consumers: bool,
-        /// More.
+        /// The remaining queue options.
         options: QueueOptions,
     }
 
@@ -62,141 +62,141 @@ body! {
     CreateQueue {
         /// The address it is bound to.
         address: SimpleString,
-        /// Its name.
+        /// The name of the queue.
         name: SimpleString,
-        /// Which messages.
+        /// The queue's filter.
         filter: Option<SimpleString>,
         /// It survives a restart.
         durable: bool,
-        /// It goes with the connection.
+        /// The queue is deleted with its connection.
         temporary: bool,
-        /// An answer is expected.
+        /// The client waits for a response.
         requires_response: bool,
-        /// More.
+        /// The fields that a later form of the packet adds.
         details: Form<2, Box<QueueDetails>>,
     }
 
-    /// What the second form of [`CreateSharedQueue`] adds behind `durable`; the answer is asked for in between.
+    /// The fields that the second form of [`CreateSharedQueue`] adds after `requires_response`.
     SharedQueueDetails {
-        /// How many consumers it may have; −1: any number.
+        /// The maximum number of consumers; −1: no limit.
         consumers_max: Trailing<Option<i32>>,
-        /// It is emptied when its last consumer goes.
+        /// The queue is purged when its last consumer closes.
         purge_on_no_consumers: Trailing<Option<bool>>,
-        /// More.
+        /// The remaining queue options.
         options: QueueOptions,
     }
 
-    /// Creates a queue that several subscribers share, unless it is there as it should be.
+    /// Creates the queue of a shared subscription, unless it exists with the same address and filter.
     CreateSharedQueue {
         /// The address it is bound to.
         address: SimpleString,
-        /// Its name.
+        /// The name of the queue.
         name: SimpleString,
-        /// Which messages.
+        /// The queue's filter.
         filter: Option<SimpleString>,
         /// It survives its last consumer, and a restart.
         durable: bool,
         /// 0 multicast, 1 anycast, or [`ROUTING_UNSET`].
         routing_type: Form<2, i8>,
-        /// An answer is expected.
+        /// The client waits for a response.
         requires_response: bool,
-        /// More.
+        /// The fields that a later form of the packet adds.
         details: Form<2, Box<SharedQueueDetails>>,
     }
 
     /// Deletes a queue.
     DeleteQueue {
-        /// Which.
+        /// The name of the queue.
         name: SimpleString,
     }
 
-    /// Asks about a queue.
+    /// Queries a queue.
     QueueQuery {
-        /// Which.
+        /// The name of the queue.
         name: SimpleString,
     }
 
-    /// What is known about a queue.
+    /// The response to [`QueueQuery`].
     QueueQueryResponse {
-        /// There is one.
+        /// The queue exists.
         exists: bool,
         /// It survives a restart.
         durable: bool,
-        /// It goes with its connection.
+        /// The queue is deleted with its connection.
         temporary: bool,
         /// How many consumers it has.
         consumer_count: i32,
         /// How many messages it has.
         message_count: i64,
-        /// Which messages it takes.
+        /// The queue's filter.
         filter: Option<SimpleString>,
         /// The address it is bound to.
         address: Option<SimpleString>,
-        /// Its name.
+        /// The name of the queue.
         name: Option<SimpleString>,
-        /// It would be created by being used.
+        /// The setting `auto-create-queues`.
         auto_create_queues: Form<2, bool>,
-        /// More.
+        /// The fields that a later form of the packet adds.
         details: Form<3, Box<QueueReport>>,
     }
 
     /// What the third form of [`QueueQueryResponse`] adds.
     QueueReport {
-        /// It was created by being used.
+        /// The queue was auto-created.
         auto_created: bool,
-        /// It is emptied when its last consumer goes.
+        /// The queue is purged when its last consumer closes.
         purge_on_no_consumers: bool,
         /// 0 multicast, 1 anycast.
         routing_type: i8,
-        /// How many consumers it may have; −1: any number.
+        /// The maximum number of consumers; −1: no limit.
         consumers_max: i32,
-        /// More.
+        /// The remaining queue options.
         options: QueueReportOptions,
     }
 }
 
 open_body! {
-    /// How a queue is configured, or would be; older brokers say less.
+    /// The options of a queue, or the defaults if it does not exist. Older brokers send fewer.
     QueueReportOptions {
-        /// One consumer at a time.
+        /// All messages go to one consumer.
         exclusive: Option<bool>,
         /// A newer message replaces an older one.
         last_value: Option<bool>,
-        /// How much credit its consumers start with, in bytes.
+        /// The initial credit of its consumers, in bytes.
         default_consumer_window_size: Option<i32>,
-        /// The property by which messages replace one another.
+        /// The property that holds the last-value key.
         last_value_key: Option<SimpleString>,
-        /// Consuming does not remove.
+        /// Consuming a message does not remove it.
         non_destructive: Option<bool>,
-        /// Nothing is dispatched before so many consumers are there,
+        /// The number of consumers that dispatch waits for.
         consumers_before_dispatch: Option<i32>,
-        /// or so many ms have passed.
+        /// How long dispatch waits for them at most, in ms.
         delay_before_dispatch: Option<i64>,
-        /// Groups are assigned anew when a consumer comes.
+        /// Message groups are reassigned when a consumer is added.
         group_rebalance: Option<bool>,
-        /// How many groups are told apart; −1: all.
+        /// The number of buckets for message groups; −1: no limit.
         group_buckets: Option<i32>,
-        /// It goes when nobody uses it,
+        /// The queue is deleted when it has no consumers.
         auto_delete: Option<bool>,
-        /// so many ms later,
+        /// The delay before that deletion, in ms.
         auto_delete_delay: Option<i64>,
-        /// and if no more than so many messages are in it.
+        /// The most messages that the queue may hold to be deleted.
         auto_delete_message_count: Option<i64>,
         /// The property that marks the first message of a group.
         group_first_key: Option<SimpleString>,
-        /// No more than so many messages are kept; −1: all.
+        /// The size of a ring queue, in messages; −1: not a ring queue.
         ring_size: Option<i64>,
         /// Messages are routed to it.
         enabled: Option<bool>,
-        /// Dispatch pauses while groups are assigned anew.
+        /// Dispatch pauses while message groups are reassigned.
         group_rebalance_pause_dispatch: Option<bool>,
-        /// It stands in broker.xml.
+        /// The queue is defined in broker.xml.
         configuration_managed: Option<bool>,
     }
 }
 
 impl CreateQueue {
-    /// The packet it is.
+    /// The packet type that the fields present require.
     pub(super) const fn kind(&self) -> Kind {
         if self.details.0.is_some() {
             Kind::CreateQueueV2
@@ -207,7 +207,7 @@ impl CreateQueue {
 }
 
 impl CreateSharedQueue {
-    /// The packet it is.
+    /// The packet type that the fields present require.
     pub(super) const fn kind(&self) -> Kind {
         if self.routing_type.0.is_some() {
             Kind::CreateSharedQueueV2
@@ -218,7 +218,7 @@ impl CreateSharedQueue {
 }
 
 impl QueueQueryResponse {
-    /// Leaves out what a client of an older version would not take for an answer: `form` is that of its version.
+    /// Removes the fields that `form` lacks. A client accepts only the form of its version.
     #[must_use]
     pub fn in_form(mut self, form: u8) -> Self {
         self.auto_create_queues.limit(form);
@@ -226,7 +226,7 @@ impl QueueQueryResponse {
         self
     }
 
-    /// The packet it is.
+    /// The packet type that the fields present require.
     pub(super) fn kind(&self) -> Kind {
         match self.auto_create_queues.number().max(self.details.number()) {
             1 => Kind::QueueQueryResponse,

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Artemis's own replication, on channel 2. From the source of Artemis, never seen on the wire: Hind's pairs have words
-//! of their own, and these are here so that a peer that speaks them is understood and refused by name.
+//! Packets of Artemis's own replication, on channel 2. The layouts are from Artemis's source; they were never recorded.
+//!
+//! Hind replicates with its own protocol. These packets are decoded so that an Artemis backup can be recognised and refused.
 
 use bytes::{BufMut, Bytes};
 
@@ -11,167 +12,167 @@ use crate::codec::{Kind, Malformed, SimpleString, TransportConfiguration};
 const LONG_PAGES_SINCE: i32 = 133;
 
 body! {
-    /// A backup asks a primary to be its replica.
+    /// A backup asks a primary to replicate to it.
     BackupRegistration {
         /// The cluster's user.
         user: String,
         /// The cluster's password.
         password: String,
-        /// It was the primary, and would be again.
+        /// The sender is the original primary and wants to fail back.
         wants_fail_back: bool,
-        /// How it is reached.
+        /// The backup's connector.
         connector: TransportConfiguration,
     }
 
-    /// It will not be.
+    /// The primary refuses a [`BackupRegistration`].
     BackupRegistrationFailed {
-        /// Why.
+        /// The reason.
         code: i32,
     }
 
-    /// A node asks another to be its backup, in the other's directories.
+    /// A node asks another to start a colocated backup for it.
     BackupRequest {
-        /// How many backups.
+        /// The number of backups.
         size: i32,
-        /// Where its journal is.
+        /// The requester's journal directory.
         journal_directory: Option<String>,
-        /// Where its bindings are.
+        /// Its bindings directory.
         bindings_directory: Option<String>,
-        /// Where its large messages are.
+        /// Its large-messages directory.
         large_messages_directory: Option<String>,
-        /// Where its pages are.
+        /// Its paging directory.
         paging_directory: Option<String>,
-        /// Its id.
+        /// Its node id.
         node_id: Option<SimpleString>,
     }
 
-    /// Whether it will be.
+    /// The response to [`BackupRequest`].
     BackupRequestResponse {
         /// A backup was started.
         started: bool,
     }
 
-    /// A record for a journal.
+    /// Appends a record to a journal.
     ReplicationAppend {
-        /// Which journal.
+        /// The id of the journal.
         journal: i8,
-        /// What is done; before 131 a boolean: whether it is an update.
+        /// The operation; before version 131 a boolean that is true for an update.
         operation: i8,
-        /// The record.
+        /// The id of the record.
         id: i64,
-        /// What is in it.
+        /// The type of the record.
         record_type: i8,
-        /// It.
+        /// The content of the record.
         data: Bytes,
     }
 
-    /// The same, in a transaction.
+    /// [`ReplicationAppend`] within a transaction.
     ReplicationAppendTransactional {
-        /// Which journal.
+        /// The id of the journal.
         journal: i8,
-        /// What is done; before 131 a boolean: whether it is an update.
+        /// The operation; before version 131 a boolean that is true for an update.
         operation: i8,
-        /// The transaction.
+        /// The id of the transaction.
         transaction_id: i64,
-        /// The record.
+        /// The id of the record.
         id: i64,
-        /// What is in it.
+        /// The type of the record.
         record_type: i8,
-        /// It.
+        /// The content of the record.
         data: Bytes,
     }
 
-    /// A record is gone.
+    /// Deletes a record.
     ReplicationDelete {
-        /// From which journal.
+        /// The id of the journal.
         journal: i8,
-        /// The record.
+        /// The id of the record.
         id: i64,
     }
 
-    /// The same, in a transaction.
+    /// [`ReplicationDelete`] within a transaction.
     ReplicationDeleteTransactional {
-        /// From which journal.
+        /// The id of the journal.
         journal: i8,
-        /// The transaction.
+        /// The id of the transaction.
         transaction_id: i64,
-        /// The record.
+        /// The id of the record.
         id: i64,
-        /// What to know about it.
+        /// Additional data of the record or transaction.
         data: Bytes,
     }
 
     /// A transaction is prepared.
     ReplicationPrepare {
-        /// In which journal.
+        /// The id of the journal.
         journal: i8,
-        /// Which.
+        /// The id of the transaction.
         transaction_id: i64,
-        /// What to know about it.
+        /// Additional data of the record or transaction.
         data: Bytes,
     }
 
     /// A transaction has ended.
     ReplicationCommitRollback {
-        /// In which journal.
+        /// The id of the journal.
         journal: i8,
-        /// Nothing of it happens.
+        /// It was rolled back, not committed.
         rollback: bool,
-        /// Which.
+        /// The id of the transaction.
         transaction_id: i64,
     }
 
     /// A page was opened or deleted.
     ReplicationPageEvent {
-        /// Of which address.
+        /// The address that the page belongs to.
         store: SimpleString,
-        /// Which page.
+        /// The page.
         page: Page,
-        /// Deleted.
+        /// The page was deleted.
         is_delete: bool,
     }
 
     /// A message was paged.
     ReplicationPageWrite {
-        /// To which page.
+        /// The page.
         page: Page,
-        /// The message in the layout of a page file, and from 133 on its address: nothing says where one ends.
+        /// The message in the layout of a page file, followed from version 133 on by its address. No length separates the two.
         record: Remainder,
     }
 
     /// A large message begins.
     ReplicationLargeMessageBegin {
-        /// Which.
+        /// The id of the message.
         id: i64,
     }
 
-    /// A large message is whole, or gone.
+    /// A large message is complete, or was deleted.
     ReplicationLargeMessageEnd {
-        /// Which.
+        /// The id of the message.
         id: i64,
-        /// The record that says it is being written.
+        /// The record that marks the message as incomplete.
         pending_record_id: i64,
-        /// Gone.
+        /// The message was deleted.
         is_delete: bool,
     }
 
     /// A part of a large message.
     ReplicationLargeMessageWrite {
-        /// Which.
+        /// The id of the message.
         id: i64,
         /// The bytes.
         data: Bytes,
     }
 
-    /// The first copy begins or ends.
+    /// The initial synchronisation begins or ends.
     ReplicationStartFinishSync {
-        /// It ends.
+        /// The synchronisation ends.
         finished: bool,
-        /// The primary would give way to the one it replaced.
+        /// The sender allows failback.
         allows_fail_back: bool,
-        /// Whose copy it is.
+        /// The primary's node id.
         node_id: String,
-        /// Of what.
+        /// The kind of files that `ids` lists.
         data_type: i8,
         /// The files that follow.
         ids: Vec<i64>,
@@ -183,15 +184,15 @@ body! {
         code: i32,
     }
 
-    /// A packet of replication was dealt with.
+    /// Acknowledges a replication packet.
     ReplicationResponse {
-        /// The first copy is complete.
+        /// It acknowledges the end of the initial synchronisation.
         sync_finished_ack: Form<2, bool>,
     }
 }
 
 impl ReplicationResponse {
-    /// The packet it is.
+    /// The packet type that the fields present require.
     pub(super) const fn kind(&self) -> Kind {
         if self.sync_finished_ack.0.is_some() {
             Kind::ReplicationResponseV2
@@ -216,7 +217,7 @@ impl Field for Page {
         }
     }
 
-    /// A peer of an older version cannot be told of a page beyond 2³¹; it is told of the last it can name.
+    /// For an older peer, a number beyond 32 bits is clamped.
     fn write(&self, to: &mut Writer<'_>) {
         if to.version.number() >= LONG_PAGES_SINCE {
             to.out.put_i64(self.0);
@@ -226,7 +227,7 @@ impl Field for Page {
     }
 }
 
-/// What is left of the frame.
+/// The rest of the frame, undecoded.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Remainder(pub Bytes);
 
@@ -243,34 +244,34 @@ impl Field for Remainder {
     }
 }
 
-/// The id of a file that says: no more files.
+/// The file id that ends the list of files.
 const NO_FILE: i64 = -1;
 const JOURNAL: i8 = 0;
 const PAGE: i8 = 1;
 const LARGE_MESSAGE: i8 = 2;
 
-/// A piece of a file of the first copy.
+/// A piece of a file in the initial synchronisation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ReplicationSyncFile {
-    /// That was all.
+    /// There are no more files.
     End,
-    /// A piece.
+    /// A piece of a file.
     Piece {
-        /// Of which file.
+        /// The id of the file.
         file_id: i64,
-        /// What the file is.
+        /// The kind of file.
         origin: FileOrigin,
         /// The bytes.
         data: Bytes,
     },
 }
 
-/// What a file of the first copy is.
+/// The kind of a file in the initial synchronisation.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum FileOrigin {
-    /// Part of a journal; which.
+    /// A file of the journal with this id.
     Journal(i8),
-    /// A page; of which address.
+    /// A page of this address.
     Page(SimpleString),
     /// A large message.
     LargeMessage,

@@ -1,31 +1,31 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Sessions: their beginning, their second life on another connection, and what is known about them.
+//! Packets that create and reattach sessions and set their metadata.
 
 use crate::codec::Kind;
 use crate::codec::field::{Form, body};
 
 body! {
-    /// Opens a session. A client of 131 or later sends the first form until it has dealt with a topology packet.
+    /// Opens a session. A client of version 131 or later sends the first form until it has processed a topology packet.
     CreateSession {
-        /// The client's name for it, by which it is reattached.
+        /// The name that the client gave the session. Reattachment finds the session by it.
         name: String,
-        /// The channel it will have, from 10 on.
+        /// The id of the session's channel, from 10 on.
         channel: i64,
         /// The client's version.
         version: i32,
-        /// Who.
+        /// The user name.
         username: Option<String>,
         /// The password.
         password: Option<String>,
         /// From this size on, in bytes, the client sends and expects messages in parts.
         large_message_size_min: i32,
-        /// Transactions are branches of distributed ones.
+        /// The session takes part in XA transactions.
         xa: bool,
         /// Sends are not part of a transaction.
         auto_commit_sends: bool,
         /// Acknowledgements are not part of a transaction.
         auto_commit_acks: bool,
-        /// After how many bytes packets are confirmed; −1: never, and no reattachment.
+        /// Packets are confirmed after this many bytes; −1: never, which rules out reattachment.
         confirmation_window: i32,
         /// Messages are acknowledged when they are sent to the client.
         pre_acknowledge: bool,
@@ -35,49 +35,50 @@ body! {
         client_id: Form<2, Option<String>>,
     }
 
-    /// A session is open.
+    /// The response to [`CreateSession`].
     CreateSessionResponse {
-        /// The version that the client will take for the connection's.
+        /// The broker's version, which the client adopts for the connection.
         version: i32,
     }
 
-    /// Asks for the session of a connection that was lost.
+    /// Asks to continue the session of a lost connection.
     ReattachSession {
-        /// Its name.
+        /// The name that the client gave the session. Reattachment finds the session by it.
         name: String,
         /// The last packet the client has received on its channel; −1: none.
         last_confirmed_command_id: i32,
     }
 
-    /// Whether there is such a session.
+    /// The response to [`ReattachSession`].
     ReattachSessionResponse {
         /// The last packet the broker has received on its channel; −1: none.
         last_confirmed_command_id: i32,
-        /// It is here, and goes on.
+        /// The session was found and continues on this connection.
         reattached: bool,
     }
 
-    /// Something about a session for others to see; not answered.
+    /// Adds a metadata entry to the session. The client does not wait for a response.
     AddMetadata {
-        /// What.
+        /// The key of the entry.
         key: String,
-        /// The thing itself.
+        /// The value of the entry.
         data: String,
     }
 
-    /// The same, answered if asked for; and the same once more, refused if another session has it.
+    /// [`AddMetadata`] with an optional response. It is also the body of SESS_UNIQUE_ADD_METADATA, which is refused if another
+    /// session has the same entry.
     AddMetadataConfirmed {
-        /// What.
+        /// The key of the entry.
         key: String,
-        /// The thing itself.
+        /// The value of the entry.
         data: String,
-        /// An answer is expected.
+        /// The client waits for a response.
         requires_confirmation: bool,
     }
 }
 
 impl CreateSession {
-    /// The packet it is.
+    /// The packet type that the fields present require.
     pub(super) const fn kind(&self) -> Kind {
         if self.client_id.0.is_some() {
             Kind::CreateSessionV2

@@ -1,56 +1,56 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Who is in the cluster, and how a client gets there.
+//! Packets that describe the cluster's nodes and their connectors.
 
 use crate::codec::field::{Field, Form, Reader, Writer, body};
 use crate::codec::{Kind, Malformed, TransportConfiguration};
 
 body! {
-    /// Asks to be told of every member now and of every change later.
+    /// Subscribes to the current topology and to its changes.
     SubscribeTopology {
-        /// A member asks, not a client.
+        /// The subscriber is a cluster member, not a client.
         cluster_connection: bool,
         /// The client's version, which is that of the connection from now on.
         client_version: Form<2, i32>,
     }
 
-    /// Asks whether a node is, or has the messages of, the one a client was connected to.
+    /// Asks whether the broker is the node that the client was connected to, or has taken over its messages.
     ///
     /// Clients from 2.57 on call it CONNECT and append their version and credentials. As in Artemis 2.44 these are not
     /// read: each session logs in.
     CheckForFailover {
-        /// That one.
+        /// The node that the client was connected to.
         node_id: Option<String>,
     }
 
-    /// Whether it is worth staying.
+    /// The response to [`CheckForFailover`].
     CheckForFailoverReply {
-        /// It is.
+        /// The client may continue on this broker.
         ok_to_failover: bool,
     }
 
-    /// A member as clients are to reach it.
+    /// The connectors of one node.
     Member {
-        /// The active one; `None`: where the client is connected to.
+        /// The connector of the active broker; `None`: the client uses the one that it connected with.
         primary: Option<TransportConfiguration>,
-        /// Its backup.
+        /// The connector of the backup.
         backup: Option<TransportConfiguration>,
-        /// The last of the first answer. A client that has not seen one does not connect.
+        /// This packet completes the initial topology. A client waits for it before it uses the connection.
         last: bool,
     }
 }
 
-/// A member has come, changed or gone.
+/// A topology update: a node has joined, changed or left.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ClusterTopology {
-    /// Which.
+    /// The node.
     pub node_id: String,
-    /// The age of the news; clients ignore older ones about the same member.
+    /// Orders the updates of one node; clients ignore older ones.
     pub unique_event_id: Form<2, i64>,
-    /// How it is reached; `None`: it is gone.
+    /// The node's connectors; `None`: it has left.
     pub member: Option<Member>,
     /// The group within which backups pair.
     pub backup_group_name: Form<2, Option<String>>,
-    /// The group within which messages are handed on.
+    /// The group within which it scales down.
     pub scale_down_group_name: Form<3, Option<String>>,
     /// The member's version.
     pub server_version: Form<4, i32>,
@@ -85,7 +85,7 @@ impl Field for ClusterTopology {
 }
 
 impl ClusterTopology {
-    /// Leaves out what an older client would not understand: `form` is that of its version.
+    /// Removes the fields that `form` lacks, which an older client would not understand.
     #[must_use]
     pub fn in_form(mut self, form: u8) -> Self {
         self.unique_event_id.limit(form);
@@ -95,7 +95,7 @@ impl ClusterTopology {
         self
     }
 
-    /// The packet it is.
+    /// The packet type that the fields present require.
     pub(super) fn kind(&self) -> Kind {
         let form = self
             .unique_event_id
@@ -112,7 +112,7 @@ impl ClusterTopology {
 }
 
 impl SubscribeTopology {
-    /// The packet it is.
+    /// The packet type that the fields present require.
     pub(super) const fn kind(&self) -> Kind {
         if self.client_version.0.is_some() {
             Kind::SubscribeTopologyV2

@@ -1,82 +1,82 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Transactions: those of a session, and branches of distributed ones.
+//! Packets of local and XA transactions.
 
 use crate::codec::Xid;
 use crate::codec::field::{Since, body};
 
 body! {
-    /// Ends the session's transaction, and all of it happens.
+    /// Commits the session's local transaction.
     Commit {
-        /// What the answer is to carry; missing where the client does not wait for it.
+        /// The correlation id for the response; missing if the client does not wait for one.
         correlation: Since<132, i64>,
     }
 
-    /// Ends the session's transaction, and nothing of it happens.
+    /// Rolls back the session's local transaction.
     Rollback {
-        /// The last message delivered counts as an attempt even if the client has not looked at it.
+        /// The message that the application is processing counts as a delivery attempt, although it is not acknowledged.
         consider_last_message_as_delivered: bool,
     }
 
     /// Ends the work on a branch.
     XaEnd {
-        /// Which.
+        /// The branch.
         xid: Xid,
-        /// It can only be rolled back.
+        /// The branch can only be rolled back.
         failed: bool,
     }
 
-    /// All of a branch happens.
+    /// Commits a branch.
     XaCommit {
-        /// Which.
+        /// The branch.
         xid: Xid,
-        /// It was not prepared, and needs not be.
+        /// The branch is committed without being prepared.
         one_phase: bool,
     }
 
-    /// How a request about a branch ended.
+    /// The response to an XA request.
     XaResponse {
-        /// It failed.
+        /// The request has failed.
         error: bool,
-        /// What XA calls the outcome: 0 fine, 3 nothing was done, negative an error.
+        /// The XA return code; see [`xa`].
         code: i32,
-        /// What happened.
+        /// The error text.
         message: Option<String>,
         /// Not sent by Artemis.
         correlation: Since<130, i64>,
     }
 
-    /// How long a branch may take: to be, and as it is.
+    /// The transaction timeout of a session, as set or as queried.
     XaTimeout {
         /// In seconds.
         seconds: i32,
     }
 
-    /// Whether it may take so long.
+    /// The response to setting the transaction timeout.
     XaSetTimeoutResponse {
-        /// It may.
+        /// The timeout was set.
         ok: bool,
     }
 }
 
-/// Outcomes of XA requests.
+/// The XA return codes.
 pub mod xa {
-    /// Fine.
+    /// Success.
     pub const OK: i32 = 0;
     /// Nothing was done in the branch, so nothing needs to be committed.
     pub const READ_ONLY: i32 = 3;
-    /// It was committed, and nobody had asked for it.
+    /// The branch was committed heuristically.
     pub const HEURISTIC_COMMIT: i32 = 7;
-    /// It was rolled back, and nobody had asked for it.
+    /// The branch was rolled back heuristically.
     pub const HEURISTIC_ROLLBACK: i32 = 6;
     /// The resource manager failed.
     pub const RESOURCE_MANAGER_ERROR: i32 = -3;
     /// No such branch.
     pub const NOT_A_BRANCH: i32 = -4;
-    /// What was asked makes no sense.
+    /// The arguments are invalid.
     pub const INVALID: i32 = -5;
-    /// Not in this state.
+    /// The request is not valid in the branch's state.
     pub const PROTOCOL: i32 = -6;
-    /// A branch of that name is there already.
+    /// A branch with that XID already exists.
     pub const DUPLICATE: i32 = -8;
     /// It can only be rolled back.
     pub const ROLLED_BACK: i32 = 100;
