@@ -26,7 +26,7 @@ pub fn line(text: &str) -> Cow<'_, str> {
     Cow::Owned(escaped)
 }
 
-/// The same for a text that is meant to have several lines: its line ends and tabs stay.
+/// Like [`line`](fn@line), for a text that is meant to have several lines: its line ends and tabs stay.
 pub fn lines(text: &str) -> String {
     let mut escaped = String::with_capacity(text.len());
     for piece in text.split_inclusive(['\n', '\t']) {

@@ -3,7 +3,8 @@
 
 use hind_ha::integrity::Integrity;
 
-use super::lines::Line;
+use super::catalogue::{integrity, pair};
+use super::line::Line;
 
 /// The line for an event.
 pub fn line(event: &Integrity) -> Line {
@@ -12,32 +13,31 @@ pub fn line(event: &Integrity) -> Line {
             "The journal has no current manifest, so missing files cannot be detected at this start. Writing \
              journal.manifest: the data directory is now at format level {level}."
         )),
-        Integrity::StateRestored(why) => Line::server_warn(format!(
+        Integrity::StateRestored(why) => integrity::STATE_RESTORED.line(format!(
             "{why}. Using its copy in journal.manifest; no message is affected."
         )),
-        Integrity::StateLost(why) => Line::server_warn(format!(
+        Integrity::StateLost(why) => integrity::STATE_LOST.line(format!(
             "{why}, and there is no copy of it. This broker keeps its journal, but rejoins its pair as a new broker. Make sure \
              that the other broker is running."
         )),
-        Integrity::AwaitsRepair(what) => Line::server_error(format!(
+        Integrity::AwaitsRepair(what) => integrity::AWAITING_REPAIR.line(format!(
             "{what}. This broker does not serve. It repairs itself from the other broker of the pair: start that one if it \
              is down. If that broker is gone for good, stop this one and run `artemis data recover --force`."
         )),
-        Integrity::DamagedNotForced => Line::server_error(
+        Integrity::DamagedNotForced => integrity::ACTIVATION_REFUSED.line(
             "Activation refused: the journal is damaged. Start the other broker of the pair, or stop this one and run \
-             `artemis data recover --force`."
-                .to_owned(),
+             `artemis data recover --force`.",
         ),
-        Integrity::StoreSetAside { directory, is_needed: false } => Line::server_info(format!(
-            "AMQ222162: Moving the journal, pages and large messages to {directory}, and copying those of the active \
+        Integrity::StoreSetAside { directory, is_needed: false } => pair::DATA_SET_ASIDE.info_line(format!(
+            "Moving the journal, pages and large messages to {directory}, and copying those of the active \
              server, which has every acknowledged message."
         )),
-        Integrity::StoreSetAside { directory, is_needed: true } => Line::server_warn(format!(
-            "AMQ222162: Moving the journal, pages and large messages to {directory}, and copying those of the active \
+        Integrity::StoreSetAside { directory, is_needed: true } => pair::DATA_SET_ASIDE.line(format!(
+            "Moving the journal, pages and large messages to {directory}, and copying those of the active \
              server. Messages that only this broker had acknowledged may be damaged or unmerged; {directory} is kept \
              until you delete it."
         )),
-        Integrity::JournalRot { what, is_active } => Line::server_error(format!(
+        Integrity::JournalRot { what, is_active } => integrity::JOURNAL_DAMAGED.line(format!(
             "{what}. {} Check the disk.",
             match is_active {
                 true => "Rewriting the journal from memory; do not stop the broker until that is done.",
@@ -47,38 +47,34 @@ pub fn line(event: &Integrity) -> Line {
         Integrity::JournalRewritten => {
             Line::server_info("The damaged journal file has been replaced; no message was lost.".to_owned())
         }
-        Integrity::FileAwaitsPeer { file, what } => Line::server_error(format!(
+        Integrity::FileAwaitsPeer { file, what } => integrity::FILE_AWAITING_PEER.line(format!(
             "{file} is damaged: {what}. Its messages wait for the copy of the other broker of the pair: start or upgrade \
              that broker. If it is gone for good, `artemis activation force` gives the unreadable messages up."
         )),
-        Integrity::FileRepaired { file, what } => Line::server_warn(format!(
+        Integrity::FileRepaired { file, what } => integrity::FILE_REPAIRED.line(format!(
             "{file} was damaged: {what}. Repaired from the other broker of the pair; check the disk."
         )),
-        Integrity::FileBeyondRepair { file, what } => Line::server_error(format!(
+        Integrity::FileBeyondRepair { file, what } => integrity::FILE_BEYOND_REPAIR.line(format!(
             "{file} is damaged: {what}. The other broker of the pair has no intact copy, so the messages in that part \
              cannot be delivered. Restore the file from a backup."
         )),
-        Integrity::RepairsAbandoned => Line::server_warn(
+        Integrity::RepairsAbandoned => integrity::REPAIRS_ABANDONED.line(
             "Forced by an operator: this broker no longer waits for its peer to repair damaged files, and gives up the \
-             messages that it cannot read."
-                .to_owned(),
+             messages that it cannot read.",
         ),
-        Integrity::JoinsExistingNode => Line::server_warn(
+        Integrity::JoinsExistingNode => integrity::JOINING_EXISTING_NODE.line(
             "This primary has no node.state, but its backup holds data. It takes the backup's node id and copies the data \
-             before it serves."
-                .to_owned(),
+             before it serves.",
         ),
-        Integrity::PeerLostData => Line::server_warn(
+        Integrity::PeerLostData => integrity::PEER_LOST_DATA.line(
             "The other broker of the pair served last, but its data is now missing, damaged or older than this broker's. \
-             This broker serves; whatever only the other one can still read is merged."
-                .to_owned(),
+             This broker serves; whatever only the other one can still read is merged.",
         ),
-        Integrity::PeerLostRecords => Line::server_warn(
+        Integrity::PeerLostRecords => integrity::PEER_LOST_RECORDS.line(
             "The active server lacks records that it once had stored: its data was restored from a backup, or its disk \
-             lost them. This broker still has them, and treats them as acknowledged."
-                .to_owned(),
+             lost them. This broker still has them, and treats them as acknowledged.",
         ),
-        Integrity::PrimaryReplaced(address) => Line::server_warn(format!(
+        Integrity::PrimaryReplaced(address) => integrity::PRIMARY_REPLACED.line(format!(
             "The primary {} has lost its data and serves under a new node id. This broker merges its messages into that \
              node and becomes its backup.",
             address.escape_debug()

@@ -1,53 +1,54 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the log says of limits: memory, pages, the disk.
+//! The log lines about paging and the limits of memory and disk usage.
 
 use std::fmt;
 
 use hind_engine::notice::{DiskLimit, Fill, Notice, PageLimit};
 use hind_ha::input::DiskUsage;
 
-use super::lines::Line;
+use super::catalogue::limits;
+use super::line::Line;
 
-/// The line for a notice about a limit; `None` if it is about something else. `disk` is the disk when it was last
-/// measured.
+/// The line for a notice about a limit; `None` if it is about something else. `disk` is the latest measurement
+/// of the disk.
 pub fn line(notice: &Notice, disk: Option<DiskUsage>) -> Option<Line> {
     Some(match notice {
         Notice::DiskFull(limit) => disk_full(*limit, disk),
         Notice::DiskFree(limit) => disk_free(*limit, disk),
-        Notice::GlobalFull(fill) => Line::server_warn(format!(
-            "the messages in memory have reached global-max-size or global-max-messages: addresses follow their \
+        Notice::GlobalFull(fill) => limits::GLOBAL_LIMIT_REACHED.line(format!(
+            "Messages in memory have reached global-max-size or global-max-messages, so every address applies its \
              address-full-policy; {}",
-            Global(fill)
+            GlobalSize(fill)
         )),
         Notice::GlobalNotFull(fill) => Line::server_info(format!(
-            "the messages in memory are under global-max-size and global-max-messages again; {}",
-            Global(fill)
+            "Messages in memory are below global-max-size and global-max-messages again; {}",
+            GlobalSize(fill)
         )),
-        Notice::PagingStarted { address, fill } => Line::server_info(format!(
-            "AMQ222038: Starting paging on address '{address}'; {}",
-            Whole(fill)
+        Notice::PagingStarted { address, fill } => limits::PAGING_STARTED.line(format!(
+            "Starting paging on address '{address}'; {}",
+            AddressSize(fill)
         )),
-        Notice::PagingStopped { address, fill } => Line::server_info(format!(
-            "AMQ224108: Stopped paging on address '{address}'; {}",
-            Whole(fill)
+        Notice::PagingStopped { address, fill } => limits::PAGING_STOPPED.line(format!(
+            "Stopped paging on address '{address}'; {}",
+            AddressSize(fill)
         )),
-        Notice::AddressBlocked { address, fill } => Line::server_warn(format!(
-            "AMQ222183: Blocking message production on address '{address}'; {}",
-            Whole(fill)
+        Notice::AddressBlocked { address, fill } => limits::ADDRESS_BLOCKED.line(format!(
+            "Blocking message production on address '{address}'; {}",
+            AddressSize(fill)
         )),
-        Notice::AddressBlockedByDisk { address } => Line::server_warn(format!(
-            "AMQ222212: Disk Full! Blocking message production on address '{address}'. Clients will report blocked."
+        Notice::AddressBlockedByDisk { address } => limits::ADDRESS_BLOCKED_BY_DISK.line(format!(
+            "Disk Full! Blocking message production on address '{address}'. Clients will report blocked."
         )),
-        Notice::AddressUnblocked { address, fill } => Line::server_info(format!(
-            "AMQ221046: Unblocking message production on address '{address}'; {}",
-            Whole(fill)
+        Notice::AddressUnblocked { address, fill } => limits::ADDRESS_UNBLOCKED.line(format!(
+            "Unblocking message production on address '{address}'; {}",
+            AddressSize(fill)
         )),
         Notice::AddressDropping { address, fill } => {
             let why = fill.as_ref().map_or("the disk is full".to_owned(), |fill| {
-                Whole(fill).to_string()
+                AddressSize(fill).to_string()
             });
-            Line::server_warn(format!(
-                "AMQ222039: Messages sent to address '{address}' are being dropped; {why}"
+            limits::ADDRESS_DROPPING.line(format!(
+                "Messages sent to address '{address}' are being dropped; {why}"
             ))
         }
         other => return pages(other),
@@ -57,25 +58,25 @@ pub fn line(notice: &Notice, disk: Option<DiskUsage>) -> Option<Line> {
 fn pages(notice: &Notice) -> Option<Line> {
     Some(match notice {
         Notice::PageLimitReached { address, limit } => {
-            Line::server_warn(page_limit(address, limit))
+            page_limit(address, limit)
         }
-        Notice::PageLimitReleased { address } => Line::server_info(format!(
-            "AMQ224122: Address {address} number of messages is under page limit again, and it should be allowed to \
+        Notice::PageLimitReleased { address } => limits::PAGE_LIMIT_RELEASED.line(format!(
+            "Address {address} number of messages is under page limit again, and it should be allowed to \
              page again."
         )),
-        Notice::PageReadFailed { address, page, why } => Line::server_warn(format!(
-            "page file {page} of address {address} cannot be read: {why}; it will be tried again"
+        Notice::PageReadFailed { address, page, why } => limits::PAGE_READ_FAILED.line(format!(
+            "Cannot read page file {page} of address {address}: {why}. Its messages wait until a retry succeeds."
         )),
         Notice::PageDamaged {
             address,
             page,
             what,
             lost,
-        } => Line::server_error(format!(
-            "AMQ222033: Page file {page} of address {address} had incomplete records: {what}; {lost} messages are lost"
+        } => limits::PAGE_DAMAGED.line(format!(
+            "Page file {page} of address {address} had incomplete records: {what}; {lost} messages are lost"
         )),
-        Notice::PageSetAside { file } => Line::server_warn(format!(
-            "AMQ222030: File {} being renamed to {file} as it was loaded partially. Please verify your data.",
+        Notice::PageSetAside { file } => limits::PAGE_SET_ASIDE.line(format!(
+            "File {} being renamed to {file} as it was loaded partially. Please verify your data.",
             file.strip_suffix(".damaged").unwrap_or_default()
         )),
         Notice::PageReadsHeld {
@@ -85,8 +86,8 @@ fn pages(notice: &Notice) -> Option<Line> {
             bytes,
             messages_max,
             bytes_max,
-        } => Line::server_warn(format!(
-            "AMQ224127: Message dispatch from paging is blocked. Address {address}/Queue {queue} will not read any \
+        } => limits::DEPAGING_BLOCKED.line(format!(
+            "Message dispatch from paging is blocked. Address {address}/Queue {queue} will not read any \
              more messages from paging until pending messages are acknowledged. There are currently {messages} \
              messages pending ({bytes} bytes) with max reads at maxPageReadMessages({}) and maxPageReadBytes({}). \
              Either increase reading attributes at the address-settings or change your consumers to acknowledge more \
@@ -98,61 +99,61 @@ fn pages(notice: &Notice) -> Option<Line> {
     })
 }
 
-fn page_limit(address: &str, limit: &PageLimit) -> String {
+fn page_limit(address: &str, limit: &PageLimit) -> Line {
     match limit {
         PageLimit::Bytes {
             pages,
             pages_max,
             limit,
             page_size,
-        } => format!(
-            "AMQ224123: Address {address} has more pages than allowed. System currently has {pages} pages, while the \
+        } => limits::PAGE_LIMIT_BYTES.line(format!(
+            "Address {address} has more pages than allowed. System currently has {pages} pages, while the \
              estimated max number of pages is {pages_max} based on the page-limit-bytes ({limit}) / page-size \
              ({page_size})"
-        ),
+        )),
         PageLimit::Messages {
             queue,
             messages,
             limit,
-        } => format!(
-            "AMQ224120: Queue {queue} on Address {address} has more messages than configured page limit. \
+        } => limits::PAGE_LIMIT_MESSAGES.line(format!(
+            "Queue {queue} on Address {address} has more messages than configured page limit. \
              PageLimitMessages={limit} while currentValue={messages}"
-        ),
+        )),
     }
 }
 
 fn disk_full(limit: DiskLimit, disk: Option<DiskUsage>) -> Line {
     let consequence = "System will start blocking producers.";
-    Line::server_warn(match limit {
-        DiskLimit::MaxDiskUsage => format!(
-            "AMQ222210: {} which is beyond the configured <max-disk-usage>. {consequence}",
+    match limit {
+        DiskLimit::MaxDiskUsage => limits::DISK_FULL.line(format!(
+            "{} which is beyond the configured <max-disk-usage>. {consequence}",
             usage(disk)
-        ),
-        DiskLimit::MinDiskFree => format!(
-            "AMQ224128: {} which is below the configured <min-disk-free>. {consequence}",
+        )),
+        DiskLimit::MinDiskFree => limits::DISK_FREE_LOW.line(format!(
+            "{} which is below the configured <min-disk-free>. {consequence}",
             free(disk)
-        ),
-        DiskLimit::Reserve => format!(
-            "AMQ222210: {} which leaves only the broker's reserve for acknowledgements and restarts. {consequence} \
+        )),
+        DiskLimit::Reserve => limits::DISK_FULL.line(format!(
+            "{} which leaves only the broker's reserve for acknowledgements and restarts. {consequence} \
              Consume messages or free disk space.",
             usage(disk)
-        ),
-    })
+        )),
+    }
 }
 
 fn disk_free(limit: DiskLimit, disk: Option<DiskUsage>) -> Line {
     let consequence = "System will unblock producers.";
     match limit {
-        DiskLimit::MaxDiskUsage => Line::server_info(format!(
-            "AMQ222211: {} which is below the configured <max-disk-usage>. {consequence}",
+        DiskLimit::MaxDiskUsage => limits::DISK_USAGE_RESTORED.line(format!(
+            "{} which is below the configured <max-disk-usage>. {consequence}",
             usage(disk)
         )),
-        DiskLimit::MinDiskFree => Line::server_warn(format!(
-            "AMQ224129: {} which is above the configured <min-disk-free>. {consequence}",
+        DiskLimit::MinDiskFree => limits::DISK_FREE_RESTORED.line(format!(
+            "{} which is above the configured <min-disk-free>. {consequence}",
             free(disk)
         )),
-        DiskLimit::Reserve => Line::server_info(format!(
-            "AMQ222211: {} which leaves more than the broker's reserve. {consequence}",
+        DiskLimit::Reserve => limits::DISK_USAGE_RESTORED.line(format!(
+            "{} which leaves more than the broker's reserve. {consequence}",
             usage(disk)
         )),
     }
@@ -160,7 +161,7 @@ fn disk_free(limit: DiskLimit, disk: Option<DiskUsage>) -> Line {
 
 fn free(disk: Option<DiskUsage>) -> String {
     disk.map_or("Free storage space is not known".to_owned(), |disk| {
-        format!("Free storage space is at {}", spoken_bytes(disk.free))
+        format!("Free storage space is at {}", format_bytes(disk.free))
     })
 }
 
@@ -172,13 +173,13 @@ fn usage(disk: Option<DiskUsage>) -> String {
     format!(
         "{} of {} total. Usage rate is {:.1}%",
         free(disk),
-        spoken_bytes(total),
+        format_bytes(total),
         used * 100.0
     )
 }
 
 /// As Artemis prints sizes: `0B`, `512.0B`, `1.5GB`; units of 1000.
-fn spoken_bytes(bytes: u64) -> String {
+fn format_bytes(bytes: u64) -> String {
     if bytes == 0 {
         return "0B".to_owned();
     }
@@ -203,10 +204,10 @@ impl fmt::Display for Limit {
     }
 }
 
-/// How full an address and the broker are, in Artemis's words.
-struct Whole<'a>(&'a Fill);
+/// Formats the size of an address and the global size, as Artemis does.
+struct AddressSize<'a>(&'a Fill);
 
-impl fmt::Display for Whole<'_> {
+impl fmt::Display for AddressSize<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let fill = self.0;
         write!(
@@ -216,15 +217,15 @@ impl fmt::Display for Whole<'_> {
             fill.messages,
             Limit(fill.bytes_max),
             Limit(fill.messages_max),
-            Global(fill)
+            GlobalSize(fill)
         )
     }
 }
 
-/// How full the broker is.
-struct Global<'a>(&'a Fill);
+/// Formats the global size and its limits.
+struct GlobalSize<'a>(&'a Fill);
 
-impl fmt::Display for Global<'_> {
+impl fmt::Display for GlobalSize<'_> {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let fill = self.0;
         write!(
@@ -241,7 +242,7 @@ impl fmt::Display for Global<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::logging::lines::Level;
+    use crate::logging::line::Level;
     use hind_model::id::PageId;
 
     const DISK: Option<DiskUsage> = Some(DiskUsage {
@@ -260,13 +261,13 @@ mod tests {
         global_messages_max: None,
     };
 
-    fn said(notice: &Notice) -> (Level, String) {
+    fn logged(notice: &Notice) -> (Level, String) {
         let line = line(notice, DISK).expect("is about a limit");
         (line.level, line.text)
     }
 
     #[test]
-    fn an_address_s_limits_are_said_as_artemis_says_them() {
+    fn address_limits_are_logged_with_the_ids_and_words_of_artemis() {
         let address = || "orders".into();
         let full = "size=105 bytes (3 messages); maxSize=100 bytes (-1 messages); globalSize=200 bytes (4 messages); \
                     globalMaxSize=1000 bytes (-1 messages);";
@@ -313,18 +314,18 @@ mod tests {
             ),
         ];
         for (notice, level, text) in table {
-            assert_eq!(said(&notice), (level, format!("{text}{full}")));
+            assert_eq!(logged(&notice), (level, format!("{text}{full}")));
         }
         let disk = Notice::AddressBlockedByDisk { address: address() };
         assert_eq!(
-            said(&disk),
+            logged(&disk),
             (
                 Level::Warn,
                 "AMQ222212: Disk Full! Blocking message production on address 'orders'. Clients will report blocked."
                     .to_owned()
             )
         );
-        let (_, text) = said(&Notice::AddressDropping {
+        let (_, text) = logged(&Notice::AddressDropping {
             address: address(),
             fill: None,
         });
@@ -332,7 +333,7 @@ mod tests {
             text,
             "AMQ222039: Messages sent to address 'orders' are being dropped; the disk is full"
         );
-        let (level, text) = said(&Notice::GlobalFull(FILL));
+        let (level, text) = logged(&Notice::GlobalFull(FILL));
         assert!(
             level == Level::Warn && text.ends_with("globalMaxSize=1000 bytes (-1 messages);"),
             "{text}"
@@ -340,7 +341,7 @@ mod tests {
     }
 
     #[test]
-    fn the_limits_of_pages_are_said_as_artemis_says_them() {
+    fn page_limits_are_logged_with_the_ids_and_words_of_artemis() {
         let address = || "orders".into();
         let bytes = PageLimit::Bytes {
             pages: 4,
@@ -381,7 +382,7 @@ mod tests {
                     page: PageId(9),
                     why: "an error".to_owned(),
                 },
-                "page file 9 of address orders cannot be read: an error; it will be tried again",
+                "HIND3102: Cannot read page file 9 of address orders: an error. Its messages wait until a retry succeeds.",
             ),
             (
                 Notice::PageDamaged {
@@ -400,12 +401,12 @@ mod tests {
             ),
         ];
         for (notice, text) in table {
-            assert_eq!(said(&notice).1, text);
+            assert_eq!(logged(&notice).1, text);
         }
     }
 
     #[test]
-    fn the_disk_s_limits_are_said_as_artemis_says_them() {
+    fn disk_limits_are_logged_with_the_ids_and_words_of_artemis() {
         let table = [
             (
                 Notice::DiskFull(DiskLimit::MaxDiskUsage),
@@ -433,12 +434,12 @@ mod tests {
             ),
         ];
         for (notice, level, text) in table {
-            assert_eq!(said(&notice), (level, text.to_owned()));
+            assert_eq!(logged(&notice), (level, text.to_owned()));
         }
     }
 
     #[test]
-    fn sizes_read_like_artemis_ones() {
+    fn sizes_are_formatted_as_in_artemis() {
         let table = [
             (0, "0B"),
             (7, "7.0B"),
@@ -448,7 +449,7 @@ mod tests {
             (u64::MAX, "18.4EB"),
         ];
         for (bytes, words) in table {
-            assert_eq!(spoken_bytes(bytes), words);
+            assert_eq!(format_bytes(bytes), words);
         }
     }
 }

@@ -25,40 +25,43 @@ use tracing_subscriber::Registry;
 use tracing_subscriber::layer::{Context, Layer, SubscriberExt};
 use tracing_subscriber::reload::{self, Handle};
 
-/// What is logged, and where to.
+use super::catalogue;
+use super::line::{Line, Logger};
+
+/// The configuration of the log: levels, appenders and the routes between them.
 #[derive(Clone, Debug)]
 pub struct LogOptions {
     /// Levels by logger name; a name also stands for all names that continue it after a dot.
     pub levels: Vec<(String, LevelFilter)>,
     /// The level of all other loggers.
     pub root: LevelFilter,
-    /// Where lines may go.
+    /// The destinations that routes refer to.
     pub appenders: Vec<Appender>,
-    /// Which loggers write where.
+    /// The appenders of each logger.
     pub routes: Vec<Route>,
     /// JSON instead of the appenders' patterns.
     pub json: bool,
-    /// How files are archived, by the appender's place. Any other file is archived daily as `<file>.<date>`.
+    /// How files are archived, by the appender's index. Any other file is archived daily as `<file>.<date>`.
     pub rollovers: BTreeMap<usize, Rollover>,
 }
 
-/// A place for lines.
+/// A destination of log lines, with its layout.
 #[derive(Clone, Debug)]
 pub struct Appender {
     /// A file, archived as [`LogOptions::rollovers`] says; `None` for stdout.
     pub file: Option<PathBuf>,
-    /// How its lines look.
+    /// The layout of its lines; see [`Pattern`].
     pub pattern: String,
 }
 
 /// The appenders of a logger.
 #[derive(Clone, Debug)]
 pub struct Route {
-    /// Its name, as in the levels; empty for all.
+    /// The name of the logger, as in [`LogOptions::levels`]; empty for the root logger.
     pub logger: String,
-    /// By their places among the options.
+    /// Indexes into [`LogOptions::appenders`].
     pub appenders: Vec<usize>,
-    /// Its lines also go where those of shorter names go.
+    /// Its lines also go to the appenders of its parent loggers.
     pub additive: bool,
 }
 
@@ -82,10 +85,7 @@ impl Default for LogOptions {
     }
 }
 
-/// The logger of warnings about the log itself.
-const SERVER: &str = "org.apache.activemq.artemis.core.server";
-
-/// The log of this process, to be given other options.
+/// The handle through which [`change`] reconfigures the log of this process.
 static INSTALLED: OnceLock<Handle<Log, Registry>> = OnceLock::new();
 
 /// Installs the log for the whole process. The first one installed stays.
@@ -96,12 +96,12 @@ pub fn install(options: LogOptions) -> io::Result<()> {
     let (log, handle) = reload::Layer::new(Log::open(options, true)?);
     let subscriber = tracing_subscriber::registry().with(log);
     tracing::subscriber::set_global_default(subscriber).map_err(io::Error::other)?;
-    // Only one gets so far.
+    // Only the first call gets past `set_global_default`, so the cell is empty.
     let _ = INSTALLED.set(handle);
     Ok(())
 }
 
-/// Has the installed log go on with these options.
+/// Reconfigures the installed log.
 ///
 /// # Errors
 /// A file cannot be opened, or no log is installed; then nothing changes.
@@ -113,13 +113,13 @@ pub fn change(options: LogOptions) -> io::Result<()> {
         .map_err(io::Error::other)
 }
 
-/// Where lines go.
+/// An open appender.
 trait Output: Send {
     /// Writes one line that was logged at `now`.
     fn line(&mut self, now: &Zoned, line: &str) -> io::Result<()>;
 
-    /// A failure of this output that has not been logged yet.
-    fn take_problem(&mut self) -> Option<String> {
+    /// The warning about a failure of this output, if it has not been logged yet.
+    fn take_problem(&mut self) -> Option<Line> {
         None
     }
 }
@@ -140,35 +140,35 @@ struct Log {
     of_libraries: Mutex<Recent>,
 }
 
-/// What libraries have said in the last minute. Some of them try again and again, and say every time why that was in vain.
+/// The lines that libraries logged in the last minute. Some libraries log every failed retry, so repeats are suppressed.
 #[derive(Debug, Default)]
 struct Recent(VecDeque<(Instant, String)>);
 
 impl Recent {
     const MINUTE: Duration = Duration::from_secs(60);
-    const MOST: usize = 32;
+    const LINES_MAX: usize = 32;
 
-    /// Whether it has not been said; from now on it has.
-    fn is_news(&mut self, now: Instant, text: &str) -> bool {
+    /// Records `text`, and returns whether it was absent.
+    fn is_new(&mut self, now: Instant, text: &str) -> bool {
         let is_old = |(at, _): &(Instant, String)| now.duration_since(*at) >= Self::MINUTE;
-        while self.0.front().is_some_and(is_old) || self.0.len() >= Self::MOST {
+        while self.0.front().is_some_and(is_old) || self.0.len() >= Self::LINES_MAX {
             self.0.pop_front();
         }
-        let is_news = self.0.iter().all(|(_, said)| said != text);
-        if is_news {
+        let is_new = self.0.iter().all(|(_, logged)| logged != text);
+        if is_new {
             self.0.push_back((now, text.to_owned()));
         }
-        is_news
+        is_new
     }
 }
 
 impl Log {
     fn open(options: LogOptions, at_startup: bool) -> io::Result<Self> {
         let mut outputs: Vec<Box<dyn Output>> = Vec::new();
-        for (place, appender) in options.appenders.iter().enumerate() {
+        for (index, appender) in options.appenders.iter().enumerate() {
             outputs.push(match &appender.file {
                 Some(file) => {
-                    let rollover = options.rollovers.get(&place).cloned();
+                    let rollover = options.rollovers.get(&index).cloned();
                     let rollover =
                         rollover.unwrap_or_else(|| Rollover::daily(&file.to_string_lossy()));
                     Box::new(RollingFile::open(file, rollover, at_startup)?)
@@ -195,24 +195,24 @@ impl Log {
 
     fn level_of(&self, logger: &str) -> LevelFilter {
         let levels = &self.options.levels;
-        let matching = levels.iter().find(|(name, _)| continues(logger, name));
+        let matching = levels.iter().find(|(name, _)| is_within(logger, name));
         matching.map_or(self.options.root, |(_, level)| *level)
     }
 
-    fn write(&self, outputs: &mut [Box<dyn Output>], place: usize, said: &LogEvent<'_>) {
+    fn write(&self, outputs: &mut [Box<dyn Output>], index: usize, log_event: &LogEvent<'_>) {
         let line = match self.options.json {
-            true => json_line(said),
-            false => self.patterns[place].write(said),
+            true => json_line(log_event),
+            false => self.patterns[index].write(log_event),
         };
-        // A log that cannot be written must not stop the broker, and there is nowhere to say so.
-        let _ = outputs[place].line(said.now, &line);
+        // A log that cannot be written must not stop the broker, and there is nowhere to report it.
+        let _ = outputs[index].line(log_event.now, &line);
     }
 
-    /// Where a logger's lines go, each place once.
+    /// The indexes of a logger's appenders, without duplicates.
     fn appenders_of(&self, logger: &str) -> Vec<usize> {
         let mut all = Vec::new();
         let routes = self.options.routes.iter();
-        for route in routes.filter(|route| continues(logger, &route.logger)) {
+        for route in routes.filter(|route| is_within(logger, &route.logger)) {
             let new = route.appenders.iter().filter(|it| !all.contains(*it));
             let new: Vec<usize> = new.copied().collect();
             all.extend(new);
@@ -225,7 +225,7 @@ impl Log {
 }
 
 /// Whether a logger has this name, or one that continues it after a dot.
-fn continues(logger: &str, name: &str) -> bool {
+fn is_within(logger: &str, name: &str) -> bool {
     let rest = logger.strip_prefix(name);
     name.is_empty() || rest.is_some_and(|rest| rest.is_empty() || rest.starts_with('.'))
 }
@@ -245,28 +245,28 @@ impl<S: Subscriber> Layer<S> for Log {
         event.record(&mut message);
         let (now, meta) = (Zoned::now(), event.metadata());
         let is_own = meta.target().starts_with("org.apache.activemq");
-        if !is_own && !self.of_libraries.lock().is_news(Instant::now(), &message.0) {
+        if !is_own && !self.of_libraries.lock().is_new(Instant::now(), &message.0) {
             return;
         }
-        let said = LogEvent {
+        let log_event = LogEvent {
             now: &now,
             level: *meta.level(),
             logger: meta.target(),
             message: &message.0,
         };
         let mut outputs = self.outputs.lock();
-        for place in self.appenders_of(meta.target()) {
-            self.write(&mut outputs, place, &said);
+        for index in self.appenders_of(meta.target()) {
+            self.write(&mut outputs, index, &log_event);
             // Not through `tracing`, which drops an event that is raised inside another.
-            if let Some(problem) = outputs[place].take_problem() {
+            if let Some(problem) = outputs[index].take_problem() {
                 let warning = LogEvent {
                     level: Level::WARN,
-                    logger: SERVER,
-                    message: &problem,
-                    ..said
+                    logger: Logger::SERVER,
+                    message: &problem.text,
+                    ..log_event
                 };
-                for place in self.appenders_of(SERVER) {
-                    self.write(&mut outputs, place, &warning);
+                for index in self.appenders_of(Logger::SERVER) {
+                    self.write(&mut outputs, index, &warning);
                 }
             }
         }
@@ -287,13 +287,13 @@ impl Visit for Message {
     }
 }
 
-fn json_line(said: &LogEvent<'_>) -> String {
+fn json_line(log_event: &LogEvent<'_>) -> String {
     let LogEvent {
         now,
         level,
         logger,
         message,
-    } = said;
+    } = log_event;
     let mut line = format!(
         "{{\"timestamp\":\"{}.{:03}{}\",\"level\":\"{level}\",\"logger\":\"{logger}\"",
         now.strftime("%Y-%m-%dT%H:%M:%S"),
@@ -301,7 +301,7 @@ fn json_line(said: &LogEvent<'_>) -> String {
         now.strftime("%:z")
     );
     let id = message.split_once(':').map(|(id, _)| id);
-    if let Some(id) = id.filter(|id| id.len() == 9 && id.starts_with("AMQ")) {
+    if let Some(id) = id.filter(|id| catalogue::is_id(id)) {
         line.push_str(",\"id\":\"");
         line.push_str(id);
         line.push('"');
@@ -325,9 +325,9 @@ mod tests {
     use std::sync::Arc;
 
     #[derive(Clone, Default)]
-    struct Kept(Arc<Mutex<Vec<String>>>);
+    struct Captured(Arc<Mutex<Vec<String>>>);
 
-    impl Output for Kept {
+    impl Output for Captured {
         fn line(&mut self, _: &Zoned, line: &str) -> io::Result<()> {
             self.0.lock().push(line.to_owned());
             Ok(())
@@ -337,22 +337,38 @@ mod tests {
     #[test]
     fn json_lines_carry_the_id_apart() {
         let now = "2026-11-22T03:04:05.006+01:00[Europe/Vienna]";
-        let said = LogEvent {
+        let log_event = LogEvent {
             now: &now.parse().expect("a moment"),
             level: Level::WARN,
             logger: "a.b",
             message: "AMQ222149: \"q\"\n",
         };
         assert_eq!(
-            json_line(&said),
+            json_line(&log_event),
             "{\"timestamp\":\"2026-11-22T03:04:05.006+01:00\",\"level\":\"WARN\",\"logger\":\"a.b\",\
              \"id\":\"AMQ222149\",\"message\":\"AMQ222149: \\\"q\\\"\\u000a\"}\n"
         );
     }
 
     #[test]
+    fn a_json_line_has_an_id_only_if_its_message_starts_with_one() {
+        let now = "2026-11-22T03:04:05.006+01:00[Europe/Vienna]";
+        let now = now.parse().expect("a moment");
+        let json = |message| {
+            json_line(&LogEvent {
+                now: &now,
+                level: Level::WARN,
+                logger: "a.b",
+                message,
+            })
+        };
+        assert!(json("HIND5001: text").contains(",\"id\":\"HIND5001\","));
+        assert!(!json("HINDRANCE: text").contains("\"id\""));
+    }
+
+    #[test]
     fn the_most_specific_logger_decides_what_is_logged() {
-        let kept = Kept::default();
+        let captured = Captured::default();
         let options = LogOptions {
             levels: vec![
                 ("org.a".to_owned(), LevelFilter::WARN),
@@ -361,7 +377,7 @@ mod tests {
             ],
             ..LogOptions::default()
         };
-        let log = Log::new(options, vec![Box::new(kept.clone())]);
+        let log = Log::new(options, vec![Box::new(captured.clone())]);
         let subscriber = tracing_subscriber::registry().with(log);
         tracing::subscriber::with_default(subscriber, || {
             tracing::info!(target: "org.a", "too fine");
@@ -371,7 +387,7 @@ mod tests {
             tracing::error!(target: "org.b.c", "off");
             tracing::info!(target: "elsewhere", "three");
         });
-        let lines = kept.0.lock();
+        let lines = captured.0.lock();
         let texts: Vec<_> = lines
             .iter()
             .map(|line| line.rsplit("] ").next().unwrap_or_default().trim_end())
@@ -390,7 +406,7 @@ mod tests {
             appenders: appenders.to_vec(),
             additive,
         };
-        let all = [Kept::default(), Kept::default()];
+        let all = [Captured::default(), Captured::default()];
         let options = LogOptions {
             appenders: vec![appender(), appender()],
             routes: vec![
@@ -402,7 +418,7 @@ mod tests {
         };
         let outputs = all
             .iter()
-            .map(|kept| Box::new(kept.clone()) as Box<dyn Output>);
+            .map(|captured| Box::new(captured.clone()) as Box<dyn Output>);
         let log = Log::new(options, outputs.collect());
         let subscriber = tracing_subscriber::registry().with(log);
         tracing::subscriber::with_default(subscriber, || {
@@ -410,16 +426,17 @@ mod tests {
             tracing::info!(target: "both", "b");
             tracing::info!(target: "other", "o");
         });
-        let [first, second] = all.map(|kept| kept.0.lock().join(" "));
+        let [first, second] = all.map(|captured| captured.0.lock().join(" "));
         assert_eq!((first.as_str(), second.as_str()), ("b o", "a b"));
     }
 
     #[test]
-    fn a_library_says_the_same_once_a_minute() {
+    fn a_line_that_a_library_repeats_is_logged_once_a_minute() {
         let (mut recent, start) = (Recent::default(), Instant::now());
-        let mut said = |seconds, text| recent.is_news(start + Duration::from_secs(seconds), text);
-        assert!(said(0, "no host") && said(1, "no route"));
-        assert!(!said(2, "no host") && !said(59, "no host"));
-        assert!(said(60, "no host") && !said(60, "no route"));
+        let mut is_logged =
+            |seconds, text| recent.is_new(start + Duration::from_secs(seconds), text);
+        assert!(is_logged(0, "no host") && is_logged(1, "no route"));
+        assert!(!is_logged(2, "no host") && !is_logged(59, "no host"));
+        assert!(is_logged(60, "no host") && !is_logged(60, "no route"));
     }
 }

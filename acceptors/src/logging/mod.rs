@@ -1,9 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The appenders of the log, and the lines that the broker writes to them.
+//! The appenders of the log, the catalogue of messages, and the lines for the node's events.
 
+pub mod catalogue;
 pub mod escape;
 pub(crate) mod integrity_lines;
 pub mod limit_lines;
+pub mod line;
 pub mod lines;
 pub mod log;
 pub(crate) mod network_check_lines;

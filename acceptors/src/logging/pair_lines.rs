@@ -1,192 +1,216 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the log says about a pair: the ids and, where they fit, the words of the Java broker.
+//! The log lines about a pair, with Artemis's ids and key words for the events that it also logs.
 
 use hind_engine::merge::Taken;
 use hind_engine::storage::Level;
 use hind_ha::pair::HaEvent;
 
-use super::lines::Line;
+use super::catalogue::pair;
+use super::line::Line;
+use super::{integrity_lines, network_check_lines};
 
-/// The lines for a turn in the life of a pair.
-pub fn lines(turning: &HaEvent, version: &str, node_id: &str) -> Vec<Line> {
-    let info = |text: &str| vec![Line::server_info(text.to_owned())];
-    let warn = |text: &str| vec![Line::server_warn(text.to_owned())];
-    match turning {
-        HaEvent::StandsBy => info(&stands_by(version, node_id)),
-        HaEvent::WaitsForPeer { epoch } => warn(&format!(
-            "waiting for the other broker of this pair: it may hold newer messages (epoch {epoch} is the last one known \
-             here). Start it."
-        )),
-        HaEvent::Follows => info("replication has begun: reading what the active server holds"),
-        HaEvent::InSync => [
-            format!(
-                "AMQ221024: Backup server is synchronized with primary server, nodeID={node_id}."
-            ),
-            "AMQ221031: backup announced".to_owned(),
-        ]
-        .map(Line::server_info)
-        .into(),
-        HaEvent::Integrity(event) => vec![super::integrity_lines::line(event)],
-        HaEvent::Level(level) => info(&pair_level(*level)),
-        HaEvent::ReplicaLost { orderly: true } => {
-            warn("AMQ222091: The backup node has been shut-down, replication will now stop")
-        }
-        HaEvent::ReplicaLost { orderly: false } => warn(
-            "AMQ222092: Connection to the backup node failed, removing replication now; acknowledgements wait until it \
-             cannot take over any more",
+/// The lines for an event of a pair.
+pub fn lines(event: &HaEvent, version: &str, node_id: &str) -> Vec<Line> {
+    let line = match event {
+        HaEvent::StandsBy => backup_started(version, node_id),
+        HaEvent::WaitsForPeer { epoch } => waiting_for_peer(*epoch),
+        HaEvent::Follows => info("Replication started: synchronizing with the active server"),
+        HaEvent::InSync => return synchronized(node_id),
+        HaEvent::Integrity(event) => integrity_lines::line(event),
+        HaEvent::Level(level) => format_level(*level),
+        HaEvent::ReplicaLost { orderly } => replica_lost(*orderly),
+        HaEvent::ServesAlone { epoch } => serving_alone(*epoch),
+        HaEvent::TakesOver => pair::TAKING_OVER.line(format!("{node_id} to become 'active'")),
+        HaEvent::MayNotTakeOver => pair::NO_FAILOVER.line(
+            "No failover: the active server is unreachable, but may still be running. This server stays passive to avoid \
+             split brain. Restore the connection; if the active server is down, run `artemis activation force`.",
         ),
-        HaEvent::ServesAlone { epoch } => info(&format!(
-            "serving alone since epoch {epoch}: messages are on this server only"
-        )),
-        HaEvent::TakesOver => info(&format!("AMQ221037: {node_id} to become 'active'")),
-        HaEvent::MayNotTakeOver => warn(
-            "the active server is out of reach, and nothing shows that it is dead: this one does not take over",
+        HaEvent::Forced { epoch } => activation_forced(*epoch),
+        HaEvent::NotForced => pair::FORCE_IGNORED.line(
+            "Ignored the request to force activation: this server is already active, or replicates an active server.",
         ),
-        HaEvent::Forced { epoch } => warn(&format!(
-            "activation forced by an operator: what the other server has acknowledged since epoch {epoch} is not served \
-             until it returns"
-        )),
-        HaEvent::NotForced => {
-            warn("activation is not forced: this server serves, or follows one that does")
-        }
-        HaEvent::ArbiterSilent
-        | HaEvent::ArbiterAnswers
-        | HaEvent::LeaseOver
-        | HaEvent::Votes { .. }
-        | HaEvent::AnswersAgain => vec![with_arbiter(turning)],
-        HaEvent::NetworkCheck(event) => vec![super::network_check_lines::line(*event)],
-        HaEvent::HandsOver => info("handing over to the other broker of this pair"),
-        HaEvent::GivesWay { epoch } => warn(&format!(
-            "AMQ222294: There is a possible split brain on nodeID {node_id}: another server serves in epoch {epoch}. This \
-             one gives way"
-        )),
+        HaEvent::ArbiterSilent => pair::QUORUM_UNAVAILABLE.line(
+            "Quorum UNAVAILABLE: the arbiter of this pair (its witness, a majority of its voters, or its lock manager) does \
+             not answer. Failover is not possible until it does; check the arbiter and the connection to it.",
+        ),
+        HaEvent::ArbiterAnswers => info("Quorum AVAILABLE: the arbiter answers again"),
+        HaEvent::LeaseOver => pair::LEASE_EXPIRED.line(
+            "Lease expired: neither the arbiter nor the backup renewed it. Client traffic is suspended until one does; check \
+             the connection to both.",
+        ),
+        HaEvent::AnswersAgain => info("Lease renewed: client traffic resumes"),
+        HaEvent::Votes { seats } => voters_changed(seats),
+        HaEvent::NetworkCheck(event) => network_check_lines::line(*event),
+        HaEvent::HandsOver => info("Handing over to the other broker of this pair"),
+        HaEvent::GivesWay { epoch } => split_brain(node_id, *epoch),
         HaEvent::SetAside {
             directory,
             records,
             branch,
-        } => info(&format!(
-            "AMQ222162: Moving {records} records of epoch {} that the active server does not have to {directory}",
-            branch.epoch
-        )),
-        HaEvent::AwaitsLock { .. }
-        | HaEvent::HasLock { .. }
-        | HaEvent::LeftToPrimary
-        | HaEvent::BackupServes
-        | HaEvent::PrimaryReturns => of_shared_store(turning, version),
-        HaEvent::Dropped { directory } => info(&dropped(directory)),
-        HaEvent::Refused(why) => warn(&format!(
-            "a broker was turned away as the other half of this pair: {why}"
-        )),
-        HaEvent::MayNotServe => {
-            warn("the backup is out of reach and may serve by now: this server stops serving")
-        }
-        HaEvent::MeetsNobody => warn(
-            "the other broker of this pair does not answer: this one serves (isolation-policy available)",
-        ),
-        HaEvent::Merges { after } => info(&merges(after.0)),
-        HaEvent::Merged { left_out } => vec![merged(*left_out)],
-        HaEvent::TookOver(taken) => info(&took_over(taken)),
-    }
-}
-
-/// The lines of a pair that shares a store.
-fn of_shared_store(turning: &HaEvent, version: &str) -> Vec<Line> {
-    let info = |text: &str| vec![Line::server_info(text.to_owned())];
-    let warn = |text: &str| vec![Line::server_warn(text.to_owned())];
-    match turning {
+        } => records_set_aside(directory, *records, branch.epoch),
         HaEvent::AwaitsLock { primary: true, .. } => {
-            info("AMQ221034: Waiting indefinitely to obtain primary lock")
+            pair::AWAITING_PRIMARY_LOCK.line("Waiting indefinitely to obtain primary lock")
         }
-        HaEvent::AwaitsLock { node_id, .. } => backup_awaits_lock(version, node_id),
-        HaEvent::HasLock { primary: true } => {
-            info("AMQ221035: Primary Server Obtained primary lock")
-        }
-        HaEvent::HasLock { primary: false } => {
-            info("the lock of the shared store is free: this server takes over")
-        }
-        HaEvent::LeftToPrimary => warn(
-            "the server that used this store last has stopped and left it to the primary: start the primary, or run \
-             `artemis activation force`",
+        HaEvent::AwaitsLock { node_id, .. } => return backup_awaits_lock(version, node_id),
+        HaEvent::HasLock { primary } => lock_obtained(*primary),
+        HaEvent::LeftToPrimary => pair::LEFT_TO_PRIMARY.line(
+            "No failover: the active server of this shared store was stopped without failover-on-shutdown. Start the \
+             primary, or run `artemis activation force`.",
         ),
-        HaEvent::BackupServes => info("AMQ221010: Backup Server is now active"),
+        HaEvent::BackupServes => pair::BACKUP_ACTIVE.line("Backup Server is now active"),
         HaEvent::PrimaryReturns => {
-            info("AMQ221008: primary server wants to restart, restarting server in backup")
+            pair::FAILING_BACK.line("primary server wants to restart, restarting server in backup")
         }
-        _ => Vec::new(),
-    }
+        HaEvent::Dropped { directory } => old_replica_removed(directory),
+        HaEvent::Refused(why) => peer_refused(why),
+        HaEvent::MayNotServe => pair::DEACTIVATING.line(
+            "Deactivating: the backup is unreachable and may have taken over. This server stops serving clients; check the \
+             backup and the connection to it.",
+        ),
+        HaEvent::MeetsNobody => pair::ACTIVATING_WITHOUT_PEER.line(
+            "Activating without the other broker of this pair, which is unreachable (isolation-policy available). Both may \
+             now be active; check that broker and the connection to it.",
+        ),
+        HaEvent::Merges { after } => merging(after.0),
+        HaEvent::Merged { left_out } => merged(*left_out),
+        HaEvent::TookOver(taken) => merge_counts(taken),
+    };
+    vec![line]
 }
 
-/// What a third party has to do with it.
-fn with_arbiter(turning: &HaEvent) -> Line {
-    match turning {
-        HaEvent::ArbiterSilent => Line::server_warn(
-            "Quorum UNAVAILABLE: who decides on this pair does not answer: its witness, most of its voters or its lock manager"
-                .to_owned(),
-        ),
-        HaEvent::ArbiterAnswers => {
-            Line::server_info("Quorum AVAILABLE: it answers again".to_owned())
-        }
-        HaEvent::LeaseOver => Line::server_warn(
-            "nobody promises any more that no other server is active: this one answers no clients until somebody does"
-                .to_owned(),
-        ),
-        HaEvent::Votes { seats } if seats.is_empty() => Line::server_info(
-            "no other brokers vote on this pair any more: it keeps to its isolation-policy".to_owned(),
-        ),
-        HaEvent::Votes { seats } => Line::server_info(format!(
-            "from now on these brokers vote on which of this pair serves, and most of them decide: {}",
-            seats.join(", ")
-        )),
-        _ => Line::server_info("acknowledging again".to_owned()),
-    }
+fn info(text: &str) -> Line {
+    Line::server_info(text.to_owned())
 }
 
-fn pair_level(level: Level) -> String {
+fn backup_started(version: &str, node_id: &str) -> Line {
+    pair::BACKUP_STARTED.line(format!(
+        "Hind backup server version {version} [{node_id}] started; waiting for primary to fail before activating"
+    ))
+}
+
+fn backup_announced() -> Line {
+    pair::BACKUP_ANNOUNCED.line("backup announced")
+}
+
+fn waiting_for_peer(epoch: u64) -> Line {
+    pair::WAITING_FOR_PEER.line(format!(
+        "Not activating, waiting for the other broker of this pair: it may hold newer messages (the last epoch known here \
+         is {epoch}). Start it; if it is gone for good, run `artemis activation force`."
+    ))
+}
+
+fn synchronized(node_id: &str) -> Vec<Line> {
+    let text = format!("Backup server is synchronized with primary server, nodeID={node_id}.");
+    vec![pair::SYNCHRONIZED.line(text), backup_announced()]
+}
+
+fn format_level(level: Level) -> Line {
     if level == Level::HIGHEST {
-        return format!(
+        return Line::server_info(format!(
             "Both brokers support format level {level}: the pair now works at that level."
-        );
+        ));
     }
-    format!(
+    Line::server_info(format!(
         "The pair works at format level {level}, because the other broker does not support level {}. Upgrade it to use \
          what that level adds.",
         Level::HIGHEST
+    ))
+}
+
+fn replica_lost(orderly: bool) -> Line {
+    if orderly {
+        return pair::BACKUP_STOPPED
+            .line("The backup node has been shut-down, replication will now stop");
+    }
+    pair::BACKUP_FAILED.line(
+        "Connection to the backup node failed, removing replication now. Acknowledgements to clients wait until the backup \
+         can no longer take over.",
     )
+}
+
+fn serving_alone(epoch: u64) -> Line {
+    Line::server_info(format!(
+        "No backup is in sync, serving alone since epoch {epoch}: new messages are stored on this server only"
+    ))
+}
+
+fn activation_forced(epoch: u64) -> Line {
+    pair::ACTIVATION_FORCED.line(format!(
+        "Activation forced by an operator. Messages that only the other server has acknowledged since epoch {epoch} are \
+         unavailable until it returns."
+    ))
+}
+
+fn voters_changed(voters: &[String]) -> Line {
+    if voters.is_empty() {
+        return info(
+            "Quorum voting ended: this pair has no voters left, so its isolation-policy applies",
+        );
+    }
+    Line::server_info(format!(
+        "Quorum changed; these brokers vote on which broker of this pair is active, and a majority decides: {}",
+        voters.join(", ")
+    ))
+}
+
+fn peer_refused(why: &str) -> Line {
+    pair::PEER_REFUSED.line(format!(
+        "Refused to replicate with another broker: {why}. If the two should form a pair, compare their ha-policy and logs."
+    ))
 }
 
 fn backup_awaits_lock(version: &str, node_id: &str) -> Vec<Line> {
-    let texts = [
-        "AMQ221032: Waiting to become backup node".to_owned(),
-        "AMQ221033: ** got backup lock".to_owned(),
-        stands_by(version, node_id),
-        "AMQ221031: backup announced".to_owned(),
-    ];
-    texts.map(Line::server_info).into()
+    vec![
+        pair::AWAITING_BACKUP_LOCK.line("Waiting to become backup node"),
+        pair::BACKUP_LOCK_OBTAINED.line("** got backup lock"),
+        backup_started(version, node_id),
+        backup_announced(),
+    ]
 }
 
-fn dropped(directory: &str) -> String {
-    format!(
-        "AMQ221055: There were too many old replicated folders upon startup, removing {directory}"
-    )
+fn lock_obtained(is_primary: bool) -> Line {
+    if is_primary {
+        return pair::PRIMARY_LOCK_OBTAINED.line("Primary Server Obtained primary lock");
+    }
+    info("Backup server obtained the lock of the shared store, and takes over")
 }
 
-fn merges(after: u64) -> String {
-    format!(
-        "another server serves without what was accepted here alone, behind record {after}: it is given that now"
-    )
+fn split_brain(node_id: &str, epoch: u64) -> Line {
+    pair::SPLIT_BRAIN.line(format!(
+        "There is a possible split brain on nodeID {node_id}: another server is active in epoch {epoch}. This server stops \
+         serving clients and becomes its backup."
+    ))
+}
+
+fn records_set_aside(directory: &str, records: u64, epoch: u64) -> Line {
+    pair::DATA_SET_ASIDE.info_line(format!(
+        "Moving {records} records of epoch {epoch} that the active server does not have to {directory}"
+    ))
+}
+
+fn old_replica_removed(directory: &str) -> Line {
+    pair::OLD_REPLICA_REMOVED.line(format!(
+        "There were too many old replicated folders upon startup, removing {directory}"
+    ))
+}
+
+fn merging(after: u64) -> Line {
+    Line::server_info(format!(
+        "Split brain: merging local journal records after position {after} into the active server"
+    ))
 }
 
 fn merged(left_out: u64) -> Line {
-    match left_out {
-        0 => Line::server_info("the active server has everything from here".to_owned()),
-        _ => Line::server_warn(format!(
-            "the active server has everything from here but {left_out} messages that cannot be read, which stay in the copy \
-             that is set aside"
-        )),
+    if left_out == 0 {
+        return info("Merge complete: the active server has received all local records");
     }
+    pair::MERGE_INCOMPLETE.line(format!(
+        "Merge incomplete: {left_out} local messages cannot be read, so the active server has not received them. They stay \
+         in the oldreplica directory; check the disk."
+    ))
 }
 
-fn took_over(taken: &Taken) -> String {
+fn merge_counts(taken: &Taken) -> Line {
     let Taken {
         messages,
         consumed,
@@ -194,15 +218,9 @@ fn took_over(taken: &Taken) -> String {
         branches,
         without_body,
     } = taken;
-    format!(
-        "merged from the other server of this pair: {messages} messages that only it had, {consumed} that were consumed there, \
-         {duplicates} that had been sent here as well, {branches} prepared transactions; the content of \
-         {without_body} large ones was lost there"
-    )
-}
-
-fn stands_by(version: &str, node_id: &str) -> String {
-    format!(
-        "AMQ221109: Hind backup server version {version} [{node_id}] started; waiting for primary to fail before activating"
-    )
+    Line::server_info(format!(
+        "Split brain resolved, merged from the other server of this pair: {messages} messages added, {consumed} removed \
+         because they were consumed there, {duplicates} skipped as duplicates, {branches} prepared transactions, \
+         {without_body} large messages whose body was missing there"
+    ))
 }

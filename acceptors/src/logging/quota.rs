@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Keeps what clients can provoke from filling the log.
+//! A rate limit for the log lines that clients can provoke.
 
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use parking_lot::Mutex;
 
-/// How many lines about the same thing at the same acceptor go to the log in a minute.
+/// Limits the lines of one kind and one acceptor that are logged in a minute.
 ///
 /// Bounded: its keys are acceptors of the configuration times the kinds of lines in the code.
 #[derive(Debug, Default)]
@@ -17,14 +17,14 @@ pub struct Quota {
 #[derive(Debug)]
 struct Minute {
     began: Instant,
-    said: u32,
-    left_out: u64,
+    logged: u32,
+    suppressed: u64,
 }
 
 impl Quota {
     const MINUTE: Duration = Duration::from_secs(60);
 
-    /// Whether a line of this kind may be logged, and how many like it were left out since the last one.
+    /// Whether a line of this kind may be logged, and how many like it were suppressed since the last one.
     pub fn admits(&self, acceptor: &str, kind: &'static str, per_minute: u32) -> Option<u64> {
         self.admits_at(Instant::now(), acceptor, kind, per_minute)
     }
@@ -41,19 +41,19 @@ impl Quota {
             .entry((acceptor.to_owned(), kind))
             .or_insert(Minute {
                 began: now,
-                said: 0,
-                left_out: 0,
+                logged: 0,
+                suppressed: 0,
             });
         if now.duration_since(minute.began) >= Self::MINUTE {
             minute.began = now;
-            minute.said = 0;
+            minute.logged = 0;
         }
-        if minute.said >= per_minute {
-            minute.left_out += 1;
+        if minute.logged >= per_minute {
+            minute.suppressed += 1;
             return None;
         }
-        minute.said += 1;
-        Some(std::mem::take(&mut minute.left_out))
+        minute.logged += 1;
+        Some(std::mem::take(&mut minute.suppressed))
     }
 }
 
@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_minute_admits_its_number_of_lines_and_the_next_says_how_many_were_left_out() {
+    fn a_minute_admits_its_number_of_lines_and_the_next_counts_how_many_were_suppressed() {
         let quota = Quota::default();
         let start = Instant::now();
         let at =

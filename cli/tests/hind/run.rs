@@ -383,14 +383,14 @@ fn acceptors_open_and_close_as_broker_xml_changes() {
     assert_eq!(&answer, b"CONNECTED");
 
     with("?protocols=MQTT");
-    broker.wait_for("acceptor other has changed in broker.xml, or is gone from it: it is closed");
+    broker.wait_for("Closed acceptor other: it was changed in broker.xml or removed from it");
     let mut rest = Vec::new();
     // Whether in order or not, it ends.
     let _ = client.read_to_end(&mut rest);
     let door = opened(&mut broker, "MQTT").peer_addr().expect("connected");
 
     place.write("i/etc/broker.xml", &written);
-    broker.wait_for("acceptor other has changed in broker.xml, or is gone from it: it is closed");
+    broker.wait_for("Closed acceptor other: it was changed in broker.xml or removed from it");
     assert!(TcpStream::connect(door).is_err(), "nobody else is let in");
     assert_eq!(broker.login("admin", "secret"), "CONNECTED");
 }

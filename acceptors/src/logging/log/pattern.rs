@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Lines as log4j's PatternLayout writes them, as far as its words mean something here.
+//! The subset of Log4j's PatternLayout that Hind supports.
 
 use std::fmt::Write as _;
 
@@ -16,7 +16,7 @@ pub struct Pattern(Vec<Part>);
 #[derive(Clone, Debug, PartialEq, Eq)]
 enum Part {
     Text(String),
-    /// To be filled up with spaces to so many letters: at the end if `left`.
+    /// A conversion, padded with spaces to `width` characters; left-aligned if `left`.
     Word {
         word: Word,
         width: usize,
@@ -51,13 +51,13 @@ impl Word {
 /// The fields of one log line.
 #[derive(Clone, Copy, Debug)]
 pub struct LogEvent<'a> {
-    /// When.
+    /// The time of the event.
     pub now: &'a Zoned,
-    /// How much it matters.
+    /// Its severity.
     pub level: Level,
-    /// Whose line it is.
+    /// The name of its logger.
     pub logger: &'a str,
-    /// What it says.
+    /// Its text.
     pub message: &'a str,
 }
 
@@ -65,7 +65,7 @@ impl Pattern {
     /// The one that `create` writes for the broker's log.
     pub const DEFAULT: &str = "%d %-5level [%logger] %msg%n";
 
-    /// Reads a layout. Of a word that means nothing here, such as `%L`, nothing is written; options in braces have no effect.
+    /// Parses a layout. An unsupported conversion, such as `%L`, writes nothing; options in braces have no effect.
     pub fn read(text: &str) -> Self {
         let mut parts = Vec::new();
         let mut rest = text;
@@ -99,15 +99,15 @@ impl Pattern {
         Self(parts)
     }
 
-    /// The line. What a client sent cannot begin a line of its own.
-    pub fn write(&self, said: &LogEvent<'_>) -> String {
+    /// Formats an event. Control characters are escaped, so that a client's text cannot forge a line.
+    pub fn write(&self, event: &LogEvent<'_>) -> String {
         let mut line = String::new();
         for part in &self.0 {
             match part {
                 Part::Text(text) => line.push_str(text),
                 Part::Word { word, width, left } => {
                     let from = line.len();
-                    said.write(*word, &mut line);
+                    event.write(*word, &mut line);
                     let written = line[from..].chars().count();
                     let missing = width.saturating_sub(written);
                     let place = if *left { line.len() } else { from };
@@ -170,7 +170,7 @@ mod tests {
     }
 
     #[test]
-    fn the_words_of_log4j_mean_what_they_mean_there() {
+    fn conversions_are_formatted_as_in_log4j() {
         let rows = [
             (Pattern::DEFAULT, "2026-11-22 03:04:05,006 INFO  [a.b] x\n"),
             ("%d [AUDIT] %msg%n", "2026-11-22 03:04:05,006 [AUDIT] x\n"),

@@ -13,6 +13,8 @@ use jiff::{SignedDuration, Timestamp, Zoned};
 use super::Output;
 use super::archives::{self, Archives};
 use super::schedule::next_rollover;
+use crate::logging::catalogue::log_files;
+use crate::logging::line::Line;
 
 /// The pause after a failed rollover or reopening.
 const RETRY_AFTER: SignedDuration = SignedDuration::from_mins(1);
@@ -31,8 +33,8 @@ pub(super) struct RollingFile {
     began: Zoned,
     due: Option<Timestamp>,
     retry_at: Option<Timestamp>,
-    compression: Option<JoinHandle<Result<(), String>>>,
-    problem: Option<String>,
+    compression: Option<JoinHandle<Result<(), Line>>>,
+    problem: Option<Line>,
 }
 
 impl RollingFile {
@@ -109,10 +111,10 @@ impl RollingFile {
         if self.rollover.pattern.gzip {
             let compress = move || {
                 archives::compress(&archive).map_err(|error| {
-                    format!(
+                    log_files::COMPRESSION_FAILED.line(format!(
                         "Cannot compress the log archive {}: {error}. It stays uncompressed.",
                         archive.display()
-                    )
+                    ))
                 })
             };
             let thread = thread::Builder::new().name("log-compression".to_owned());
@@ -141,16 +143,16 @@ impl Output for RollingFile {
             && let Err(error) = self.prepare(now)
         {
             self.retry_at = now.timestamp().checked_add(RETRY_AFTER).ok();
-            self.problem = Some(format!(
+            self.problem = Some(log_files::ROLLOVER_FAILED.line(format!(
                 "Cannot archive or reopen the log file {}: {error}. Logging continues in the open file, and the next \
                  attempt is in a minute; check the directory and filePattern.",
                 self.path.display()
-            ));
+            )));
         }
         self.file.write_all(line.as_bytes())
     }
 
-    fn take_problem(&mut self) -> Option<String> {
+    fn take_problem(&mut self) -> Option<Line> {
         self.problem.take()
     }
 }
@@ -297,7 +299,10 @@ mod tests {
         fs::write(&obstacle, "").expect("written");
         let mut file = open(&directory, "old/a.%i", &BY_SIZE);
         write(&mut file, 1, "abc");
-        assert!(file.take_problem().is_some_and(|it| it.contains("old/a.1")));
+        assert!(
+            file.take_problem()
+                .is_some_and(|it| it.text.contains("old/a.1"))
+        );
         write(&mut file, 1, "d");
         assert_eq!(file.take_problem(), None);
         fs::remove_file(&obstacle).expect("removed");

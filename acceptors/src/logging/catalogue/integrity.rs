@@ -1,0 +1,57 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Log messages about damaged, lost and restored data.
+
+subject! {
+    "Damaged and lost data";
+
+    STATE_RESTORED = HIND4201, Warn,
+        meaning: "`node.state` is missing, damaged or outdated, and its copy in the journal manifest is used. No message \
+            is affected.",
+        action: "Check the disk, unless the file was deleted on purpose.";
+    STATE_LOST = HIND4202, Warn,
+        meaning: "`node.state` is unusable and has no copy. The broker keeps its journal, and rejoins its pair as a new \
+            broker.",
+        action: "Make sure that the other broker of the pair is running.";
+    AWAITING_REPAIR = HIND4203, Error,
+        meaning: "The journal of a broker of a pair is damaged. The broker does not serve until it has been repaired from \
+            its peer.",
+        action: "Start the peer. If it is gone for good, stop this broker and run `artemis data recover --force`.";
+    ACTIVATION_REFUSED = HIND4204, Error,
+        meaning: "`activation force` was refused, because the journal is damaged.",
+        action: "Start the peer, or stop this broker and run `artemis data recover --force`.";
+    JOURNAL_DAMAGED = HIND4205, Error,
+        meaning: "A running broker found damage in its journal. An active broker rewrites the journal from memory; a \
+            passive one copies that of its peer.",
+        action: "Do not stop the broker until the repair is logged. Check the disk.";
+    FILE_AWAITING_PEER = HIND4206, Error,
+        meaning: "A page or large message file is damaged. Its messages wait for the peer's copy.",
+        action: "Start or upgrade the peer. If it is gone for good, `artemis activation force` gives up the unreadable \
+            messages.";
+    FILE_REPAIRED = HIND4207, Warn,
+        meaning: "A damaged page or large message file was repaired from the peer.",
+        action: "Check the disk.";
+    FILE_BEYOND_REPAIR = HIND4208, Error,
+        meaning: "A page or large message file is damaged, and the peer has no intact copy. The messages in that part \
+            cannot be delivered.",
+        action: "Restore the file from a backup, and check the disk.";
+    REPAIRS_ABANDONED = HIND4209, Warn,
+        meaning: "After `activation force`, the broker no longer waits for its peer to repair files, and gives up the \
+            unreadable messages.",
+        action: "Check the disk, and have those messages sent again.";
+    JOINING_EXISTING_NODE = HIND4210, Warn,
+        meaning: "A primary without data met its backup, which has data. It takes the backup's node id and copies the \
+            data before it serves.",
+        action: "If you did not empty the data directory, check that its volume is mounted.";
+    PEER_LOST_DATA = HIND4211, Warn,
+        meaning: "The peer served last, but its data is now missing, damaged or older than this broker's. This broker \
+            serves, and merges what the peer can still read.",
+        action: "Check the peer's disk. Messages that only the peer had may be lost.";
+    PEER_LOST_RECORDS = HIND4212, Warn,
+        meaning: "The active broker lacks records that it had stored. This broker still has them, and treats them as \
+            acknowledged.",
+        action: "Check the active broker's disk, unless its data was restored from a backup.";
+    PRIMARY_REPLACED = HIND4213, Warn,
+        meaning: "The primary lost its data and serves under a new node id. This broker merges its messages into that \
+            node and becomes its backup.",
+        action: "If you did not empty the primary's data directory, check that its volume is mounted.";
+}

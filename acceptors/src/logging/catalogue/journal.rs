@@ -1,0 +1,25 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Log messages about loading, writing and locking the journal.
+
+subject! {
+    "Journal";
+
+    KIND = AMQ221013, Info,
+        meaning: "Whether the broker has a journal, or persistence is disabled.";
+    LOADING = AMQ221014, Info,
+        meaning: "The progress of loading a journal of ten or more files.";
+    CRITICAL_IO_ERROR = AMQ222010, Error,
+        meaning: "A disk operation failed, or the lock of a shared store is lost. The broker stops, and its backup may \
+            take over.",
+        action: "Check the disk or the file server, then start the broker again.";
+    INITIALISATION_FAILED = AMQ224000, Error,
+        meaning: "The journal is damaged or was not written by Hind. The broker does not start.",
+        action: "Follow the advice in the line, and see [Recovery](recovery.md).";
+    TORN_TAIL = HIND4001, Warn,
+        meaning: "The journal ended in an incomplete write, which was removed.",
+        action: "Nothing after a crash or power failure. Otherwise check the disk.";
+    LATE_TAIL = HIND4002, Warn,
+        meaning: "A broker wrote to the shared store after it had [lost the lock](ha.md#when-the-lock-is-lost). Those \
+            records are not applied.",
+        action: "Delete the copy that the line names when you no longer need it.";
+}

@@ -1,0 +1,14 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Log messages about the log itself.
+
+subject! {
+    "Log files";
+
+    ROLLOVER_FAILED = HIND1201, Warn,
+        meaning: "A log file could not be archived or reopened. Logging continues in the open file, and the broker \
+            retries after a minute.",
+        action: "Check the permissions and free space of the log directory, and the appender's `filePattern`.";
+    COMPRESSION_FAILED = HIND1202, Warn,
+        meaning: "A log archive could not be compressed, and stays uncompressed.",
+        action: "Check the permissions and free space of the log directory.";
+}

@@ -1,0 +1,59 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Log messages about addresses, queues, messages and transactions.
+
+subject! {
+    "Queues, messages and transactions";
+
+    QUEUE_DEPLOYED = AMQ221003, Info,
+        meaning: "A queue of the configuration is deployed.";
+    SLOW_CONSUMER = AMQ221048, Info,
+        meaning: "A consumer is below `slow-consumer-threshold`, so `slow-consumer-policy` applies.";
+    ADDRESS_DEPLOYED = AMQ221080, Info,
+        meaning: "An address of the configuration is deployed.";
+    TRANSACTION_TIMED_OUT = AMQ222103, Warn,
+        meaning: "A transaction was open for longer than its timeout, and was rolled back.",
+        action: "Find out why the client did not complete it, or raise `transaction-timeout`.";
+    EXPIRY_ADDRESS_UNBOUND = AMQ222146, Warn,
+        meaning: "An expired message was dropped, because no queue on the expiry address takes it. Logged once per \
+            address.",
+        action: "To keep expired messages, create a queue on the expiry address, or set `auto-create-expiry-resources`.";
+    NO_EXPIRY_ADDRESS = AMQ222147, Warn,
+        meaning: "An expired message was dropped, because its address has no expiry address. Logged once per address.",
+        action: "To keep expired messages, set `expiry-address`.";
+    DEAD_LETTER_ADDRESS_UNBOUND = AMQ222148, Warn,
+        meaning: "A message reached `max-delivery-attempts` and was dropped, because no queue on the dead letter address \
+            takes it. Logged once per address.",
+        action: "Create a queue on the dead letter address, or set `auto-create-dead-letter-resources`.";
+    DEAD_LETTERED = AMQ222149, Warn,
+        meaning: "A message reached `max-delivery-attempts` and was moved to the dead letter address.",
+        action: "Find out why consumers fail on it, then retry or remove it.";
+    NO_DEAD_LETTER_ADDRESS = AMQ222150, Warn,
+        meaning: "A message reached `max-delivery-attempts` and was dropped, because its address has no dead letter \
+            address. Logged once per address.",
+        action: "To keep such messages, set `dead-letter-address`.";
+    INVALID_FILTER = AMQ224006, Error,
+        meaning: "The filter of a queue cannot be parsed, so the queue receives no messages.",
+        action: "Correct the filter.";
+    ADDRESS_UNDEPLOYED = AMQ224076, Info,
+        meaning: "An address was removed from the configuration, and is deleted.";
+    QUEUE_UNDEPLOYED = AMQ224077, Info,
+        meaning: "A queue was removed from the configuration, and is deleted.";
+    UNROUTED = HIND3001, Warn,
+        meaning: "A message matched no queue of its address. It was acknowledged to the producer and dropped. Logged once \
+            per address.",
+        action: "Nothing, if this is a topic without subscribers. Otherwise create a queue, check filters and routing \
+            types, or set `send-to-dla-on-no-route`.";
+    NOT_MOVED = HIND3002, Warn,
+        meaning: "A management operation left selected messages on their queue, because no other queue took them.",
+        action: "Correct the cause that the line names and repeat the operation, or move the messages elsewhere.";
+    NOT_INFLATED = HIND3003, Warn,
+        meaning: "A compressed Core message cannot be inflated for a consumer of another protocol, which receives the \
+            compressed bytes.",
+        action: "Send such messages without `compressLargeMessage`, or consume them over Core.";
+    LARGE_BODY_LOST = HIND3004, Error,
+        meaning: "The body file of a large message is missing or damaged. The message was removed from its queue.",
+        action: "Check the disk, and have the message sent again.";
+    LARGE_BODY_SET_ASIDE = HIND3005, Warn,
+        meaning: "The damaged body file of a large message is kept under another name.",
+        action: "Delete the file when you no longer need it.";
+}

@@ -1,0 +1,87 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Log messages about replicated and shared-store pairs.
+
+subject! {
+    "Pairs";
+
+    FAILING_BACK = AMQ221008, Info,
+        meaning: "The primary is waiting for the shared store, so the active backup gives it up.";
+    BACKUP_ACTIVE = AMQ221010, Info,
+        meaning: "The backup of a shared store is active.";
+    SYNCHRONIZED = AMQ221024, Info,
+        meaning: "The pair is in sync: the passive broker can take over.";
+    BACKUP_ANNOUNCED = AMQ221031, Info,
+        meaning: "The passive broker is ready for a failover.";
+    AWAITING_BACKUP_LOCK = AMQ221032, Info,
+        meaning: "The broker is becoming the backup of a shared store.";
+    BACKUP_LOCK_OBTAINED = AMQ221033, Info,
+        meaning: "The broker is the backup of a shared store.";
+    AWAITING_PRIMARY_LOCK = AMQ221034, Info,
+        meaning: "Another process holds the lock of the journal directory.";
+    PRIMARY_LOCK_OBTAINED = AMQ221035, Info,
+        meaning: "The primary holds the lock of the shared store.";
+    TAKING_OVER = AMQ221037, Info,
+        meaning: "The passive broker takes over.";
+    OLD_REPLICA_REMOVED = AMQ221055, Info,
+        meaning: "An `oldreplica.N` directory is deleted, because of `max-saved-replicated-journals-size`.";
+    BACKUP_STARTED = AMQ221109, Info,
+        meaning: "The broker is passive, and waits for the active one to fail.";
+    BACKUP_STOPPED = AMQ222091, Warn,
+        meaning: "The passive broker was stopped. New messages are on one disk only.",
+        action: "Start it again.";
+    BACKUP_FAILED = AMQ222092, Warn,
+        meaning: "The replication connection failed. Acknowledgements wait until the passive broker can no longer take \
+            over.",
+        action: "Check the passive broker and the network.";
+    DATA_SET_ASIDE = AMQ222162, Warn,
+        meaning: "Data of this broker is moved to `oldreplica.N` before it replicates the active broker. The level is \
+            WARN only if that data may hold acknowledged messages that were not merged, and otherwise INFO.",
+        action: "After a warning, see [Recovery](recovery.md#a-replicated-pair) for how to read the directory, and delete \
+            it when you no longer need it.";
+    SPLIT_BRAIN = AMQ222294, Warn,
+        meaning: "Both brokers of the pair were active. This one stops serving, and [merges](ha.md#split-brain-and-merge) \
+            its messages into the other.",
+        action: "Expect some messages to be delivered twice. An [arbiter](ha-arbiters.md) prevents split brain.";
+    WAITING_FOR_PEER = HIND5001, Warn,
+        meaning: "The broker does not activate, because its peer may hold newer messages.",
+        action: "Start the peer. If it is [gone for good](ha.md#when-the-peer-is-gone-for-good), run `artemis activation \
+            force`.";
+    NO_FAILOVER = HIND5002, Warn,
+        meaning: "The active broker is unreachable, but may still be running. This broker stays passive to avoid split \
+            brain.",
+        action: "Restore the network or the host. If the active broker is down, run `artemis activation force`. An \
+            [arbiter](ha-arbiters.md) makes this failover automatic.";
+    ACTIVATION_FORCED = HIND5003, Warn,
+        meaning: "`activation force` took effect. Messages that only the peer acknowledged are unavailable until it \
+            returns.",
+        action: "Make sure that the peer is not active. Start it when you can.";
+    FORCE_IGNORED = HIND5004, Warn,
+        meaning: "`activation force` had no effect, because the broker is active or replicates an active broker.",
+        action: "Check the state with `artemis activation list`.";
+    DEACTIVATING = HIND5005, Warn,
+        meaning: "The passive broker is unreachable and may have taken over, so this broker stops serving.",
+        action: "Check the peer and the network.";
+    ACTIVATING_WITHOUT_PEER = HIND5006, Warn,
+        meaning: "The peer is unreachable, and `isolation-policy` `available` lets this broker activate. Both may be \
+            active.",
+        action: "Check the peer and the network.";
+    PEER_REFUSED = HIND5007, Warn,
+        meaning: "Another broker was refused as the peer, for the reason in the line: for example its group, role, policy \
+            or node id does not fit.",
+        action: "Compare `<ha-policy>` on both brokers, and check that each has its own data directory.";
+    LEFT_TO_PRIMARY = HIND5008, Warn,
+        meaning: "The active broker of a shared store was stopped without `failover-on-shutdown`, so the backup does not \
+            take over.",
+        action: "Start the primary, or run `artemis activation force`.";
+    MERGE_INCOMPLETE = HIND5009, Warn,
+        meaning: "The merge after a split brain left out messages that cannot be read. They stay in `oldreplica.N`.",
+        action: "Check the disk, and see [Recovery](recovery.md#a-replicated-pair).";
+    QUORUM_UNAVAILABLE = HIND5010, Warn,
+        meaning: "The arbiter does not answer: the witness, a majority of the voters, or the lock manager. If a broker of \
+            the pair fails now, the pair may stop serving.",
+        action: "Restore the arbiter, or the network to it.";
+    LEASE_EXPIRED = HIND5011, Warn,
+        meaning: "Neither the arbiter nor the passive broker renewed the active broker's lease. Client traffic is \
+            suspended until one does.",
+        action: "Check the connections to the arbiter and the peer.";
+}
