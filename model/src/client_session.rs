@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What an MQTT client asks the engine to keep in its session.
+//! The parts of an MQTT session that the engine stores: expiry, subscriptions and the will.
 
 use std::sync::Arc;
 
@@ -11,40 +11,40 @@ use crate::message::{Message, Qos};
 pub struct SessionExpiry(pub u32);
 
 impl SessionExpiry {
-    /// It ends with the connection.
+    /// The session ends with the connection.
     pub const AT_ONCE: Self = Self(0);
-    /// It never ends by itself.
+    /// The session never expires.
     pub const NEVER: Self = Self(u32::MAX);
 }
 
-/// A subscription as the client made it. The engine keeps it for the protocol and reads nothing in it but the filter, by
-/// which a session has one at most.
+/// An MQTT subscription as the client requested it. The engine stores it for the protocol and reads only the filter,
+/// which is unique within a session.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ClientSubscription {
     /// The topic filter as the client wrote it, `$share/…` included.
     pub filter: Arc<str>,
     /// The QoS granted.
     pub qos: Qos,
-    /// What the client publishes itself is not delivered to it.
+    /// The client's own messages are not delivered to it.
     pub no_local: bool,
-    /// Deliveries say whether the message was published as retained.
+    /// Deliveries keep the RETAIN flag that the message was published with.
     pub retain_as_published: bool,
     /// When retained messages are sent: 0 always, 1 if the subscription is new, 2 never.
     pub retain_handling: u8,
-    /// The client's number for it.
+    /// The Subscription Identifier.
     pub identifier: Option<u32>,
 }
 
-/// A message that is sent when the connection of its client is lost, unless the client comes back within the delay. It is
-/// sent with the permissions that its client had.
+/// An MQTT will: a message that is published when the client's connection is lost, unless the client reconnects within
+/// the delay. It is sent with the client's permissions.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Will {
     /// The message, as in [`Send`](crate::command::Send).
     pub message: Message,
-    /// As there.
+    /// As [`Send::routing`](crate::command::Send::routing).
     pub routing: Option<RoutingType>,
-    /// As there.
+    /// As [`Send::retain`](crate::command::Send::retain).
     pub retain: bool,
-    /// How long it waits, in seconds, at most as long as the session.
+    /// The Will Delay Interval in seconds. The end of the session cuts it short.
     pub delay_s: u32,
 }

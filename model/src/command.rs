@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a protocol may ask of the engine, grouped by noun.
+//! The commands that a protocol connection sends to the engine.
 //!
-//! Commands of one connection are carried out in order. A command with a [`Ticket`] is answered exactly once with it
-//! (`Done`, `Refused` or `Answer`), not before everything it changed is durable; one without is answered only if it is
-//! refused.
+//! The commands of one connection are executed in order. A command with a [`Ticket`] gets exactly one reply with that
+//! ticket (`Done`, `Refused` or `Answer`), once everything that it changed is durable. A command without a ticket gets
+//! a reply only if it is refused.
 
 use std::sync::Arc;
 
@@ -23,205 +23,208 @@ use crate::security::user::Identity;
 use crate::terminus::TerminusCommand;
 use crate::topology::Member;
 
-/// Anything a protocol machine may ask.
+/// A request from a protocol connection to the engine.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Command {
     /// Open or close a session.
     Session(SessionId, SessionCommand),
-    /// Take up, use or leave the session that the broker keeps for a client id.
+    /// Attach to, use or leave the MQTT session of a client id.
     ClientSession(SessionId, ClientSessionCommand),
     /// Send a message.
     Send(SessionId, Send),
-    /// Bring in the body of a large message before it is sent.
+    /// Upload the body of a large message before it is sent.
     Upload(UploadId, UploadCommand),
     /// Read the body of a large message that was delivered.
     Download(DownloadId, DownloadCommand),
-    /// Open, feed, settle or close a consumer.
+    /// Open or close a consumer, give it credit, or settle its deliveries.
     Consumer(ConsumerId, ConsumerCommand),
-    /// Take up, use or leave a terminus that outlives its link.
+    /// Attach to, use or detach from an AMQP terminus that outlives its link.
     Terminus(ConsumerId, TerminusCommand),
     /// Begin or end a transaction.
     Transaction(TransactionId, TransactionCommand),
-    /// Work on a branch of a distributed transaction.
+    /// Operate on a branch of an XA transaction.
     Xa(SessionId, XaCommand, Ticket),
-    /// Create, delete or ask about an address or queue.
+    /// Create, delete or query an address or a queue.
     Resource(SessionId, ResourceCommand, Ticket),
-    /// Another node of the cluster tells how it is reached.
+    /// Another node of the cluster announces its connectors.
     Meet(Member),
 }
 
-/// A session: one user, and whatever ends with it.
+/// A command for a session, which has one user and owns consumers and transactions.
 #[derive(Clone, PartialEq, Debug)]
 pub enum SessionCommand {
-    /// Must come before anything else of the session. Has no answer: logging in came before.
+    /// Opens the session; must precede its other commands. There is no reply, as the login has already succeeded.
     Open {
-        /// Who the login modules let in.
+        /// The authenticated user.
         identity: Identity,
         /// The client id, if the client gave one.
         client_id: Option<Arc<str>>,
     },
-    /// Its consumers are given messages (again). A session begins so.
+    /// Resumes delivery to the session's consumers. A new session is started.
     Start,
-    /// Its consumers are given nothing until `Start`. Nothing is delivered to them after the answer.
+    /// Stops delivery to the session's consumers until `Start`. No delivery follows the reply.
     Stop(Option<Ticket>),
-    /// Remembers something about the session for as long as it is open, for management to show.
+    /// Stores a key and a value until the session closes. Management shows them.
     Metadata(Box<Metadata>),
-    /// Asks for room on an address before sending there: `Done` or [`Answer::AmpleRoom`](crate::event::Answer) when it is not
-    /// full, which may be much later (`address-full-policy` BLOCK), or refused as full (FAIL). For protocols whose producers
-    /// have credit.
+    /// Requests producer credit for an address. The reply is `Done` or [`Answer::AmpleRoom`](crate::event::Answer) once
+    /// the address is not full, which may be much later (`address-full-policy` BLOCK), or a refusal (FAIL).
     Room {
-        /// Where to.
+        /// The address that the producer sends to.
         address: Arc<str>,
-        /// FAIL makes it wait, too: messages are refused there, but not the question.
+        /// The request also waits under the policy FAIL, so that only messages are refused.
         patient: bool,
-        /// For the answer.
+        /// Returned with the reply.
         ticket: Ticket,
     },
-    /// Ends the session: its consumers close, its open transactions roll back. Temporary queues go with the connection.
+    /// Ends the session: its consumers close and its open transactions roll back. Temporary queues stay until the
+    /// connection closes.
     Close(Option<Ticket>),
-    /// Its client is lost, though the connection may go on for others of its sessions: what it had counts as an attempt, and
-    /// branches of distributed transactions that it has worked on are undone, as when a connection breaks.
+    /// Fails the session as if its connection had broken, while the connection's other sessions continue. Its unsettled
+    /// deliveries count as failed attempts, and the XA branches that it has worked on roll back.
     Lose,
 }
 
-/// Something a client says about its session.
+/// A key and a value that a client attaches to its session.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Metadata {
-    /// What it is about; `jms-client-id` is the client id.
+    /// The key; `jms-client-id` sets the client id.
     pub key: Arc<str>,
-    /// What is said.
+    /// The value.
     pub value: Arc<str>,
-    /// Refused as [`MetadataInUse`](crate::event::Refusal::MetadataInUse) if another session of the broker says the same.
+    /// Refuse with [`MetadataInUse`](crate::event::Refusal::MetadataInUse) if another session of the broker has the
+    /// same key and value.
     pub unique: bool,
-    /// For the answer.
+    /// Returned with the reply.
     pub ticket: Option<Ticket>,
 }
 
-/// What may be done with the session that belongs to a client id rather than to a connection (MQTT's Session State):
-/// its subscriptions, the packet ids in use in both directions, its will. It outlives the connection for as long as the
-/// client asked for; what of it outlives the connection is in the log, and so outlives the broker.
+/// A command for the session of a client id (MQTT's Session State): its subscriptions, the packet ids in use in both
+/// directions, and its will. The session outlives the connection for as long as the client requested. State that
+/// outlives the connection is journalled, so it also survives a restart.
 ///
-/// Packet ids of deliveries are given by the engine (see [`Settling::ByPacket`]); every one given is in one of two states
-/// until it is free again: the message is with the client, or (QoS 2) the client has said that it has it.
+/// The engine assigns the packet ids of deliveries (see [`Settling::ByPacket`]). An assigned id is in one of two
+/// states: the message is in flight, or (QoS 2) the client has sent PUBREC.
 #[derive(Clone, PartialEq, Debug)]
 pub enum ClientSessionCommand {
-    /// Takes up the session of a client id, or makes one. Must come first, once in a connection. Answered by
-    /// [`Attached`](crate::event::Event::Attached), or refused.
+    /// Resumes or creates the session of a client id. Must come first, and once per connection. The reply is
+    /// [`Attached`](crate::event::Event::Attached) or a refusal.
     Attach(Box<Attach>),
-    /// PUBACK, or a PUBREC that refuses: the message leaves its queue, the id is free. Refused as unknown if no message is
-    /// with the client under it.
+    /// PUBACK, or a PUBREC with an error code: removes the message from its queue and frees the id. Refused as unknown
+    /// if no message is in flight with this id.
     Acknowledge(PacketId, Option<Ticket>),
-    /// PUBREC: the client has the message, which leaves its queue; the id waits for `Complete`. `Done` when that is
-    /// durable, and PUBREL may be sent; also if it was said before. Refused as unknown if the id is free.
+    /// PUBREC: removes the message from its queue; the id stays in use until `Complete`. `Done` follows when that is
+    /// durable and PUBREL may be sent, also for a repeated PUBREC. Refused as unknown if the id is free.
     Received(PacketId, Ticket),
-    /// PUBCOMP: the id is free. Refused as unknown (without a ticket) if the client has not said `Received`.
+    /// PUBCOMP: frees the id. Refused as unknown (without a ticket) if no `Received` preceded it.
     Complete(PacketId),
-    /// PUBREL: the client will not send the message of this id again, the next with the id is a new one. Refused as
-    /// unknown if none was sent under it.
+    /// PUBREL: frees an incoming packet id, so the next message with that id is a new one. Refused as unknown if no
+    /// message was sent with it.
     Release(PacketId, Ticket),
-    /// UNSUBSCRIBE: the consumer closes, and the queue of its subscription is deleted unless others share it. Messages of
-    /// the queue that are with the client can still be acknowledged.
+    /// UNSUBSCRIBE: closes the consumer and deletes the subscription queue, unless other clients share it. Messages in
+    /// flight can still be acknowledged.
     Unsubscribe(ConsumerId, Ticket),
-    /// DISCONNECT: says what becomes of the will and the session when the connection now closes. Without it, the
-    /// connection was lost.
+    /// DISCONNECT: sets what happens to the will and the session when the connection closes. A connection that closes
+    /// without it counts as lost.
     Leave {
-        /// The will is sent as if the connection was lost; else it is dropped.
+        /// Publish the will as if the connection were lost, instead of discarding it.
         will: bool,
         /// A new expiry, if the client has given one.
         expiry: Option<SessionExpiry>,
     },
 }
 
-/// A client takes up its session.
+/// The arguments of [`ClientSessionCommand::Attach`].
 #[derive(Clone, PartialEq, Debug)]
 pub struct Attach {
-    /// Whose. Not empty: who assigns ids to clients without one is the protocol.
+    /// Never empty: the protocol assigns an id to a client that has none.
     pub client_id: Arc<str>,
-    /// Whatever is left of an earlier session ends first.
+    /// Clean Start: an existing session ends first.
     pub clean: bool,
     /// How long the session outlives the connection.
     pub expiry: SessionExpiry,
-    /// Messages the client takes at the same time with QoS 1 or 2 (Receive Maximum), over all subscriptions; not 0.
+    /// Receive Maximum: the most QoS 1 and 2 messages in flight, over all subscriptions; not 0.
     pub window: u16,
-    /// To be sent if the connection is lost.
+    /// Published if the connection is lost.
     pub will: Option<Box<Will>>,
-    /// Its subscriptions need leave for durable queues, also those that go with the connection.
+    /// The session's subscriptions need the permission for durable queues, even if they end with the connection.
     pub durable_leave: bool,
-    /// If the client id is connected: that connection is told [`TakenOver`](crate::event::Event::TakenOver), and this one is
-    /// answered when it has gone; else this one is refused with [`ClientIdInUse`](crate::event::Refusal::ClientIdInUse).
+    /// What happens if the client id is already connected. If set, the other connection receives
+    /// [`TakenOver`](crate::event::Event::TakenOver), and the reply waits until it has closed. Otherwise this command
+    /// is refused with [`ClientIdInUse`](crate::event::Refusal::ClientIdInUse).
     pub take_over: bool,
-    /// For the answer.
+    /// Returned with the reply.
     pub ticket: Ticket,
 }
 
-/// A message on its way in.
+/// A message from a producer, with the options for routing it.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Send {
-    /// The message; `message.address` says where to, and may be an FQQN. Where queues will share it: it is not moved again.
+    /// The message. `message.address` is the destination, and may be an FQQN. Queues share this allocation, so the
+    /// message is not moved again.
     pub message: Arc<Message>,
-    /// It is kept as the retained message of its address, in place of the one before; with an empty body there is none
-    /// from now on. Becomes durable in one unit with the message itself. Not inside a transaction.
+    /// The message replaces the retained message of its address; an empty body deletes that. This becomes durable
+    /// atomically with the message. Not allowed in a transaction.
     pub retain: bool,
-    /// A QoS 2 message from a client with a client session: if one was sent under this id and not released, nothing
-    /// happens and the answer is the same. The id is remembered in one unit with the message. Not inside a transaction.
+    /// The packet id of a QoS 2 message in a client session. If a message was sent with this id and not released, this
+    /// one is ignored and gets the same reply. The id is stored atomically with the message. Not allowed in a
+    /// transaction.
     pub packet: Option<PacketId>,
-    /// Asked for by destination type or prefix; `None` lets the address decide, then its settings.
+    /// Requested by destination type or prefix; `None` lets the address decide, then its settings.
     pub routing: Option<RoutingType>,
     /// Held back until this transaction commits.
     pub transaction: Option<TransactionId>,
-    /// The body has come in by this upload, which has ended and ends here; what the message has for a body is ignored.
+    /// The completed upload that holds the body. Sending consumes the upload, and the message's own body is ignored.
     pub upload: Option<UploadId>,
     /// For a confirmation that the message is durable.
     pub ticket: Option<Ticket>,
 }
 
-/// A body on its way in. An upload that is not sent is forgotten with its connection.
+/// A step in uploading the body of a large message. An upload that is never sent is discarded with its connection.
 #[derive(Clone, PartialEq, Debug)]
 pub enum UploadCommand {
-    /// Must come first. Refused if the message could not be sent, as far as that can be known before it is there; else
-    /// without an answer.
+    /// Must come first. Refused if the send is already known to fail; otherwise there is no reply.
     Begin(Box<UploadBegin>),
-    /// The next part. Answered by [`Uploaded`](crate::event::Event::Uploaded) as parts reach the disk: whoever keeps the
-    /// bytes not yet answered below a bound of at least [`UploadCommand::WINDOW`] never waits for ever.
+    /// Appends a chunk. [`Uploaded`](crate::event::Event::Uploaded) confirms bytes as they reach the disk. A sender
+    /// that limits its unconfirmed bytes cannot stall, provided that the limit is at least [`UploadCommand::WINDOW`].
     Append(Bytes),
-    /// That was all. `Done` when the disk has it: for a durable message, for good.
+    /// Ends the body. `Done` follows when it is written and, if `durable`, synced.
     End {
-        /// Whether the body has to outlive a crash: the message to be sent with it is durable, or may be prepared in a branch.
+        /// Whether the body must survive a crash: its message is durable, or may be prepared in an XA branch.
         durable: bool,
-        /// For the answer.
+        /// Returned with the reply.
         ticket: Ticket,
     },
-    /// Nothing is to be sent with it.
+    /// Discards the upload.
     Abort,
 }
 
 impl UploadCommand {
-    /// Bytes that a machine may append before it waits for answers.
+    /// Bytes that a connection may append before it waits for confirmations.
     pub const WINDOW: u64 = 512 * 1024;
 }
 
-/// What is known of a message before its body has come.
+/// The fields of a large message that are known before its body arrives.
 #[derive(Clone, PartialEq, Debug)]
 pub struct UploadBegin {
-    /// The session it will be sent in.
+    /// The session that will send it.
     pub session: SessionId,
-    /// Where to, as in the message.
+    /// The destination, as in the message.
     pub address: Arc<str>,
-    /// As in the [`Send`].
+    /// As [`Send::routing`].
     pub routing: Option<RoutingType>,
-    /// Named in a refusal; the send that follows may carry the same.
+    /// Returned with a refusal. The following send may carry the same ticket.
     pub ticket: Option<Ticket>,
 }
 
-/// A body on its way out, in windows: never more of them than were asked for.
+/// A step in reading the body of a large message. The body is read in windows, each only on request.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub enum DownloadCommand {
-    /// Must come first. It goes on whatever becomes of the message, until its last window or its end.
+    /// Must come first. The download continues until its last window or `Close`, even if the message is removed.
     Open(DownloadOpen),
-    /// Asks for the next window, which [`Window`](crate::event::Event::Window) brings; several may be asked for at once.
-    /// Nothing comes after the last one.
+    /// Requests the next [`Window`](crate::event::Event::Window). Several requests may be outstanding. Nothing follows
+    /// the last window.
     Next,
-    /// No more is wanted. Not needed after the last window.
+    /// Ends the download early. Not needed after the last window.
     Close,
     /// Asks for an empty window, with or without an open download. It schedules the next step of a conversion that has
     /// input left.
@@ -237,10 +240,10 @@ pub enum DownloadCommand {
     },
 }
 
-/// Which body, and whose delivery it belongs to.
+/// The body to download, and the delivery that it belongs to.
 #[derive(Clone, Copy, PartialEq, Debug)]
 pub struct DownloadOpen {
-    /// As the message has it.
+    /// The message's reference to its body.
     pub body: LargeBody,
     /// The consumer it was delivered to.
     pub consumer: ConsumerId,
@@ -248,78 +251,76 @@ pub struct DownloadOpen {
     pub delivery: DeliveryId,
 }
 
-/// What may be done with a consumer.
+/// A command for a consumer.
 #[derive(Clone, PartialEq, Debug)]
 pub enum ConsumerCommand {
     /// Starts consuming. Answered by `Done` before the first delivery.
     Open(Box<ConsumerOpen>),
-    /// Goes on consuming from the same queue, which must be the one that this names, with another `settling`, `no_local`
-    /// and `kept`; copies of retained messages come (again) if `retained` is set. No message is lost or delivered twice by
-    /// it. Answered by `Done`. The rest of the particulars counts for nothing.
+    /// Changes `settling`, `no_local` and `kept` of an open consumer; the arguments must name its queue. If `retained`
+    /// is set, retained messages are copied to the queue (again). The other arguments are ignored. No message is lost
+    /// or delivered twice. Answered by `Done`.
     Reopen(Box<ConsumerOpen>),
     /// Adds credit.
     Credit(Credit),
-    /// Forgets the credit there was: this much it is from now on.
+    /// Replaces the credit.
     SetCredit(Credit),
-    /// `Done` when everything that the queue has for the consumer now, as far as its credit goes, has been delivered.
+    /// `Done` follows once the consumer has received all messages that are available now, as far as its credit allows.
     Flush(Ticket),
-    /// Says what became of deliveries.
+    /// Reports the outcome of deliveries.
     Settle(Settle),
-    /// The message of this delivery is not to come to this consumer again, whatever else becomes of it: to be said before
-    /// that is.
+    /// Prevents the redelivery of this message to this consumer, whatever its outcome. Must precede the `Settle`.
     Decline(DeliveryId),
     /// Deliveries from now on are settled [by delivery](Settling::ByDelivery).
     SettleByDelivery,
-    /// Stops consuming; what is not settled goes back to the queue.
+    /// Stops consuming; unsettled messages return to the queue.
     Close(Option<Ticket>),
 }
 
-/// The particulars of a new consumer.
+/// The arguments of [`ConsumerCommand::Open`].
 #[derive(Clone, PartialEq, Debug)]
 pub struct ConsumerOpen {
     /// The session it belongs to.
     pub session: SessionId,
     /// What to consume from: an address or an FQQN (`address::queue`), without prefix.
     pub address: Arc<str>,
-    /// Asked for by subscription type or prefix; `None` lets the address decide, then its settings.
+    /// Requested by subscription type or prefix; `None` lets the address decide, then its settings.
     pub routing: Option<RoutingType>,
     /// On a multicast address: which subscription queue. Ignored where the address is anycast or the name an FQQN.
     pub subscription: Subscription,
     /// A JMS selector over the queue's messages; empty for all.
     pub selector: String,
-    /// Looks at the messages that are on the queue, from the first to the last there is, without taking any: others are
-    /// given them all the same, and there is nothing to settle.
+    /// Browse: deliver the queue's messages in order without removing them. Other consumers still receive them, and
+    /// nothing is settled.
     pub browse: bool,
     /// Do not deliver what this session's connection sent.
     pub no_local: bool,
-    /// Higher ones are served first.
+    /// Consumers with a higher priority are served first.
     pub priority: i8,
-    /// The first credit.
+    /// The initial credit.
     pub credit: Credit,
-    /// Who says what became of deliveries, and how.
+    /// How deliveries are settled.
     pub settling: Settling,
     /// Copies of the retained messages of all addresses that `address` matches are put on the queue, marked as
     /// [`Published::stored`](crate::message::Published::stored).
     pub retained: bool,
-    /// What a client session that outlives the connection is to remember of it; given back by
-    /// [`Attached`](crate::event::Event::Attached). Needs a client session.
+    /// The subscription to store in a client session that outlives the connection;
+    /// [`Attached`](crate::event::Event::Attached) returns it. Needs a client session.
     pub kept: Option<Box<ClientSubscription>>,
-    /// For the answer.
+    /// Returned with the reply.
     pub ticket: Ticket,
 }
 
-/// How deliveries are settled.
+/// The acknowledgement mode of a consumer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Settling {
-    /// The client says what became of each ([`ConsumerCommand::Settle`]).
+    /// The client reports the outcome of each delivery ([`ConsumerCommand::Settle`]).
     #[default]
     ByDelivery,
-    /// Nobody says anything: a message leaves its queue as it is delivered. Deliveries have the id 0.
+    /// Pre-settled: a message leaves its queue when it is delivered. Deliveries have the id 0.
     BySending,
-    /// By packet id, in the client session. Of this QoS and that of the message the lower counts; with 0 it is settled by
-    /// sending, else the [`Delivery`](crate::event::Delivery) has a packet id, which is durable before the delivery is
-    /// seen if the session outlives the connection. How many are with the client is bounded by [`Attach::window`], besides
-    /// the credit.
+    /// By packet id, in the client session. The lower of this QoS and the message's applies. QoS 0 is pre-settled.
+    /// Otherwise the [`Delivery`](crate::event::Delivery) has a packet id, which is made durable first if the session
+    /// outlives the connection. Both the credit and [`Attach::window`] limit the messages in flight.
     ByPacket(Qos),
 }
 
@@ -328,7 +329,7 @@ pub enum Settling {
 pub enum Subscription {
     /// `address` is the name of a queue, or an FQQN; it must exist, whatever its routing type is.
     Existing,
-    /// A temporary queue of this consumer alone; gone with it.
+    /// A temporary queue of this consumer alone, deleted when it closes.
     Temporary,
     /// A queue of this name, created when missing.
     Named {
@@ -341,8 +342,8 @@ pub enum Subscription {
     },
 }
 
-/// How much a consumer is willing to take. Both counters must be above zero for a delivery; each delivery takes one
-/// message and its size in bytes, so the byte credit may end below zero.
+/// The flow-control credit of a consumer. Both counters must be above zero for a delivery. Each delivery takes one
+/// message and its size in bytes, so the byte credit may become negative.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Credit {
     /// Messages.
@@ -371,18 +372,18 @@ impl Credit {
         }
     }
 
-    /// There is some for another message.
+    /// Whether another message may be delivered.
     pub fn is_left(&self) -> bool {
         self.messages > 0 && self.bytes > 0
     }
 
-    /// Adds to it; unlimited stays unlimited.
+    /// Adds credit; unlimited stays unlimited.
     pub fn add(&mut self, more: Self) {
         self.messages = add(self.messages, more.messages);
         self.bytes = add(self.bytes, more.bytes);
     }
 
-    /// Takes what one message costs.
+    /// Subtracts the cost of one message.
     pub fn charge(&mut self, message: &Message) {
         if self.messages != Self::UNLIMITED {
             self.messages -= 1;
@@ -401,12 +402,12 @@ fn add(have: i64, more: i64) -> i64 {
     }
 }
 
-/// What became of some deliveries of a consumer.
+/// The outcome of one or more deliveries of a consumer.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Settle {
-    /// Which ones.
+    /// The deliveries to settle.
     pub deliveries: Deliveries,
-    /// What became of them.
+    /// The outcome of all of them.
     pub outcome: Outcome,
     /// Takes effect when this transaction commits.
     pub transaction: Option<TransactionId>,
@@ -414,107 +415,108 @@ pub struct Settle {
     pub ticket: Option<Ticket>,
 }
 
-/// A choice of deliveries.
+/// One delivery, or a cumulative range of them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Deliveries {
-    /// This one.
+    /// Only this delivery.
     One(DeliveryId),
-    /// This one and every unsettled one before it.
+    /// This delivery and all unsettled ones before it.
     UpTo(DeliveryId),
 }
 
-/// What a consumer says of a delivery.
+/// The outcome that a consumer reports for a delivery.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Outcome {
-    /// Done with: the message leaves the queue.
+    /// Acknowledged: the message leaves the queue.
     Accepted,
     /// Failed: delivered again after the redelivery delay, or dead-lettered after the last attempt.
     Failed,
-    /// Not looked at: goes back to its place without counting as an attempt.
+    /// Not processed: the message returns to its place, and this does not count as an attempt.
     Released,
-    /// Never to be delivered again: to the dead-letter address at once.
+    /// Never to be redelivered: the message goes to the dead letter address at once.
     Rejected,
-    /// Its time had passed when the client looked at it: to the expiry address, whatever the broker's clock says.
+    /// The client found the message expired: it goes to the expiry address, regardless of the broker's clock.
     Expired,
 }
 
-/// What may be done with a transaction.
+/// A command for a local transaction.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum TransactionCommand {
-    /// Starts it in a session.
+    /// Starts the transaction in a session.
     Begin(SessionId),
-    /// The same, but it may stay open for as long as its session: in Core `transaction-timeout` is for branches only.
+    /// Like `Begin`, but without a timeout: in Core, `transaction-timeout` applies only to XA branches.
     BeginUntimed(SessionId),
-    /// Something of it was refused before it was sent: it cannot be committed any more, for this reason.
+    /// Marks the transaction rollback-only, because the protocol refused a part of it. A commit fails with this reason.
     Fail(Refusal),
-    /// These deliveries were settled in it and are not any more: they are their consumers' again, if those are still there.
+    /// Removes the settlement of these deliveries from the transaction. They return to their consumers, if those are
+    /// still open.
     Withdraw(Vec<(ConsumerId, DeliveryId, MessageId)>),
-    /// All of it becomes durable and visible, or (on refusal) nothing.
+    /// Makes all of its work durable and visible or, if refused, none of it.
     Commit(Option<Ticket>),
-    /// Nothing of it happens; deliveries settled in it count as failed attempts and go back to their queue.
+    /// Discards its work. Deliveries settled in it count as failed attempts and return to their queue.
     Rollback(Option<Ticket>),
 }
 
-/// What may be done with a branch of a distributed transaction (X/Open XA). Answered by `Done`, or by
-/// [`Answer::Xa`](crate::event::Answer::Xa) where the text says so; what XA forbids is refused as
-/// [`Xa`](crate::event::Refusal::Xa).
+/// A command for a branch of a distributed transaction (X/Open XA). The reply is `Done` unless a variant names another.
+/// What XA forbids is refused as [`Xa`](crate::event::Refusal::Xa).
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum XaCommand {
-    /// Begins the branch. While it is associated, whatever the session sends and settles names it by this transaction id.
+    /// Begins the branch. While the session is associated with it, sends and settlements refer to it by this
+    /// transaction id.
     Start(Xid, TransactionId),
     /// Associates the session with a branch that another session has begun.
     Join(Xid, TransactionId),
-    /// Takes up again what was suspended.
+    /// Resumes a suspended association.
     Resume(Xid, TransactionId),
-    /// Lets go of the branch for now.
+    /// Suspends the session's association with the branch.
     Suspend(TransactionId),
-    /// Lets go of the branch; `failed`: it can only be rolled back.
+    /// Ends the session's association with the branch.
     End {
-        /// Which.
+        /// The branch.
         xid: Xid,
-        /// Something went wrong on the client's side.
+        /// TMFAIL: the client's work failed, and the branch can only be rolled back.
         failed: bool,
     },
-    /// Makes it durable without carrying it out. Answered by [`Answer::Xa`](crate::event::Answer::Xa).
+    /// Makes the branch durable without applying it. Answered by [`Answer::Xa`](crate::event::Answer::Xa).
     Prepare(Xid),
-    /// Carries it out.
+    /// Commits the branch.
     Commit {
-        /// Which.
+        /// The branch.
         xid: Xid,
-        /// It was not prepared.
+        /// Commit without a preceding `Prepare`.
         one_phase: bool,
     },
-    /// Undoes it.
+    /// Rolls the branch back.
     Rollback(Xid),
-    /// Forgets that it was ended heuristically.
+    /// Forgets a heuristically completed branch.
     Forget(Xid),
-    /// Which branches are prepared, or were ended heuristically. Answered by
+    /// Lists the prepared and the heuristically completed branches. Answered by
     /// [`Answer::Branches`](crate::event::Answer::Branches).
     Recover,
-    /// How long branches of this session may stay open before they are prepared; `None`: as the settings say.
+    /// Sets how long this session's branches may stay open before they are prepared; `None`: `transaction-timeout`.
     SetTimeout(Option<std::time::Duration>),
 }
 
-/// What may be asked about addresses and queues.
+/// A command that creates, deletes or queries an address or a queue.
 #[derive(Clone, PartialEq, Debug)]
 pub enum ResourceCommand {
-    /// Makes an address, or gives one that exists these routing types as well.
+    /// Creates an address, or adds these routing types to an existing one.
     CreateAddress {
         /// Its name.
         address: Arc<str>,
-        /// Its routing types; none: as its settings say.
+        /// Its routing types; if empty, the address settings decide.
         routing: Vec<RoutingType>,
-        /// May go when nobody uses it any more.
+        /// The address may be auto-deleted once it is unused.
         auto_created: bool,
     },
-    /// Makes a queue.
+    /// Creates a queue.
     CreateQueue(Box<CreateQueue>),
-    /// Makes sure that messages can be sent to an address, which is made if settings and permissions allow that; an anycast one
-    /// has to have a queue or a divert then.
+    /// Checks that messages can be sent to an address, and auto-creates it if settings and permissions allow. An
+    /// anycast address must then have a queue or a divert.
     Target {
         /// Its name, or an FQQN.
         address: Arc<str>,
-        /// As in the messages to come.
+        /// The routing type of the messages that will be sent.
         routing: Option<RoutingType>,
     },
     /// Deletes a queue, refused while it has consumers. Deleting a missing queue is refused.
@@ -522,13 +524,13 @@ pub enum ResourceCommand {
         /// Its name.
         queue: Arc<str>,
     },
-    /// What there is to know about a queue, or would be if it was made. Answered by
+    /// Describes a queue, or the one that would be auto-created. Answered by
     /// [`Answer::Queue`](crate::event::Answer::Queue).
     QueryQueue {
         /// Its name, or an FQQN.
         queue: Arc<str>,
     },
-    /// What there is to know about an address, or would be if it was made. Answered by
+    /// Describes an address, or the one that would be auto-created. Answered by
     /// [`Answer::Address`](crate::event::Answer::Address).
     QueryAddress {
         /// Its name.
@@ -536,25 +538,26 @@ pub enum ResourceCommand {
     },
 }
 
-/// A queue to be made.
+/// The arguments of [`ResourceCommand::CreateQueue`].
 #[derive(Clone, PartialEq, Debug)]
 pub struct CreateQueue {
     /// Its name.
     pub queue: Arc<str>,
-    /// Its address, which is made if settings and permissions allow it.
+    /// Its address, which is auto-created if settings and permissions allow.
     pub address: Arc<str>,
     /// Its routing type; `None`: the address decides, then its settings.
     pub routing: Option<RoutingType>,
-    /// A JMS selector for what enters; empty for all.
+    /// A JMS selector for the messages routed to it; empty for all.
     pub filter: String,
     /// Survives a restart, with its durable messages.
     pub durable: bool,
-    /// Goes with the connection.
+    /// Deleted when the connection closes.
     pub temporary: bool,
-    /// May go when nobody uses it any more.
+    /// The queue may be auto-deleted once it is unused.
     pub auto_created: bool,
-    /// If it exists on this address with this filter, that is as good, and it stays as it is; else refused as existing.
+    /// Succeed without a change if the queue exists with this address and filter. Otherwise an existing queue is
+    /// refused.
     pub shared: bool,
-    /// What is chosen about it; the address settings decide the rest.
+    /// The options that are set explicitly; the address settings decide the rest.
     pub options: QueueOptionsOverrides,
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a protocol is told.
+//! The events that the broker sends to a protocol connection, and the reasons for which it refuses a command.
 
 use std::fmt;
 use std::sync::Arc;
@@ -19,74 +19,73 @@ use crate::terminus::Resumed;
 use crate::topology::Topology;
 use crate::xa::XaError;
 
-/// Anything the broker may say to a protocol machine.
+/// A reply or a notification from the broker to a protocol connection.
 #[derive(Clone, Debug)]
 pub enum Event {
-    /// The login asked for has succeeded (said by the host, not by the engine).
+    /// The requested login has succeeded. Sent by the host, not by the engine.
     LoggedIn(Ticket, Identity),
-    /// What the ticket stands for has happened and is durable.
+    /// The command with this ticket has been executed and is durable.
     Done(Ticket),
-    /// It has not happened and will not. Without a ticket: the command had none.
+    /// The command was refused. The ticket is `None` if the command had none.
     Refused(Option<Ticket>, Refusal),
-    /// What was asked.
+    /// The result of the command with this ticket.
     Answer(Ticket, Box<Answer>),
     /// A message for a consumer.
     Deliver(Delivery),
-    /// So many more bytes of the upload have reached the disk.
+    /// This many more bytes of the upload have reached the disk.
     Uploaded(UploadId, u64),
     /// The next window of the download.
     Window(DownloadId, Bytes),
-    /// The body cannot be read (on), and the download has ended. The message is gone from its queue: the delivery has
-    /// been settled for the consumer, which only gives its credit again.
+    /// The body cannot be read, and the download has ended. The engine has settled the delivery and removed the message
+    /// from its queue; the connection only has to restore the consumer's credit.
     DownloadFailed(DownloadId),
-    /// Stop reading what the client's producers send. Said when the first reason begins to hold for this connection,
-    /// and names it; a further reason that begins meanwhile is not said.
+    /// Back-pressure: stop reading from the client's producers. Names the first reason that applies to this connection;
+    /// further reasons are not reported until after `Unblocked`.
     Blocked(Block),
-    /// Go on reading: the last reason has ended.
+    /// Resume reading: no reason for blocking remains.
     Unblocked,
-    /// The client session is taken up.
+    /// The connection is attached to its client session.
     Attached(Ticket, Box<Attached>),
-    /// Another connection wants the client session of this one, which is to close, and has it until it has.
+    /// Another connection is taking over the client session. This one must close, and holds the session until then.
     TakenOver,
-    /// The consumer is gone without having been closed (its queue was deleted), or the link has lost its terminus.
+    /// The broker has closed the consumer (its queue was deleted), or the link has lost its terminus.
     Detached(ConsumerId, Refusal),
-    /// Where the node is served, or that this has changed (said by the host, before anything is read, if there is a peer).
+    /// The current topology. If the broker has a peer, the host sends it before the first read and after each change.
     Topology(Arc<Topology>),
-    /// The broker is going away: say so in the protocol's way and close.
+    /// The broker is stopping: notify the client as the protocol prescribes, and close.
     Stopping,
 }
 
-/// An answer that says more than that it is done.
+/// The result of a command that returns data.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Answer {
-    /// What there is to know about a queue.
+    /// The result of a queue query.
     Queue(QueueFacts),
-    /// What there is to know about an address.
+    /// The result of an address query.
     Address(AddressFacts),
-    /// What a link finds at its terminus.
+    /// The state of the terminus that a link has attached to.
     Terminus(Resumed),
-    /// How a branch was prepared.
+    /// The result of preparing an XA branch.
     Xa(Prepared),
-    /// Branches that wait for their transaction manager.
+    /// The XA branches that wait for their transaction manager.
     Branches(Vec<Xid>),
-    /// There is room on an address, and its senders are never held back for what it holds: they may be given more credit than
-    /// they have asked for.
+    /// The address has capacity, and its size never blocks producers. They may get more credit than they requested.
     AmpleRoom,
 }
 
-/// What preparing a branch has come to.
+/// The result of preparing an XA branch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Prepared {
-    /// It is durable and waits for commit or rollback (XA_OK).
+    /// The branch is durable and waits for commit or rollback (XA_OK).
     Ready,
-    /// There was nothing to do, and it is over (XA_RDONLY).
+    /// The branch had no work and is complete (XA_RDONLY).
     ReadOnly,
 }
 
-/// What there is to know about a queue, or would be if it was made by its use.
+/// The result of a queue query.
 #[derive(Clone, PartialEq, Debug)]
 pub struct QueueFacts {
-    /// Whether it exists; if not, the rest is what the address settings would make of it.
+    /// Whether the queue exists. If not, the other fields describe the queue that would be auto-created.
     pub exists: bool,
     /// Its name.
     pub name: Arc<str>,
@@ -94,27 +93,27 @@ pub struct QueueFacts {
     pub address: Arc<str>,
     /// Its routing type.
     pub routing: RoutingType,
-    /// What enters; empty: everything.
+    /// Its filter; empty if it has none.
     pub filter: Arc<str>,
     /// Survives a restart.
     pub durable: bool,
-    /// Goes with a connection.
+    /// Is deleted when its connection closes.
     pub temporary: bool,
-    /// Was made by being used.
+    /// Was auto-created.
     pub auto_created: bool,
-    /// Comes from the configuration.
+    /// Is defined in the configuration.
     pub configured: bool,
-    /// Consumers it has.
+    /// The number of consumers.
     pub consumers: u64,
-    /// Messages on it, in memory and in pages.
+    /// The number of messages, paged ones included.
     pub messages: u64,
-    /// What was chosen about it.
+    /// Its effective options.
     pub options: QueueOptions,
-    /// What rules its address.
+    /// The settings of its address.
     pub settings: Arc<AddressSettings>,
 }
 
-/// What there is to know about an address, or would be if it was made by its use.
+/// The result of an address query.
 #[derive(Clone, PartialEq, Debug)]
 pub struct AddressFacts {
     /// Whether it exists.
@@ -123,93 +122,94 @@ pub struct AddressFacts {
     pub routing: Vec<RoutingType>,
     /// Names of its queues, oldest first; with wildcards in its name, those of all addresses that match.
     pub queues: Vec<Arc<str>>,
-    /// What rules it, or would.
+    /// Its settings, whether it exists or not.
     pub settings: Arc<AddressSettings>,
 }
 
 /// One message for one consumer.
 #[derive(Clone, Debug)]
 pub struct Delivery {
-    /// For whom.
+    /// The consumer that receives it.
     pub consumer: ConsumerId,
-    /// To be named when it is settled; 0 if it is settled in another way ([`Settling`](crate::command::Settling)).
+    /// Identifies the delivery in a `Settle`; 0 if it is settled in another way
+    /// ([`Settling`](crate::command::Settling)).
     pub delivery: DeliveryId,
-    /// The packet id it goes out with, if it is settled by that.
+    /// The MQTT packet id, if the delivery is settled by that.
     pub packet: Option<Packet>,
-    /// Shared with every other delivery of it.
+    /// The message, shared with all its other deliveries.
     pub message: Arc<Message>,
     /// How often it was delivered before without success; 0 the first time.
     pub attempts: u32,
 }
 
-/// A packet id in use.
+/// The MQTT packet id of a delivery.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Packet {
     /// The id.
     pub id: PacketId,
-    /// With which QoS, 1 or 2.
+    /// The QoS of the delivery, 1 or 2.
     pub qos: Qos,
-    /// It went out with this id before, over another connection (DUP).
+    /// DUP: an earlier connection has sent the message with this id.
     pub again: bool,
 }
 
-/// What a client finds that takes up its session.
+/// The state of the client session that a connection has attached to.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Attached {
-    /// There was one, and it goes on (Session Present).
+    /// Session Present: an existing session was resumed.
     pub present: bool,
-    /// Subscriptions of the session, to be opened again by the machine, under the same queue names and with
-    /// `retained` off; oldest first.
+    /// The session's subscriptions, oldest first. The connection must reopen them with the same queue names and with
+    /// `retained` off.
     pub subscriptions: Vec<ClientSubscription>,
     /// Packet ids for which PUBREL is to be sent again, in the order of their PUBRECs.
     pub received: Vec<PacketId>,
 }
 
-/// Why producers have to wait.
+/// The reason why producers are blocked.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Block {
     /// `max-disk-usage` or `min-disk-free` is reached (`disk-full-policy` BLOCK).
     DiskFull,
-    /// The address has as much in memory as it may, or all addresses together have (`address-full-policy` BLOCK).
+    /// The address, or the broker as a whole, has reached its memory limit (`address-full-policy` BLOCK).
     AddressFull(Arc<str>),
 }
 
 /// Why a command was refused. `Display` gives the text Artemis's clients see, with its AMQ number where it has one.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Refusal {
-    /// The login modules said no.
+    /// The login modules rejected the credentials.
     NotAuthenticated {
-        /// The name that was given.
+        /// The user name, if the client gave one.
         user: Option<String>,
-        /// Whom the certificate names that was shown.
+        /// The subject DN of the client's certificate.
         subject: Option<String>,
     },
     /// No role of the user has the permission.
     NotAuthorized {
-        /// Who asked.
+        /// The user name.
         user: Arc<str>,
-        /// What for.
+        /// The missing permission.
         permission: Permission,
-        /// Where.
+        /// The address that it was checked on.
         address: Arc<str>,
         /// Named in the text when the check was about a queue.
         queue: Option<Arc<str>>,
     },
-    /// The user has as many sessions as he may have (`max-sessions`).
+    /// The user has reached `max-sessions`.
     SessionLimit {
-        /// Who.
+        /// The user name.
         user: Arc<str>,
-        /// How many.
+        /// The limit.
         allowed: u32,
     },
-    /// The user has made as many queues as he may make (`max-queues`).
+    /// The user has reached `max-queues`.
     QueueLimit {
-        /// Who.
+        /// The user name.
         user: Arc<str>,
-        /// How many.
+        /// The limit.
         allowed: u32,
     },
-    /// The message does not say which user sent it (`reject-empty-validated-user`).
+    /// The message has no validated user (`reject-empty-validated-user`).
     NoValidatedUser,
     /// No such address, and it may not be auto-created.
     AddressMissing(Arc<str>),
@@ -223,31 +223,31 @@ pub enum Refusal {
     MaxConsumers(Arc<str>),
     /// A durable subscription that exists has another address or selector, or an unshared one is already in use.
     SubscriptionInUse(Arc<str>),
-    /// The selector cannot be parsed; what and where.
+    /// The selector cannot be parsed; holds the reason and the column.
     InvalidSelector(String),
     /// The message carries a duplicate id already seen on the address, inside a transaction.
     DuplicateId(Arc<str>),
     /// The address, its pages or the disk is full (policy FAIL).
     AddressFull(Arc<str>),
-    /// A name that cannot be an address or queue; why.
+    /// The name is not valid for an address or a queue; holds the reason.
     InvalidName(String),
-    /// The client id is connected, and the acceptor lets nobody take it over.
+    /// The client id is already connected, and the acceptor does not allow link stealing.
     ClientIdInUse(Arc<str>),
-    /// Another link of the same name has the terminus now.
+    /// Another link of the same name has attached to the terminus.
     LinkStolen,
     /// Beginning a transaction with the id of one that is open.
     TransactionOpen,
     /// A queue of that name exists.
     QueueExists(Arc<str>),
-    /// Another session says the same of itself, and it is to be unique: the value.
+    /// Another session has the same unique metadata; holds the value.
     MetadataInUse(Arc<str>),
-    /// What distributed transactions do not allow.
+    /// An XA operation failed.
     Xa(XaError),
-    /// One of the messages of a transaction was not fit to be sent.
+    /// A message of the transaction was refused, so it cannot be committed.
     Incomplete,
     /// The session, consumer, transaction or delivery named does not exist.
     Unknown(&'static str),
-    /// A bound of the settings is reached; which.
+    /// A limit is reached; holds its description.
     LimitReached(&'static str),
     /// The broker is stopping.
     Stopping,

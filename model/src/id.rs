@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Newtypes for everything that has a number.
+//! Typed identifiers, and a hash map keyed by message id.
 //!
-//! Who counts: [`ConnectionId`] the host; [`SessionId`], [`ConsumerId`], [`TransactionId`], [`UploadId`],
-//! [`DownloadId`] and [`Ticket`] the protocol machine, unique within its connection; [`MessageId`], [`QueueId`], [`AddressId`],
-//! [`PageId`], [`LargeId`], [`PreparedId`], [`SettingId`] and [`DeliveryId`] the engine; [`Xid`] a transaction manager.
+//! The host assigns [`ConnectionId`]. A protocol connection assigns [`SessionId`], [`ConsumerId`], [`TransactionId`],
+//! [`UploadId`], [`DownloadId`] and [`Ticket`], which are unique within that connection. The engine assigns
+//! [`MessageId`], [`QueueId`], [`AddressId`], [`PageId`], [`LargeId`], [`PreparedId`], [`SettingId`] and
+//! [`DeliveryId`]. A transaction manager assigns [`Xid`].
 
 use std::fmt;
 use std::hash::{BuildHasherDefault, Hasher};
@@ -25,44 +26,44 @@ macro_rules! id {
 }
 
 id! {
-    /// One message for its whole life; also its place in the order of every queue it is on. Never used twice.
+    /// Identifies a message, and orders it in every queue that holds it; never reused.
     MessageId;
-    /// One queue; never used twice.
+    /// Identifies a queue; never reused.
     QueueId;
-    /// One address; never used twice.
+    /// Identifies an address; never reused.
     AddressId;
-    /// One page of an address; never used twice. Pages of one address ascend in the order of their messages.
+    /// Identifies a page; never reused. The pages of one address ascend in the order of their messages.
     PageId;
-    /// The body of a large message, in a file of its own; never used twice.
+    /// Identifies the body file of a large message; never reused.
     LargeId;
-    /// One client session; never used twice.
+    /// Identifies an MQTT client session; never reused.
     ClientSessionId;
-    /// One subscription of a client session; never used twice.
+    /// Identifies a subscription of a client session; never reused.
     SubscriptionId;
-    /// One prepared branch of a distributed transaction; never used twice.
+    /// Identifies a prepared XA branch; never reused.
     PreparedId;
-    /// One setting that an operator has made while the broker ran; never used twice.
+    /// Identifies a setting that was made through management; never reused.
     SettingId;
-    /// One socket (or simulated socket).
+    /// Identifies a client connection, real or simulated.
     ConnectionId;
-    /// One session of a connection: a user and the state that ends with it.
+    /// Identifies a session within its connection.
     SessionId;
-    /// One consumer of a connection.
+    /// Identifies a consumer within its connection.
     ConsumerId;
-    /// One delivery to one consumer; counts up by one per consumer from 1.
+    /// Identifies a delivery to one consumer. Each consumer counts from 1 without gaps.
     DeliveryId;
-    /// One transaction of a connection.
+    /// Identifies a transaction within its connection.
     TransactionId;
-    /// One body that a connection sends in pieces.
+    /// Identifies the upload of a large message's body within its connection.
     UploadId;
-    /// One body that a connection is given in pieces.
+    /// Identifies the download of a large message's body within its connection.
     DownloadId;
-    /// Chosen by the protocol, returned unchanged with the answer, so that the engine keeps no protocol map.
+    /// Correlates a command with its reply. The protocol chooses it and the engine returns it unchanged, so the engine
+    /// keeps no protocol state.
     Ticket;
 }
 
-/// A message on its way between a client and the broker, as MQTT numbers them: in use in one direction from the PUBLISH
-/// to the last packet about it. Never 0.
+/// An MQTT packet identifier. It is in use in one direction from a PUBLISH to its last acknowledgement. Never 0.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct PacketId(pub u16);
 
@@ -72,14 +73,14 @@ impl fmt::Display for PacketId {
     }
 }
 
-/// The name that a transaction manager gives to a branch of a distributed transaction (X/Open XA).
+/// The identifier that a transaction manager gives to a branch of a distributed transaction (X/Open XA).
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct Xid {
-    /// How the other two are to be read.
+    /// The format identifier, which defines the encoding of the other two fields.
     pub format: i32,
-    /// The transaction all its branches belong to; at most 64 bytes.
+    /// The global transaction identifier; at most 64 bytes.
     pub global: Bytes,
-    /// The branch; at most 64 bytes.
+    /// The branch qualifier; at most 64 bytes.
     pub branch: Bytes,
 }
 
@@ -93,35 +94,35 @@ impl Xid {
     }
 }
 
-/// In the order in which operators read them: format, then both parts in hexadecimal digits.
+/// Prints `format:global:branch`, the last two in hexadecimal.
 impl fmt::Display for Xid {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "{}:{:x}:{:x}", self.format, self.global, self.branch)
     }
 }
 
-/// A map by message. Never iterated where the order matters.
+/// A hash map keyed by message id. Do not iterate over it where the order matters.
 #[expect(
     clippy::disallowed_types,
     reason = "the hasher has no seed: every process orders alike"
 )]
 pub type MessageMap<V> = std::collections::HashMap<MessageId, V, BuildHasherDefault<NearHasher>>;
 
-/// Sends numbers that follow one another to places that follow one another, sixteen at a time, and scatters the
-/// sixteens. Messages come, and mostly go, in the order of their numbers: so a map of a million is walked along, instead
-/// of missing the cache for each of them.
+/// A hasher that puts each run of sixteen consecutive ids into adjacent buckets, and scatters the runs. Messages
+/// arrive, and mostly leave, in id order, so a large map is accessed sequentially instead of missing the cache for each
+/// message.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct NearHasher(u64);
 
 impl Hasher for NearHasher {
     fn write_u64(&mut self, number: u64) {
-        /// As many as a table looks at in one step.
+        /// Bits of the position within a run: the table probes 2⁴ buckets at a time.
         const NEAR: u32 = 4;
         /// 2^64 divided by the golden ratio.
         const SCATTER: u64 = 0x9e37_79b9_7f4a_7c15;
         let near = number & ((1 << NEAR) - 1);
         let area = (number >> NEAR).wrapping_mul(SCATTER).rotate_left(26);
-        // Tables tell entries apart by the highest bits before they compare: neighbours differ there, too.
+        // The table compares the highest seven bits before the keys, so neighbours must differ there too.
         self.0 = (area << NEAR | near) ^ number << 57;
     }
 

@@ -3,12 +3,12 @@
 
 use crate::uuid::Uuid;
 
-/// A stream of numbers from a seed (SplitMix64). For names and spreads, never for secrets.
+/// A seeded pseudo-random generator (SplitMix64). For names and jitter, never for secrets.
 #[derive(Clone, Debug)]
 pub struct Random(u64);
 
 impl Random {
-    /// The stream that belongs to `seed`.
+    /// A generator that starts from `seed`.
     pub fn new(seed: u64) -> Self {
         Self(seed)
     }
@@ -22,7 +22,7 @@ impl Random {
         mixed ^ (mixed >> 31)
     }
 
-    /// A name in the form of a UUID, version 4.
+    /// A version 4 UUID as text.
     pub fn uuid(&mut self) -> String {
         let (high, low) = (self.number(), self.number());
         Uuid::from_random(u128::from(high) << 64 | u128::from(low)).to_string()

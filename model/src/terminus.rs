@@ -7,91 +7,92 @@ use std::time::Duration;
 use crate::command::{ConsumerOpen, Outcome, Send};
 use crate::id::{DeliveryId, SessionId, Ticket};
 
-/// What both ends call a delivery, over whichever connection: 32 bytes at most.
+/// An AMQP delivery tag of at most 32 bytes. It identifies a delivery across connections.
 pub type Tag = Box<[u8]>;
 
-/// What may be done with a terminus. Its link has the number that a consumer would have in its place.
+/// A command for a terminus. Its link is identified by a [`ConsumerId`](crate::id::ConsumerId).
 #[derive(Clone, PartialEq, Debug)]
 pub enum TerminusCommand {
-    /// Takes it up, or makes it. Answered by [`Answer::Terminus`](crate::event::Answer::Terminus). A link that has it is told
-    /// [`Detached`](crate::event::Event::Detached).
+    /// Attaches to the terminus, or creates it. Answered by [`Answer::Terminus`](crate::event::Answer::Terminus). A
+    /// link that is still attached to it receives [`Detached`](crate::event::Event::Detached).
     Attach(Box<TerminusAttach>),
-    /// Sends a message to a target, which remembers the tag if the message is accepted. Not inside a transaction.
+    /// Sends a message to a target, which stores the tag if the message is accepted. Not allowed in a transaction.
     Send(SessionId, Tag, Box<Send>),
-    /// The sender knows that: the target forgets the tag.
+    /// The sender has settled the delivery, so the target forgets its tag.
     Settle(Tag),
-    /// Its link goes; with `closed` so does the terminus. The consumer of a source is to be closed after this.
+    /// Detaches the link; with `closed`, also deletes the terminus. The consumer of a source must be closed afterwards.
     Detach {
         /// The client will not resume the link.
         closed: bool,
     },
 }
 
-/// A link that wants its terminus.
+/// The arguments of [`TerminusCommand::Attach`].
 #[derive(Clone, PartialEq, Debug)]
 pub struct TerminusAttach {
-    /// The session of the link, with whose user and client id the name of the link is unique.
+    /// The link's session. Its user and client id are the scope in which the link name is unique.
     pub session: SessionId,
     /// The name of the link.
     pub link: Arc<str>,
-    /// Which end the broker has. A terminus that was for another address or selector is replaced.
+    /// The broker's end of the link. An existing terminus with another address or selector is replaced.
     pub end: End,
-    /// How long it is kept without a link.
+    /// How long the terminus is kept without a link.
     pub expiry: Expiry,
-    /// What the client holds unsettled, with the outcomes that it has given.
+    /// The client's unsettled deliveries, with the outcomes that it has given them.
     pub unsettled: Vec<(Tag, Option<Outcome>)>,
-    /// It holds more than that.
+    /// The client has more unsettled deliveries than it listed.
     pub is_incomplete: bool,
-    /// So many tags fit into the answer.
+    /// The most tags that fit into the reply.
     pub room: usize,
-    /// For the answer.
+    /// Returned with the reply.
     pub ticket: Ticket,
 }
 
-/// One of the two ends of a link.
+/// The broker's end of a link: a source or a target.
 #[derive(Clone, PartialEq, Debug)]
 pub enum End {
-    /// Messages go out to this consumer, which is opened with it, without credit.
+    /// The broker sends to this consumer, which the attach opens without credit.
     Source(Box<ConsumerOpen>),
-    /// Messages come in for this address.
+    /// The broker receives messages for this address.
     Target(Arc<str>),
 }
 
 /// How long a terminus is kept without a link.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Expiry {
-    /// From when on the time runs.
+    /// The event that starts the timeout.
     pub policy: ExpiryPolicy,
-    /// For how long.
+    /// The time from that event until the terminus is deleted.
     pub timeout: Duration,
 }
 
-/// From when on the time of a terminus runs [AMQP 3.5.6].
+/// The event that starts the expiry timeout of a terminus [AMQP 3.5.6].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ExpiryPolicy {
-    /// When its link is detached.
+    /// Its link is detached.
     LinkDetach,
-    /// When the session ends that had its link last.
+    /// The session of its last link ends.
     SessionEnd,
-    /// When that connection does.
+    /// The connection of its last link closes.
     ConnectionClose,
 }
 
-/// What a link finds at its terminus.
+/// The state of a terminus, returned to the link that attaches to it.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Resumed {
-    /// What is still unsettled there. At a target all of it is accepted, and durable.
+    /// The unsettled deliveries. At a target, all of them are accepted and durable.
     pub unsettled: Vec<Tag>,
-    /// There was no room for the rest. Nothing new is delivered then, nor if the client's list was incomplete.
+    /// More deliveries are unsettled than fit into the reply. Nothing new is delivered then, nor if the client's list
+    /// was incomplete.
     pub is_incomplete: bool,
-    /// What a source calls its deliveries.
+    /// The tags of a source's deliveries.
     pub tags: Tags,
-    /// Deliveries of a source up to this one have gone out before.
+    /// The last delivery that a source had sent before this attach.
     pub last: DeliveryId,
 }
 
 impl Resumed {
-    /// As many of these as there is room for.
+    /// A state that lists at most `room` of these unsettled tags.
     pub fn listing(mut tags: impl Iterator<Item = Tag>, room: usize) -> Self {
         Self {
             unsettled: tags.by_ref().take(room).collect(),
@@ -101,8 +102,8 @@ impl Resumed {
     }
 }
 
-/// What one source calls its deliveries. No other has the same tags, not after a restart either: an outcome that a client
-/// remembers is never taken for that of another message.
+/// Maps the delivery ids of one source to delivery tags. Tags are unique across sources and restarts, so an outcome
+/// that a client remembers is never applied to another message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Tags(u64);
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Time as the pure crates see it: told, never asked.
+//! Time values for the pure crates, which get the time as an argument and never read a clock.
 
 use std::time::Duration;
 
@@ -18,7 +18,7 @@ impl Instant {
         self.0
     }
 
-    /// The moment `duration` later; stays at the end of time rather than wrapping.
+    /// The moment `duration` later; saturates instead of wrapping.
     #[must_use]
     pub fn after(self, duration: Duration) -> Self {
         Self(
@@ -34,7 +34,7 @@ impl Instant {
     }
 }
 
-/// What the host knows of the time when something arrives.
+/// One reading of the host's monotonic clock and wall clock.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Now {
     /// For timers and leases: never goes back.
@@ -52,7 +52,7 @@ impl Now {
     }
 }
 
-/// As Artemis prints an uptime: `12.345 seconds`, `5 minutes`, `2 hours 5 minutes`.
+/// Formats an uptime as Artemis does: `12.345 seconds`, `5 minutes`, `2 hours 5 minutes`.
 pub fn spoken(duration: Duration) -> String {
     let minutes = duration.as_secs() / 60;
     if minutes == 0 {

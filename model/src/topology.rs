@@ -1,47 +1,48 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Where a node is served, and who takes over: one value, which every protocol tells its clients in its own way.
+//! The topology: the active server and the backup of a node, and the other nodes of its cluster. Each protocol
+//! announces it to clients in its own form.
 
 use std::sync::Arc;
 
-/// The brokers of one node id as clients are to reach them. Said to the connections of a broker that has a peer or is in a
-/// cluster, and again whenever it changes; a broker that is alone has none.
+/// The addresses at which clients reach the brokers of one node id. A broker that has a peer or is in a cluster sends
+/// it to each connection, and again after each change. A standalone broker has none.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Topology {
-    /// The node.
+    /// The node id.
     pub node_id: Arc<str>,
-    /// The age of the news: clients ignore what is not newer. See [`Topology::event`].
+    /// The sequence number of this update: clients ignore one that is not higher. See [`Topology::event`].
     pub event: i64,
-    /// Who serves (`host:port`, an IPv6 address in brackets); `None`: nobody knows.
+    /// The active server (`host:port`, an IPv6 address in brackets); `None`: unknown.
     pub active: Option<Arc<str>>,
-    /// Who takes over, whether it runs at present or not; while nobody knows who serves, the other one.
+    /// The backup, whether it is running or not. While the active server is unknown, this broker's peer.
     pub backup: Option<Arc<str>>,
-    /// This broker serves. If not, its clients are to go.
+    /// This broker is the active server. If not, its clients must reconnect elsewhere.
     pub is_here: bool,
-    /// The other nodes of its cluster. Clients are not sent there: messages do not move between nodes.
+    /// The other nodes of the cluster. Clients are not redirected to them, as messages do not move between nodes.
     pub members: Arc<[Member]>,
 }
 
-/// Another node of a cluster, as its brokers tell of it.
+/// Another node of the cluster, as its brokers announce it.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Member {
-    /// Which.
+    /// The node id.
     pub node_id: Arc<str>,
-    /// The age of the news, see [`Topology::event`]; brokers of Artemis count milliseconds.
+    /// The sequence number of the announcement, see [`Topology::event`]. Artemis uses a time in milliseconds.
     pub event: i64,
-    /// Who serves (`host:port`).
+    /// The active server (`host:port`).
     pub active: Option<Arc<str>>,
-    /// Who takes over. If there is nobody at all, the node has left.
+    /// The backup. If this and `active` are both `None`, the node has left the cluster.
     pub backup: Option<Arc<str>>,
-    /// How a broker of Artemis writes the connector to who serves: by that it knows itself in a vote.
+    /// The active server's connector as Artemis prints it. An Artemis broker recognises itself by this in a vote.
     pub connector: Option<Arc<str>>,
-    /// This broker has a link to who serves.
+    /// This broker has a link to the node's active server.
     pub is_reached: bool,
 }
 
 impl Topology {
-    /// The age of the `change`th news that a broker tells in an epoch. A later epoch is newer than an earlier one,
-    /// and within one the broker that serves knows better than the other. Any of them is newer than a time in milliseconds,
-    /// which clients take for the age of what they find out by themselves.
+    /// The sequence number of a broker's `change`th update in an epoch. A later epoch is higher, and within an epoch
+    /// the active server's updates are higher than its peer's. All are higher than a time in milliseconds, which
+    /// clients use for the changes that they detect themselves.
     pub fn event(epoch: u64, is_here: bool, change: u32) -> i64 {
         /// More epochs than a node will see.
         const EPOCH_MAX: u64 = (1 << 19) - 1;
@@ -49,19 +50,19 @@ impl Topology {
         i64::try_from(event).expect("63 bits")
     }
 
-    /// Where clients of this broker are to go; `None`: they are to stay, or nobody knows.
+    /// The active server, if it is known and is not this broker.
     pub fn elsewhere(&self) -> Option<&Arc<str>> {
         self.active.as_ref().filter(|_| !self.is_here)
     }
 
-    /// Where a client of this broker may look next, if it is not served here: at the active one, or at the one that may
-    /// have become active while this one hears nothing of it.
+    /// The server that a client should try next if this broker is not active: the active one or, if that is unknown,
+    /// the peer, which may have activated.
     pub fn worth_a_try(&self) -> Option<&Arc<str>> {
         let next = self.active.as_ref().or(self.backup.as_ref());
         next.filter(|_| !self.is_here)
     }
 
-    /// The same when it is not sure any more that the active one lives, or this one has ceased to serve.
+    /// This topology after contact with the active server was lost, or after this broker stopped being active.
     #[must_use]
     pub fn without_active(&self) -> Self {
         Self {
@@ -73,7 +74,7 @@ impl Topology {
     }
 }
 
-/// A host and a port as an address: `host:port`, an IPv6 address in brackets.
+/// Formats `host:port`, with an IPv6 address in brackets.
 pub fn address(host: &str, port: u16) -> String {
     match host.contains(':') {
         true => format!("[{host}]:{port}"),

@@ -3,24 +3,24 @@
 
 use std::fmt;
 
-/// What XA does not allow, with the codes of `XAException`.
+/// The failure of an XA operation; see [`XaError::code`] for the code of `XAException`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum XaError {
-    /// XAER_NOTA: there is no such branch.
+    /// XAER_NOTA: no branch has this XID.
     Unknown,
-    /// XAER_DUPID: there is one already.
+    /// XAER_DUPID: a branch with this XID exists.
     Duplicate,
-    /// XAER_PROTO: not in this state of it.
+    /// XAER_PROTO: the branch's state does not allow the operation.
     Protocol,
-    /// XAER_RMERR: it could not be done.
+    /// XAER_RMERR: the broker could not execute the operation.
     Failed,
-    /// XA_RBROLLBACK: it can only be rolled back, or has been.
+    /// XA_RBROLLBACK: the branch is rollback-only, or was rolled back.
     RolledBack,
-    /// XA_RBTIMEOUT: it was open for too long.
+    /// XA_RBTIMEOUT: the branch timed out.
     TimedOut,
-    /// XA_HEURCOM: an operator has committed it.
+    /// XA_HEURCOM: an operator has committed the branch.
     HeuristicallyCommitted,
-    /// XA_HEURRB: an operator has rolled it back.
+    /// XA_HEURRB: an operator has rolled the branch back.
     HeuristicallyRolledBack,
 }
 

@@ -9,19 +9,19 @@ use std::borrow::Cow;
 
 const ESCAPE: char = '\\';
 
-/// Between address and queue in a fully qualified queue name.
+/// Separates address and queue in a fully qualified queue name.
 pub const QUALIFIER: &str = "::";
 
-/// The characters with a meaning in address patterns (`wildcard-addresses` in broker.xml; manual, "Wildcard Syntax").
+/// The special characters of address patterns (`wildcard-addresses` in broker.xml; manual, "Wildcard Syntax").
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct WildcardSyntax {
     pub delimiter: char,
-    /// a word of its own: zero or more words
+    /// As a whole word, matches zero or more words.
     pub any_words: char,
-    /// a word of its own: exactly one word, which may be empty
+    /// As a whole word, matches exactly one word, which may be empty.
     pub single_word: char,
-    /// whether queues on a wildcard address receive from the addresses it matches; settings and permissions match by
-    /// wildcard in any case
+    /// Whether queues on a wildcard address receive from the addresses that it matches. Settings and permissions always
+    /// match by wildcard.
     pub routing_enabled: bool,
 }
 
@@ -55,8 +55,8 @@ impl WildcardSyntax {
         })
     }
 
-    /// Whether the concrete `name` is one of those that `pattern` stands for. Wildcards work as whole words only, so
-    /// `a*` is the literal word `a*`. Takes time proportional to words × words at worst, and no memory.
+    /// Whether `pattern` matches the concrete `name`. Wildcards work as whole words only, so `a*` is the literal word
+    /// `a*`. Takes time proportional to words × words at worst, and does not allocate.
     pub fn matches(&self, pattern: &str, name: &str) -> bool {
         let mut pattern = self.pattern_words(pattern);
         let mut name = self.words(name);
@@ -154,7 +154,7 @@ impl WildcardSyntax {
     }
 }
 
-/// The words of a name, first to last.
+/// An iterator over the words of a name; see [`WildcardSyntax::words`].
 #[derive(Debug, Clone)]
 pub struct Words<'n> {
     rest: Option<&'n str>,

@@ -1,40 +1,41 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What may be chosen about a queue.
+//! The per-queue options, such as `max-consumers`, `exclusive` and `ring-size`.
 //!
-//! Two types come out of one table, as for address settings. [`QueueOptionsOverrides`] is what a configuration, an operator
-//! or a client has chosen; [`QueueOptions`] is what rules the queue once the address settings have decided the rest.
+//! One table generates two types, as for address settings. [`QueueOptionsOverrides`] holds what a configuration, an
+//! operator or a client has set. [`QueueOptions`] holds the effective values, with the rest taken from the address
+//! settings.
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use crate::address::settings::AddressSettings;
 
-/// One line per option: name, type, what the address settings say where nothing was chosen.
+/// One line per option: name, type, and the default from the address settings.
 macro_rules! queue_options {
     (|$settings:ident| $($(#[$doc:meta])* $name:ident: $type:ty = $default:expr;)+) => {
-        /// What rules a queue beyond its name, filter and routing type.
+        /// The effective options of a queue, apart from its name, filter and routing type.
         #[derive(Clone, PartialEq, Eq, Debug)]
         pub struct QueueOptions { $($(#[$doc])* pub $name: $type),+ }
 
-        /// What was chosen about a queue; `None`: nothing, so that the address settings decide.
+        /// The options that were set explicitly for a queue. `None` leaves an option to the address settings.
         #[derive(Clone, PartialEq, Eq, Debug, Default)]
         pub struct QueueOptionsOverrides { $($(#[$doc])* pub $name: Option<$type>),+ }
 
         impl QueueOptionsOverrides {
-            /// Lets the settings of the queue's address decide what was not chosen.
+            /// Fills the unset options from the settings of the queue's address.
             pub fn resolve(self, $settings: &AddressSettings) -> QueueOptions {
                 $(let $name: $type = match self.$name { Some(chosen) => chosen, None => $default };)+
                 QueueOptions { $($name),+ }
             }
 
-            /// Lets what rules a queue now decide what was not chosen.
+            /// Fills the unset options from the queue's current ones.
             pub fn over(self, now: QueueOptions) -> QueueOptions {
                 QueueOptions { $($name: self.$name.unwrap_or(now.$name)),+ }
             }
         }
 
         impl QueueOptions {
-            /// As name and value, for the log; only what differs from the default.
+            /// The options that differ from the default, as names and values for a journal record.
             pub fn to_record(&self) -> Vec<(Arc<str>, Arc<str>)> {
                 let default = Self::default();
                 let mut options: Vec<(Arc<str>, Arc<str>)> = Vec::new();
@@ -45,7 +46,7 @@ macro_rules! queue_options {
                 options
             }
 
-            /// Back from the log; names of a later version are left out.
+            /// Reads what [`Self::to_record`] wrote. Unknown names, which a later version may write, are ignored.
             pub fn from_record(record: &[(Arc<str>, Arc<str>)]) -> Self {
                 let mut options = Self::default();
                 for (name, word) in record {
@@ -63,52 +64,53 @@ macro_rules! queue_options {
 }
 
 queue_options! { |settings|
-    /// Consumers it may have at once; `None`: any number.
+    /// The maximum number of consumers; `None`: unlimited.
     max_consumers: Option<u32> = settings.default_max_consumers;
-    /// Emptied when the last consumer leaves.
+    /// The queue is purged when its last consumer closes.
     purge_on_no_consumers: bool = settings.default_purge_on_no_consumers;
-    /// Takes messages at all.
+    /// Messages are routed to the queue.
     enabled: bool = true;
-    /// One consumer is given everything, as long as it stays.
+    /// One consumer receives all messages until it closes.
     exclusive: bool = settings.default_exclusive_queue;
-    /// The property of which it keeps only the last message for each value, if it is a last-value queue.
+    /// For a last-value queue, the property that holds the last-value key.
     last_value_key: Option<Arc<str>> = settings.default_last_value_key.as_deref().map(Into::into);
     /// Keeps only the last message for each value of `last_value_key`, or of `_AMQ_LVQ_NAME` where that is not set.
     last_value: bool = settings.default_last_value_queue || last_value_key.is_some();
-    /// Messages stay when they are acknowledged.
+    /// Messages stay on the queue when they are acknowledged.
     non_destructive: bool = settings.default_non_destructive;
-    /// Consumers there must be before anything is delivered.
+    /// The number of consumers required before dispatch starts.
     consumers_before_dispatch: u32 = settings.default_consumers_before_dispatch;
-    /// How long it waits for them; `None`: without end.
+    /// The longest wait for those consumers; `None`: unlimited.
     delay_before_dispatch: Option<Duration> = settings.default_delay_before_dispatch;
-    /// Groups are given to consumers anew when one comes.
+    /// Message groups are reassigned when a consumer is added.
     group_rebalance: bool = settings.default_group_rebalance;
-    /// Nothing is delivered until what the groups' last consumers have is settled.
+    /// During a rebalance, dispatch pauses until the deliveries of the groups' previous consumers are settled.
     group_rebalance_pause_dispatch: bool = settings.default_group_rebalance_pause_dispatch;
-    /// How many buckets groups are hashed into; `None`: each is its own; 0: groups mean nothing here.
+    /// The number of buckets that groups are hashed into; `None`: one per group; 0: grouping is off.
     group_buckets: Option<u32> = settings.default_group_buckets;
-    /// The property that the first message of a group to a consumer carries; `None`: none.
+    /// The property that marks the first message of a group that a consumer receives; `None`: no mark.
     group_first_key: Option<Arc<str>> = settings.default_group_first_key.as_deref().map(Into::into);
-    /// Messages it keeps; when one more comes, the oldest goes. `None`: any number.
+    /// The most messages that the queue keeps; one more removes the oldest. `None`: unlimited.
     ring_size: Option<u64> = settings.default_ring_size;
-    /// Whether it goes when nobody uses it any more; `None`: as the address settings say at that time.
+    /// Whether the queue is deleted once it is unused; `None`: the address settings decide at that time.
     auto_delete: Option<bool> = None;
-    /// How long it must have been unused; `None`: as the address settings say.
+    /// How long the queue must have been unused; `None`: the address settings decide.
     auto_delete_delay: Option<Duration> = None;
-    /// How many messages it may still hold then, `u64::MAX` being any number; `None`: as the address settings say.
+    /// The most messages that it may hold when it is auto-deleted, `u64::MAX` for any number; `None`: the address
+    /// settings decide.
     auto_delete_message_count: Option<u64> = None;
-    /// A configuration has made it, and may take it away (`config-delete-queues`).
+    /// The configuration created the queue, and a reload may delete it (`config-delete-queues`).
     configuration_managed: bool = false;
 }
 
 impl Default for QueueOptions {
-    /// What the defaults of the address settings make of it.
+    /// The options under the default address settings.
     fn default() -> Self {
         QueueOptionsOverrides::default().resolve(&AddressSettings::default())
     }
 }
 
-/// How the value of an option is written in the log.
+/// The text form of an option's value in a journal record.
 trait Word: Sized {
     fn to_word(&self) -> String;
     fn from_word(word: &str) -> Option<Self>;
@@ -151,7 +153,7 @@ impl Word for Duration {
     }
 }
 
-/// Nothing is the empty word.
+/// `None` is the empty string.
 impl<T: Word> Word for Option<T> {
     fn to_word(&self) -> String {
         self.as_ref().map(Word::to_word).unwrap_or_default()

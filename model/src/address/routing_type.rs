@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How an address hands out messages: to one queue, or to all.
+//! Routing types: anycast delivers a message to one queue of an address, multicast to all.
 
 use std::fmt;
 
-/// The way an address or a queue routes; spelled as in broker.xml and in the management interface.
+/// The routing type of an address or a queue, spelled as in broker.xml and in the management interface.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum RoutingType {
     /// Every message to exactly one of the queues (point-to-point).

@@ -1,18 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Address settings, typed: what the broker does on an address, by the address-setting keys of broker.xml.
+//! The typed form of the `<address-setting>` keys of broker.xml.
 //!
-//! Two types come out of one table. [`AddressSettingsOverrides`] is what one `<address-setting match="…">` wrote:
-//! every field an `Option`, absent meaning "not written". [`AddressSettings`] is what rules an address once all
-//! matching settings have been merged from the most specific to the least specific and the defaults filled in.
-//! Field names are the XML names in snake_case; defaults are those of the broker's code (which is what rules where
-//! the XML says nothing), not those of the file that `create` writes.
+//! One table generates two types. [`AddressSettingsOverrides`] holds one `<address-setting match="…">`, with `None` for
+//! each key that it does not set. [`AddressSettings`] holds the effective values for an address: all matching settings
+//! merged from the most to the least specific, and the defaults filled in. Field names are the XML names in snake_case.
+//! The defaults are those of Artemis's code, which apply to a missing key, not those of the file that `create` writes.
 
 use std::fmt;
 use std::time::Duration;
 
 use super::routing_type::RoutingType;
 
-/// An enumeration whose variants are words of broker.xml.
+/// Defines an enum whose variants are keywords of broker.xml.
 #[macro_export]
 macro_rules! words {
     ($(#[$meta:meta])* $name:ident { $($(#[$doc:meta])* $variant:ident = $word:literal),+ $(,)? }) => {
@@ -50,7 +49,7 @@ words! {
     AddressFullPolicy {
         /// Further messages go to page files and come back in order.
         Page = "PAGE",
-        /// The producer gets no more credit until there is room.
+        /// The producer gets no more credit until the address is below its limit.
         Block = "BLOCK",
         /// The send is refused.
         Fail = "FAIL",
@@ -74,7 +73,7 @@ words! {
     DiskFullPolicy {
         /// The message is discarded silently.
         Drop = "DROP",
-        /// The producer gets no more credit until there is room.
+        /// The producer gets no more credit until the disk is below its limit.
         Block = "BLOCK",
         /// The send is refused.
         Fail = "FAIL",
@@ -190,17 +189,17 @@ impl fmt::Display for Factor {
     }
 }
 
-/// One line per key: XML name in snake_case, type, default. A default may use the fields above it: the
-/// code's own default for `max-redelivery-delay`, say, is ten times whatever `redelivery-delay` turns out to be.
+/// One line per key: XML name in snake_case, type, default. A default may use the fields above it: for example,
+/// `max-redelivery-delay` defaults to ten times the effective `redelivery-delay`.
 macro_rules! address_settings {
     ($($(#[$doc:meta])* $name:ident: $type:ty = $default:expr;)+) => {
-        /// What rules one address, every key decided.
+        /// The effective settings of one address.
         ///
-        /// `None` is always a real value — no dead letter address, no limit, never —, never "not written".
+        /// `None` is always a real value (no dead letter address, no limit, never) and does not mean "not set".
         #[derive(Clone, Debug, PartialEq, Eq)]
         pub struct AddressSettings { $($(#[$doc])* pub $name: $type),+ }
 
-        /// What one `<address-setting>` wrote; `None` = not written, so that a less specific match or the default rules.
+        /// The keys that one `<address-setting>` sets. `None` leaves a key to a less specific match or to the default.
         #[derive(Clone, Debug, Default, PartialEq, Eq)]
         pub struct AddressSettingsOverrides { $($(#[$doc])* pub $name: Option<$type>),+ }
 
@@ -208,12 +207,12 @@ macro_rules! address_settings {
             /// Every key, XML name in snake_case, in the order of the table.
             pub const NAMES: &'static [&'static str] = &[$(stringify!($name)),+];
 
-            /// Takes from `less_specific` whatever is not written here.
+            /// Fills the unset keys from `less_specific`.
             pub fn merge(&mut self, less_specific: &Self) {
                 $(if self.$name.is_none() { self.$name.clone_from(&less_specific.$name); })+
             }
 
-            /// Fills what is not written with the defaults.
+            /// Fills the unset keys with the defaults.
             #[must_use]
             pub fn resolve(self) -> AddressSettings {
                 $(let $name: $type = match self.$name { Some(written) => written, None => $default };)+
@@ -236,7 +235,7 @@ const MEBIBYTE: u64 = 1024 * 1024;
 address_settings! {
     /// Where messages go that were delivered `max-delivery-attempts` times; `None`: they are discarded.
     dead_letter_address: Option<String> = None;
-    /// Create the dead letter address and one queue per original address when the first message dies.
+    /// Create the dead letter address, and one queue per original address, for the first dead letter.
     auto_create_dead_letter_resources: bool = false;
     /// Name of an auto-created dead letter queue: this, the original address, the suffix.
     dead_letter_queue_prefix: String = "DLQ.".to_owned();
@@ -250,9 +249,9 @@ address_settings! {
     expiry_queue_prefix: String = "EXP.".to_owned();
     /// See `expiry_queue_prefix`.
     expiry_queue_suffix: String = String::new();
-    /// Messages never expire here, whatever they ask for.
+    /// Messages never expire, whatever their expiration.
     no_expiry: bool = false;
-    /// Given to messages that ask for no expiry; `None`: they keep none.
+    /// The time to live of messages that have no expiration; `None`: they never expire.
     expiry_delay: Option<Duration> = None;
     /// Shorter times to live are raised to this.
     min_expiry_delay: Option<Duration> = None;
@@ -266,7 +265,7 @@ address_settings! {
     redelivery_collision_avoidance_factor: Factor = Factor::ZERO;
     /// The longest wait; when not written ten times `redelivery-delay`.
     max_redelivery_delay: Duration = redelivery_delay.saturating_mul(10);
-    /// Deliveries before a message is dead; `None`: it never dies.
+    /// Deliveries before a message is dead-lettered; `None`: unlimited.
     max_delivery_attempts: Option<u32> = Some(10);
     /// Bytes the address may hold before `address-full-policy` applies; `None`: no limit.
     max_size_bytes: Option<u64> = None;
@@ -292,19 +291,19 @@ address_settings! {
     prefetch_page_bytes: Option<u64> = max_read_page_bytes;
     /// What happens to a send over the limit.
     address_full_policy: AddressFullPolicy = AddressFullPolicy::Page;
-    /// What happens to a send on a full disk; `None`: the broker's own answer by protocol (block).
+    /// What happens to a send on a full disk; `None`: the producer is blocked.
     disk_full_policy: Option<DiskFullPolicy> = None;
     /// What happens to a send over the page limit; `None`: the page limit does not apply.
     page_full_policy: Option<PageFullPolicy> = None;
     /// Days of message-counter history.
     message_counter_history_day_limit: u32 = 0;
-    /// Queues are last-value queues unless they say otherwise. `last-value-queue` is the old name of this key.
+    /// Queues are last-value queues by default. `last-value-queue` is the old name of this key.
     default_last_value_queue: bool = false;
     /// The property that is the last-value key; `None`: `_AMQ_LVQ_NAME`.
     default_last_value_key: Option<String> = None;
-    /// Queues are non-destructive unless they say otherwise.
+    /// Queues are non-destructive by default.
     default_non_destructive: bool = false;
-    /// Queues are exclusive unless they say otherwise.
+    /// Queues are exclusive by default.
     default_exclusive_queue: bool = false;
     /// Groups are reassigned when a consumer is added.
     default_group_rebalance: bool = false;
@@ -316,13 +315,13 @@ address_settings! {
     default_group_first_key: Option<String> = None;
     /// Consumers needed before delivery starts.
     default_consumers_before_dispatch: u32 = 0;
-    /// Longest wait for those consumers; `None`: without end.
+    /// Longest wait for those consumers; `None`: unlimited.
     default_delay_before_dispatch: Option<Duration> = None;
     /// Wait before messages move to a member with consumers; `None`: they never move.
     redistribution_delay: Option<Duration> = None;
     /// Messages routed to no queue go to the dead letter address.
     send_to_dla_on_no_route: bool = false;
-    /// Slower than this is slow; `None`: nobody is.
+    /// A consumer below this rate is slow; `None`: detection is off.
     slow_consumer_threshold: Option<u64> = None;
     /// Unit of the threshold.
     slow_consumer_threshold_measurement_unit: SlowConsumerThresholdMeasurementUnit =
@@ -343,7 +342,7 @@ address_settings! {
     auto_create_queues: bool = true;
     /// Auto-created queues are deleted once unused.
     auto_delete_queues: bool = true;
-    /// So are queues that an operator created.
+    /// Queues that an operator created are auto-deleted too.
     auto_delete_created_queues: bool = false;
     /// How long a queue must have been unused.
     auto_delete_queues_delay: Duration = Duration::ZERO;
@@ -369,7 +368,7 @@ address_settings! {
     management_browse_page_size: u32 = 200;
     /// Characters of a property shown by management; `None`: all.
     management_message_attribute_size_limit: Option<u32> = Some(256);
-    /// Queues are emptied when their last consumer leaves, unless they say otherwise.
+    /// By default, queues are purged when their last consumer closes.
     default_purge_on_no_consumers: bool = false;
     /// Consumers a queue may have; `None`: any number.
     default_max_consumers: Option<u32> = None;
@@ -394,7 +393,7 @@ address_settings! {
 }
 
 impl AddressSettings {
-    /// The settings of an address from all that matched it, most specific first; with none, the defaults.
+    /// Merges the settings that match an address, given most specific first, and fills in the defaults.
     #[must_use]
     pub fn merged<'a>(matches: impl IntoIterator<Item = &'a AddressSettingsOverrides>) -> Self {
         let mut merged = AddressSettingsOverrides::default();

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Authenticating in several steps, by a method that both sides know: SASL (RFC 4422), as AMQP has it and MQTT 5.0 in its
-//! AUTH packets.
+//! Challenge-response authentication: SASL (RFC 4422), as used by AMQP and by the AUTH packets of MQTT 5.0.
 
 use std::fmt;
 
@@ -8,44 +7,44 @@ use bytes::Bytes;
 
 use super::user::Identity;
 
-/// A way to authenticate.
+/// A SASL mechanism.
 pub trait Method: Send + Sync + fmt::Debug {
-    /// What clients call it, for example `SCRAM-SHA-256`.
+    /// The mechanism's name, for example `SCRAM-SHA-256`.
     fn name(&self) -> &str;
 
     /// Begins an exchange with one client.
     fn begin(&self) -> Box<dyn Exchange>;
 }
 
-/// One client's authentication.
+/// One client's authentication in progress.
 pub trait Exchange: Send + fmt::Debug {
-    /// The client has said this.
+    /// Processes the client's next response.
     fn step(&mut self, data: Option<&[u8]>) -> Step;
 }
 
-/// How an exchange has ended.
+/// The result of a completed exchange.
 #[derive(Clone, PartialEq, Debug)]
 pub enum End {
-    /// The client is that user.
+    /// The client is authenticated as this user.
     Proven(Identity),
-    /// It is not who it says it is.
+    /// Authentication failed.
     Refuted,
-    /// The certificate that it has shown is to speak for it; without one it is nobody, not even a guest.
+    /// The client's TLS certificate decides. Without a certificate the login fails, even where guests are allowed.
     ByCertificate,
 }
 
-/// What follows on what the client has said.
+/// The server's reply to one response of the client.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Step {
-    /// The client is to say more.
+    /// Send this challenge and wait for the next response.
     Continue(Bytes),
-    /// The client is who it says it is.
+    /// Authentication succeeded.
     Accept {
-        /// Who.
+        /// The authenticated user.
         identity: Identity,
-        /// The last word.
+        /// Additional data for the client, such as the server's signature.
         data: Option<Bytes>,
     },
-    /// It is not.
+    /// Authentication failed.
     Refuse,
 }

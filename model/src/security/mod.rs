@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Who may do what.
+//! Authentication and authorization: credentials, identities, SASL exchanges and permissions.
 
 pub mod exchange;
 pub mod permissions;

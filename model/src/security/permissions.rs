@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Who may do what on an address: permissions by role, as `<security-setting match="…">` writes them.
+//! Role-based permissions on an address, as `<security-setting match="…">` grants them.
 
 use std::collections::BTreeSet;
 use std::fmt;
 
 macro_rules! permissions {
     ($($(#[$doc:meta])* $variant:ident = $xml:literal, $name:literal;)+) => {
-        /// One thing a user may be allowed to do.
+        /// An operation that a security setting can grant to a role.
         #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
         pub enum Permission { $($(#[$doc])* $variant),+ }
 
@@ -70,8 +70,8 @@ impl fmt::Display for Permission {
 
 /// What one `<security-setting>` grants: for each permission the roles that have it.
 ///
-/// *Invariant*: a permission nobody was granted allows nobody. Settings do not inherit: on an address only the most
-/// specific match rules, and what it does not grant is denied.
+/// *Invariant*: a permission without roles is denied to all users. Settings do not inherit: only the most specific
+/// match for an address applies, and what it does not grant is denied.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub struct Permissions {
     roles: [BTreeSet<String>; Permission::ALL.len()],

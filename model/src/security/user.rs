@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Who a session belongs to.
+//! The credentials and the authenticated identity of a client.
 
 use std::collections::BTreeSet;
 use std::fmt;
@@ -8,7 +8,7 @@ use std::sync::Arc;
 #[doc(hidden)]
 pub use crate::compat::user::*;
 
-/// What a client said about itself; checked by the host's login modules, outside the turn.
+/// The user name and password that a client supplied. The host's login modules check them outside the turn.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct Credentials {
     /// The user name, if one was given.
@@ -26,22 +26,22 @@ impl fmt::Debug for Credentials {
     }
 }
 
-/// A user the login modules have let in, with the roles they gave.
+/// An authenticated user, with the roles that the login modules assigned.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Identity {
     /// The validated name.
     pub user: Arc<str>,
     /// The roles, to be compared with the security settings.
     pub roles: Arc<BTreeSet<String>>,
-    /// It is another broker of the cluster: it may do anything.
+    /// The client is another broker of the cluster, and has every permission.
     pub is_member: bool,
-    /// Held by whoever may have only so many sessions.
+    /// The session permit, if the user has a `max-sessions` limit.
     pub seat: Option<Arc<SessionPermit>>,
 }
 
-/// One of the sessions that a user may have at a time. It is free again when its last holder drops it.
+/// One of the sessions that `max-sessions` allows a user. It is released when its last holder drops it.
 #[derive(PartialEq, Eq, Debug)]
 pub struct SessionPermit {
-    /// Connections of this client id, of which each takes the place of the one before, share it.
+    /// Connections with this client id share the permit, because each takes over from the previous one.
     pub client_id: Option<Arc<str>>,
 }

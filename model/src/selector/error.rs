@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Why a selector was refused.
+//! The errors of parsing a selector.
 
 use super::{MAX_DEPTH, MAX_LENGTH};
 use std::fmt;
 
-/// A selector that cannot be used, with the place to look at. Each protocol turns it into its own "invalid selector".
+/// An invalid selector, with the position of the error. Each protocol translates it into its own "invalid selector".
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct SelectorError {
     /// 1-based, in characters of the text without its leading blanks

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Expression + fields → TRUE, FALSE or UNKNOWN.
+//! Evaluation of a selector expression against a message's fields, to TRUE, FALSE or UNKNOWN.
 //!
 //! Where JMS leaves room, or Artemis differs from it, the outcome is Artemis's:
 //! - values of unlike types are never equal: `=` is FALSE and `<>` is TRUE; an order between them is FALSE;
@@ -74,7 +74,7 @@ impl<'a> From<Option<Value<'a>>> for Operand<'a> {
     }
 }
 
-/// One evaluation of one selector.
+/// The state of one evaluation of a selector.
 pub(super) struct Evaluation<'a> {
     pub fields: &'a dyn Fields,
     /// `convert_string_expressions:` — text meets numbers and booleans as one of them

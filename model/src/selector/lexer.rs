@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Selector text → tokens, one at a time.
+//! The lexer: splits a selector's text into tokens.
 
 use super::error::{Reason, SelectorError};
 use std::borrow::Cow;
@@ -113,7 +113,7 @@ impl fmt::Display for Token<'_> {
     }
 }
 
-/// Reads tokens from left to right; remembers nothing but its place.
+/// Reads tokens from left to right.
 #[derive(Debug)]
 pub(super) struct Lexer<'s> {
     text: &'s str,
@@ -131,7 +131,7 @@ impl<'s> Lexer<'s> {
         }
     }
 
-    /// An error at byte offset `at`, which is told to people as a column of characters.
+    /// An error at byte offset `at`, reported as a column of characters.
     pub fn error(&self, at: usize, reason: Reason) -> SelectorError {
         SelectorError {
             column: self.text[..at].chars().count() + 1,

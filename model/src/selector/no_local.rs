@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The filter of a subscription that does not want what its own client publishes: as Artemis writes it, so that whoever comes
-//! from there finds his subscription.
+//! The filter of a no-local subscription, which excludes the client's own messages. It has the same text as in Artemis,
+//! so that a migrated client finds its subscription.
 
 use std::borrow::Cow;
 
 use super::Prefixes;
 use crate::message::properties::CONNECTION_CLIENT_ID;
 
-/// A selector and, if `client_id` is named, the condition that somebody else has published.
+/// `selector` and, if `client_id` is given, the condition that another client published the message.
 pub fn add<'a>(selector: &'a str, client_id: Option<&str>) -> Cow<'a, str> {
     let Some(client_id) = client_id else {
         return Cow::Borrowed(selector);
@@ -16,7 +16,7 @@ pub fn add<'a>(selector: &'a str, client_id: Option<&str>) -> Cow<'a, str> {
     if selector.is_empty() {
         return Cow::Owned(condition);
     }
-    // Artemis never has parentheses, and means something else then.
+    // Artemis never adds parentheses, so there the condition binds only to the last operand of an OR.
     let has_or = selector.to_ascii_uppercase().contains(" OR ");
     Cow::Owned(match has_or {
         true => {
@@ -27,7 +27,7 @@ pub fn add<'a>(selector: &'a str, client_id: Option<&str>) -> Cow<'a, str> {
     })
 }
 
-/// The selector in such a filter, and whether that client's own messages are left out.
+/// The inverse of [`add`]: the selector in `filter`, and whether that client's own messages are excluded.
 pub fn split<'a>(filter: &'a str, client_id: &str) -> (&'a str, bool) {
     let Some(rest) = filter.strip_suffix(&condition(client_id)) else {
         return (filter, false);

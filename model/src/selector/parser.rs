@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Tokens → expression, by operator precedence.
+//! The parser: builds an expression from tokens by operator precedence.
 //!
 //! From loosest to tightest: `OR`, `AND`, `NOT`, equality and `IS [NOT] NULL`, ordering with `LIKE`, `BETWEEN` and
 //! `IN`, sums, products, signs. `NOT` stands above the comparisons as SQL-92 has it (`NOT a = 1` is `NOT (a = 1)`).
@@ -31,7 +31,7 @@ struct Operand {
     height: usize,
 }
 
-/// One token ahead of the expression being built.
+/// A parser with one token of lookahead.
 pub(super) struct Parser<'s> {
     lexer: Lexer<'s>,
     token: Token<'s>,

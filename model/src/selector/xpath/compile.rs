@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Text → [`XPath`]: refuses what Java's compiler refuses, applies the limits, and inserts the budget's checkpoints.
+//! Compilation of an [`XPath`]: refuses what Java's compiler refuses, applies the limits, and inserts the budget's
+//! checkpoints.
 
 use std::mem;
 use std::ops::RangeInclusive;
