@@ -8,6 +8,11 @@ pub(crate) mod protocol {
     pub use crate::protocol::Reattachment as Succession;
 }
 
+pub(crate) mod time {
+    #[deprecated(note = "use format_uptime")]
+    pub use crate::time::format_uptime as spoken;
+}
+
 pub(crate) mod user {
     #[deprecated(note = "use SessionPermit")]
     pub use crate::security::user::SessionPermit as Seat;
@@ -18,5 +23,19 @@ impl crate::settings::Audit {
     #[deprecated(note = "use is_enabled")]
     pub const fn hears(self, logger: crate::settings::AuditLogger) -> bool {
         self.is_enabled(logger)
+    }
+}
+
+impl crate::topology::Topology {
+    /// The former name of [`Self::redirect_target`].
+    #[deprecated(note = "use redirect_target")]
+    pub fn elsewhere(&self) -> Option<&std::sync::Arc<str>> {
+        self.redirect_target()
+    }
+
+    /// The former name of [`Self::failover_candidate`].
+    #[deprecated(note = "use failover_candidate")]
+    pub fn worth_a_try(&self) -> Option<&std::sync::Arc<str>> {
+        self.failover_candidate()
     }
 }

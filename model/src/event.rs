@@ -331,18 +331,23 @@ impl fmt::Display for Refusal {
                     "Duplicate message detected - message will not be routed. Message information: address {address}; the transaction is rolled back"
                 )
             }
-            Self::Incomplete => f.write_str("a message of the transaction was refused"),
+            Self::Incomplete => {
+                f.write_str("the transaction cannot be committed: one of its messages was refused")
+            }
             Self::AddressFull(address) => write!(f, "AMQ229102: Address \"{address}\" is full."),
             Self::InvalidName(why) => write!(f, "AMQ229216: Invalid queue name: {why}"),
-            Self::ClientIdInUse(client_id) => write!(f, "the client id {client_id} is connected"),
-            Self::LinkStolen => f.write_str("the link has been attached elsewhere"),
+            Self::ClientIdInUse(client_id) => write!(
+                f,
+                "the client id {client_id} is in use, and allowLinkStealing is off"
+            ),
+            Self::LinkStolen => f.write_str("the link was stolen by another link of the same name"),
             Self::QueueExists(queue) => write!(f, "AMQ229019: Queue {queue} already exists"),
             Self::MetadataInUse(value) => write!(
                 f,
                 "AMQ229038: Metadata value {value} is in use by another session"
             ),
             Self::Xa(error) => error.fmt(f),
-            Self::TransactionOpen => f.write_str("a transaction of that id is open"),
+            Self::TransactionOpen => f.write_str("a transaction with this id is already open"),
             Self::Unknown(what) => write!(f, "no such {what}"),
             Self::LimitReached(limit) => write!(f, "limit reached: {limit}"),
             Self::Stopping => f.write_str("the broker is stopping"),

@@ -3,6 +3,9 @@
 
 use std::time::Duration;
 
+#[doc(hidden)]
+pub use crate::compat::time::*;
+
 /// A moment on the host's monotonic clock, in nanoseconds since an origin of the host's choice.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Instant(u64);
@@ -53,7 +56,7 @@ impl Now {
 }
 
 /// Formats an uptime as Artemis does: `12.345 seconds`, `5 minutes`, `2 hours 5 minutes`.
-pub fn spoken(duration: Duration) -> String {
+pub fn format_uptime(duration: Duration) -> String {
     let minutes = duration.as_secs() / 60;
     if minutes == 0 {
         return format!("{:.3} seconds", duration.as_secs_f64());
@@ -107,7 +110,7 @@ mod tests {
             (90_000_000, "1 day 1 hour"),
         ];
         for (millis, words) in table {
-            assert_eq!(spoken(Duration::from_millis(millis)), words);
+            assert_eq!(format_uptime(Duration::from_millis(millis)), words);
         }
     }
 

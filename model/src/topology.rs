@@ -51,13 +51,13 @@ impl Topology {
     }
 
     /// The active server, if it is known and is not this broker.
-    pub fn elsewhere(&self) -> Option<&Arc<str>> {
+    pub fn redirect_target(&self) -> Option<&Arc<str>> {
         self.active.as_ref().filter(|_| !self.is_here)
     }
 
     /// The server that a client should try next if this broker is not active: the active one or, if that is unknown,
     /// the peer, which may have activated.
-    pub fn worth_a_try(&self) -> Option<&Arc<str>> {
+    pub fn failover_candidate(&self) -> Option<&Arc<str>> {
         let next = self.active.as_ref().or(self.backup.as_ref());
         next.filter(|_| !self.is_here)
     }
@@ -68,7 +68,7 @@ impl Topology {
         Self {
             is_here: false,
             active: None,
-            backup: self.worth_a_try().cloned(),
+            backup: self.failover_candidate().cloned(),
             ..self.clone()
         }
     }
@@ -94,7 +94,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn news_of_a_later_epoch_are_newer_and_those_of_the_active_one_within_it() {
+    fn updates_are_ordered_by_epoch_and_then_by_whether_the_broker_is_active() {
         let year_2200_in_millis = 7_258_118_400_000;
         let ages = [
             year_2200_in_millis,

@@ -12,7 +12,7 @@ pub enum XaError {
     Duplicate,
     /// XAER_PROTO: the branch's state does not allow the operation.
     Protocol,
-    /// XAER_RMERR: the broker could not execute the operation.
+    /// XAER_RMERR: the XID exceeds [`Xid::PART_MAX`](crate::id::Xid::PART_MAX).
     Failed,
     /// XA_RBROLLBACK: the branch is rollback-only, or was rolled back.
     RolledBack,
@@ -43,14 +43,20 @@ impl XaError {
 impl fmt::Display for XaError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::Unknown => "there is no such branch",
-            Self::Duplicate => "there is a branch of that name",
-            Self::Protocol => "the branch is in another state",
-            Self::Failed => "the branch could not be ended",
-            Self::RolledBack => "the branch can only be rolled back",
-            Self::TimedOut => "the branch was open for too long",
-            Self::HeuristicallyCommitted => "the branch was committed by an operator",
-            Self::HeuristicallyRolledBack => "the branch was rolled back by an operator",
+            Self::Unknown => "no XA transaction branch has this XID",
+            Self::Duplicate => "an XA transaction branch with this XID already exists",
+            Self::Protocol => {
+                "the state of the XA transaction branch does not allow this operation"
+            }
+            Self::Failed => "the XID is invalid: a part of it is longer than 64 bytes",
+            Self::RolledBack => "the XA transaction branch is rollback-only",
+            Self::TimedOut => "the XA transaction branch timed out",
+            Self::HeuristicallyCommitted => {
+                "the XA transaction branch was heuristically committed by an operator"
+            }
+            Self::HeuristicallyRolledBack => {
+                "the XA transaction branch was heuristically rolled back by an operator"
+            }
         })
     }
 }

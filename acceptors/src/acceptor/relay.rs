@@ -214,7 +214,7 @@ impl Acceptor {
     }
 
     async fn locate(&self, topology: &Topology) -> Option<ActiveBroker> {
-        let address = topology.worth_a_try()?;
+        let address = topology.failover_candidate()?;
         let socket = self.context.peers.dialer().connect(address).await.ok()?;
         let mut active = probe(socket, Dialect::Artemis, &topology.node_id).await?;
         if topology.active.is_some() {

@@ -92,7 +92,7 @@ pub fn not_listening(name: &str, host: &str, port: u16, error: &dyn fmt::Display
 pub fn stopped(version: &str, node_id: &str, uptime: Duration) -> Line {
     server::STOPPED.line(format!(
         "Hind Message Broker version {version} [{node_id}] stopped, uptime {}",
-        hind_model::time::spoken(uptime)
+        hind_model::time::format_uptime(uptime)
     ))
 }
 

@@ -190,7 +190,7 @@ mod tests {
     }
 
     #[test]
-    fn what_the_log_has_of_earlier_versions_is_read() {
+    fn a_record_with_missing_and_unknown_options_is_read() {
         let record = [
             ("enabled", "false"),
             ("max-consumers", "5"),

@@ -12,6 +12,7 @@ pub struct SelectorError {
     pub reason: Reason,
 }
 
+/// The kind of a [`SelectorError`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Reason {
     TooLong {

@@ -67,7 +67,7 @@ mod tests {
     }
 
     #[test]
-    fn selectors_come_back_as_they_went() {
+    fn split_restores_the_selector_that_add_extended() {
         for (selector, filter) in [
             ("", "__AMQ_CID<>'c''s'"),
             ("a=1", "a=1 AND __AMQ_CID<>'c''s'"),

@@ -455,7 +455,7 @@ fn hyphenated_props_allows_hyphens_in_identifiers() {
 }
 
 #[test]
-fn a_refusal_tells_the_column_and_what_was_expected() {
+fn a_refusal_names_the_column_and_what_was_expected() {
     let operand = "expected an identifier, a literal, a sign, NOT or '('";
     check_refused(&[
         ("=TEST 'test'", 1, &format!("{operand}, found '='")),

@@ -351,7 +351,7 @@ impl Connection {
     }
 
     fn elsewhere(&self) -> Option<Arc<str>> {
-        self.topology.as_ref()?.elsewhere().cloned()
+        self.topology.as_ref()?.redirect_target().cloned()
     }
 
     fn whereabouts(&self) -> String {

@@ -99,7 +99,7 @@ pub(crate) fn write(
     let mut servers = BytesMut::new();
     let next = topology.and_then(|topology| match topology.is_here {
         true => topology.backup.as_ref(),
-        false => topology.worth_a_try(),
+        false => topology.failover_candidate(),
     });
     let mut place = BytesMut::new();
     if let Some(server) = next.and_then(|next| failover::server(next, options, &mut place)) {

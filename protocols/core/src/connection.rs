@@ -303,7 +303,10 @@ impl Connection {
 
     /// Sends DISCONNECT, with a redirect if there is a target, and closes.
     pub(crate) fn disconnect(&mut self, out: &mut Outbound) {
-        let elsewhere = self.topology.as_ref().and_then(|it| it.worth_a_try());
+        let elsewhere = self
+            .topology
+            .as_ref()
+            .and_then(|it| it.failover_candidate());
         let farewell =
             failover::farewell(&self.node_id, elsewhere, &self.options.reach, self.version);
         say(&farewell, channel::CONTROL, self.version, out);

@@ -167,7 +167,7 @@ impl Connection {
     /// From 2.57 on, a client with credentials opens every connection with a failover check (its CONNECT). It tries its
     /// next address after a negative reply, but gives up after an exception.
     fn decline(&mut self, now: Now, out: &mut Outbound) {
-        let knows_active = self.topology.as_ref().and_then(|it| it.elsewhere());
+        let knows_active = self.topology.as_ref().and_then(|it| it.redirect_target());
         if knows_active.is_some() && !self.closing.has_begun() {
             self.tell_topology(now, out);
             // The client closes the connection. A disconnect could overtake the reply inside the client.

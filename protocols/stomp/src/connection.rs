@@ -179,7 +179,7 @@ impl Connection {
             State::AwaitingConnect => {
                 let topology = self.topology.as_ref();
                 if let Some(topology) = topology.filter(|topology| !topology.is_here) {
-                    return Err(Fault::elsewhere(topology.elsewhere()));
+                    return Err(Fault::elsewhere(topology.redirect_target()));
                 }
                 self.state = State::AwaitingLogin(Box::new(hello(&frame, out)?));
             }
@@ -341,7 +341,7 @@ impl Connection {
             Event::Topology(topology) => self.topology = Some(topology),
             Event::Stopping => {
                 let topology = self.topology.as_ref();
-                let fault = match topology.and_then(|topology| topology.elsewhere()) {
+                let fault = match topology.and_then(|topology| topology.redirect_target()) {
                     Some(server) => Fault::elsewhere(Some(server)),
                     None => Fault::refused("the broker is stopping"),
                 };

@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use hind_model::time::spoken;
+use hind_model::time::format_uptime;
 
 use crate::management::acceptor;
 use crate::management::facts::Backup;
@@ -148,7 +148,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
     get("getTransactionTimeout", |of| {
         millis(of.engine.settings.transaction_timeout)
     }),
-    get("getUptime", |of| spoken(uptime(of)).into()),
+    get("getUptime", |of| format_uptime(uptime(of)).into()),
     get("getUptimeMillis", |of| millis(uptime(of))),
     get("getVersion", |of| {
         (&of.engine.settings.management.version).into()
@@ -190,7 +190,7 @@ fn status(of: Look<'_, ()>) -> Json {
         ("version", (&facts.version).into()),
         ("nodeId", (&known.node_id).into()),
         ("identity", Json::Null),
-        ("uptime", spoken(uptime(of)).into()),
+        ("uptime", format_uptime(uptime(of)).into()),
     ]);
     Json::object([("server", server)]).to_string().into()
 }

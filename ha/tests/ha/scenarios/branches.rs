@@ -294,7 +294,7 @@ fn a_branch_ends_with_the_time_of_its_session_and_what_is_prepared_waits_for_eve
     assert_eq!(
         broker.told(1),
         [
-            "refused the branch was open for too long",
+            "refused the XA transaction branch timed out",
             "1 more #4 again 2"
         ],
         "what is settled too late has not been settled"

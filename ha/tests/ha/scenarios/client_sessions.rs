@@ -173,7 +173,7 @@ fn whoever_comes_with_the_same_client_id_takes_over_or_is_refused() {
     polite.take_over = false;
     assert_eq!(broker.attach(2, polite), [""; 0]);
     broker.pass(100);
-    let refused = "refused the client id c is connected";
+    let refused = "refused the client id c is in use, and allowLinkStealing is off";
     assert_eq!(broker.told(2), [refused]);
     assert_eq!(broker.told(1), [""; 0]);
     assert_eq!(broker.attach(3, attach("c")), ["attached 0 present [t] []"]);

@@ -183,7 +183,10 @@ fn a_transaction_id_in_use_is_refused_and_the_open_one_goes_on() {
     broker.settle_in(1, 1, 1, Outcome::Accepted, OPEN);
     broker.told(1);
     begin(&mut broker, 1);
-    assert_eq!(broker.told(1), ["refused a transaction of that id is open"]);
+    assert_eq!(
+        broker.told(1),
+        ["refused a transaction with this id is already open"]
+    );
     assert_eq!(commit(&mut broker, 1), "done 999");
     assert_eq!(broker.queue_len("q"), Some(0));
 }
