@@ -8,6 +8,7 @@ use std::sync::Arc;
 use hind_model::address::name::WildcardSyntax;
 use hind_model::message::properties::{NATIVE_MESSAGE_ID, TEXT_IS_NULL, Value};
 use hind_model::message::{Body, Kind, Message, PropertiesBuilder};
+use hind_model::value::core::Utf16;
 
 use super::json::Json;
 use super::operation::Outcome;
@@ -111,12 +112,7 @@ fn parameters(message: &Message) -> Result<Vec<Json>, String> {
 fn json_text(body: &[u8]) -> Option<Cow<'_, str>> {
     match body {
         [] | [0, ..] => None,
-        [1, rest @ ..] => {
-            let utf16 = rest.get(4..)?.chunks_exact(2);
-            let utf16 = utf16.map(|pair| u16::from_le_bytes([pair[0], pair[1]]));
-            let text = char::decode_utf16(utf16).map(|c| c.unwrap_or(char::REPLACEMENT_CHARACTER));
-            Some(Cow::Owned(text.collect()))
-        }
+        [1, rest @ ..] => Some(Utf16::from_units(rest.get(4..)?).to_text_lossy().into()),
         text => Some(String::from_utf8_lossy(text)),
     }
 }

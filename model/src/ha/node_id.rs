@@ -3,13 +3,15 @@
 
 use std::fmt;
 
+use crate::uuid::Uuid;
+
 /// The NodeID that clients and clusters see. Both brokers of a pair have the same one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct NodeId(pub [u8; 16]);
 
 impl fmt::Display for NodeId {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write_uuid(f, self.0)
+        Uuid(self.0).fmt(f)
     }
 }
 
@@ -20,6 +22,7 @@ impl NodeId {
     /// The id for a `coordination-id`: a UUID, or up to 16 bytes of text. `None` if the text is longer.
     pub fn named(text: &str) -> Option<Self> {
         let mut id = [0; 16];
+        // Not `Uuid::parse`: a `coordination-id` may have its four dashes anywhere.
         let digits: String = text.chars().filter(|it| *it != '-').collect();
         if let (32, 36, Ok(number)) = (digits.len(), text.len(), u128::from_str_radix(&digits, 16))
         {
@@ -29,13 +32,4 @@ impl NodeId {
         }
         Some(Self(id))
     }
-}
-
-/// As a UUID, in lower case.
-fn write_uuid(f: &mut fmt::Formatter<'_>, id: [u8; 16]) -> fmt::Result {
-    for (n, byte) in id.iter().enumerate() {
-        let dash = if [4, 6, 8, 10].contains(&n) { "-" } else { "" };
-        write!(f, "{dash}{byte:02x}")?;
-    }
-    Ok(())
 }

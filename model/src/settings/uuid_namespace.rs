@@ -5,6 +5,7 @@
 use std::borrow::Cow;
 
 use super::EngineSettings;
+use crate::uuid::Uuid;
 
 impl EngineSettings {
     /// The name by which settings and permissions of an address are looked up.
@@ -19,14 +20,9 @@ impl EngineSettings {
     }
 }
 
-/// Eight hexadecimal digits, three times four, and twelve.
+/// Whether the name is a UUID in lower case, as clients generate them.
 fn is_uuid(name: &str) -> bool {
-    let is_hex = |c: char| matches!(c, '0'..='9' | 'a'..='f');
-    let lengths = name.split('-').map(|group| {
-        let fits = group.chars().all(is_hex);
-        if fits { group.len() } else { 0 }
-    });
-    lengths.eq([8, 4, 4, 4, 12])
+    Uuid::parse(name).is_some() && !name.bytes().any(|byte| byte.is_ascii_uppercase())
 }
 
 /// `ID:host-1-2-3:4:5`.
