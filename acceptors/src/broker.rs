@@ -15,41 +15,28 @@ use tokio::task::spawn_blocking;
 use crate::acceptor::tls;
 use crate::arbiter::vote_server::{VoteServer, VoteServerOptions};
 use crate::auth::login::LoginChecker;
+use crate::connection::SharedContext;
 use crate::connection::reattach::Names;
+use crate::disk::parking::Parking;
 use crate::disk::store_lock::StoreLock;
+use crate::logging::catalogue::server;
 use crate::logging::lines::{self, Line};
 use crate::logging::quota::Quota;
 use crate::options::{BrokerOptions, Watch};
 use crate::peer::Peers;
 use crate::peer::cluster;
-use crate::runtime::SharedContext;
 use crate::runtime::backlog::Backlog;
-use crate::runtime::parking::Parking;
 use crate::runtime::turn::{DiskPort, NodeInterface, Turn};
 use crate::startup::disks::{Disks, failing, prepare};
 use crate::supervisor::Supervisor;
 use crate::supervisor::analyzer::{self, Ward};
 use crate::supervisor::deferred::{DeferredEffect, DeferredEffects};
-use crate::supervisor::signals::Signals;
 use crate::system::allocator;
 use crate::system::clock::Clock;
+use crate::system::signals::Signals;
 
 pub use crate::startup::disks::StartError;
-
-/// How a broker ended.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Ending {
-    /// In order.
-    Stopped,
-    /// It stands by from now on, and has to be started again as if its process had just come up.
-    Again,
-    /// In order, because it is cut off from the network: it has to be started again when that is back.
-    CutOff,
-    /// Because something failed; the log says what.
-    Failed,
-    /// At once, because `KILL_ME` appeared.
-    Killed,
-}
+pub use crate::supervisor::Ending;
 
 /// Starts brokers.
 #[derive(Debug)]
@@ -98,7 +85,7 @@ impl Broker {
         let store = store_lock(&options)?;
         if store.is_none() {
             disks.open(&options, &turn)?;
-            open_booth(&options, &context);
+            open_vote_server(&options, &context);
         }
 
         let (address_sender, addresses) = watch::channel(Vec::new());
@@ -139,7 +126,8 @@ impl Broker {
         }
         turn.submit(Input::Start);
         if let Some(store) = &store {
-            let watched = store.watch(&turn, clock);
+            let turn = Arc::clone(&turn);
+            let watched = store.monitor(clock, move |event| turn.submit(Input::Store(event)));
             watched.map_err(failing("the lock of the store cannot be watched"))?;
         }
         drop(inside);
@@ -195,17 +183,17 @@ fn context(
     let backlog = Arc::new(Backlog::new(options.backlog_limit));
     let peers = Peers::new(options.peers.clone(), options.dialer.clone());
     let peers = Arc::new(peers.with_network_check(options.network_check.clone()));
-    let turn = Turn::new(
+    let turn = Turn::with_queues(
         node,
         clock,
         disk,
-        Arc::clone(deferred),
+        deferred.clone(),
         Arc::clone(&backlog),
-        Arc::clone(&peers),
+        Arc::clone(peers.queue()),
     );
     SharedContext {
         peers,
-        booth: OnceLock::new(),
+        vote_server: OnceLock::new(),
         serves: watch::Sender::new(false),
         clock,
         turn: Arc::new(turn),
@@ -219,8 +207,25 @@ fn context(
     }
 }
 
+/// The first line of a broker (AMQ221000).
+pub fn starting_line(options: &BrokerOptions) -> Line {
+    let directories = &options.directories;
+    let role = if options.backup { "Backup" } else { "Primary" };
+    let store = options.store.as_ref();
+    let has_members = options.peers.is_some() || options.cluster.is_some();
+    let clustered = has_members || store.is_some_and(|store| store.address.is_some());
+    server::STARTING.line(format!(
+        "{role} message broker is starting with configuration Broker Configuration (clustered={clustered},\
+         journalDirectory={},bindingsDirectory={},largeMessagesDirectory={},pagingDirectory={})",
+        directories.journal.display(),
+        directories.bindings.display(),
+        directories.large_messages.display(),
+        directories.paging.display(),
+    ))
+}
+
 fn say_start(options: &BrokerOptions) {
-    lines::starting(options).say();
+    starting_line(options).say();
     lines::journal(options.journal.is_some()).say();
     options.start_lines.iter().for_each(Line::say);
     for (module, key) in &options.modules {
@@ -229,7 +234,7 @@ fn say_start(options: &BrokerOptions) {
 }
 
 /// Whoever cannot remember how he has voted does not vote; everything else goes on.
-fn open_booth(options: &BrokerOptions, context: &SharedContext) {
+fn open_vote_server(options: &BrokerOptions, context: &SharedContext) {
     let (Some(member), Some(_)) = (&options.voted_for, &options.journal) else {
         return;
     };
@@ -239,7 +244,7 @@ fn open_booth(options: &BrokerOptions, context: &SharedContext) {
     };
     match VoteServer::open(options, context.clock) {
         // Once in the life of a broker.
-        Ok(booth) => drop(context.booth.set(Arc::new(booth))),
+        Ok(vote_server) => drop(context.vote_server.set(Arc::new(vote_server))),
         Err(error) => {
             Line::server_error(format!("this broker does not vote on other pairs: {error}")).say();
         }
@@ -308,7 +313,7 @@ impl BrokerHandle {
         if let Some(runtime) = self.runtime.take() {
             runtime.shutdown_timeout(Duration::from_secs(1));
         }
-        let done = self.disks.close(ending);
+        let done = self.disks.close(ending != Ending::Killed);
         if let Some(store) = &self.store {
             store.leave();
         }

@@ -3,6 +3,20 @@
 //!
 //! Each module here is re-exported by the crate's module of the same name. The workspace itself uses the new paths.
 
+use std::io;
+use std::sync::Arc;
+
+use hind_ha::input::Input;
+use hind_ha::peer::PeerRequest;
+
+use crate::disk::store_lock::StoreLock;
+use crate::peer::Peers;
+use crate::runtime::backlog::Backlog;
+use crate::runtime::deferred::DeferredQueue;
+use crate::runtime::turn::{DiskPort, NodeInterface, Turn};
+use crate::supervisor::deferred::DeferredEffects;
+use crate::system::clock::Clock;
+
 pub(crate) mod root {
     #[deprecated(note = "use arbiter::witness")]
     pub use crate::arbiter::witness;
@@ -24,12 +38,16 @@ pub(crate) mod root {
         pub use crate::auth::login_modules;
         #[deprecated(note = "use auth::session_permits")]
         pub use crate::auth::session_permits as seats;
+        #[deprecated(note = "use connection::SharedContext")]
+        pub use crate::connection::SharedContext as House;
         #[deprecated(note = "use disk")]
         pub use crate::disk;
         #[deprecated(note = "use disk::fence")]
         pub use crate::disk::fence;
         #[deprecated(note = "use disk::lock_file")]
         pub use crate::disk::lock_file;
+        #[deprecated(note = "use disk::parking")]
+        pub use crate::disk::parking as reserve;
         #[deprecated(note = "use disk::store_lock")]
         pub use crate::disk::store_lock;
         #[deprecated(note = "use disk::usage")]
@@ -46,14 +64,10 @@ pub(crate) mod root {
         pub use crate::logging::quota;
         #[deprecated(note = "use peer::discovery")]
         pub use crate::peer::discovery;
-        #[deprecated(note = "use runtime::SharedContext")]
-        pub use crate::runtime::SharedContext as House;
         #[deprecated(note = "use runtime::backlog")]
         pub use crate::runtime::backlog;
         #[deprecated(note = "use runtime::mailbox")]
         pub use crate::runtime::mailbox;
-        #[deprecated(note = "use runtime::parking")]
-        pub use crate::runtime::parking as reserve;
         #[deprecated(note = "use runtime::turn")]
         pub use crate::runtime::turn;
         #[deprecated(note = "use supervisor::analyzer")]
@@ -62,8 +76,6 @@ pub(crate) mod root {
         pub use crate::supervisor::deferred as chores;
         #[deprecated(note = "use supervisor::markers")]
         pub use crate::supervisor::markers;
-        #[deprecated(note = "use supervisor::signals")]
-        pub use crate::supervisor::signals;
         #[deprecated(note = "use supervisor::watchdog")]
         pub use crate::supervisor::watchdog;
         #[deprecated(note = "use system::allocator")]
@@ -74,6 +86,8 @@ pub(crate) mod root {
         pub use crate::system::entropy;
         #[deprecated(note = "use system::memory")]
         pub use crate::system::memory;
+        #[deprecated(note = "use system::signals")]
+        pub use crate::system::signals;
     }
 }
 
@@ -85,6 +99,18 @@ pub(crate) mod acceptor {
 pub(crate) mod connection {
     #[deprecated(note = "use connection::reattach")]
     pub use crate::connection::reattach as succession;
+    #[deprecated(note = "use socket::outbox")]
+    pub use crate::socket::outbox;
+}
+
+pub(crate) mod network_check {
+    #[deprecated(note = "use supervisor::network::wait_for_network")]
+    pub use crate::supervisor::network::wait_for_network;
+}
+
+pub(crate) mod lines {
+    #[deprecated(note = "use broker::starting_line")]
+    pub use crate::broker::starting_line as starting;
 }
 
 pub(crate) mod turn {
@@ -101,7 +127,7 @@ pub(crate) mod deferred {
 
 pub(crate) mod parking {
     #[deprecated(note = "use Parking")]
-    pub use crate::runtime::parking::Parking as Reserve;
+    pub use crate::disk::parking::Parking as Reserve;
 }
 
 pub(crate) mod arbiter {
@@ -129,4 +155,46 @@ pub(crate) mod reattach {
 pub(crate) mod pattern {
     #[deprecated(note = "use LogEvent")]
     pub use crate::logging::log::pattern::LogEvent as Said;
+}
+
+#[doc(hidden)]
+impl Turn {
+    #[deprecated(note = "use with_queues")]
+    pub fn new(
+        node: Box<dyn NodeInterface>,
+        clock: Clock,
+        disk: DiskPort,
+        deferred: Arc<DeferredEffects>,
+        backlog: Arc<Backlog>,
+        peers: Arc<Peers>,
+    ) -> Self {
+        let queue = Arc::clone(peers.queue());
+        drop(peers);
+        Self::with_queues(node, clock, disk, deferred, backlog, queue)
+    }
+}
+
+#[doc(hidden)]
+impl Peers {
+    #[deprecated(note = "use queue().push")]
+    pub fn carry_out(self: &Arc<Self>, requests: &mut Vec<PeerRequest>) {
+        self.queue().push(requests);
+    }
+}
+
+#[doc(hidden)]
+impl DeferredEffects {
+    #[deprecated(note = "use DeferredQueue::node_panicked")]
+    pub fn node_broke(&self) {
+        self.node_panicked();
+    }
+}
+
+#[doc(hidden)]
+impl StoreLock {
+    #[deprecated(note = "use monitor")]
+    pub fn watch(self: &Arc<Self>, turn: &Arc<Turn>, clock: Clock) -> io::Result<()> {
+        let turn = Arc::clone(turn);
+        self.monitor(clock, move |event| turn.submit(Input::Store(event)))
+    }
 }

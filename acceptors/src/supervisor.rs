@@ -4,7 +4,7 @@
 pub mod analyzer;
 pub mod deferred;
 pub mod markers;
-pub mod signals;
+pub mod network;
 pub(crate) mod state_report;
 pub mod watchdog;
 
@@ -25,19 +25,33 @@ use tokio_util::task::TaskTracker;
 use crate::acceptor::registry::Acceptors;
 use crate::acceptor::tls;
 use crate::arbiter::{ArbiterClient, Coordinators};
-use crate::broker::Ending;
+use crate::connection::SharedContext;
 use crate::disk::store_lock::StoreLock;
 use crate::logging::lines::{self, Announcer, Line};
 use crate::logging::pair_lines;
 use crate::network_check;
 use crate::options::{AcceptorOptions, BrokerOptions};
-use crate::runtime::SharedContext;
 use crate::startup::disks::Disks;
 use crate::supervisor::deferred::{DeferredEffect, DeferredEffects};
 use crate::supervisor::markers::Marker;
-use crate::supervisor::signals::Signals;
 use crate::supervisor::watchdog::Watchdog;
 use crate::system::allocator;
+use crate::system::signals::Signals;
+
+/// How a broker ended.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum Ending {
+    /// In order.
+    Stopped,
+    /// It stands by from now on, and has to be started again as if its process had just come up.
+    Again,
+    /// In order, because it is cut off from the network: it has to be started again when that is back.
+    CutOff,
+    /// Because something failed; the log says what.
+    Failed,
+    /// At once, because `KILL_ME` appeared.
+    Killed,
+}
 
 /// Carries out the deferred effects of turns, and watches the process.
 #[derive(Debug)]
@@ -460,7 +474,8 @@ impl Supervisor {
         self.coordinators.end().await;
         if let Some(store) = &self.store {
             // Another one waits for it, and those who are told to go have nothing to do with it any more.
-            self.failed |= !tokio::task::block_in_place(|| self.disks.close(ending));
+            self.failed |=
+                !tokio::task::block_in_place(|| self.disks.close(ending != Ending::Killed));
             store.leave();
         }
         self.connections.close();

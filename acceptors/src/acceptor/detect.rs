@@ -7,8 +7,8 @@ use hind_ha::arbiter::codec as votes;
 use hind_ha::peer::codec;
 
 use super::{Acceptor, proxy};
+use crate::connection::Protocol;
 use crate::logging::lines::Line;
-use crate::options::Protocol;
 
 /// What the first bytes say.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

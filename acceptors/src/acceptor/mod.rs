@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! An acceptor: accepts clients, recognises what they speak, and starts their connections.
 
-mod deflate;
 mod descriptors;
 pub mod detect;
-mod fragments;
+pub mod options;
 mod proxy;
 pub mod registry;
 mod relay;
-mod segmenter;
 mod standby;
 pub mod tls;
 pub mod websocket;
@@ -32,15 +30,14 @@ use tokio_util::io::poll_read_buf;
 use tokio_util::sync::CancellationToken;
 use tokio_util::task::TaskTracker;
 
+use crate::acceptor::options::{AcceptorOptions, Opening};
 use crate::acceptor::registry::Closing;
 use crate::auth::login::LoginChecker;
-use crate::connection::login_budget::{self, Metered};
 use crate::connection::wire::Wire;
-use crate::connection::{Connection, End, Entrance, Handshake};
+use crate::connection::{Connection, End, Entrance, Handshake, Protocol, SharedContext};
 use crate::logging::lines::Line;
-use crate::options::{AcceptorOptions, Opening, Protocol};
-use crate::runtime::SharedContext;
 use crate::socket::Socket;
+use crate::socket::login_budget::{self, Metered};
 use crate::system::entropy;
 use descriptors::ClientPermit;
 use detect::Detected;
@@ -369,8 +366,8 @@ impl Acceptor {
                 }
                 Detected::Voter => {
                     socket.exempt();
-                    if let Some(booth) = self.context.booth.get() {
-                        tokio::spawn(Arc::clone(booth).vote(socket, read));
+                    if let Some(vote_server) = self.context.vote_server.get() {
+                        tokio::spawn(Arc::clone(vote_server).vote(socket, read));
                     }
                     return None;
                 }

@@ -12,8 +12,8 @@ use proxy_header::{Error, ParseConfig, ProxyHeader};
 use tokio::io::AsyncReadExt;
 
 use super::{Acceptor, LINES_PER_MINUTE};
-use crate::connection::login_budget::Metered;
 use crate::logging::lines::Line;
+use crate::socket::login_budget::Metered;
 
 /// What a header begins with, by its version.
 const SIGNATURES: [(&str, &[u8]); 2] = [("V1", b"PROXY "), ("V2", b"\r\n\r\n\0\r\nQUIT\n")];

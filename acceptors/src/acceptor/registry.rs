@@ -16,9 +16,9 @@ use tokio_util::task::TaskTracker;
 
 use super::Acceptor;
 use super::relay::Relays;
+use crate::acceptor::options::AcceptorOptions;
+use crate::connection::SharedContext;
 use crate::logging::lines::{self, Line};
-use crate::options::AcceptorOptions;
-use crate::runtime::SharedContext;
 
 /// All acceptors of a broker.
 #[derive(Debug)]

@@ -20,8 +20,9 @@ use tokio_util::sync::CancellationToken;
 
 use super::Acceptor;
 use super::descriptors::ClientPermit;
+use crate::acceptor::options::AcceptorOptions;
+use crate::connection::Protocol;
 use crate::logging::lines::Line;
-use crate::options::{AcceptorOptions, Protocol};
 use crate::socket::Socket;
 
 /// Connections that one acceptor relays at a time. Each holds two buffers of 8 KiB.

@@ -13,10 +13,10 @@ use hind_model::topology::Topology;
 use tokio_util::sync::CancellationToken;
 
 use super::{Acceptor, Speaker};
+use crate::connection::SharedContext;
 use crate::connection::farewell;
-use crate::connection::outbox::Outbox;
 use crate::connection::wire::Wire;
-use crate::runtime::SharedContext;
+use crate::socket::outbox::Outbox;
 
 /// Where a client is served.
 pub(super) enum Served {

@@ -15,7 +15,7 @@ use tokio::sync::{oneshot, watch};
 use tokio::time::timeout;
 
 use super::lock::{LockOptions, Manager, Request};
-use crate::supervisor::deferred::{DeferredEffect, DeferredEffects};
+use crate::runtime::deferred::DeferredQueue;
 use crate::system::clock::Clock;
 use crate::system::entropy;
 
@@ -63,7 +63,7 @@ enum LockRequest {
 
 impl Coordinators {
     /// None of them asks yet. Must be called inside a runtime.
-    pub fn new(options: Vec<CoordinatorOptions>, deferred: &Arc<DeferredEffects>) -> Self {
+    pub fn new(options: Vec<CoordinatorOptions>, deferred: &Arc<impl DeferredQueue>) -> Self {
         let all = options.into_iter().map(|options| {
             let (wish, news) = watch::channel(LockRequest::Rest);
             let (name, auto_start) = (Arc::clone(&options.name), options.auto_start);
@@ -74,7 +74,7 @@ impl Coordinators {
                 options,
                 clock: Clock::start(),
                 me: BrokerId(me.to_be_bytes()),
-                deferred: Arc::clone(deferred),
+                deferred: deferred.clone(),
                 wish: news,
             };
             tokio::spawn(keeper.run());
@@ -122,7 +122,7 @@ struct Keeper {
     options: CoordinatorOptions,
     clock: Clock,
     me: BrokerId,
-    deferred: Arc<DeferredEffects>,
+    deferred: Arc<dyn DeferredQueue>,
     wish: watch::Receiver<LockRequest>,
 }
 
@@ -248,7 +248,7 @@ impl Keeper {
         }
         let (done, told) = oneshot::channel();
         let name = Arc::clone(&self.options.name);
-        self.deferred.put(DeferredEffect::Lock(name, state, done));
+        self.deferred.lock_changed(name, state, done);
         // A broker that ends closes them by itself.
         let _ = told.await;
     }

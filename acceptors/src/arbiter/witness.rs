@@ -14,14 +14,13 @@ use tokio::net::TcpListener;
 use tokio::runtime;
 use tokio::sync::mpsc;
 
-use crate::acceptor::tls;
 use crate::arbiter::vote_server::{VoteServer, VoteServerOptions, about};
 use crate::disk::data_directory;
 use crate::disk::lock_file::LockFile;
 use crate::logging::lines::Line;
-use crate::socket::Socket;
-use crate::supervisor::signals::Signals;
+use crate::socket::{Socket, tls};
 use crate::system::clock::Clock;
+use crate::system::signals::Signals;
 
 /// What a witness is told.
 #[derive(Clone, Debug)]
@@ -89,7 +88,7 @@ async fn accept(
                 let (booth, failed, tls) = (Arc::clone(&booth), failed.clone(), tls.clone());
                 tokio::spawn(async move {
                     let socket = match &tls {
-                        Some(tls) => match tls::shake_hands(tls, socket, peer).await {
+                        Some(tls) => match tls::accept(tls, socket, peer).await {
                             Ok(socket) => socket,
                             Err(why) => return refused(peer, why),
                         },

@@ -17,11 +17,51 @@ use parking_lot::Mutex;
 use rustc_hash::FxHashMap;
 use tokio::sync::Semaphore;
 
-use crate::options::LoginOptions;
+use super::session_permits::SessionPermits;
 use crate::runtime::mailbox::Mailbox;
 
 #[doc(hidden)]
 pub use crate::compat::login::*;
+
+/// Who checks logins, and how.
+#[derive(Clone)]
+pub struct LoginOptions {
+    /// The login modules.
+    pub authenticator: Arc<dyn Authenticator>,
+    /// `authentication-cache-size`: successful logins remembered; 0 for none.
+    pub cache_size: usize,
+    /// `security-invalidation-interval`: for how long.
+    pub cache_for: Duration,
+    /// How long the answer to a wrong password is held back.
+    pub failure_delay: Duration,
+    /// Checks that may run at once.
+    pub concurrency: usize,
+    /// Who may have how many sessions.
+    pub seats: Arc<SessionPermits>,
+}
+
+impl LoginOptions {
+    /// Artemis's defaults.
+    pub fn new(authenticator: Arc<dyn Authenticator>) -> Self {
+        Self {
+            authenticator,
+            cache_size: 1000,
+            cache_for: Duration::from_secs(10),
+            failure_delay: Duration::from_millis(300),
+            concurrency: 4,
+            seats: Arc::default(),
+        }
+    }
+}
+
+impl fmt::Debug for LoginOptions {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("LoginOptions")
+            .field("cache_size", &self.cache_size)
+            .field("cache_for", &self.cache_for)
+            .finish_non_exhaustive()
+    }
+}
 
 /// Somebody who wants to log in: what he says of himself, and what his connection says of him.
 #[derive(Clone, Default, Debug)]
@@ -291,8 +331,8 @@ mod tests {
     #[tokio::test]
     async fn a_queued_login_is_not_checked_after_its_connection_has_ended() {
         let recording = Arc::new(Recording::default());
-        let options = crate::options::BrokerOptions::new("b", Arc::<Recording>::clone(&recording));
-        let desk = Arc::new(LoginChecker::new(options.login));
+        let options = LoginOptions::new(Arc::<Recording>::clone(&recording));
+        let desk = Arc::new(LoginChecker::new(options));
         let (rejections, mut rejected) = tokio::sync::mpsc::unbounded_channel();
         let open = Arc::new(Mailbox::default());
         for (user, mailbox) in [("gone", Arc::default()), ("ann", Arc::clone(&open))] {

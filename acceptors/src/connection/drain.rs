@@ -13,8 +13,8 @@ use hind_model::event::Event;
 use hind_model::time::{Instant, Now};
 
 use super::admission::Admission;
-use super::outbox::Outbox;
 use super::{Connection, End, gone};
+use crate::socket::outbox::Outbox;
 
 /// How long the rest of the input may take, for example to store a large message.
 const DRAIN: Duration = Duration::from_secs(3);

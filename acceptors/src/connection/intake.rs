@@ -9,9 +9,9 @@ use std::task::{Context, Poll, ready};
 use bytes::BytesMut;
 use hind_model::time::Now;
 
-use super::outbox::Outbox;
 use super::wire::Wire;
 use super::{Connection, End, gone};
+use crate::socket::outbox::Outbox;
 
 /// What one read takes at most, and what a worker's shared buffer holds.
 const READ_MAX: usize = 64 * 1024;

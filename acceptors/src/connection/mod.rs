@@ -8,12 +8,13 @@
 mod admission;
 mod alarm;
 mod arrival;
+mod context;
 mod drain;
 mod intake;
-pub mod login_budget;
-pub mod outbox;
 pub mod permits;
+mod protocols;
 pub mod reattach;
+pub mod websocket;
 pub mod wire;
 
 use std::cell::Cell;
@@ -38,16 +39,16 @@ use hind_tls::Certificate;
 
 use crate::auth::login::LoginChecker;
 use crate::connection::reattach::Reattachable;
-use crate::options::Protocol;
-use crate::runtime::SharedContext;
 use crate::runtime::mailbox::Mailbox;
+use crate::socket::outbox::Outbox;
 use admission::Admission;
 use alarm::Alarm;
 use arrival::Arrival;
+pub use context::SharedContext;
 use drain::Drain;
 pub(crate) use intake::farewell;
-use outbox::Outbox;
 use permits::Permits;
+pub use protocols::Protocol;
 use wire::Wire;
 
 #[doc(hidden)]

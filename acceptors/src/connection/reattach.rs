@@ -11,9 +11,9 @@ use hind_model::protocol::Reattachment;
 use hind_model::time::Now;
 use tokio::sync::mpsc;
 
-use super::outbox::Outbox;
 use super::wire::Wire;
 use super::{Connection, End};
+use crate::socket::outbox::Outbox;
 
 #[doc(hidden)]
 pub use crate::compat::reattach::*;

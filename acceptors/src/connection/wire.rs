@@ -11,10 +11,10 @@ use bytes::BytesMut;
 use tokio::io::AsyncWrite;
 use tokio_util::io::poll_read_buf;
 
-use super::login_budget::Account;
-use super::outbox::Outbox;
-use crate::acceptor::websocket::WebSocket;
+use super::websocket::WebSocket;
 use crate::socket::Socket;
+use crate::socket::login_budget::Account;
+use crate::socket::outbox::Outbox;
 
 /// A transport.
 #[derive(Debug)]

@@ -20,7 +20,7 @@ use parking_lot::{Condvar, Mutex};
 use super::folder::Folder;
 use super::space::{Account, Claim};
 use super::{Fault, foreign};
-use crate::options::Directories;
+use crate::disk::options::Directories;
 
 /// The paging directory and the one of large messages, and whoever carries out requests on them.
 ///

@@ -20,7 +20,7 @@ use hind_engine::storage::request::{Completion, LargeCompletion, PageCompletion}
 use super::lock_file::revalidate;
 use super::store_lock::StoreLock;
 use crate::disk::group_commit::Executor;
-use crate::options::Directories;
+use crate::disk::options::Directories;
 use crate::system::entropy;
 
 const PREFIX: &str = "hind-fence-";

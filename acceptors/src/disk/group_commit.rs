@@ -32,7 +32,7 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::bulk::BulkQueue;
 use super::pace::Pace;
-use crate::runtime::parking::Parking;
+use crate::disk::parking::Parking;
 
 /// Carries out all requests of a list, in order, and returns the answers.
 pub type Executor = Box<dyn FnMut(&mut Vec<Request>) -> Vec<Completion> + Send>;

@@ -19,7 +19,9 @@ pub mod group_commit;
 mod idle;
 pub mod lock_file;
 mod manifest;
+pub mod options;
 pub mod pace;
+pub mod parking;
 mod pending_deletion;
 pub mod read_ahead;
 mod shared;
@@ -41,7 +43,7 @@ use bytes::Bytes;
 use hind_engine::storage::Content;
 use hind_engine::storage::request::{Batch, Completion, Request, Segment, Write};
 
-use crate::options::{Directories, JournalOptions};
+use crate::disk::options::{Directories, JournalOptions};
 use file_pool::FilePool;
 use read_ahead::ReadAhead;
 use space::Claim;

@@ -9,7 +9,7 @@ use hind_engine::storage::Manifest;
 use hind_engine::storage::request::Segment;
 
 use super::{Disk, During, Fault, foreign};
-use crate::options::{Directories, JournalOptions};
+use crate::disk::options::{Directories, JournalOptions};
 
 impl Disk {
     /// Refuses directories with files of Artemis, before a fence changes anything in them.

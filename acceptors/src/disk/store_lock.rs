@@ -12,13 +12,11 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use hind_ha::input::Input;
 use hind_ha::shared_store::{Legacy, Other, Signature, StoreEvent};
 use hind_model::time::Instant;
 use parking_lot::{Condvar, Mutex};
 
 use super::lock_file::{LockFile, revalidate};
-use crate::runtime::turn::Turn;
 use crate::system::clock::Clock;
 
 /// How often whoever waits tries the lock.
@@ -87,12 +85,16 @@ impl StoreLock {
         }
     }
 
-    /// Tells the node what happens at the lock, from a thread of its own: a store on a network may take its time to answer.
+    /// Passes the events of the lock to `notify`, from a thread of its own: a store on a network may take its time to answer.
     ///
     /// # Errors
     /// The system refuses the thread.
-    pub fn watch(self: &Arc<Self>, turn: &Arc<Turn>, clock: Clock) -> io::Result<()> {
-        let (lock, turn) = (Arc::clone(self), Arc::clone(turn));
+    pub fn monitor(
+        self: &Arc<Self>,
+        clock: Clock,
+        notify: impl Fn(StoreEvent) + Send + 'static,
+    ) -> io::Result<()> {
+        let lock = Arc::clone(self);
         thread::Builder::new()
             .name("hind-store".to_owned())
             .spawn(move || {
@@ -102,7 +104,7 @@ impl StoreLock {
                     let is_new = !matches!(event, Some(StoreEvent::Other(_))) || event != last;
                     if let Some(event) = event.filter(|_| is_new) {
                         last = Some(event.clone());
-                        turn.submit(Input::Store(event));
+                        notify(event);
                     }
                     let mut state = lock.state.lock();
                     if !state.over {

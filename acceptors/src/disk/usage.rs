@@ -6,7 +6,7 @@ use std::path::Path;
 
 use hind_ha::input::DiskUsage;
 
-use crate::options::Directories;
+use crate::disk::options::Directories;
 
 /// Which of several file systems counts: the one that reaches its limit first.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

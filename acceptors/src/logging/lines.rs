@@ -13,24 +13,9 @@ use hind_model::address::routing_type::RoutingType;
 use super::catalogue::{acceptors, journal, messages, server};
 use super::limit_lines;
 pub use super::line::{Level, Line, Logger};
-use crate::options::BrokerOptions;
 
-/// The first line of a broker (AMQ221000).
-pub fn starting(options: &BrokerOptions) -> Line {
-    let directories = &options.directories;
-    let role = if options.backup { "Backup" } else { "Primary" };
-    let store = options.store.as_ref();
-    let has_members = options.peers.is_some() || options.cluster.is_some();
-    let clustered = has_members || store.is_some_and(|store| store.address.is_some());
-    server::STARTING.line(format!(
-        "{role} message broker is starting with configuration Broker Configuration (clustered={clustered},\
-         journalDirectory={},bindingsDirectory={},largeMessagesDirectory={},pagingDirectory={})",
-        directories.journal.display(),
-        directories.bindings.display(),
-        directories.large_messages.display(),
-        directories.paging.display(),
-    ))
-}
+#[doc(hidden)]
+pub use crate::compat::lines::*;
 
 /// The kind of journal in use (AMQ221013).
 pub fn journal(persistent: bool) -> Line {

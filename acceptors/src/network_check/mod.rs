@@ -18,15 +18,14 @@ use hind_config::broker::network_check::{NetworkCheck, PingCommand};
 use socket2::{Domain, SockRef, Socket, Type};
 use tokio::net::TcpSocket;
 use tokio::process::Command;
-use tokio::runtime;
 use tokio::task::JoinSet;
 use tokio::time::{self, timeout};
 use url::Url;
 
 use crate::logging::lines::Line;
-use crate::options::BrokerOptions;
-use crate::supervisor::markers::{self, Marker};
-use crate::supervisor::signals::Signals;
+
+#[doc(hidden)]
+pub use crate::compat::network_check::*;
 
 /// The port of the echo service. A host without that service refuses the connection, which is an answer too.
 const ECHO: u16 = 7;
@@ -270,33 +269,8 @@ pub(crate) fn say_cut_off(name: &str) {
     Line::server_warn(text).say();
 }
 
-/// Waits until the network is there, if the broker is to look at it. `stopped`: it was not there, and the broker was stopped
-/// for that. Whether the broker may start now; otherwise it has been told to end.
-///
-/// # Errors
-/// The system refuses threads or signals.
-pub fn wait_for_network(options: &BrokerOptions, stopped: bool) -> io::Result<bool> {
-    let Some(check) = &options.network_check else {
-        return Ok(true);
-    };
-    let runtime = runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()?;
-    runtime.block_on(async {
-        let mut signals = options.signals.then(Signals::new).transpose()?;
-        if let Some(directory) = options.marker_directory.as_deref().filter(|_| !stopped) {
-            // Left over from the last run: it was meant for that one.
-            markers::look(directory, true);
-        }
-        tokio::select! {
-            () = until_back(check, &options.name, stopped) => Ok(true),
-            () = Signals::next(&mut signals) => Ok(false),
-            () = until_told_to_stop(options) => Ok(false),
-        }
-    })
-}
-
-async fn until_back(check: &NetworkCheck, name: &str, mut stopped: bool) {
+/// Returns when the network check passes. `stopped`: the log already says that the broker was stopped.
+pub(crate) async fn until_back(check: &NetworkCheck, name: &str, mut stopped: bool) {
     while !is_healthy(check).await {
         if !std::mem::replace(&mut stopped, true) {
             say_cut_off(name);
@@ -306,16 +280,6 @@ async fn until_back(check: &NetworkCheck, name: &str, mut stopped: bool) {
     if stopped {
         let text = format!("AMQ201000: Network is healthy, starting service Hind::name={name}");
         Line::server_info(text).say();
-    }
-}
-
-async fn until_told_to_stop(options: &BrokerOptions) {
-    let Some(directory) = &options.marker_directory else {
-        return std::future::pending().await;
-    };
-    let look = || markers::look(directory, options.kill_allowed);
-    while !matches!(look(), Some(Marker::Stop | Marker::Kill)) {
-        time::sleep(markers::PERIOD).await;
     }
 }
 

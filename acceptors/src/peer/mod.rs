@@ -6,9 +6,10 @@ mod dial;
 pub mod discovery;
 mod link;
 mod network_check;
+pub mod options;
 mod probe;
 
-use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::collections::{BTreeSet, VecDeque};
 use std::io;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock, Weak};
@@ -18,20 +19,19 @@ use bytes::BytesMut;
 use hind_config::broker::network_check::NetworkCheck;
 use hind_ha::input::Input;
 use hind_ha::peer::codec::{Greeting, VERSION, answer, other_version};
-use hind_ha::peer::{Hello, LinkId, Loss, PeerEvent, PeerRequest};
+use hind_ha::peer::{Hello, LinkId, Loss, PeerEvent};
 use parking_lot::Mutex;
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
-use tokio::runtime::Handle;
-use tokio::sync::Notify;
+use tokio::sync::{Notify, mpsc};
 
 use crate::connector::dialer::Dialer;
 use crate::logging::lines::Line;
 use crate::logging::quota::Quota;
-use crate::options::PeerOptions;
+use crate::peer::options::PeerOptions;
+use crate::runtime::peer_queue::{Check, PeerQueue};
 use crate::runtime::turn::Turn;
 use crate::socket::Socket;
 use crate::system::entropy;
-use link::Outlet;
 use probe::Prober;
 
 /// How long a peer may take to say who it is, and an address to accept or refuse.
@@ -44,7 +44,7 @@ pub struct Peers {
     dialer: Dialer,
     prober: Arc<Prober>,
     network_check: Option<NetworkCheck>,
-    links: Mutex<BTreeMap<LinkId, Arc<Outlet>>>,
+    queue: Arc<PeerQueue>,
     next: AtomicU64,
     /// Where somebody has announced himself.
     found: Mutex<BTreeSet<String>>,
@@ -54,8 +54,6 @@ pub struct Peers {
     turn: OnceLock<Weak<Turn>>,
     /// How often it is logged that somebody was turned away.
     quota: Quota,
-    /// Turns also run where no task can be spawned by itself.
-    workers: OnceLock<Handle>,
 }
 
 impl Peers {
@@ -74,6 +72,11 @@ impl Peers {
         &self.dialer
     }
 
+    /// The queue that takes the node's requests for these links.
+    pub fn queue(&self) -> &Arc<PeerQueue> {
+        &self.queue
+    }
+
     /// Whether there may be any.
     pub fn may_come(&self) -> bool {
         self.options.is_some()
@@ -83,7 +86,7 @@ impl Peers {
     pub fn start(self: &Arc<Self>, turn: &Arc<Turn>) {
         // Once in the life of a broker.
         let _ = self.turn.set(Arc::downgrade(turn));
-        let _ = self.workers.set(Handle::current());
+        tokio::spawn(Arc::clone(self).run_checks(self.queue.checks()));
         for address in self.options.iter().flat_map(|options| &options.dial) {
             tokio::spawn(dial::keep(Arc::clone(self), address.clone()));
         }
@@ -130,27 +133,14 @@ impl Peers {
         }
     }
 
-    /// Does what the node wants, in order.
-    pub fn carry_out(self: &Arc<Self>, requests: &mut Vec<PeerRequest>) {
-        for request in requests.drain(..) {
-            match request {
-                PeerRequest::Say(link, message) => {
-                    if let Some(outlet) = self.links.lock().get(&link) {
-                        outlet.say(&message);
-                    }
-                }
-                PeerRequest::HangUp(link) => {
-                    if let Some(outlet) = self.links.lock().remove(&link) {
-                        outlet.hang_up();
-                    }
-                }
-                PeerRequest::CheckNetwork(link) => self.check_network(link),
-                PeerRequest::Probe(link, address) => {
-                    if let Some(workers) = self.workers.get() {
-                        workers.spawn(Arc::clone(self).probe(link, address));
-                    }
-                }
-            }
+    /// Runs each check in a task of its own.
+    async fn run_checks(self: Arc<Self>, mut checks: mpsc::UnboundedReceiver<Check>) {
+        while let Some(check) = checks.recv().await {
+            let peers = Arc::clone(&self);
+            match check {
+                Check::Network(link) => tokio::spawn(peers.check_network(link)),
+                Check::Probe(link, address) => tokio::spawn(peers.probe(link, address)),
+            };
         }
     }
 
@@ -217,16 +207,15 @@ impl Peers {
     /// A link is up: both sides know each other.
     async fn serve(self: Arc<Self>, socket: Socket, read: BytesMut) {
         let id = LinkId(self.next.fetch_add(1, Ordering::Relaxed) + 1);
-        let outlet = Arc::new(Outlet::default());
-        self.links.lock().insert(id, Arc::clone(&outlet));
+        let queue = self.queue.open(id);
         if let Ok(remote) = socket.tcp().peer_addr() {
             self.prober.opened(id, remote);
         }
         self.tell(id, PeerEvent::Opened);
-        let loss = link::run(&self, id, socket, read, &outlet).await;
+        let loss = link::run(&self, id, socket, read, &queue).await;
         self.prober.closed(id);
         // If it is not there any more the node has ended it, and knows.
-        if self.links.lock().remove(&id).is_some() {
+        if self.queue.remove(id) {
             self.tell(id, PeerEvent::Lost(loss));
         }
     }

@@ -15,18 +15,12 @@ impl Peers {
         self
     }
 
-    /// Starts a check and reports its result to the node. With nothing to check, the network counts as healthy.
-    pub(super) fn check_network(self: &Arc<Self>, link: LinkId) {
-        let Some(workers) = self.workers.get() else {
-            return;
+    /// Runs a check and reports its result to the node. With nothing to check, the network counts as healthy.
+    pub(super) async fn check_network(self: Arc<Self>, link: LinkId) {
+        let passed = match &self.network_check {
+            Some(check) => is_healthy(check).await,
+            None => true,
         };
-        let peers = Arc::clone(self);
-        workers.spawn(async move {
-            let passed = match &peers.network_check {
-                Some(check) => is_healthy(check).await,
-                None => true,
-            };
-            peers.tell(link, PeerEvent::NetworkChecked { passed });
-        });
+        self.tell(link, PeerEvent::NetworkChecked { passed });
     }
 }

@@ -1,59 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Runs the node's turn, and holds what all connections of a broker share.
+//! Runs the node's turn, and holds the queues that carry its effects to connections, peers and the supervisor.
 
 pub mod backlog;
+pub mod deferred;
 pub mod mailbox;
-pub mod parking;
+pub mod peer_queue;
 pub mod turn;
-
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, OnceLock};
-
-use hind_model::id::ConnectionId;
-use tokio::sync::watch;
-
-use crate::arbiter::vote_server::VoteServer;
-use crate::auth::login::LoginChecker;
-use crate::connection::login_budget::LoginBudget;
-use crate::connection::reattach::Names;
-use crate::logging::quota::Quota;
-use crate::peer::Peers;
-use crate::system::clock::Clock;
-use backlog::Backlog;
-use turn::Turn;
-
-/// What all connections of a broker share.
-#[derive(Debug)]
-pub struct SharedContext {
-    /// The clock.
-    pub clock: Clock,
-    /// The way to the node.
-    pub turn: Arc<Turn>,
-    /// The other brokers of the cluster.
-    pub peers: Arc<Peers>,
-    /// Where this broker votes on other pairs, if it does.
-    pub(crate) booth: OnceLock<Arc<VoteServer>>,
-    /// Whether clients are served here.
-    pub serves: watch::Sender<bool>,
-    /// Whether sockets may be read.
-    pub backlog: Arc<Backlog>,
-    /// Who checks logins.
-    pub login: Arc<LoginChecker>,
-    /// The memory of connections that have not logged in.
-    pub(crate) login_budget: Arc<LoginBudget>,
-    /// How often the same thing is logged.
-    pub quota: Quota,
-    /// The node's id, once it has said it: before any door opens.
-    pub node_id: OnceLock<Arc<str>>,
-    /// By which names clients find the machine they had.
-    pub names: Names,
-    /// The next connection's number.
-    pub next_connection: AtomicU64,
-}
-
-impl SharedContext {
-    /// A number for a new connection, never given twice.
-    pub fn connection_id(&self) -> ConnectionId {
-        ConnectionId(self.next_connection.fetch_add(1, Ordering::Relaxed))
-    }
-}

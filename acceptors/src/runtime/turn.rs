@@ -30,11 +30,11 @@ use rustc_hash::FxHashMap;
 use tokio::sync::{Notify, watch};
 
 use super::backlog::Backlog;
+use super::deferred::DeferredQueue;
 use super::mailbox::Mailbox;
+use super::peer_queue::PeerQueue;
 use crate::disk::group_commit::{DiskQueue, Left};
 use crate::disk::volatile::VolatileDisk;
-use crate::peer::Peers;
-use crate::supervisor::deferred::DeferredEffects;
 use crate::system::clock::Clock;
 
 #[doc(hidden)]
@@ -103,9 +103,9 @@ pub struct Turn {
     inbox: Mutex<Inbox>,
     clock: Clock,
     disk: DiskPort,
-    deferred: Arc<DeferredEffects>,
+    deferred: Arc<dyn DeferredQueue>,
     backlog: Arc<Backlog>,
-    peers: Arc<Peers>,
+    peers: Arc<PeerQueue>,
     timer: Timer,
     /// Wakes the task that goes on where a worker left off.
     relief: Notify,
@@ -205,14 +205,14 @@ impl fmt::Debug for Turn {
 }
 
 impl Turn {
-    /// A node that has not been told anything yet.
-    pub fn new(
+    /// Wraps a node that has had no input yet. Its effects go to `disk`, `deferred` and `peers`.
+    pub fn with_queues(
         node: Box<dyn NodeInterface>,
         clock: Clock,
         disk: DiskPort,
-        deferred: Arc<DeferredEffects>,
+        deferred: Arc<dyn DeferredQueue>,
         backlog: Arc<Backlog>,
-        peers: Arc<Peers>,
+        peers: Arc<PeerQueue>,
     ) -> Self {
         Self {
             seat: Mutex::new(LockedNode {
@@ -325,7 +325,7 @@ impl Turn {
             woken.drain(..).for_each(Waker::wake);
             if round.is_err() {
                 self.broken.store(true, Ordering::Release);
-                self.deferred.node_broke();
+                self.deferred.node_panicked();
             }
         }
         self.relief.notify_one();
@@ -394,7 +394,7 @@ impl Turn {
             self.ask_disk(effects);
         }
         if !effects.peers.is_empty() {
-            self.peers.carry_out(&mut effects.peers);
+            self.peers.push(&mut effects.peers);
         }
         if let Some(topology) = effects.topology.take() {
             let topology = Arc::new(topology);

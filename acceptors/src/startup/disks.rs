@@ -13,7 +13,6 @@ use hind_ha::input::Input;
 use parking_lot::Mutex;
 use tokio::runtime::Handle;
 
-use crate::broker::Ending;
 use crate::disk::Disk;
 use crate::disk::bulk::{self, Bulk, BulkQueue};
 use crate::disk::data_directory;
@@ -22,12 +21,12 @@ use crate::disk::file_pool::FilePool;
 use crate::disk::group_commit::{self, DiskQueue, Executor};
 use crate::disk::lock_file::LockFile;
 use crate::disk::pace::Pace;
-use crate::disk::space::Space;
+use crate::disk::parking::Parking;
+use crate::disk::space::{Space, Standby};
 use crate::disk::store_lock::StoreLock;
 use crate::disk::volatile::VolatileDisk;
 use crate::logging::lines::Line;
 use crate::options::{BrokerOptions, Directories};
-use crate::runtime::parking::Parking;
 use crate::runtime::turn::{DiskPort, Turn};
 
 /// Why a broker does not start.
@@ -170,8 +169,15 @@ impl Disks {
             None => Bulk::open(directories),
         };
         let mut bulk = bulk.map_err(unusable)?;
+        let limit = options.disk_scan_period.and(options.free_space_limit);
         self.space
-            .open(options, turn, disk.pool(), (&mut bulk, &self.bulk))
+            .open(
+                directories,
+                limit,
+                standby(turn),
+                disk.pool(),
+                (&mut bulk, &self.bulk),
+            )
             .map_err(failing("the free disk space cannot be measured"))?;
         opened.pool = Some(Arc::clone(disk.pool()));
         let thread = start_disk(disk, fence.clone(), &self.queue, &self.reserve, turn)?;
@@ -195,18 +201,26 @@ impl Disks {
     }
 
     /// Ends the threads once they have done what is queued, then lets go of the lock; whether they could. A killed broker
-    /// does not wait for them.
-    pub fn close(&self, ending: Ending) -> bool {
+    /// does not `wait` for them.
+    pub fn close(&self, wait: bool) -> bool {
         self.queue.close();
         self.bulk.close();
         let Opened { locks, threads, .. } = std::mem::take(&mut *self.opened.lock());
-        if ending == Ending::Killed {
+        if !wait {
             return true;
         }
         let outcomes: Vec<_> = threads.into_iter().map(JoinHandle::join).collect();
         drop(locks);
         outcomes.iter().all(Result::is_ok)
     }
+}
+
+fn standby(turn: &Arc<Turn>) -> Standby {
+    let turn = Arc::downgrade(turn);
+    Standby::new(move || {
+        turn.upgrade()
+            .is_some_and(|turn| turn.served_elsewhere().is_some())
+    })
 }
 
 /// Locks the journal directory, and `node-manager-lock-directory`, where an Artemis with this configuration would lock.

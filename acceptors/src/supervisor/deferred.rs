@@ -14,6 +14,7 @@ use parking_lot::Mutex;
 use tokio::sync::{Notify, oneshot};
 
 use crate::options::AcceptorOptions;
+use crate::runtime::deferred::DeferredQueue;
 
 #[doc(hidden)]
 pub use crate::compat::deferred::*;
@@ -98,11 +99,6 @@ impl DeferredEffects {
         self.added.notify_one();
     }
 
-    /// The node panicked: the process has to end.
-    pub fn node_broke(&self) {
-        self.put(DeferredEffect::NodeBroke);
-    }
-
     /// The next effect, waiting for one. For one task only.
     pub async fn next(&self) -> DeferredEffect {
         loop {
@@ -120,5 +116,19 @@ impl DeferredEffects {
             return Some(DeferredEffect::Lost(std::mem::take(&mut list.lost)));
         }
         next
+    }
+}
+
+impl DeferredQueue for DeferredEffects {
+    fn add(&self, effects: &mut Effects) {
+        Self::add(self, effects);
+    }
+
+    fn node_panicked(&self) {
+        self.put(DeferredEffect::NodeBroke);
+    }
+
+    fn lock_changed(&self, coordinator: Arc<str>, state: LockState, done: oneshot::Sender<()>) {
+        self.put(DeferredEffect::Lock(coordinator, state, done));
     }
 }

@@ -5,3 +5,4 @@ pub mod allocator;
 pub mod clock;
 pub mod entropy;
 pub mod memory;
+pub mod signals;

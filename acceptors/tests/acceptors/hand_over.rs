@@ -10,7 +10,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use hind_acceptors::disk::group_commit::{self, DiskQueue, Left};
 use hind_acceptors::disk::pace::Pace;
-use hind_acceptors::runtime::parking::Parking;
+use hind_acceptors::disk::parking::Parking;
 use hind_engine::storage::Position;
 use hind_engine::storage::request::{Batch, Completion, Request, Segment, Write};
 use parking_lot::Mutex;

@@ -42,7 +42,7 @@ impl<F: FnMut(Now, Vec<Input>, &mut Effects) + Send> NodeInterface for Scripted<
 }
 
 fn turn(node: impl FnMut(Now, Vec<Input>, &mut Effects) + Send + 'static) -> Turn {
-    Turn::new(
+    Turn::with_queues(
         Box::new(Scripted(node)),
         Clock::start(),
         DiskPort::Volatile(Mutex::default()),

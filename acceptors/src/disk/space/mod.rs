@@ -9,6 +9,7 @@ mod merged_copy;
 mod reserve_file;
 mod volume;
 
+use std::fmt;
 use std::fs;
 use std::io;
 use std::os::unix::fs::MetadataExt;
@@ -20,11 +21,31 @@ use tokio::sync::Notify;
 
 use super::bulk::{Bulk, BulkQueue};
 use super::file_pool::FilePool;
-use crate::options::{BrokerOptions, Directories};
-use crate::runtime::turn::Turn;
+use super::usage::FreeSpaceLimit;
+use crate::disk::options::Directories;
 pub(super) use account::{Account, Claim};
 use reserve_file::ReserveFile;
 use volume::{Shared, Volume};
+
+/// Asks whether another broker is active in place of this one.
+#[derive(Clone)]
+pub(crate) struct Standby(Arc<dyn Fn() -> bool + Send + Sync>);
+
+impl Standby {
+    pub fn new(is_standby: impl Fn() -> bool + Send + Sync + 'static) -> Self {
+        Self(Arc::new(is_standby))
+    }
+
+    fn get(&self) -> bool {
+        (self.0)()
+    }
+}
+
+impl fmt::Debug for Standby {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        f.debug_struct("Standby").finish_non_exhaustive()
+    }
+}
 
 /// The file systems under the journal, paging and large-message directories of one broker.
 #[derive(Debug, Default)]
@@ -42,16 +63,17 @@ impl Space {
     /// A file system cannot be measured.
     pub fn open(
         &self,
-        options: &BrokerOptions,
-        turn: &Arc<Turn>,
+        directories: &Directories,
+        limit: Option<FreeSpaceLimit>,
+        standby: Standby,
         pool: &Arc<FilePool>,
         (bulk, queue): (&mut Bulk, &Arc<BulkQueue>),
     ) -> io::Result<()> {
         let shared = Shared {
-            limit: options.disk_scan_period.and(options.free_space_limit),
+            limit,
             segment_size: pool.file_size(),
             due: Arc::clone(&self.due),
-            turn: Arc::downgrade(turn),
+            standby,
             bulk: Arc::clone(queue),
         };
         let mut volumes: Vec<(u64, Arc<Volume>)> = Vec::new();
@@ -67,7 +89,6 @@ impl Space {
             volumes.push((device, Arc::clone(&volume)));
             Ok(Account::on(&volume))
         };
-        let directories = &options.directories;
         pool.charge_to(account(&directories.journal, Some(pool))?);
         bulk.charge_to(
             account(&directories.paging, None)?,

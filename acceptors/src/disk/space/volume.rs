@@ -10,6 +10,7 @@ use hind_ha::input::{DiskSpace, DiskUsage};
 use parking_lot::Mutex;
 use tokio::sync::Notify;
 
+use super::Standby;
 use super::account::{Claim, is_out_of_space};
 use super::merged_copy;
 use super::reserve_file::ReserveFile;
@@ -18,7 +19,6 @@ use crate::disk::file_pool::FilePool;
 use crate::disk::usage::{self, FreeSpaceLimit};
 use crate::logging::lines::Line;
 use crate::logging::quota::Quota;
-use crate::runtime::turn::Turn;
 
 const MIB: u64 = 1 << 20;
 /// With less than this left for producers, no space is spent on idle or preallocated files. It exceeds what can be under
@@ -36,7 +36,7 @@ pub(super) struct Shared {
     pub segment_size: u64,
     /// Asks the supervisor for a measurement.
     pub due: Arc<Notify>,
-    pub turn: Weak<Turn>,
+    pub standby: Standby,
     pub bulk: Arc<BulkQueue>,
 }
 
@@ -190,7 +190,7 @@ impl Volume {
         let floor = match claim {
             Claim::State => 0,
             // A backup must still be able to take over and be drained.
-            Claim::Data if self.is_standby() => (self.target / 2).max(STATE),
+            Claim::Data if self.shared.standby.get() => (self.target / 2).max(STATE),
             Claim::Data => self.restart.max(STATE),
             Claim::Copy => return false,
         };
@@ -262,11 +262,6 @@ impl Volume {
         emptied.is_ok()
     }
 
-    fn is_standby(&self) -> bool {
-        let turn = self.shared.turn.upgrade();
-        turn.is_some_and(|turn| turn.served_elsewhere().is_some())
-    }
-
     /// Logs a line about the reserve file, at most once a minute.
     fn warn(&self, kind: &'static str, text: impl FnOnce(&str) -> String) {
         if self.quota.admits("", kind, 1).is_some() {
@@ -311,7 +306,7 @@ mod tests {
             limit: None,
             segment_size: MIB,
             due: Arc::default(),
-            turn: Weak::new(),
+            standby: Standby::new(|| false),
             bulk: Arc::default(),
         };
         Arc::new(Volume::open(directory, None, shared).expect("opens"))

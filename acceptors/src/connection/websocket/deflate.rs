@@ -24,7 +24,7 @@ const STEP: usize = 4096;
 
 /// What has been agreed on with a client.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(super) struct Agreement {
+pub(crate) struct Agreement {
     /// No message of the broker refers to an earlier one.
     forgets: bool,
     /// The client has asked for the largest window, and has to hear that it gets it.

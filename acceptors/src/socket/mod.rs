@@ -1,6 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A connection between two processes: TCP, in the clear or under TLS.
 
+pub mod login_budget;
+pub mod outbox;
+pub(crate) mod tls;
+
 use std::io::{self, IoSlice};
 use std::pin::Pin;
 use std::sync::Arc;
@@ -11,7 +15,7 @@ use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::{TlsStream, server};
 
-use crate::connection::login_budget::{Account, Metered};
+use crate::socket::login_budget::{Account, Metered};
 
 /// Either of them.
 #[derive(Debug)]

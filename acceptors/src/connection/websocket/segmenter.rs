@@ -4,7 +4,7 @@
 //! STOMP clients parse each message as one frame, so a frame is one message, in fragments if it is long. MQTT and AMQP
 //! clients must accept any cut [MQTT-6.0.0-2], but not all of them read fragments, so they get whole messages only.
 
-use crate::options::Protocol;
+use crate::connection::Protocol;
 
 /// The next part of the output.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

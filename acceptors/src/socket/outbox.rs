@@ -45,7 +45,7 @@ impl Outbox {
     }
 
     /// How many bytes are left to write.
-    pub(super) fn bytes(&self) -> usize {
+    pub(crate) fn bytes(&self) -> usize {
         self.len
     }
 
