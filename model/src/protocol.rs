@@ -5,6 +5,7 @@ mod conversion;
 mod download;
 pub mod options;
 mod text;
+mod upload;
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -22,6 +23,7 @@ use crate::time::{Instant, Now};
 pub use conversion::{INFLATED_MAX, InflationFailure, Measured, Transcoder};
 pub use download::Download;
 pub use text::{CoreText, Utf8Validator, Utf16Decoder};
+pub use upload::UploadWindow;
 
 #[doc(hidden)]
 pub use crate::compat::protocol::*;

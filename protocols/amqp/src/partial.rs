@@ -3,9 +3,10 @@
 
 use bytes::{Bytes, BytesMut};
 use hind_model::address::routing_type::RoutingType;
-use hind_model::command::{Command, Send, UploadBegin, UploadCommand};
+use hind_model::command::Send;
 use hind_model::id::{SessionId, TransactionId, UploadId};
 use hind_model::message::{ApplicationProperties, Kind, Message, Original};
+use hind_model::protocol::UploadWindow;
 
 use crate::codec::{BodyHead, Sections, Transfer};
 use crate::context::Context;
@@ -55,7 +56,7 @@ impl Partial {
 
     /// All of it has come, and the engine has yet to say that its body is on the disk, or that there is none.
     pub fn has_ended(&self) -> bool {
-        matches!(&self.content, Content::Upload(upload) if upload.has_ended)
+        matches!(&self.content, Content::Upload(upload) if upload.window.has_ended())
     }
 
     /// Nothing more comes of it.
@@ -78,11 +79,9 @@ pub(crate) enum Content {
 }
 
 /// A message whose body goes to a file while it arrives.
-///
-/// *Invariant*: at most [`UploadCommand::WINDOW`] and one transfer are with the engine and not yet on the disk.
 #[derive(Debug)]
 pub(crate) struct Upload {
-    id: UploadId,
+    pub window: UploadWindow,
     message: Message,
     routing: Option<RoutingType>,
     /// What stands before the body.
@@ -95,9 +94,6 @@ pub(crate) struct Upload {
     /// What has come behind it.
     behind: BytesMut,
     seams: SectionBoundaries,
-    /// Bytes that the engine has not said are on the disk.
-    unwritten: u64,
-    has_ended: bool,
 }
 
 impl Upload {
@@ -137,16 +133,11 @@ impl Upload {
             bare => body.section - bare.len(),
         };
         let annotations = head.slice_ref(sections.annotations);
-        let begin = UploadBegin {
-            session,
-            address: message.address.clone(),
-            routing,
-            ticket: Some(asked.ticket()),
-        };
-        cx.ask(Command::Upload(id, UploadCommand::Begin(Box::new(begin))));
+        let window = UploadWindow::new(id);
+        cx.ask(window.begin(session, &message, routing, Some(asked.ticket())));
         let rest = came.split_off(body.content).freeze();
         let mut upload = Box::new(Self {
-            id,
+            window,
             message,
             routing,
             head: head.slice(bare..),
@@ -155,8 +146,6 @@ impl Upload {
             is_data: body.is_data,
             behind: BytesMut::new(),
             seams: SectionBoundaries::default(),
-            unwritten: 0,
-            has_ended: false,
         });
         upload.append(rest, cx);
         Ok(Some(upload))
@@ -170,8 +159,7 @@ impl Upload {
                 let length = usize::try_from(left).unwrap_or(usize::MAX);
                 let part = payload.split_to(length.min(payload.len()));
                 self.section.1 -= part.len() as u64;
-                self.unwritten += part.len() as u64;
-                cx.ask(Command::Upload(self.id, UploadCommand::Append(part)));
+                cx.ask(self.window.append(part));
                 continue;
             }
             if self.behind.len() + payload.len() > Self::BEHIND_MAX {
@@ -204,28 +192,7 @@ impl Upload {
 
     /// That was all.
     pub fn end(&mut self, asked: Asked, cx: &mut Context<'_>) {
-        self.has_ended = true;
-        let durable = self.message.durable;
-        let ticket = asked.ticket();
-        cx.ask(Command::Upload(
-            self.id,
-            UploadCommand::End { durable, ticket },
-        ));
-    }
-
-    /// Whether this is its number.
-    pub fn is(&self, id: UploadId) -> bool {
-        self.id == id
-    }
-
-    /// So many more bytes are on the disk.
-    pub fn written(&mut self, bytes: u64) {
-        self.unwritten = self.unwritten.saturating_sub(bytes);
-    }
-
-    /// Nothing is to be read until the engine has answered.
-    pub fn must_wait(&self) -> bool {
-        self.has_ended || self.unwritten >= UploadCommand::WINDOW
+        cx.ask(self.window.end(self.message.durable, asked.ticket()));
     }
 
     /// Whether all that its sections promise has come, and what follows them can be read.
@@ -235,7 +202,7 @@ impl Upload {
 
     /// Nothing is to be sent with it.
     pub fn abort(&self, cx: &mut Context<'_>) {
-        cx.ask(Command::Upload(self.id, UploadCommand::Abort));
+        cx.ask(self.window.abort());
     }
 
     /// The body is on the disk: what is sent.
@@ -251,7 +218,7 @@ impl Upload {
             packet: None,
             routing: self.routing,
             transaction: None,
-            upload: Some(self.id),
+            upload: Some(self.window.id()),
             ticket: None,
         }
     }

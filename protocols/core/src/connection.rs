@@ -249,10 +249,8 @@ impl Connection {
             }
             Event::Uploaded(id, bytes) => {
                 let session = self.sessions.get_mut(&session_of(id.0));
-                if let Some(upload) = session.and_then(|session| session.upload.as_mut())
-                    && upload.is(id)
-                {
-                    upload.written(bytes);
+                if let Some(upload) = session.and_then(|session| session.upload.as_mut()) {
+                    upload.window.written(id, bytes);
                 }
             }
             Event::Window(id, window) => {
@@ -410,7 +408,7 @@ impl protocol::Connection for Connection {
         self.awaits_login
             || self.search.must_wait()
             || self.blocked.must_wait()
-            || uploads().any(|upload| upload.must_wait())
+            || uploads().any(|upload| upload.window.must_wait())
     }
 
     fn disconnected(&mut self, _: Now, out: &mut Outbound) -> bool {

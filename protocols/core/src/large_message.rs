@@ -10,13 +10,13 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use hind_model::address::routing_type::RoutingType;
-use hind_model::command::{self, Command, TransactionCommand, UploadBegin, UploadCommand};
+use hind_model::command::{self, Command, TransactionCommand};
 use hind_model::event::{Delivery, Refusal};
 use hind_model::id::{DownloadId, Ticket, UploadId};
 use hind_model::message::content::LARGE_SIZE;
 use hind_model::message::properties::TEXT_IS_NULL;
 use hind_model::message::{Kind, LargeBody, Message, Value};
-use hind_model::protocol::Download;
+use hind_model::protocol::{Download, UploadWindow};
 
 use crate::answers::Expected;
 use crate::body::Description;
@@ -34,11 +34,9 @@ use text::{Admitted, Shown};
 const PART: usize = 100 * 1024;
 
 /// A message whose head has come and whose body is on its way. A session has one at a time.
-///
-/// *Invariant*: at most [`UploadCommand::WINDOW`] and one part are with the engine and not yet on the disk.
 #[derive(Debug)]
 pub(crate) struct Upload {
-    id: UploadId,
+    pub window: UploadWindow,
     message: Message,
     routing: Option<RoutingType>,
     text: Option<Admitted>,
@@ -50,27 +48,11 @@ pub(crate) struct Upload {
     size: u64,
     /// Bytes that the client has sent.
     received: u64,
-    /// Bytes of which it has not said that they are on the disk.
-    unanswered: u64,
     /// All of it has come; what its sender waits for.
     end: Option<(bool, Option<i64>)>,
 }
 
 impl Upload {
-    /// Nothing is to be read until the engine has answered.
-    pub fn must_wait(&self) -> bool {
-        self.end.is_some() || self.unanswered >= UploadCommand::WINDOW
-    }
-
-    pub fn is(&self, id: UploadId) -> bool {
-        self.id == id
-    }
-
-    /// So many more bytes are on the disk.
-    pub fn written(&mut self, bytes: u64) {
-        self.unanswered = self.unanswered.saturating_sub(bytes);
-    }
-
     fn append(&mut self, part: &Bytes, cx: &mut Context<'_>) {
         self.received += part.len() as u64;
         let part = match &mut self.text {
@@ -79,8 +61,7 @@ impl Upload {
         };
         if !part.is_empty() {
             self.size += part.len() as u64;
-            self.unanswered += part.len() as u64;
-            cx.ask(Command::Upload(self.id, UploadCommand::Append(part)));
+            cx.ask(self.window.append(part));
         }
     }
 
@@ -116,16 +97,11 @@ impl Session {
         let routing = by_prefix.or(wanted);
         let id = UploadId(self.next_body());
         let begun = cx.patient_ticket(&self.channel, Expected::UploadBegun(id));
-        let begin = UploadBegin {
-            session: self.id(),
-            address: message.address.clone(),
-            routing,
-            ticket: Some(begun),
-        };
-        cx.ask(Command::Upload(id, UploadCommand::Begin(Box::new(begin))));
+        let window = UploadWindow::new(id);
+        cx.ask(window.begin(self.id(), &message, routing, Some(begun)));
         let text = message.kind == Kind::Text && !compressed;
         self.upload = Some(Upload {
-            id,
+            window,
             message,
             routing,
             text: text.then(Admitted::default),
@@ -133,7 +109,6 @@ impl Session {
             refusal: None,
             size: 0,
             received: 0,
-            unanswered: 0,
             end: None,
         });
     }
@@ -159,23 +134,22 @@ impl Session {
             return self.uploaded(cx);
         }
         // What is prepared outlives a crash, whatever the message says of itself.
-        let (id, durable) = (upload.id, upload.message.durable || self.terms.xa);
+        let durable = upload.message.durable || self.terms.xa;
         let ticket = cx.ticket(&self.channel, Expected::Upload);
-        let end = UploadCommand::End { durable, ticket };
-        cx.ask(Command::Upload(id, end));
+        cx.ask(upload.window.end(durable, ticket));
     }
 
     fn abort_upload(&mut self, cx: &mut Context<'_>) {
         if let Some(upload) = self.upload.take() {
             cx.requests.take(upload.begun);
-            cx.ask(Command::Upload(upload.id, UploadCommand::Abort));
+            cx.ask(upload.window.abort());
         }
     }
 
     /// The engine does not want the message; its sender hears of it when it has said all.
     pub(crate) fn upload_unwanted(&mut self, id: UploadId, refusal: Refusal) {
-        if let Some(upload) = self.upload.as_mut().filter(|upload| upload.is(id)) {
-            upload.unanswered = 0;
+        if let Some(upload) = self.upload.as_mut().filter(|it| it.window.id() == id) {
+            upload.window.refused();
             upload.refusal = Some(refusal);
         }
     }
@@ -188,7 +162,7 @@ impl Session {
         cx.requests.take(upload.begun);
         let (is_awaited, correlation) = upload.end.unwrap_or_default();
         if let Some(refusal) = upload.refusal.take() {
-            cx.ask(Command::Upload(upload.id, UploadCommand::Abort));
+            cx.ask(upload.window.abort());
             if is_awaited {
                 self.say_refused(correlation, &refusal, cx);
             }
@@ -199,7 +173,7 @@ impl Session {
             return;
         }
         if upload.size == 0 {
-            cx.ask(Command::Upload(upload.id, UploadCommand::Abort));
+            cx.ask(upload.window.abort());
         }
         let send = command::Send {
             message: upload.message.into(),
@@ -207,7 +181,7 @@ impl Session {
             packet: None,
             routing: upload.routing,
             transaction: self.transaction_of_sends(cx),
-            upload: (upload.size > 0).then_some(upload.id),
+            upload: (upload.size > 0).then_some(upload.window.id()),
             ticket: self.ticket_if(is_awaited, correlation, cx),
         };
         cx.ask(Command::Send(self.id(), send));

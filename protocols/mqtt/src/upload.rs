@@ -2,9 +2,9 @@
 //! A PUBLISH whose payload goes to a file while it arrives.
 
 use bytes::BytesMut;
-use hind_model::command::{Command, Send, UploadBegin, UploadCommand};
+use hind_model::command::{Command, Send};
 use hind_model::id::{ConsumerId, Ticket, UploadId};
-use hind_model::protocol::Outbound as Out;
+use hind_model::protocol::{Outbound as Out, UploadWindow};
 use hind_model::time::Now;
 
 use crate::answers::Owed;
@@ -15,19 +15,15 @@ use crate::session::{SESSION, Session};
 
 /// A message whose head has been read and whose payload is on its way. One that is refused meanwhile arrives all the same,
 /// and the engine forgets it.
-///
-/// *Invariant*: at most [`UploadCommand::WINDOW`] and one part are with the engine and not yet on the disk.
 #[derive(Debug)]
 pub(crate) struct Incoming {
-    id: UploadId,
+    window: UploadWindow,
     /// What is sent when the payload is on the disk; nothing if it was refused.
     send: Option<Send>,
     /// Whether the payload has to be on the disk for good by then.
     durable: bool,
     /// Bytes of the payload that have not come.
     left: usize,
-    /// Bytes that the engine has not said are on the disk.
-    unanswered: u64,
     /// For the answer that all of it is.
     end: Ticket,
 }
@@ -38,7 +34,7 @@ impl Incoming {
 
     /// Nothing is to be read until more of it is on the disk.
     pub fn must_wait(&self) -> bool {
-        self.left == 0 || self.unanswered >= UploadCommand::WINDOW
+        self.left == 0 || self.window.must_wait()
     }
 }
 
@@ -54,6 +50,7 @@ impl Session {
     ) -> Result<(), Fault> {
         self.transfers += 1;
         let id = UploadId(self.transfers);
+        let window = UploadWindow::new(id);
         let mut send = self.prepare(now, publish)?;
         // Who is refused at once has been answered.
         let owed = answer(publish).filter(|_| send.is_some());
@@ -69,20 +66,14 @@ impl Session {
         if let Some(send) = &mut send {
             send.ticket = ticket;
             send.upload = Some(id);
-            let begin = UploadCommand::Begin(Box::new(UploadBegin {
-                session: SESSION,
-                address: send.message.address.clone(),
-                routing: send.routing,
-                ticket,
-            }));
-            out.commands.push(Command::Upload(id, begin));
+            let begin = window.begin(SESSION, &send.message, send.routing, ticket);
+            out.commands.push(begin);
         }
         self.incoming = Some(Box::new(Incoming {
-            id,
+            window,
             durable: send.as_ref().is_some_and(|send| send.message.durable),
             send,
             left: payload,
-            unanswered: 0,
             end,
         }));
         Ok(())
@@ -95,22 +86,17 @@ impl Session {
         };
         let part = input.split_to(input.len().min(incoming.left));
         incoming.left -= part.len();
-        incoming.unanswered += part.len() as u64;
-        let append = UploadCommand::Append(part.freeze());
-        out.commands.push(Command::Upload(incoming.id, append));
+        out.commands.push(incoming.window.append(part.freeze()));
         if incoming.left == 0 {
-            let end = UploadCommand::End {
-                durable: incoming.durable,
-                ticket: incoming.end,
-            };
-            out.commands.push(Command::Upload(incoming.id, end));
+            let end = incoming.window.end(incoming.durable, incoming.end);
+            out.commands.push(end);
         }
     }
 
     /// So many more bytes are on the disk.
     pub fn uploaded(&mut self, id: UploadId, bytes: u64) {
-        if let Some(incoming) = self.incoming.as_mut().filter(|incoming| incoming.id == id) {
-            incoming.unanswered = incoming.unanswered.saturating_sub(bytes);
+        if let Some(incoming) = &mut self.incoming {
+            incoming.window.written(id, bytes);
         }
     }
 

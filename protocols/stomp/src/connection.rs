@@ -320,9 +320,9 @@ impl Connection {
             }
             Event::Refused(ticket, refusal) => self.refused(ticket, &refusal, out),
             Event::Deliver(delivery) => self.deliver(delivery, out),
-            Event::Uploaded(_, bytes) => {
+            Event::Uploaded(id, bytes) => {
                 if let State::Connected(session) = &mut self.state {
-                    session.uploaded(bytes);
+                    session.uploaded(id, bytes);
                 }
             }
             Event::Window(download, window) => self.window(now, download, window, out),

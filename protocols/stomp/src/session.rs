@@ -172,9 +172,9 @@ impl Session {
     }
 
     /// More of that body is on the disk.
-    pub fn uploaded(&mut self, bytes: u64) {
+    pub fn uploaded(&mut self, id: UploadId, bytes: u64) {
         if let Some(upload) = &mut self.upload {
-            upload.written(bytes);
+            upload.window.written(id, bytes);
         }
     }
 
@@ -365,7 +365,10 @@ impl Session {
 
     /// The engine has done something that was asked for.
     pub fn done(&mut self, ticket: Ticket, out: &mut Outbound) {
-        if let Some(upload) = self.upload.take_if(|upload| upload.ends_with(ticket)) {
+        if let Some(upload) = self
+            .upload
+            .take_if(|upload| upload.window.ends_with(ticket))
+        {
             out.commands.push(Command::Send(SESSION, upload.finish()));
         }
         self.receipts.done(ticket, self.version, out.bytes.head());
@@ -405,7 +408,7 @@ impl Session {
 
     /// So much is unanswered that no further frame is to be read.
     pub fn is_full(&self) -> bool {
-        self.receipts.is_full() || self.upload.as_ref().is_some_and(Upload::must_wait)
+        self.receipts.is_full() || self.upload.as_ref().is_some_and(|it| it.window.must_wait())
     }
 }
 

@@ -385,9 +385,8 @@ impl Session {
             if let Link::Receiver(receiver) = link
                 && let Some(partial) = &mut receiver.partial
                 && let Content::Upload(upload) = &mut partial.content
-                && upload.is(id)
             {
-                upload.written(bytes);
+                upload.window.written(id, bytes);
             }
         }
     }
@@ -399,7 +398,7 @@ impl Session {
             _ => None,
         });
         receivers.into_iter().any(
-            |partial| matches!(&partial.content, Content::Upload(upload) if upload.must_wait()),
+            |partial| matches!(&partial.content, Content::Upload(upload) if upload.window.must_wait()),
         )
     }
 
