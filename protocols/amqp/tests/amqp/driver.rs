@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The test driver: a scripted client and a scripted engine on the two sides of the state machine.
+//! The AMQP side of the test driver: what a client sends and receives, and common starting states.
 
-use std::collections::BTreeSet;
+use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use hind_amqp::codec::{
@@ -19,31 +18,30 @@ use hind_model::command::{
     Command, ConsumerCommand, ConsumerOpen, Deliveries, Outcome as Fate, ResourceCommand, Send,
     SessionCommand, TransactionCommand, UploadCommand,
 };
-use hind_model::event::{Delivery, Event, QueueFacts, Refusal};
+use hind_model::event::{Event, QueueFacts};
 use hind_model::id::{ConsumerId, DeliveryId, Ticket};
 use hind_model::message::{Kind, Message};
-use hind_model::protocol::{Close, Connection as _, Login, Outbound, PeerViolation};
-use hind_model::security::user::Identity;
 use hind_model::terminus::TerminusCommand;
-use hind_model::time::{Instant, Now};
+pub use hind_test_driver::WALL;
 
 use crate::words::Sent;
 
-/// Milliseconds since 1970 at which every conversation begins.
-pub const WALL: u64 = 1_700_000_000_000;
-
-/// One conversation. What the machine says and asks is collected until the test looks at it.
+/// The shared driver around an AMQP connection.
 #[derive(Debug)]
-pub struct Driver {
-    pub machine: Connection,
-    pub now: Now,
-    pub violation: Option<PeerViolation>,
-    pub close: Option<Close>,
-    input: BytesMut,
-    bytes: Vec<u8>,
-    commands: Vec<Command>,
-    login: Option<Login>,
-    deliveries: u64,
+pub struct Driver(hind_test_driver::Driver<Connection>);
+
+impl Deref for Driver {
+    type Target = hind_test_driver::Driver<Connection>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
+}
+
+impl DerefMut for Driver {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.0
+    }
 }
 
 impl Driver {
@@ -53,20 +51,8 @@ impl Driver {
     }
 
     pub fn with(options: Options) -> Self {
-        Self {
-            machine: Connection::new(Arc::new(options), "node".into(), 0x1234_5678_9abc_def0),
-            now: Now {
-                monotonic: Instant::from_nanos(0),
-                wall: WALL,
-            },
-            violation: None,
-            close: None,
-            input: BytesMut::new(),
-            bytes: Vec::new(),
-            commands: Vec::new(),
-            login: None,
-            deliveries: 0,
-        }
+        let machine = Connection::new(Arc::new(options), "node".into(), 0x1234_5678_9abc_def0);
+        Self(hind_test_driver::Driver::new(machine))
     }
 
     /// A client that was let in without SASL and has said nothing else.
@@ -154,51 +140,18 @@ impl Driver {
         self.writes(&transferred(transfer, payload));
     }
 
-    /// The client sends bytes.
-    pub fn writes(&mut self, bytes: &[u8]) {
-        self.input.extend_from_slice(bytes);
-        self.receive();
-    }
-
     pub fn is_asked_to_log_in(&self) -> bool {
-        self.login.is_some()
-    }
-
-    pub fn login(&mut self) -> Login {
-        self.login.take().expect("the machine asked for a login")
+        self.pending_login().is_some()
     }
 
     /// The login modules let the client in.
     pub fn logs_in(&mut self) {
-        let login = self.login();
-        let user = login.credentials.user.unwrap_or_default();
-        self.tell(Event::LoggedIn(
-            login.ticket,
-            Identity {
-                user: Arc::from(user),
-                roles: Arc::new(BTreeSet::new()),
-                is_member: false,
-                seat: None,
-            },
-        ));
+        self.accept_login();
     }
 
     /// The engine says something; then the host offers what was left unread.
     pub fn tell(&mut self, event: Event) {
-        let mut out = Outbound::default();
-        self.machine.event(self.now, event, &mut out);
-        self.collect(out);
-        if !self.input.is_empty() && !self.machine.paused() {
-            self.receive();
-        }
-    }
-
-    pub fn done(&mut self, ticket: Option<Ticket>) {
-        self.tell(Event::Done(ticket.expect("the command had a ticket")));
-    }
-
-    pub fn refuse(&mut self, ticket: Option<Ticket>, refusal: Refusal) {
-        self.tell(Event::Refused(ticket, refusal));
+        self.notify(event);
     }
 
     /// The engine does everything that it is asked until there is nothing more. What that was.
@@ -223,37 +176,9 @@ impl Driver {
         self.deliver_again(ConsumerId(handle.into()), message, 0);
     }
 
-    pub fn deliver_again(
-        &mut self,
-        consumer: ConsumerId,
-        message: impl Into<Arc<Message>>,
-        attempts: u32,
-    ) {
-        self.deliveries += 1;
-        self.tell(Event::Deliver(Delivery {
-            consumer,
-            delivery: DeliveryId(self.deliveries),
-            packet: None,
-            message: message.into(),
-            attempts,
-        }));
-    }
-
-    /// Time passes; the host does what it has to when a deadline passes.
-    pub fn passes(&mut self, time: Duration) {
-        self.now.monotonic = self.now.monotonic.after(time);
-        self.now.wall += time.as_millis() as u64;
-        let deadline = self.machine.deadline();
-        if deadline.is_some_and(|deadline| deadline <= self.now.monotonic) {
-            let mut out = Outbound::default();
-            self.machine.expire(self.now, &mut out);
-            self.collect(out);
-        }
-    }
-
     /// What was said since the last look.
     pub fn said(&mut self) -> Vec<Sent> {
-        Sent::all(&std::mem::take(&mut self.bytes))
+        Sent::all(&self.output_bytes())
     }
 
     /// The only thing that was said.
@@ -282,21 +207,8 @@ impl Driver {
         assert!(last.is(&close), "expected {close}, heard {last}");
         assert_eq!(self.close, None);
         self.says(&hind_amqp::codec::Close { error: None });
-        assert!(matches!(self.close, Some(Close::Refused(_))));
+        self.assert_closed_with_error();
         self.hears([]);
-    }
-
-    /// What was asked since the last look.
-    pub fn asked(&mut self) -> Vec<Command> {
-        std::mem::take(&mut self.commands)
-    }
-
-    /// The only thing that was asked.
-    #[track_caller]
-    pub fn asked_one(&mut self) -> Command {
-        let mut commands = self.asked();
-        assert_eq!(commands.len(), 1, "{commands:#?}");
-        commands.remove(0)
     }
 
     /// The messages that the engine was asked to take; what was asked of sessions is left out.
@@ -330,28 +242,6 @@ impl Driver {
                 other => panic!("expected an outcome: {other:?}"),
             })
             .collect()
-    }
-
-    fn receive(&mut self) {
-        let mut out = Outbound::default();
-        if let Err(violation) = self.machine.receive(self.now, &mut self.input, &mut out) {
-            self.violation = Some(violation);
-        }
-        self.collect(out);
-    }
-
-    fn collect(&mut self, mut out: Outbound) {
-        let is_silent = out.bytes.is_empty() && out.commands.is_empty();
-        assert!(
-            self.close.is_none() || is_silent,
-            "a closed machine is silent: {out:?}"
-        );
-        while let Some(segment) = out.bytes.pop() {
-            self.bytes.extend_from_slice(&segment);
-        }
-        self.commands.append(&mut out.commands);
-        self.login = out.login.or(self.login.take());
-        self.close = out.close.or(self.close.take());
     }
 }
 

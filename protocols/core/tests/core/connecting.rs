@@ -123,7 +123,10 @@ fn who_is_not_let_in_hears_why_and_may_try_again() {
         1,
         Packet::CreateSession(Box::new(create_session(Mode::Auto))),
     );
-    assert_eq!(driver.login().password.as_deref(), Some("secret"));
+    assert_eq!(
+        driver.login().credentials.password.as_deref(),
+        Some("secret")
+    );
     let user = Some("guest".to_owned());
     driver.refuse(
         Some(Ticket(0)),

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The test driver: a scripted client and a scripted engine on the two sides of the state machine.
+//! The Core side of the test driver: what a client sends and receives, and common starting states.
 
 use std::borrow::Borrow;
-use std::collections::BTreeSet;
+use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
-use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
 use hind_core::codec::packet::consumer::{ConsumerCredits, CreateConsumer};
@@ -12,12 +11,10 @@ use hind_core::codec::packet::session::CreateSession;
 use hind_core::codec::{Form, Frame, Packet, Since, Version};
 use hind_core::{Connection, Options};
 use hind_model::command::{Command, ConsumerCommand, SessionCommand, Settle};
-use hind_model::event::{Delivery, Event, Refusal};
-use hind_model::id::{ConsumerId, DeliveryId, MessageId, Ticket};
+use hind_model::event::Event;
+use hind_model::id::{ConsumerId, MessageId, Ticket};
 use hind_model::message::{Kind, Message};
-use hind_model::protocol::{Close, Connection as _, Outbound, PeerViolation, Reattachment};
-use hind_model::security::user::{Credentials, Identity};
-use hind_model::time::{Instant, Now};
+use hind_test_driver::START;
 
 /// The channel of the session that most tests have.
 pub const SESSION: i64 = 10;
@@ -39,20 +36,26 @@ pub enum Mode {
     Xa,
 }
 
-/// One conversation. What the machine says and asks is collected until the test looks at it.
+/// The shared driver around a Core connection.
 #[derive(Debug)]
 pub struct Driver {
-    pub machine: Connection,
+    shared: hind_test_driver::Driver<Connection>,
+    /// The client's version, which selects the layout of packets.
     pub version: Version,
-    pub now: Now,
-    pub violation: Option<PeerViolation>,
-    pub close: Option<Close>,
-    input: BytesMut,
-    bytes: BytesMut,
-    commands: Vec<Command>,
-    names: Vec<Reattachment>,
-    login: Option<Credentials>,
-    deliveries: u64,
+}
+
+impl Deref for Driver {
+    type Target = hind_test_driver::Driver<Connection>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.shared
+    }
+}
+
+impl DerefMut for Driver {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.shared
+    }
 }
 
 impl Driver {
@@ -62,22 +65,10 @@ impl Driver {
     }
 
     pub fn with(options: Options) -> Self {
-        let now = Now {
-            monotonic: Instant::from_nanos(0),
-            wall: 1_700_000_000_000,
-        };
+        let machine = Connection::new(Arc::new(options), "node-1".into(), START);
         Self {
-            machine: Connection::new(Arc::new(options), "node-1".into(), now),
+            shared: hind_test_driver::Driver::new(machine),
             version: Version::NEWEST,
-            now,
-            violation: None,
-            close: None,
-            input: BytesMut::new(),
-            bytes: BytesMut::new(),
-            commands: Vec::new(),
-            names: Vec::new(),
-            login: None,
-            deliveries: 0,
         }
     }
 
@@ -145,65 +136,30 @@ impl Driver {
 
     /// The client sends bytes.
     pub fn sends(&mut self, bytes: &[u8]) {
-        self.input.extend_from_slice(bytes);
-        self.receive();
-    }
-
-    fn receive(&mut self) {
-        let mut out = Outbound::default();
-        let end = self.machine.receive(self.now, &mut self.input, &mut out);
-        self.violation = self.violation.take().or(end.err());
-        self.collect(out);
-    }
-
-    pub fn login(&mut self) -> Credentials {
-        self.login.take().expect("the machine asked for a login")
+        self.writes(bytes);
     }
 
     pub fn is_logging_in(&self) -> bool {
-        self.login.is_some()
-    }
-
-    /// Whether the host is to look for another machine.
-    pub fn is_searching(&self) -> bool {
-        matches!(self.names.last(), Some(Reattachment::Wanted(_)))
+        self.pending_login().is_some()
     }
 
     /// Looks no further at what was said than that it is in whole frames.
     pub fn said_in_frames(&mut self) {
-        while let Some(frame) = Frame::take(&mut self.bytes, usize::MAX).expect("frames") {
+        let mut bytes = self.output_bytes();
+        while let Some(frame) = Frame::take(&mut bytes, usize::MAX).expect("frames") {
             assert!(frame.kind().is_ok());
         }
-        assert!(self.bytes.is_empty(), "whole frames only");
+        assert!(bytes.is_empty(), "whole frames only");
     }
 
     pub fn let_in(&mut self) {
-        let user = self.login().user.unwrap_or_default();
-        let identity = Identity {
-            user: user.into(),
-            roles: Arc::new(BTreeSet::new()),
-            is_member: false,
-            seat: None,
-        };
-        self.tell(Event::LoggedIn(Ticket(0), identity));
+        assert_eq!(self.pending_login().map(|it| it.ticket), Some(Ticket(0)));
+        self.accept_login();
     }
 
     /// The engine says something; then the host offers what was left unread.
     pub fn tell(&mut self, event: Event) {
-        let mut out = Outbound::default();
-        self.machine.event(self.now, event, &mut out);
-        self.collect(out);
-        if !self.input.is_empty() && !self.machine.paused() {
-            self.receive();
-        }
-    }
-
-    pub fn done(&mut self, ticket: Option<Ticket>) {
-        self.tell(Event::Done(ticket.expect("the command had a ticket")));
-    }
-
-    pub fn refuse(&mut self, ticket: Option<Ticket>, refusal: Refusal) {
-        self.tell(Event::Refused(ticket, refusal));
+        self.notify(event);
     }
 
     /// The engine delivers a message to [`CONSUMER`]; its id is also that of the delivery.
@@ -212,79 +168,26 @@ impl Driver {
     }
 
     pub fn deliver_again(&mut self, mut message: Message, attempts: u32) -> i64 {
-        self.deliveries += 1;
-        message.id = MessageId(100 + self.deliveries);
-        self.tell(Event::Deliver(Delivery {
-            consumer: CONSUMER,
-            delivery: DeliveryId(self.deliveries),
-            packet: None,
-            message: Arc::new(message),
-            attempts,
-        }));
-        100 + self.deliveries as i64
-    }
-
-    /// Time passes; the host does what it has to when a deadline passes.
-    pub fn passes(&mut self, time: Duration) {
-        self.now.monotonic = self.now.monotonic.after(time);
-        let due = self
-            .machine
-            .deadline()
-            .is_some_and(|it| it <= self.now.monotonic);
-        if due {
-            let mut out = Outbound::default();
-            self.machine.expire(self.now, &mut out);
-            self.collect(out);
-        }
-    }
-
-    /// The socket breaks: whether the machine waits for another.
-    pub fn breaks(&mut self) -> bool {
-        let mut out = Outbound::default();
-        let kept = self.machine.disconnected(self.now, &mut out);
-        self.collect(out);
-        self.bytes.clear();
-        self.input.clear();
-        kept
-    }
-
-    /// Another socket is there, on which the handshake has been read.
-    pub fn comes_back(&mut self) {
-        let mut out = Outbound::default();
-        self.machine.reconnected(self.now, &mut out);
-        self.collect(out);
+        let id = 100 + self.next_delivery().0;
+        message.id = MessageId(id);
+        self.shared.deliver_again(CONSUMER, message, attempts);
+        id as i64
     }
 
     /// The host has looked for the machine that this one wants its client to be given.
     pub fn is_told_that_nobody_has_it(&mut self) {
-        assert!(matches!(self.names.pop(), Some(Reattachment::Wanted(_))));
-        let mut out = Outbound::default();
-        self.machine.unknown(self.now, &mut out);
-        self.collect(out);
-        self.receive();
-    }
-
-    fn collect(&mut self, mut out: Outbound) {
-        while let Some(segment) = out.bytes.pop() {
-            self.bytes.extend_from_slice(&segment);
-        }
-        self.commands.append(&mut out.commands);
-        self.names.append(&mut out.succession);
-        if let Some(login) = out.login {
-            assert_eq!(login.ticket, Ticket(0));
-            self.login = Some(login.credentials);
-        }
-        self.close = self.close.take().or(out.close);
+        self.search_fails();
     }
 
     /// What the machine has said since the last look: channels and packets.
     pub fn said(&mut self) -> Vec<(i64, Packet)> {
         let mut said = Vec::new();
-        while let Some(frame) = Frame::take(&mut self.bytes, usize::MAX).expect("frames") {
+        let mut bytes = self.output_bytes();
+        while let Some(frame) = Frame::take(&mut bytes, usize::MAX).expect("frames") {
             let packet = Packet::decode(&frame, self.version).expect("a packet");
             said.push((frame.channel, packet));
         }
-        assert!(self.bytes.is_empty(), "whole frames only");
+        assert!(bytes.is_empty(), "whole frames only");
         said
     }
 
@@ -295,11 +198,6 @@ impl Driver {
             Ok([(SESSION, packet)]) => packet,
             other => panic!("expected one answer: {other:?}"),
         }
-    }
-
-    /// What the machine has asked of the engine since the last look.
-    pub fn asked(&mut self) -> Vec<Command> {
-        std::mem::take(&mut self.commands)
     }
 
     /// The one settlement that was asked for.

@@ -69,7 +69,7 @@ fn authenticated() -> Driver {
     );
     driver.sends(0xf0, &auth("18", "RIDDLE", "42"));
     // Whoever checks passwords has the last word here, too.
-    driver.let_in();
+    driver.accept_login();
     driver.attach(Attached::default());
     driver
 }

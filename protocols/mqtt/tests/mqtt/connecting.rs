@@ -15,7 +15,7 @@ fn answer(body: &str) -> Vec<u8> {
     let mut driver = Driver::new();
     driver.sends(0x10, body);
     if driver.is_open() {
-        driver.let_in();
+        driver.accept_login();
         driver.attach(Attached::default());
     }
     driver.said()
@@ -102,7 +102,7 @@ fn mqtt_3_1_4_1_a_connect_that_is_none_is_refused_by_its_version() {
 fn mqtt_3_1_0_1_anything_but_connect_closes_without_a_word() {
     for first in [0x00, 0x20, 0x30, 0x40, 0x82, 0xc0, 0xe0, 0xf0] {
         let mut driver = Driver::new();
-        driver.sends_octets(&[first]);
+        driver.writes(&[first]);
         assert_eq!(driver.violated(), [0_u8; 0], "{first:#x}");
     }
 }
@@ -129,7 +129,7 @@ fn mqtt_3_1_3_6_to_8_a_client_without_a_name_is_given_one_or_refused() {
     }
     let mut driver = Driver::new();
     driver.sends(0x10, "<MQTT> 05 00 000a 00 <>");
-    driver.let_in();
+    driver.accept_login();
     let name = driver.attach(Attached::default()).client_id;
     assert!(name.len() >= 32, "{name}");
     let said = driver.said();
@@ -149,7 +149,7 @@ fn mqtt_3_2_2_2_session_present_is_said_by_those_versions_that_know_it() {
     ] {
         let mut driver = Driver::new();
         driver.sends(0x10, connect);
-        driver.let_in();
+        driver.accept_login();
         driver.attach(Attached {
             present: true,
             ..Attached::default()
@@ -172,7 +172,7 @@ fn mqtt_3_1_2_4_clean_start_and_session_expiry_are_the_clients_wish() {
         let options = Options::parse([("defaultMqttSessionExpiryInterval", "7")]);
         let mut driver = Driver::with(options.expect("a valid parameter"));
         driver.sends(0x10, connect);
-        driver.let_in();
+        driver.accept_login();
         let attach = driver.attach(Attached::default());
         assert_eq!(
             (attach.clean, attach.expiry),
@@ -194,7 +194,7 @@ fn mqtt_3_1_2_5_a_will_is_handed_over_with_all_that_belongs_to_it() {
         0x10,
         &format!("<MQTT> 05 36 000a 00 <p> {will} <w/t> <bye>"),
     );
-    driver.let_in();
+    driver.accept_login();
     let attach = driver.attach(Attached::default());
     let will = attach.will.expect("a will");
     assert_eq!((will.delay_s, will.retain), (10, true));
@@ -225,7 +225,7 @@ fn mqtt_3_1_4_2_a_refused_login_is_said_in_the_words_of_the_version() {
     ] {
         let mut driver = Driver::new();
         driver.sends(0x10, connect);
-        let credentials = driver.login();
+        let credentials = driver.login().credentials;
         assert_eq!(credentials.user.as_deref(), Some("u"));
         assert_eq!(credentials.password.as_deref(), Some("w"));
         driver.refuse(Some(Ticket(0)), refusal());
@@ -242,7 +242,7 @@ fn artemis_a_name_in_use_is_taken_over_or_refused() {
     let options = Options::parse([("allowLinkStealing", "false")]).expect("a valid parameter");
     let mut driver = Driver::with(options);
     driver.sends(0x10, "<MQTT> 05 02 000a 00 <p>");
-    driver.let_in();
+    driver.accept_login();
     let commands = format!("{:?}", driver.asked());
     assert!(commands.contains("take_over: false"), "{commands}");
     driver.refuse(Some(Ticket(0)), Refusal::ClientIdInUse("p".into()));
@@ -252,10 +252,10 @@ fn artemis_a_name_in_use_is_taken_over_or_refused() {
 #[test]
 fn mqtt_3_1_4_3_who_is_taken_over_is_told_so() {
     let mut driver = Driver::v5();
-    driver.tell(Event::TakenOver);
+    driver.notify(Event::TakenOver);
     assert_eq!(driver.given_up()[2], 0x8e);
     let mut driver = Driver::v3_1_1();
-    driver.tell(Event::TakenOver);
+    driver.notify(Event::TakenOver);
     assert_eq!(driver.given_up(), [0_u8; 0]);
 }
 
@@ -292,7 +292,7 @@ fn mqtt_3_2_2_21_the_client_is_told_of_another_keep_alive() {
 fn mqtt_3_1_2_24_a_client_that_takes_no_connack_is_let_go_without_one() {
     let mut driver = Driver::new();
     driver.sends(0x10, "<MQTT> 05 02 000a 05 27 00000002 <p>");
-    driver.let_in();
+    driver.accept_login();
     driver.attach(Attached::default());
     assert_eq!(driver.given_up(), [0_u8; 0]);
 }
@@ -300,9 +300,9 @@ fn mqtt_3_1_2_24_a_client_that_takes_no_connack_is_let_go_without_one() {
 #[test]
 fn a_stopping_broker_says_so_where_it_can() {
     let mut driver = Driver::v5();
-    driver.tell(Event::Stopping);
+    driver.notify(Event::Stopping);
     assert_eq!(driver.given_up()[2], 0x8b);
     let mut driver = Driver::v3_1_1();
-    driver.tell(Event::Stopping);
+    driver.notify(Event::Stopping);
     assert_eq!(driver.given_up(), [0_u8; 0]);
 }

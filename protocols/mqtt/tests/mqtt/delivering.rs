@@ -31,7 +31,7 @@ fn mqtt_3_3_a_delivery_says_what_the_version_can() {
 fn mqtt_3_3_1_1_what_went_out_before_is_marked_as_a_duplicate() {
     let mut driver = Driver::v3_1_1();
     let consumer = driver.subscribed("<a/b> 01");
-    driver.tell(Event::Deliver(Delivery {
+    driver.notify(Event::Deliver(Delivery {
         consumer,
         delivery: DeliveryId(0),
         packet: Some(Packet {
@@ -166,9 +166,10 @@ fn a_large_payload_is_not_copied() {
         attempts: 0,
     };
     let mut out = Outbound::default();
+    let now = driver.now;
     driver
         .machine
-        .event(driver.now, Event::Deliver(delivery), &mut out);
+        .event(now, Event::Deliver(delivery), &mut out);
     let mut segments = Vec::new();
     while let Some(segment) = out.bytes.pop() {
         segments.push(segment);

@@ -1,24 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The test driver: a scripted client and a scripted engine on the two sides of the state machine.
+//! The MQTT side of the test driver: what a client sends and receives, and common starting states.
 
-use std::collections::BTreeSet;
+use std::ops::{Deref, DerefMut};
 use std::sync::Arc;
-use std::time::Duration;
 
-use bytes::{Bytes, BytesMut};
-use hind_model::command::{
-    Attach, ClientSessionCommand, Command, ConsumerCommand, ConsumerOpen, Send, SessionCommand,
-};
-use hind_model::event::{Attached, Delivery, Event, Packet, Refusal};
-use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, PacketId, Ticket};
+use bytes::Bytes;
+use hind_model::command::{Attach, ClientSessionCommand, Command, SessionCommand};
+use hind_model::event::{Attached, Delivery, Event, Packet};
+use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, PacketId};
 use hind_model::message::{Kind, Message, Published, Qos};
-use hind_model::protocol::{Close, Connection as _, Outbound, PeerViolation};
-use hind_model::security::user::{Credentials, Identity};
-use hind_model::time::{Instant, Now};
 use hind_mqtt::{Connection, Options};
-
-/// Milliseconds since 1970 at which every conversation begins.
-pub const WALL: u64 = 1_700_000_000_000;
+pub use hind_test_driver::WALL;
 
 /// A packet: its first byte, and a body in which `<text>` stands for text behind its length, `'text'` for text alone, and
 /// everything else is hexadecimal.
@@ -61,17 +53,22 @@ pub fn octets(text: &str) -> Vec<u8> {
     octets
 }
 
-/// One conversation. What the machine says and asks is collected until the test looks at it.
+/// The shared driver around an MQTT connection.
 #[derive(Debug)]
-pub struct Driver {
-    pub machine: Connection,
-    pub now: Now,
-    pub violation: Option<PeerViolation>,
-    pub close: Option<Close>,
-    input: BytesMut,
-    bytes: Vec<u8>,
-    commands: Vec<Command>,
-    login: Option<Credentials>,
+pub struct Driver(hind_test_driver::Driver<Connection>);
+
+impl Deref for Driver {
+    type Target = hind_test_driver::Driver<Connection>;
+
+    fn deref(&self) -> &Self::Target {
+        &self.0
+    }
+}
+
+impl DerefMut for Driver {
+    fn deref_mut(&mut self) -> &mut Self::Target {
+        &mut self.0
+    }
 }
 
 impl Driver {
@@ -81,19 +78,8 @@ impl Driver {
     }
 
     pub fn with(options: Options) -> Self {
-        Self {
-            machine: Connection::new(Arc::new(options), ConnectionId(0x2a), 0x1234_5678_9abc_def0),
-            now: Now {
-                monotonic: Instant::from_nanos(0),
-                wall: WALL,
-            },
-            violation: None,
-            close: None,
-            input: BytesMut::new(),
-            bytes: Vec::new(),
-            commands: Vec::new(),
-            login: None,
-        }
+        let machine = Connection::new(Arc::new(options), ConnectionId(0x2a), 0x1234_5678_9abc_def0);
+        Self(hind_test_driver::Driver::new(machine))
     }
 
     /// A client of MQTT 5.0 called `c` that was let in; nothing of how is left to be looked at.
@@ -114,7 +100,7 @@ impl Driver {
     /// With the body of a CONNECT.
     pub fn connect(mut self, body: &str) -> Self {
         self.sends(0x10, body);
-        self.let_in();
+        self.accept_login();
         self.attach(Attached::default());
         let said = self.said();
         assert_eq!((said[0], said[3]), (0x20, 0), "{said:x?}");
@@ -124,30 +110,7 @@ impl Driver {
 
     /// The client sends a packet.
     pub fn sends(&mut self, first: u8, body: &str) {
-        self.sends_octets(&packet(first, body));
-    }
-
-    /// The client sends octets.
-    pub fn sends_octets(&mut self, octets: &[u8]) {
-        self.input.extend_from_slice(octets);
-        self.receive();
-    }
-
-    pub fn login(&mut self) -> Credentials {
-        self.login.take().expect("the machine asked for a login")
-    }
-
-    pub fn let_in(&mut self) {
-        let user = self.login().user.unwrap_or_default();
-        self.tell(Event::LoggedIn(
-            Ticket(0),
-            Identity {
-                user: Arc::from(user),
-                roles: Arc::new(BTreeSet::new()),
-                is_member: false,
-                seat: None,
-            },
-        ));
+        self.writes(&packet(first, body));
     }
 
     /// The engine takes up the client's session; what was asked for it.
@@ -160,31 +123,13 @@ impl Driver {
         else {
             panic!("expected a session to be opened and taken up: {commands:?}");
         };
-        self.tell(Event::Attached(attach.ticket, Box::new(attached)));
+        self.notify(Event::Attached(attach.ticket, Box::new(attached)));
         (**attach).clone()
-    }
-
-    /// The engine says something; then the host offers what was left unread.
-    pub fn tell(&mut self, event: Event) {
-        let mut out = Outbound::default();
-        self.machine.event(self.now, event, &mut out);
-        self.collect(out);
-        if !self.input.is_empty() && !self.machine.paused() {
-            self.receive();
-        }
-    }
-
-    pub fn done(&mut self, ticket: Option<Ticket>) {
-        self.tell(Event::Done(ticket.expect("the command had a ticket")));
-    }
-
-    pub fn refuse(&mut self, ticket: Option<Ticket>, refusal: Refusal) {
-        self.tell(Event::Refused(ticket, refusal));
     }
 
     /// The engine delivers a message with QoS 0.
     pub fn deliver(&mut self, consumer: ConsumerId, message: Message) {
-        self.tell(delivery(consumer, None, message));
+        self.notify(delivery(consumer, None, message));
     }
 
     /// The engine delivers a message with a packet identifier.
@@ -194,53 +139,12 @@ impl Driver {
             qos,
             again: false,
         };
-        self.tell(delivery(consumer, Some(packet), message));
-    }
-
-    /// Time passes; the host does what it has to when a deadline passes.
-    pub fn passes(&mut self, time: Duration) {
-        self.now.monotonic = self.now.monotonic.after(time);
-        self.now.wall += time.as_millis() as u64;
-        if self
-            .machine
-            .deadline()
-            .is_some_and(|deadline| deadline <= self.now.monotonic)
-        {
-            let mut out = Outbound::default();
-            self.machine.expire(self.now, &mut out);
-            self.collect(out);
-        }
+        self.notify(delivery(consumer, Some(packet), message));
     }
 
     /// What was said since the last look.
     pub fn said(&mut self) -> Vec<u8> {
-        std::mem::take(&mut self.bytes)
-    }
-
-    /// What was asked since the last look.
-    pub fn asked(&mut self) -> Vec<Command> {
-        std::mem::take(&mut self.commands)
-    }
-
-    /// The only thing that was asked.
-    pub fn asked_one(&mut self) -> Command {
-        let mut commands = self.asked();
-        assert_eq!(commands.len(), 1, "{commands:?}");
-        commands.remove(0)
-    }
-
-    pub fn asked_send(&mut self) -> Send {
-        match self.asked_one() {
-            Command::Send(_, send) => send,
-            other => panic!("expected a send: {other:?}"),
-        }
-    }
-
-    pub fn asked_open(&mut self) -> (ConsumerId, ConsumerOpen) {
-        match self.asked_one() {
-            Command::Consumer(consumer, ConsumerCommand::Open(open)) => (consumer, *open),
-            other => panic!("expected a consumer: {other:?}"),
-        }
+        self.output_bytes().to_vec()
     }
 
     pub fn asked_of_session(&mut self) -> ClientSessionCommand {
@@ -260,15 +164,6 @@ impl Driver {
         consumer
     }
 
-    /// What was left unread.
-    pub fn unread(&self) -> &[u8] {
-        &self.input
-    }
-
-    pub fn is_open(&self) -> bool {
-        self.close.is_none()
-    }
-
     /// The last packet of a connection that was closed because the client broke a clause.
     pub fn violated(&mut self) -> Vec<u8> {
         assert!(self.violation.is_some(), "no clause was broken");
@@ -277,36 +172,8 @@ impl Driver {
 
     /// The last packet of a connection that was closed.
     pub fn given_up(&mut self) -> Vec<u8> {
-        assert!(
-            matches!(self.close, Some(Close::Refused(_))),
-            "{:?}",
-            self.close
-        );
+        self.assert_closed_with_error();
         self.said()
-    }
-
-    fn receive(&mut self) {
-        let mut out = Outbound::default();
-        if let Err(violation) = self.machine.receive(self.now, &mut self.input, &mut out) {
-            self.violation = Some(violation);
-        }
-        self.collect(out);
-    }
-
-    fn collect(&mut self, mut out: Outbound) {
-        assert!(
-            self.close.is_none() || (out.bytes.is_empty() && out.commands.is_empty()),
-            "a closed machine is silent: {out:?}"
-        );
-        while let Some(segment) = out.bytes.pop() {
-            self.bytes.extend_from_slice(&segment);
-        }
-        self.commands.append(&mut out.commands);
-        self.login = out
-            .login
-            .map(|login| login.credentials)
-            .or(self.login.take());
-        self.close = out.close.or(self.close.take());
     }
 }
 

@@ -193,7 +193,7 @@ impl Case {
         self.close = self.close.take().or(close);
         if self.out.login.take().is_some() {
             let identity = Identity::default();
-            self.tell(Event::LoggedIn(Ticket(0), identity));
+            self.notify(Event::LoggedIn(Ticket(0), identity));
         }
     }
 
@@ -215,7 +215,7 @@ impl Case {
                 | ClientSessionCommand::Unsubscribe(_, ticket) => self.tickets.push(ticket),
                 ClientSessionCommand::Attach(attach) => {
                     let attached = Box::new(Attached::default());
-                    self.tell(Event::Attached(attach.ticket, attached));
+                    self.notify(Event::Attached(attach.ticket, attached));
                 }
                 _ => {}
             },
@@ -223,7 +223,7 @@ impl Case {
         }
     }
 
-    fn tell(&mut self, event: Event) {
+    fn notify(&mut self, event: Event) {
         if self.close.is_none() {
             self.machine.event(Now::default(), event, &mut self.out);
             self.collect();
@@ -236,7 +236,7 @@ impl Case {
             0..4 if !self.tickets.is_empty() => {
                 let at = random.below(self.tickets.len());
                 let ticket = self.tickets.remove(at);
-                self.tell(match random.below(4) {
+                self.notify(match random.below(4) {
                     0 => Event::Refused(Some(ticket), Refusal::AddressFull("a".into())),
                     _ => Event::Done(ticket),
                 });
@@ -252,7 +252,7 @@ impl Case {
                         again: random.below(2) == 0,
                     }),
                 };
-                self.tell(Event::Deliver(Delivery {
+                self.notify(Event::Deliver(Delivery {
                     consumer,
                     delivery: DeliveryId(0),
                     packet,
@@ -260,8 +260,8 @@ impl Case {
                     attempts: 0,
                 }));
             }
-            6 => self.tell(Event::Blocked(Block::DiskFull)),
-            _ => self.tell(Event::Unblocked),
+            6 => self.notify(Event::Blocked(Block::DiskFull)),
+            _ => self.notify(Event::Unblocked),
         }
     }
 }

@@ -36,7 +36,7 @@ fn downloading() -> (Driver, ConsumerId) {
 }
 
 fn window(driver: &mut Driver, window: &'static str) {
-    driver.tell(Event::Window(
+    driver.notify(Event::Window(
         DownloadId(1),
         Bytes::from_static(window.as_bytes()),
     ));
@@ -68,7 +68,7 @@ fn one_large_message_follows_another() {
     driver.deliver(consumer, published("x"));
     window(&mut driver, "abcdef");
     assert_eq!(driver.said(), octets("32 0e <a/b> 0009 00 'abcdef'"));
-    driver.tell(Event::Window(DownloadId(2), Bytes::from_static(b"ghi")));
+    driver.notify(Event::Window(DownloadId(2), Bytes::from_static(b"ghi")));
     assert_eq!(
         driver.said(),
         octets("32 0b <a/b> 000a 00 'ghi' 30 07 <a/b> 00 'x'")
@@ -79,7 +79,7 @@ fn one_large_message_follows_another() {
 fn a_message_that_is_gone_is_passed_over() {
     let (mut driver, consumer) = downloading();
     driver.deliver(consumer, published("x"));
-    driver.tell(Event::DownloadFailed(DownloadId(1)));
+    driver.notify(Event::DownloadFailed(DownloadId(1)));
     assert_eq!(driver.said(), octets("30 07 <a/b> 00 'x'"));
     assert!(matches!(
         driver.asked_of_session(),
@@ -92,7 +92,7 @@ fn a_message_that_breaks_off_ends_the_connection_without_a_word() {
     let (mut driver, _) = downloading();
     window(&mut driver, "abc");
     driver.said();
-    driver.tell(Event::DownloadFailed(DownloadId(1)));
+    driver.notify(Event::DownloadFailed(DownloadId(1)));
     assert_eq!(driver.given_up(), [0_u8; 0]);
 }
 
@@ -106,7 +106,7 @@ fn what_ends_the_connection_says_nothing_inside_of_a_packet() {
         let (mut driver, _) = downloading();
         window(&mut driver, "abc");
         driver.said();
-        driver.tell(event);
+        driver.notify(event);
         assert_eq!(driver.given_up(), [0_u8; 0]);
     }
     let (mut driver, _) = downloading();
@@ -173,7 +173,7 @@ fn a_large_payload_is_handed_on_as_it_arrives_and_sent_when_it_is_stored() {
     let mut driver = Driver::v5();
     let (whole, mut bytes, mut tickets) = (publish(150_000), 0, (None, None));
     for part in whole.chunks(40_000) {
-        driver.sends_octets(part);
+        driver.writes(part);
         let (begun, more, ended) = uploaded(&mut driver);
         assert!(driver.unread().is_empty(), "nothing is held back");
         bytes += more;
@@ -203,11 +203,11 @@ fn a_large_payload_is_handed_on_as_it_arrives_and_sent_when_it_is_stored() {
 fn a_large_message_is_read_no_faster_than_the_disk_takes_it() {
     let mut driver = Driver::v5();
     let whole = publish(2_000_000);
-    driver.sends_octets(&whole[..600_000]);
+    driver.writes(&whole[..600_000]);
     let (_, bytes, _) = uploaded(&mut driver);
-    driver.sends_octets(&whole[600_000..700_000]);
+    driver.writes(&whole[600_000..700_000]);
     assert_eq!(driver.unread().len(), 100_000);
-    driver.tell(Event::Uploaded(UploadId(1), bytes as u64));
+    driver.notify(Event::Uploaded(UploadId(1), bytes as u64));
     assert_eq!(uploaded(&mut driver).1, 100_000);
 }
 
@@ -217,12 +217,12 @@ fn a_large_message_that_is_refused_is_passed_over() {
     for late in [false, true] {
         let mut driver = Driver::v5();
         let whole = publish(150_000);
-        driver.sends_octets(&whole[..70_000]);
+        driver.writes(&whole[..70_000]);
         let (begun, ..) = uploaded(&mut driver);
         if !late {
             driver.refuse(begun, refusal());
         }
-        driver.sends_octets(&whole[70_000..]);
+        driver.writes(&whole[70_000..]);
         let (.., ended) = uploaded(&mut driver);
         assert_eq!(driver.said(), [0_u8; 0]);
         driver.refuse(ended, refusal());

@@ -81,7 +81,7 @@ fn mqtt_3_14_a_disconnect_that_cannot_be_read_is_answered_by_one() {
 #[test]
 fn mqtt_3_14_4_2_nothing_is_read_after_a_disconnect() {
     let mut driver = Driver::v5();
-    driver.sends_octets(&octets("e0 00 30 05 <a> 00 'x'"));
+    driver.writes(&octets("e0 00 30 05 <a> 00 'x'"));
     assert_eq!(left(&mut driver), (false, None));
     assert!(driver.unread().is_empty());
 }

@@ -69,7 +69,7 @@ fn mqtt_3_2_2_6_limits_are_announced_unless_they_say_nothing() {
     for (key, value, property, announced) in table {
         let mut driver = with(key, value);
         driver.sends(0x10, "<MQTT> 05 02 003c 00 <c>");
-        driver.let_in();
+        driver.accept_login();
         driver.attach(Default::default());
         let said = driver.said();
         let property = octets(property);
@@ -85,7 +85,7 @@ fn mqtt_3_2_2_15_a_packet_larger_than_announced_is_refused_before_it_has_come() 
     let mut driver = with("maximumPacketSize", "100").connect("<MQTT> 05 02 003c 00 <c>");
     driver.sends(0x30, &format!("<a> 00 '{}'", "x".repeat(94)));
     assert!(driver.is_open());
-    driver.sends_octets(&[0x30, 99]);
+    driver.writes(&[0x30, 99]);
     assert_eq!(driver.violated(), octets("e0 01 95"));
 }
 
@@ -98,14 +98,14 @@ fn mqtt_4_13_only_a_payload_may_be_larger_than_what_is_held_for_a_connection() {
         ("82 80808004", "<MQTT> 04 02 003c <c>"),
     ] {
         let mut driver = Driver::new().connect(version);
-        driver.sends_octets(&octets(start));
+        driver.writes(&octets(start));
         assert!(!driver.is_open(), "{start}");
         let said = driver.said();
         let reason = version.contains(" 05 ").then_some(&0x97);
         assert_eq!(said.get(2), reason, "{start}: {said:x?}");
     }
     let mut driver = Driver::v5();
-    driver.sends_octets(&octets("30 80808004 <a> 00"));
+    driver.writes(&octets("30 80808004 <a> 00"));
     assert!(driver.is_open(), "as a payload it is taken");
 }
 
@@ -130,10 +130,10 @@ fn mqtt_3_3_2_8_to_10_aliases_are_kept_within_what_is_agreed() {
 #[test]
 fn a_client_that_is_not_let_in_yet_may_say_little_and_wait() {
     let mut driver = Driver::new();
-    driver.sends_octets(&octets("10 ffff10"));
+    driver.writes(&octets("10 ffff10"));
     assert_eq!(driver.violated(), [0_u8; 0]);
     let mut driver = Driver::new();
-    driver.sends_octets(
+    driver.writes(
         &[
             packet(0x10, "<MQTT> 05 02 003c 00 <c>"),
             packet(0x30, "<a> 00"),
@@ -142,7 +142,7 @@ fn a_client_that_is_not_let_in_yet_may_say_little_and_wait() {
     );
     assert!(driver.machine.paused());
     assert!(driver.asked().is_empty());
-    driver.let_in();
+    driver.accept_login();
     driver.attach(Default::default());
     // What it had said in advance is heard now.
     assert!(matches!(driver.asked_one(), Command::Send(..)));
@@ -154,7 +154,7 @@ fn a_client_that_is_owed_too_much_is_not_read() {
     let mut tickets = Vec::new();
     let publish = packet(0x32, "<a> 0001");
     while !driver.machine.paused() {
-        driver.sends_octets(&publish);
+        driver.writes(&publish);
         assert!(tickets.len() < 100_000);
         tickets.extend(
             driver
@@ -166,7 +166,7 @@ fn a_client_that_is_owed_too_much_is_not_read() {
                 }),
         );
     }
-    driver.sends_octets(&publish);
+    driver.writes(&publish);
     assert!(driver.asked().is_empty());
     driver.done(Some(tickets[0]));
     assert_eq!(driver.asked().len(), 1);

@@ -281,17 +281,17 @@ fn a_blocked_producer_waits_and_a_blocked_consumer_goes_on() {
     let consumer = driver.subscribed("00 <a> 01");
     driver.deliver_with(consumer, 1, Qos::AtLeastOnce, crate::driver::published("x"));
     driver.said();
-    driver.tell(Event::Blocked(Block::DiskFull));
+    driver.notify(Event::Blocked(Block::DiskFull));
     driver.sends(0x40, "0001");
     assert!(matches!(
         driver.asked_of_session(),
         ClientSessionCommand::Acknowledge(PacketId(1), None)
     ));
-    driver.sends_octets(&octets("30 05 <a> 00 'x' c0 00"));
+    driver.writes(&octets("30 05 <a> 00 'x' c0 00"));
     assert!(driver.machine.paused());
     assert!(driver.asked().is_empty() && driver.said().is_empty());
     assert_eq!(driver.unread().len(), 9);
-    driver.tell(Event::Unblocked);
+    driver.notify(Event::Unblocked);
     assert_eq!(&*driver.asked_send().message.address, "a");
     assert_eq!(driver.said(), octets("d0 00"));
 }
@@ -304,7 +304,7 @@ fn a_small_payload_does_not_pin_the_read_buffer_and_a_large_one_is_not_copied() 
         crate::driver::packet(0x30, "<a> 'small'"),
         crate::driver::packet(0x30, &large),
     ];
-    driver.sends_octets(&read.concat());
+    driver.writes(&read.concat());
     let mut bodies = driver.asked().into_iter().map(|command| match command {
         Command::Send(_, send) => send.message.body.inline().cloned().expect("in memory"),
         other => panic!("{other:?}"),

@@ -24,7 +24,7 @@ fn kept(filter: &str) -> ClientSubscription {
 fn resumed(attached: Attached) -> Driver {
     let mut driver = Driver::new();
     driver.sends(0x10, "<MQTT> 05 00 003c 05 11 0000003c <c>");
-    driver.let_in();
+    driver.accept_login();
     driver.attach(attached);
     driver
 }
@@ -69,7 +69,7 @@ fn mqtt_4_1_0_1_subscriptions_go_on_where_they_were() {
     driver.done(Some(first.ticket));
     driver.done(Some(opened[1].1.ticket));
     assert_eq!(driver.said(), [0_u8; 0]);
-    driver.tell(Event::Deliver(Delivery {
+    driver.notify(Event::Deliver(Delivery {
         consumer: *consumer,
         delivery: DeliveryId(0),
         packet: Some(Packet {
@@ -113,7 +113,7 @@ fn mqtt_4_3_3_what_the_client_may_have_is_released_even_if_it_is_too_long_for_it
     let mut driver = Driver::new().connect("<MQTT> 05 02 003c 05 27 00000014 <c>");
     let consumer = driver.subscribed("00 <a/b> 02");
     driver.asked();
-    driver.tell(Event::Deliver(Delivery {
+    driver.notify(Event::Deliver(Delivery {
         consumer,
         delivery: DeliveryId(0),
         packet: Some(Packet {

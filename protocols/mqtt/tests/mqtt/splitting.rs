@@ -16,7 +16,7 @@ fn outcome(octets: &[u8], mut piece: impl FnMut() -> usize) -> (Vec<u8>, String,
     let mut rest = octets;
     while !rest.is_empty() {
         let (now, later) = rest.split_at(piece().clamp(1, rest.len()));
-        driver.sends_octets(now);
+        driver.writes(now);
         rest = later;
     }
     (

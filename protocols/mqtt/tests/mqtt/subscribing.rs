@@ -240,7 +240,7 @@ fn mqtt_3_10_3_what_is_no_unsubscription_is_malformed() {
 fn a_subscription_whose_queue_is_deleted_ends_the_connection() {
     let mut driver = Driver::v5();
     let consumer = driver.subscribed("00 <a> 00");
-    driver.tell(hind_model::event::Event::Detached(
+    driver.notify(hind_model::event::Event::Detached(
         consumer,
         Refusal::QueueMissing("c.a".into()),
     ));

@@ -163,9 +163,10 @@ fn auto_settles_a_run_of_deliveries_at_once() {
             message: std::sync::Arc::new(text(n, "x")),
             attempts: 0,
         };
+        let now = driver.now;
         driver
             .machine
-            .event(driver.now, Event::Deliver(delivery), &mut out);
+            .event(now, Event::Deliver(delivery), &mut out);
     }
     assert_eq!(out.commands.len(), 1);
     assert!(

@@ -15,7 +15,7 @@ fn blocked() -> (Driver, ConsumerId) {
     driver.deliver(consumer, text(5, "x"));
     driver.deliver(consumer, text(6, "y"));
     driver.said();
-    driver.tell(Event::Blocked(Block::AddressFull("out".into())));
+    driver.notify(Event::Blocked(Block::AddressFull("out".into())));
     (driver, consumer)
 }
 
@@ -59,7 +59,7 @@ fn acknowledgements_behind_sends_that_wait_are_carried_out_and_the_sends_keep_th
     driver.types("NACK\nid:1,6\n\n^@\n\n");
     assert_eq!(asked(&mut driver), ["settle", "settle"]);
     assert!(!driver.machine.paused(), "it is read on");
-    driver.tell(Event::Unblocked);
+    driver.notify(Event::Unblocked);
     driver.types(&send("c"));
     assert_eq!(asked(&mut driver), ["send a", "send b", "send c"]);
 }
@@ -71,7 +71,7 @@ fn a_management_request_waits_only_behind_earlier_sends() {
     driver.types(&send("a"));
     driver.types("SEND\ndestination:activemq.management\n\nsecond^@");
     assert_eq!(asked(&mut driver), ["send first"]);
-    driver.tell(Event::Unblocked);
+    driver.notify(Event::Unblocked);
     assert_eq!(asked(&mut driver), ["send a", "send second"]);
 }
 
@@ -87,7 +87,7 @@ fn so_much_is_held_and_then_the_client_is_read_no_further() {
     assert!(asked(&mut driver).is_empty());
     let read = 200 - driver.unread().len() / send(&body).len();
     assert!((40..=65).contains(&read), "{read} frames");
-    driver.tell(Event::Unblocked);
+    driver.notify(Event::Unblocked);
     let asked = asked(&mut driver);
     assert_eq!(asked.len(), 201);
     assert_eq!(asked.last().map(String::as_str), Some("settle"));
@@ -104,19 +104,19 @@ fn a_large_body_is_not_held_and_neither_is_what_comes_behind_it() {
     driver.types("ACK\nid:1,5\n\n^@");
     assert!(driver.machine.paused());
     assert!(asked(&mut driver).is_empty());
-    driver.tell(Event::Unblocked);
+    driver.notify(Event::Unblocked);
     assert_eq!(asked(&mut driver)[..2], ["send a", "upload"]);
 }
 
 #[test]
 fn who_only_sends_is_not_read_beyond_its_first_send() {
     let mut driver = Driver::connected("1.2");
-    driver.tell(Event::Blocked(Block::DiskFull));
+    driver.notify(Event::Blocked(Block::DiskFull));
     driver.types(&send("a"));
     assert!(driver.machine.paused());
     driver.types(&send("b"));
     assert!(!driver.unread().is_empty());
-    driver.tell(Event::Unblocked);
+    driver.notify(Event::Unblocked);
     assert_eq!(asked(&mut driver), ["send a", "send b"]);
 }
 
@@ -133,7 +133,7 @@ fn a_transaction_ends_after_its_sends_and_one_that_only_acknowledges_does_not_wa
         driver.types("BEGIN\ntransaction:t\n\n^@");
         let at_once = ["begin", "begin", "settle", "settle", "commit", "begin"];
         assert_eq!(asked(&mut driver), at_once);
-        driver.tell(Event::Unblocked);
+        driver.notify(Event::Unblocked);
         assert_eq!(asked(&mut driver), ["send a", word]);
     }
 }
@@ -144,11 +144,11 @@ fn a_transaction_that_had_messages_before_is_not_committed_before_sends_that_wai
     driver.subscribed("destination:q\nid:1\nack:client-individual\n");
     driver.types("BEGIN\ntransaction:t\n\n^@");
     driver.types("SEND\ndestination:out\ntransaction:t\n\na^@");
-    driver.tell(Event::Blocked(Block::DiskFull));
+    driver.notify(Event::Blocked(Block::DiskFull));
     driver.types(&send("b"));
     driver.types("COMMIT\ntransaction:t\n\n^@");
     assert_eq!(asked(&mut driver), ["begin", "send a"]);
-    driver.tell(Event::Unblocked);
+    driver.notify(Event::Unblocked);
     assert_eq!(asked(&mut driver), ["send b", "commit"]);
 }
 
@@ -159,7 +159,7 @@ fn a_subscription_comes_after_the_sends_before_it_and_ends_after_it_began() {
     driver.types("SUBSCRIBE\ndestination:out\nid:2\n\n^@UNSUBSCRIBE\nid:2\n\n^@");
     driver.types("UNSUBSCRIBE\nid:1\n\n^@");
     assert_eq!(asked(&mut driver), [format!("close {first}")]);
-    driver.tell(Event::Unblocked);
+    driver.notify(Event::Unblocked);
     assert_eq!(asked(&mut driver), ["send a", "open 2", "close 2"]);
 }
 
@@ -170,7 +170,7 @@ fn a_good_bye_waits_for_the_sends_before_it() {
     driver.types("DISCONNECT\nreceipt:r\n\n^@");
     assert!(driver.machine.paused() && driver.is_open());
     assert!(asked(&mut driver).is_empty());
-    driver.tell(Event::Unblocked);
+    driver.notify(Event::Unblocked);
     // The unacknowledged delivery is settled as failed.
     let expected = ["send a", "settle", "begin", "commit", "session"];
     assert_eq!(asked(&mut driver), expected);
@@ -185,7 +185,7 @@ fn sends_before_a_frame_that_is_none_are_carried_out_and_those_behind_a_refusal_
     driver.violated();
     let (mut driver, _) = blocked();
     driver.types(&send("a"));
-    driver.tell(Event::Refused(None, Refusal::AddressFull("out".into())));
+    driver.notify(Event::Refused(None, Refusal::AddressFull("out".into())));
     assert_eq!(asked(&mut driver), [""; 0]);
     assert!(!driver.is_open());
 }

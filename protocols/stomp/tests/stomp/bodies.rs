@@ -35,11 +35,11 @@ fn received(mut message: Message, is_large: bool, version: &str) -> (String, Vec
             Command::Download(_, DownloadCommand::Open(_)) => windows = file.chunks(3),
             Command::Download(id, DownloadCommand::Next) => {
                 if let Some(window) = windows.next() {
-                    driver.tell(Event::Window(id, Bytes::copy_from_slice(window)));
+                    driver.notify(Event::Window(id, Bytes::copy_from_slice(window)));
                 }
             }
             Command::Download(id, DownloadCommand::Resume) => {
-                driver.tell(Event::Window(id, Bytes::new()));
+                driver.notify(Event::Window(id, Bytes::new()));
             }
             _ => {}
         }

@@ -11,7 +11,7 @@ use crate::driver::{Driver, header, summary};
 fn welcomed(connect: &str) -> String {
     let mut driver = Driver::new();
     driver.types(connect);
-    driver.let_in();
+    driver.accept_login();
     let said = driver.said();
     assert!(
         said.starts_with("CONNECTED\n") && said.ends_with("\n\n^@\n"),
@@ -86,7 +86,7 @@ fn artemis_server_header_is_the_hosts_and_can_be_disabled() {
             ..Options::default()
         });
         driver.types("CONNECT\naccept-version:1.1\nhost:h\n\n^@");
-        driver.let_in();
+        driver.accept_login();
         assert_eq!(header(&driver.said(), "server"), expected);
     }
 }
@@ -103,7 +103,7 @@ fn stomp_1_2_connect_without_host_is_let_in() {
 fn stomp_1_2_login_and_passcode_reach_the_login_modules() {
     let mut driver = Driver::new();
     driver.types("CONNECT\naccept-version:1.2\nhost:h\nlogin:u\npasscode: p\\x:y \n\n^@");
-    let credentials = driver.login();
+    let credentials = driver.login().credentials;
     assert_eq!(credentials.user.as_deref(), Some("u"));
     // Neither trimmed nor unescaped.
     assert_eq!(credentials.password.as_deref(), Some(" p\\x:y "));
@@ -113,7 +113,7 @@ fn stomp_1_2_login_and_passcode_reach_the_login_modules() {
 fn stomp_1_0_padded_login_is_trimmed() {
     let mut driver = Driver::new();
     driver.types("CONNECT\nlogin: u\npasscode: p\n\n^@");
-    let credentials = driver.login();
+    let credentials = driver.login().credentials;
     assert_eq!(credentials.user.as_deref(), Some("u"));
     assert_eq!(credentials.password.as_deref(), Some("p"));
 }
@@ -147,7 +147,7 @@ fn nothing_is_read_while_the_login_is_checked() {
     assert!(driver.machine.paused());
     assert_eq!(driver.unread(), b"\nSEND\ndestination:q\n\n\0");
     assert!(driver.asked().is_empty());
-    driver.let_in();
+    driver.accept_login();
     assert!(!driver.machine.paused());
     let commands = driver.asked();
     assert!(matches!(
@@ -189,7 +189,7 @@ fn telnet_blank_lines_before_and_between_frames_are_passed_over() {
         driver.types(&format!(
             "{blank}CONNECT\r\naccept-version:1.2\r\nhost:h\r\n\r\n^@{blank}"
         ));
-        driver.let_in();
+        driver.accept_login();
         assert_eq!(header(&driver.said(), "version"), Some("1.2"));
         driver.asked();
         driver.types(&format!(
@@ -203,16 +203,16 @@ fn telnet_blank_lines_before_and_between_frames_are_passed_over() {
 fn telnet_a_person_types_a_session_one_key_at_a_time() {
     let mut driver = Driver::new();
     for key in "\r\nCONNECT\r\n\r\n^@\r\n".replace("^@", "\0").bytes() {
-        driver.sends(&[key]);
+        driver.writes(&[key]);
     }
-    driver.let_in();
+    driver.accept_login();
     assert_eq!(driver.said(), "CONNECTED\nsession:0000002a\n\n^@\n");
     driver.asked();
     for key in "SEND\r\ndestination:q\r\n\r\nhello\r\n^@\r\n"
         .replace("^@", "\0")
         .bytes()
     {
-        driver.sends(&[key]);
+        driver.writes(&[key]);
     }
     assert_eq!(driver.asked_send().message.body, "hello\r\n");
 }
@@ -238,10 +238,10 @@ fn something_that_is_not_stomp_is_an_error_and_closes() {
 #[test]
 fn events_that_come_too_early_or_too_late_do_nothing() {
     let mut driver = Driver::new();
-    driver.tell(Event::Done(Ticket(3)));
+    driver.notify(Event::Done(Ticket(3)));
     driver.refuse(None, Refusal::Stopping);
     assert!(driver.is_open() && driver.said().is_empty());
     let mut driver = Driver::connected("1.2");
-    driver.tell(Event::Done(Ticket(77)));
+    driver.notify(Event::Done(Ticket(77)));
     assert!(driver.is_open() && driver.said().is_empty());
 }

@@ -19,7 +19,7 @@ fn served_by(active: Option<&str>, is_here: bool) -> Event {
 #[test]
 fn a_standby_names_the_active_one_in_a_header_and_in_the_body() {
     let mut driver = Driver::new();
-    driver.tell(served_by(Some("b:61616"), false));
+    driver.notify(served_by(Some("b:61616"), false));
     driver.types("CONNECT\naccept-version:1.2\nhost:x\n\n^@");
     let error = driver.given_up();
     assert_eq!(header(&error, "message"), Some("another broker is active"));
@@ -30,7 +30,7 @@ fn a_standby_names_the_active_one_in_a_header_and_in_the_body() {
 #[test]
 fn a_standby_that_knows_of_no_active_one_says_so() {
     let mut driver = Driver::new();
-    driver.tell(served_by(None, false));
+    driver.notify(served_by(None, false));
     driver.types("CONNECT\naccept-version:1.2\nhost:x\n\n^@");
     let error = driver.given_up();
     assert_eq!(header(&error, "message"), Some("no broker is active"));
@@ -40,9 +40,9 @@ fn a_standby_that_knows_of_no_active_one_says_so() {
 #[test]
 fn an_active_one_that_hands_over_names_the_other() {
     let mut driver = Driver::connected("1.2");
-    driver.tell(served_by(Some("a:61616"), true));
-    driver.tell(served_by(Some("b:61616"), false));
-    driver.tell(Event::Stopping);
+    driver.notify(served_by(Some("a:61616"), true));
+    driver.notify(served_by(Some("b:61616"), false));
+    driver.notify(Event::Stopping);
     assert!(
         driver
             .given_up()

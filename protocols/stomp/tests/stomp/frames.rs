@@ -322,7 +322,7 @@ fn stomp_1_2_headers_that_are_not_utf_8_are_an_error() {
             b"\xf5\x80\x80\x80",
         ] {
             let mut driver = Driver::connected(version);
-            driver.sends(&[b"SEND\ndestination:q\nreceipt:r\nh:", value, b"\n\n\0"].concat());
+            driver.writes(&[b"SEND\ndestination:q\nreceipt:r\nh:", value, b"\n\n\0"].concat());
             let error = driver.violated();
             assert!(summary(&error).contains("not UTF-8"), "{error}");
             assert_eq!(header(&error, "receipt-id"), Some("r"));
@@ -334,14 +334,14 @@ fn stomp_1_2_headers_that_are_not_utf_8_are_an_error() {
 fn stomp_1_2_headers_are_utf_8() {
     assert_eq!(received("1.2", "grüße ✓"), "grüße ✓");
     let mut driver = Driver::connected("1.2");
-    driver.sends(b"SEND\ndestination:q\na\xc3\n\xa9:v\n\n\0");
+    driver.writes(b"SEND\ndestination:q\na\xc3\n\xa9:v\n\n\0");
     driver.violated();
 }
 
 #[test]
 fn stomp_1_2_bodies_need_not_be_text() {
     let mut driver = Driver::connected("1.2");
-    driver.sends(b"SEND\ndestination:q\n\n\xff\xfe\0");
+    driver.writes(b"SEND\ndestination:q\n\n\xff\xfe\0");
     let message = driver.asked_send().message;
     assert_eq!(message.body, b"\xff\xfe");
     assert_eq!(message.kind, hind_model::message::Kind::Bytes);

@@ -16,7 +16,7 @@ fn agreed(options: Options, version: &str, wish: &str) -> (Driver, Option<String
     driver.types(&format!(
         "CONNECT\naccept-version:{version}\nhost:h\n{wish}\n^@"
     ));
-    driver.let_in();
+    driver.accept_login();
     let announced = header(&driver.said(), "heart-beat").map(str::to_owned);
     (driver, announced)
 }
@@ -146,7 +146,7 @@ fn being_offered_the_same_bytes_again_is_not_hearing_from_the_client() {
     let (mut driver, _) = agreed(Options::default(), "1.2", "heart-beat:1000,0\n");
     driver.types("SEND\ndestin");
     driver.passes(MS(1500));
-    driver.tell(Event::Unblocked);
+    driver.notify(Event::Unblocked);
     driver.passes(MS(500));
     assert!(!driver.is_open());
 }
@@ -176,12 +176,12 @@ fn artemis_a_silent_client_without_heart_beats_lives_for_the_connection_ttl() {
 fn a_client_that_is_not_read_is_not_expected_to_be_heard() {
     let (mut driver, _) = agreed(Options::default(), "1.2", "heart-beat:1000,0\n");
     driver.asked();
-    driver.tell(Event::Blocked(Block::DiskFull));
+    driver.notify(Event::Blocked(Block::DiskFull));
     driver.types("SEND\ndestination:q\n\nx^@");
     assert!(driver.machine.paused());
     driver.passes(MS(100_000));
     assert!(driver.is_open());
-    driver.tell(Event::Unblocked);
+    driver.notify(Event::Unblocked);
     assert_eq!(driver.asked_send().message.body, "x");
     driver.passes(MS(1999));
     assert!(driver.is_open());

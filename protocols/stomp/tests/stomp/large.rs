@@ -62,7 +62,7 @@ fn large(id: u64, size: u64) -> Message {
 
 fn window(driver: &mut Driver, download: u64, bytes: &[u8]) {
     let bytes = Bytes::copy_from_slice(bytes);
-    driver.tell(Event::Window(DownloadId(download), bytes));
+    driver.notify(Event::Window(DownloadId(download), bytes));
 }
 
 /// How many windows of a download were asked for; everything else that was asked.
@@ -91,9 +91,9 @@ fn stomp_1_2_a_large_body_is_uploaded_as_it_arrives_wherever_it_is_cut() {
                 frame.extend_from_slice(b"\0BEGIN\ntransaction:t\n\n\0");
                 let (mut came, mut end) = (Vec::new(), None);
                 for piece in frame.chunks(piece) {
-                    driver.sends(piece);
+                    driver.writes(piece);
                     let (part, ended) = uploaded(driver.asked());
-                    driver.tell(Event::Uploaded(UploadId(1), part.len() as u64));
+                    driver.notify(Event::Uploaded(UploadId(1), part.len() as u64));
                     came.extend(part);
                     end = end.or(ended);
                     // What was paused goes on.
@@ -138,18 +138,18 @@ fn a_large_body_without_a_length_is_text_if_all_of_it_is() {
         driver.types("SEND\ndestination:q\n\n");
         let body = format!("{}{end}", "€".repeat(30_000));
         for piece in body.as_bytes().chunks(4099) {
-            driver.sends(piece);
+            driver.writes(piece);
         }
-        driver.sends(b"\0");
+        driver.writes(b"\0");
         let (came, end) = uploaded(driver.asked());
         assert_eq!(came.len(), body.len());
         driver.done(end);
         assert_eq!(driver.asked_send().message.kind, kind);
     }
     let mut driver = connected();
-    driver.sends(b"SEND\ndestination:q\n\n");
-    driver.sends(&[0xe2; 2000]);
-    driver.sends(b"\0");
+    driver.writes(b"SEND\ndestination:q\n\n");
+    driver.writes(&[0xe2; 2000]);
+    driver.writes(b"\0");
     let (_, end) = uploaded(driver.asked());
     driver.done(end);
     assert_eq!(driver.asked_send().message.kind, Kind::Bytes);
@@ -159,7 +159,7 @@ fn a_large_body_without_a_length_is_text_if_all_of_it_is() {
 fn a_client_that_sends_faster_than_the_disk_writes_is_not_read() {
     let mut driver = connected();
     driver.types("SEND\ndestination:q\ncontent-length:10000000\n\n");
-    driver.sends(&octets(5_000_000));
+    driver.writes(&octets(5_000_000));
     assert!(driver.machine.paused());
     let (first, _) = uploaded(driver.asked());
     assert!(
@@ -167,18 +167,18 @@ fn a_client_that_sends_faster_than_the_disk_writes_is_not_read() {
         "{}",
         first.len()
     );
-    driver.sends(b"");
+    driver.writes(b"");
     assert_eq!(
         uploaded(driver.asked()).0.len(),
         0,
         "nothing while it waits"
     );
-    driver.tell(Event::Uploaded(UploadId(1), first.len() as u64));
+    driver.notify(Event::Uploaded(UploadId(1), first.len() as u64));
     let (second, _) = uploaded(driver.asked());
     assert!(!second.is_empty());
     let mut came = [first, second].concat();
     for _ in 0..20 {
-        driver.tell(Event::Uploaded(UploadId(1), 524_288));
+        driver.notify(Event::Uploaded(UploadId(1), 524_288));
         came.extend(uploaded(driver.asked()).0);
     }
     assert!(came == octets(came.len()) && came.len() > 4_980_000);
@@ -199,7 +199,7 @@ fn stomp_1_2_a_refusal_comes_before_the_body_has_and_closes() {
         "AMQ339001\\c Destination does not exist\\c q"
     );
     assert_eq!(header(&error, "receipt-id"), Some("r"));
-    driver.sends(&octets(100_000));
+    driver.writes(&octets(100_000));
     assert!(driver.asked().is_empty() && driver.unread().is_empty());
 }
 
@@ -207,8 +207,8 @@ fn stomp_1_2_a_refusal_comes_before_the_body_has_and_closes() {
 fn stomp_1_2_a_large_body_without_its_nul_is_refused() {
     let mut driver = connected();
     driver.types("SEND\ndestination:q\nreceipt:r\ncontent-length:2000\n\n");
-    driver.sends(&octets(2001)[1..]);
-    driver.sends(b"!");
+    driver.writes(&octets(2001)[1..]);
+    driver.writes(b"!");
     let error = driver.violated();
     assert!(
         summary(&error).contains("no NUL after the 2000 octets"),
@@ -235,7 +235,7 @@ fn a_large_body_larger_than_allowed_is_refused() {
     let mut driver = Driver::with(options).connect("accept-version:1.2\n");
     driver.types("SEND\ndestination:q\n\n");
     while driver.is_open() {
-        driver.sends(&[b'x'; 1000]);
+        driver.writes(&[b'x'; 1000]);
     }
     assert!(
         driver
@@ -249,26 +249,26 @@ fn a_large_body_larger_than_allowed_is_refused() {
 fn while_producers_wait_a_large_body_does_not_go_on() {
     let mut driver = connected();
     driver.types("SEND\ndestination:q\ncontent-length:100000\n\n");
-    driver.sends(&octets(20_000));
+    driver.writes(&octets(20_000));
     assert_eq!(uploaded(driver.asked()).0.len(), 20_000);
-    driver.tell(Event::Blocked(Block::DiskFull));
+    driver.notify(Event::Blocked(Block::DiskFull));
     assert!(driver.machine.paused());
-    driver.sends(&octets(20_000));
+    driver.writes(&octets(20_000));
     assert!(driver.asked().is_empty());
-    driver.tell(Event::Unblocked);
+    driver.notify(Event::Unblocked);
     assert!(!driver.machine.paused());
     assert_eq!(uploaded(driver.asked()).0.len(), 20_000);
 
     let mut driver = connected();
-    driver.tell(Event::Blocked(Block::DiskFull));
+    driver.notify(Event::Blocked(Block::DiskFull));
     driver.types("SEND\ndestination:q\ncontent-length:100000\n\n");
     assert!(
         driver.machine.paused() && driver.asked().is_empty(),
         "nor begins"
     );
-    driver.tell(Event::Unblocked);
+    driver.notify(Event::Unblocked);
     uploaded(driver.asked());
-    driver.sends(&octets(20_000));
+    driver.writes(&octets(20_000));
     assert_eq!(uploaded(driver.asked()).0.len(), 20_000);
 }
 
@@ -366,7 +366,7 @@ fn a_message_that_is_lost_before_it_began_is_left_out_and_its_credit_comes_back(
     driver.deliver(consumer, large(7, 5000));
     driver.deliver(consumer, text(8, "next"));
     driver.asked();
-    driver.tell(Event::DownloadFailed(DownloadId(1)));
+    driver.notify(Event::DownloadFailed(DownloadId(1)));
     let said = driver.said();
     assert!(said.starts_with("MESSAGE\n") && said.contains("next^@"));
     let credit = driver.asked_credit();
@@ -384,7 +384,7 @@ fn a_message_that_is_lost_in_the_middle_ends_the_connection_without_a_word() {
     driver.deliver(consumer, large(7, 5000));
     window(&mut driver, 1, &octets(1000));
     driver.said_octets();
-    driver.tell(Event::DownloadFailed(DownloadId(1)));
+    driver.notify(Event::DownloadFailed(DownloadId(1)));
     assert_eq!(driver.said(), "", "an ERROR would be a part of the body");
     assert!(!driver.is_open());
 }

@@ -124,7 +124,7 @@ fn stomp_1_2_after_an_error_the_connection_closes_and_says_nothing_more() {
     // The double asserts that nothing is said or asked from here on.
     driver.deliver(consumer, text(1, "x"));
     driver.types("SEND\ndestination:q\n\n^@");
-    driver.tell(Event::Stopping);
+    driver.notify(Event::Stopping);
     assert!(driver.machine.paused());
     assert_eq!(driver.machine.deadline(), None);
 }
@@ -145,7 +145,7 @@ fn stomp_1_2_an_error_has_a_message_and_a_body_with_its_length_and_type() {
 fn a_stopping_broker_says_so_and_closes() {
     for version in ["1.0", "1.2"] {
         let mut driver = Driver::connected(version);
-        driver.tell(Event::Stopping);
+        driver.notify(Event::Stopping);
         assert_eq!(
             header(&driver.given_up(), "message"),
             Some("the broker is stopping")
@@ -153,7 +153,7 @@ fn a_stopping_broker_says_so_and_closes() {
         assert!(driver.violation.is_none());
     }
     let mut driver = Driver::new();
-    driver.tell(Event::Stopping);
+    driver.notify(Event::Stopping);
     driver.given_up();
 }
 

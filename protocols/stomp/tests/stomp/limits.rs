@@ -9,7 +9,7 @@ use crate::driver::{Driver, header, summary};
 fn octets_until_given_up(driver: &mut Driver, endless: &[u8]) -> usize {
     let mut sent = 0;
     while driver.is_open() {
-        driver.sends(endless);
+        driver.writes(endless);
         sent += endless.len();
         assert!(
             driver.unread().len() <= 64 * 1024 + 2 * endless.len(),
@@ -144,7 +144,7 @@ fn a_stray_body_is_bounded_too() {
 fn heart_beats_alone_take_no_memory() {
     let mut driver = Driver::connected("1.2");
     for _ in 0..1000 {
-        driver.sends(&[b'\n'; 1000]);
+        driver.writes(&[b'\n'; 1000]);
         assert!(driver.unread().is_empty());
     }
     assert!(driver.is_open());

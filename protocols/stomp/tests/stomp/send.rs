@@ -259,7 +259,7 @@ fn a_blocked_producer_waits_and_a_blocked_consumer_goes_on() {
         let mut driver = Driver::connected("1.2");
         let consumer = driver.subscribed("destination:q\nid:1\nack:client\n");
         driver.deliver(consumer, crate::driver::text(5, "x"));
-        driver.tell(Event::Blocked(block));
+        driver.notify(Event::Blocked(block));
         driver.types("ACK\nid:1,5\n\n^@");
         assert_eq!(driver.asked_settles().len(), 1);
         assert!(!driver.machine.paused());
@@ -270,7 +270,7 @@ fn a_blocked_producer_waits_and_a_blocked_consumer_goes_on() {
         assert!(driver.asked().is_empty());
         driver.types("");
         assert!(driver.asked().is_empty());
-        driver.tell(Event::Unblocked);
+        driver.notify(Event::Unblocked);
         assert_eq!(driver.asked_send().message.body, "a");
         // And what came behind it was not lost: that acknowledgement is of no message.
         assert!(driver.violated().contains("AMQ339025"));
@@ -280,7 +280,7 @@ fn a_blocked_producer_waits_and_a_blocked_consumer_goes_on() {
 #[test]
 fn a_blocked_stranger_is_refused_all_the_same() {
     let mut driver = Driver::new();
-    driver.tell(Event::Blocked(Block::DiskFull));
+    driver.notify(Event::Blocked(Block::DiskFull));
     driver.types("SEND\ndestination:q\n\na^@");
     assert!(driver.violated().contains("AMQ339008"));
 }

@@ -28,7 +28,7 @@ fn outcome(version: &str, octets: &[u8], mut piece: impl FnMut() -> usize) -> Ou
     let mut rest = octets;
     while !rest.is_empty() {
         let (now, later) = rest.split_at(piece().clamp(1, rest.len()));
-        driver.sends(now);
+        driver.writes(now);
         rest = later;
     }
     let mut credit = BTreeMap::new();

@@ -307,12 +307,12 @@ fn stomp_1_2_unsubscribe_must_name_an_open_subscription() {
 #[test]
 fn a_consumer_whose_queue_is_deleted_is_an_error_and_closes() {
     let mut driver = Driver::connected("1.2");
-    driver.tell(Event::Detached(
+    driver.notify(Event::Detached(
         ConsumerId(9),
         Refusal::QueueMissing("q".into()),
     ));
     assert!(driver.is_open());
     let consumer = driver.subscribed("destination:q\nid:1\n");
-    driver.tell(Event::Detached(consumer, Refusal::QueueMissing("q".into())));
+    driver.notify(Event::Detached(consumer, Refusal::QueueMissing("q".into())));
     assert!(summary(&driver.given_up()).starts_with("AMQ229017"));
 }
