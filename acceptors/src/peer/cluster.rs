@@ -11,7 +11,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::BytesMut;
-use hind_core::cluster::{Reach, announcement, heard};
+use hind_core::cluster::{Reach, announcement, node_from_topology};
 use hind_core::codec::packet::cluster::ClusterConnect;
 use hind_core::codec::packet::connection::Ping;
 use hind_core::codec::packet::topology::SubscribeTopology;
@@ -175,7 +175,7 @@ impl Cluster {
             tokio::select! {
                 packet = link.hear() => match packet? {
                     Some(Packet::ClusterTopology(news)) => {
-                        let node = heard(*news);
+                        let node = node_from_topology(*news);
                         nodes.retain(|known| known.node_id != node.node_id);
                         nodes.push(node.clone());
                         self.turn.submit(Input::Member(node));

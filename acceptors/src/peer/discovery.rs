@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use hind_core::cluster::leads_to;
+use hind_core::cluster::connector_address;
 use hind_core::codec::TransportConfiguration;
 use hind_core::codec::announcement::Announcement;
 use hind_ha::cluster::{BroadcastGroup, DiscoveryGroup, UdpGroup};
@@ -88,7 +88,7 @@ async fn hear(
             && announcement.node_id != me
         {
             let connectors = announcement.connectors.iter();
-            let addresses = connectors.filter_map(leads_to);
+            let addresses = connectors.filter_map(connector_address);
             addresses.for_each(|address| found(&announcement.node_id, address));
         }
     }

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Producers that go on sending while the broker wants them to wait.
+//! Back-pressure on producers that keep sending while the broker blocks them.
 
 use crate::codec::Packet;
 
-/// What may come after the credit is used up: clients count a message a little smaller than its frame.
+/// The bytes accepted beyond the credit, because clients count a message as slightly smaller than its frame.
 const SLACK: i64 = 1024 * 1024;
-/// More credit than this is not remembered: producers that close leave theirs unused.
+/// The most credit that is tracked, because producers that close leave theirs unused.
 const CREDIT_MAX: i64 = 64 * 1024 * 1024;
 
-/// Whether the broker blocks producers, and what they have sent without credit since.
+/// Whether the broker blocks producers, and how much they have sent without credit since.
 ///
-/// A client with credit stops by itself and is read on, because its acknowledgements are what makes room. One without it
-/// is not read after [`SLACK`] bytes.
+/// A client that uses credit stops by itself and is still read, because its acknowledgements free memory. One that does not is
+/// no longer read after [`SLACK`] bytes.
 #[derive(Debug, Default)]
 pub(crate) struct Blocked {
     is_blocked: bool,
@@ -36,8 +36,8 @@ impl Blocked {
         self.credit = (self.credit + i64::from(credits.max(0))).min(CREDIT_MAX);
     }
 
-    /// A packet of that size has come.
-    pub fn heard(&mut self, packet: &Packet, size: usize) {
+    /// Charges a received packet of `size` bytes, if it carries a message.
+    pub fn received(&mut self, packet: &Packet, size: usize) {
         if !matches!(packet, Packet::Send(_) | Packet::SendContinuation(_)) {
             return;
         }
@@ -50,7 +50,7 @@ impl Blocked {
         }
     }
 
-    /// Nothing more is to be read.
+    /// Whether reading from the socket must pause.
     pub fn must_wait(&self) -> bool {
         self.is_blocked && self.overdrawn > SLACK
     }

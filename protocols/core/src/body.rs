@@ -30,7 +30,7 @@ impl Description {
         }
     }
 
-    /// The given properties of the message, with those that describe the body put right.
+    /// The given properties of the message, with those that describe the body corrected.
     pub fn amend<'a>(
         self,
         message: &'a Message,
@@ -47,7 +47,7 @@ impl Description {
     }
 }
 
-/// The body of a message that lies in memory, as clients read one of its type.
+/// Encodes a body that is in memory according to the message's type.
 pub(crate) fn inline(message: &Message) -> (Description, Bytes) {
     let kind = message.jms_kind();
     let body = match message.jms_body().inline() {

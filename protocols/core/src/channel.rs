@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The channel of a session: which packets have arrived on either side, so that a session can go on over another
-//! connection without losing one or doing one twice.
+//! A session's channel: the packet counters and the resend cache that let the session be reattached over another connection
+//! without losing or repeating a packet.
 //!
-//! Both ends count what they receive from 0 on and tell each other now and then (PACKETS_CONFIRMED), after as many bytes
-//! as the client chose for its confirmation window; what the other has not confirmed is kept to be sent again.
+//! Both ends number the packets that they receive from 0 on, and send PACKETS_CONFIRMED after each confirmation window of
+//! bytes. Unconfirmed packets are kept for resending.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -12,24 +12,23 @@ use bytes::{Bytes, BytesMut};
 
 use crate::codec::{Packet, Splice, Version, channel};
 
-/// The number of the last packet when there was none yet.
+/// The last packet number before any packet has arrived.
 const NONE: i32 = -1;
 
-/// One frame as it was sent, in up to three pieces: a body that was not copied stands between what is before and behind
-/// it.
+/// An encoded frame in up to three pieces, so that a large body is not copied.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct SentFrame {
-    /// All of it, or what is before the body.
+    /// The whole frame, or the part before the body.
     pub before: Bytes,
     /// A body that was not copied.
     pub body: Bytes,
-    /// What is behind it.
+    /// The part after the body.
     pub behind: Bytes,
 }
 
 impl SentFrame {
-    /// A packet as it is to be sent to a peer of that version. A body of at least `splice_from` bytes is not copied.
-    /// `buffer` lends its room, and has less of it afterwards.
+    /// Encodes a packet for a peer of that version. A body of at least `splice_from` bytes is not copied. The frame takes its
+    /// memory from the spare capacity of `buffer`.
     pub fn of(
         packet: &Packet,
         channel: i64,
@@ -53,7 +52,7 @@ impl SentFrame {
         }
     }
 
-    /// How long it is, in bytes.
+    /// The size of the frame, in bytes.
     pub fn size(&self) -> usize {
         self.before.len() + self.body.len() + self.behind.len()
     }
@@ -66,14 +65,14 @@ impl SentFrame {
     }
 }
 
-/// The other end speaks of packets that it cannot have, or needs some that are gone.
+/// The peer has confirmed packets that were never sent, or needs packets that are no longer in the resend cache.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct OutOfStep {
-    /// The number it gave.
+    /// The packet number that the peer gave.
     pub command: i32,
-    /// The number of the first packet that is kept.
+    /// The number of the first packet in the resend cache.
     pub first_kept: i32,
-    /// How many are kept.
+    /// The number of packets in the resend cache.
     pub kept: usize,
 }
 
@@ -81,7 +80,7 @@ impl fmt::Display for OutOfStep {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "packet {} confirmed, but {} packets from {} on are unconfirmed",
+            "the peer confirmed packet {}, but the resend cache holds {} packets from number {} on",
             self.command, self.kept, self.first_kept
         )
     }
@@ -89,36 +88,36 @@ impl fmt::Display for OutOfStep {
 
 impl std::error::Error for OutOfStep {}
 
-/// The counters and the memory of one session's channel. It outlives the connection.
+/// The packet counters and the resend cache of one session. It outlives the connection.
 ///
-/// Whoever deals with packets calls [`Channel::received`] when it has dealt with one and before it answers, and
-/// [`Channel::sent`] with everything it sends. A session without a confirmation window counts nothing and keeps nothing.
+/// The owner calls [`Channel::received`] after processing a packet and before responding, and [`Channel::sent`] for every
+/// packet that it sends. A session without a confirmation window counts and keeps nothing.
 ///
-/// Artemis does not count a request that it answered with EXCEPTION, and is then one behind its client, which sends a
-/// packet again that has been dealt with. Here each one counts.
+/// Artemis does not count a request that it answered with EXCEPTION. It is then one behind its client, which resends a packet
+/// that was processed. Here every packet counts.
 ///
-/// *Invariants*: numbers wrap around after 2³¹ packets, as Java's do; the kept frames have consecutive numbers, and the
-/// last of them is the last that was sent.
+/// *Invariants*: numbers wrap around after 2³¹ packets, as Java's do; the kept frames have consecutive numbers and end with the
+/// last one sent.
 #[derive(Clone, Debug)]
 pub struct Channel {
     id: i64,
-    /// After how many bytes to confirm; `None`: never.
+    /// The confirmation window, in bytes; `None`: packets are never confirmed.
     window: Option<usize>,
     last_received: i32,
-    /// Since the last confirmation, in bytes. A new connection does not begin anew.
+    /// The bytes received since the last confirmation. Reattachment does not reset it.
     received_bytes: usize,
     /// Something was received that is not confirmed.
     unconfirmed_received: bool,
     first_kept: i32,
     kept: VecDeque<SentFrame>,
     kept_bytes: usize,
-    /// It has no connection: what is sent is only kept.
-    is_away: bool,
+    /// There is no connection, so packets are only added to the resend cache.
+    is_detached: bool,
 }
 
 impl Channel {
-    /// The channel that a client chose for a session, with its confirmation window in bytes (−1: none); `None` if clients
-    /// cannot have that channel.
+    /// The channel that a client chose for a session, with its confirmation window in bytes (−1: none). `None`: the id is
+    /// reserved.
     pub fn new(id: i64, confirmation_window: i32) -> Option<Self> {
         (id >= channel::FIRST_OF_SESSIONS).then(|| Self {
             id,
@@ -129,28 +128,28 @@ impl Channel {
             first_kept: 0,
             kept: VecDeque::new(),
             kept_bytes: 0,
-            is_away: false,
+            is_detached: false,
         })
     }
 
-    /// Its number.
+    /// The channel id.
     pub const fn id(&self) -> i64 {
         self.id
     }
 
-    /// Whether the session may go on over another connection.
+    /// Whether the session can be reattached over another connection.
     pub const fn is_resumable(&self) -> bool {
         self.window.is_some()
     }
 
-    /// A packet, `size` bytes with its length, was received and dealt with. The number that is now to be confirmed, if it
-    /// is time; the confirmation goes before the answer.
+    /// Counts a processed packet whose frame had `size` bytes. Returns the number to confirm if the window is full. That
+    /// confirmation is sent before the response.
     pub fn received(&mut self, packet: &Packet, size: usize) -> Option<i32> {
-        is_confirmable(packet).then(|| self.dealt_with(size))?
+        is_confirmable(packet).then(|| self.processed(size))?
     }
 
-    /// The same, for a packet that is known to have a number.
-    pub fn dealt_with(&mut self, size: usize) -> Option<i32> {
+    /// Like [`Channel::received`], for a packet that is known to be [confirmable](is_confirmable).
+    pub fn processed(&mut self, size: usize) -> Option<i32> {
         let window = self.window?;
         self.last_received = self.last_received.wrapping_add(1);
         self.received_bytes = self.received_bytes.saturating_add(size);
@@ -161,7 +160,7 @@ impl Channel {
         self.confirm()
     }
 
-    /// What is received but not confirmed is now to be: after a PING, before the session or the connection closes.
+    /// The number to confirm regardless of the window, if any packet is unconfirmed. For use after a PING and before closing.
     pub fn flush(&mut self) -> Option<i32> {
         if self.unconfirmed_received {
             self.confirm()
@@ -181,7 +180,7 @@ impl Channel {
         self.last_received
     }
 
-    /// A packet was sent; it is kept if it counts.
+    /// Adds a sent packet to the resend cache, if it is confirmable.
     pub fn sent(&mut self, packet: &Packet, frame: SentFrame) {
         if self.is_resumable() && is_confirmable(packet) {
             self.kept_bytes += frame.size();
@@ -189,31 +188,31 @@ impl Channel {
         }
     }
 
-    /// The connection is gone, and the session waits for another.
-    pub const fn leave(&mut self) {
-        self.is_away = true;
+    /// The connection is lost, and the session waits to be reattached.
+    pub const fn detach(&mut self) {
+        self.is_detached = true;
     }
 
-    /// Whether it does.
-    pub const fn is_away(&self) -> bool {
-        self.is_away
+    /// Whether the session waits to be reattached.
+    pub const fn is_detached(&self) -> bool {
+        self.is_detached
     }
 
-    /// How much is kept, in bytes: a limit on it is the caller's, who stops sending.
+    /// The size of the resend cache, in bytes. The caller enforces a limit.
     pub const fn kept_bytes(&self) -> usize {
         self.kept_bytes
     }
 
-    /// The other end has received everything up to that number.
+    /// Drops the packets up to number `command`, which the peer has received, from the resend cache.
     ///
     /// # Errors
-    /// It cannot have: nothing has changed.
+    /// That packet was never sent. The channel is unchanged.
     pub fn confirmed(&mut self, command: i32) -> Result<(), OutOfStep> {
         if !self.is_resumable() {
             return Ok(());
         }
         let count = command.wrapping_sub(self.first_kept).wrapping_add(1);
-        // Numbers that were confirmed before are old news.
+        // That number was confirmed before.
         if count <= 0 {
             return Ok(());
         }
@@ -227,18 +226,18 @@ impl Channel {
         Ok(())
     }
 
-    /// The session goes on over another connection, whose other end has received everything up to that number. What is to
-    /// be sent again, in order.
+    /// Reattaches the channel to a peer that has received the packets up to number `command`. Returns the frames to resend, in
+    /// order.
     ///
     /// # Errors
-    /// It needs what is not there, or speaks of what was never sent: the session cannot go on.
+    /// The peer needs a packet that is no longer kept, or names one that was never sent. The session cannot be reattached.
     pub fn resume(&mut self, command: i32) -> Result<impl Iterator<Item = &SentFrame>, OutOfStep> {
         let missing = self.first_kept.wrapping_sub(command.wrapping_add(1));
         if !self.is_resumable() || missing > 0 {
             return Err(self.out_of_step(command));
         }
         self.confirmed(command)?;
-        self.is_away = false;
+        self.is_detached = false;
         Ok(self.kept.iter())
     }
 
@@ -251,8 +250,8 @@ impl Channel {
     }
 }
 
-/// Whether a packet has a number. What concerns the connection rather than the session has none, and neither has metadata
-/// that nobody confirms, because a client sends that again by itself.
+/// Whether a packet is numbered and confirmed. Packets about the connection are not, and neither is unconfirmed metadata, which
+/// a client resends by itself.
 pub fn is_confirmable(packet: &Packet) -> bool {
     match packet {
         Packet::AddMetadataConfirmed(metadata) => metadata.requires_confirmation,
@@ -316,13 +315,13 @@ mod tests {
     }
 
     #[test]
-    fn what_is_confirmed_is_forgotten_and_the_rest_is_sent_again() {
+    fn confirmed_packets_are_dropped_and_the_rest_are_resent() {
         let mut channel = Channel::new(10, 100).expect("a channel for sessions");
         (0..5).for_each(|n| channel.sent(&answer(), frame(n)));
         channel.sent(&Packet::Ping(Ping { connection_ttl: 1 }), frame(9));
         assert_eq!(channel.kept_bytes(), 50);
         assert_eq!(channel.confirmed(1), Ok(()));
-        assert_eq!(channel.confirmed(0), Ok(()), "old news");
+        assert_eq!(channel.confirmed(0), Ok(()), "confirmed before");
         assert_eq!(channel.kept_bytes(), 30);
         let again = channel.resume(2).map(first_bytes);
         assert_eq!(again, Ok(vec![3, 4]));
@@ -332,7 +331,7 @@ mod tests {
     }
 
     #[test]
-    fn who_speaks_of_what_was_never_sent_or_is_gone_is_out_of_step() {
+    fn confirming_an_unsent_packet_or_resuming_before_a_dropped_one_fails() {
         let mut channel = Channel::new(10, 100).expect("a channel for sessions");
         (0..3).for_each(|n| channel.sent(&answer(), frame(n)));
         assert!(channel.confirmed(3).is_err() && channel.resume(3).is_err());

@@ -1,59 +1,62 @@
 // SPDX-License-Identifier: Apache-2.0
-//! When the broker disconnects a client, so that none of its calls is left without a reply.
+//! The timing of a disconnect by the broker, so that none of the client's calls is left without a response.
 //!
-//! A client that comes back makes several calls on channel 1, one after the other: is this the right broker, does it still
-//! have this session, create another one. Artemis's clients wait 30 s for each answer, and hear neither a farewell nor the end
-//! of the connection meanwhile. So the farewell comes with an answer to whatever may be under way, and a moment later if
-//! the next call may just be on its way.
+//! A reconnecting client makes several calls on channel 1 in sequence: the failover check, a reattachment, a new session.
+//! Artemis's client waits 30 s for each response, and meanwhile notices neither a DISCONNECT nor the closed socket. So the
+//! DISCONNECT is accompanied by a response to any pending call, and is delayed while the next call may be on its way.
 
 use std::time::Duration;
 
 use hind_model::time::Instant;
 
-/// After so long without a call none is expected of a client that has a session.
-const MOMENT: Duration = Duration::from_millis(200);
-/// One without is coming back: it asks in a moment, or in a second if its machine has much to do.
-const ARRIVAL: Duration = Duration::from_millis(1_500);
+/// How long after its last call another one is expected from a client that has a session.
+const GRACE_WITH_SESSION: Duration = Duration::from_millis(200);
+/// The same for a client without a session. It is reconnecting, and on a busy machine its next call can take a second.
+const GRACE_WITHOUT_SESSION: Duration = Duration::from_millis(1_500);
 
 /// Whether the broker is about to disconnect the client, and when.
 #[derive(Debug)]
 pub(crate) struct Closing {
-    /// When it last called, or came.
-    called: Instant,
+    /// The time of the client's last call, or of its connecting.
+    last_call: Instant,
     at: Option<Instant>,
 }
 
 impl Closing {
-    /// A client comes.
+    /// The state of a new connection.
     pub fn new(now: Instant) -> Self {
         Self {
-            called: now,
+            last_call: now,
             at: None,
         }
     }
 
-    /// It calls.
-    pub fn called(&mut self, now: Instant) {
-        self.called = now;
+    /// Records a call on channel 1.
+    pub fn record_call(&mut self, now: Instant) {
+        self.last_call = now;
     }
 
-    /// It is to go.
+    /// Schedules the disconnect.
     pub fn begin(&mut self, has_session: bool) {
-        let moment = if has_session { MOMENT } else { ARRIVAL };
-        self.at.get_or_insert(self.called.after(moment));
+        let grace = if has_session {
+            GRACE_WITH_SESSION
+        } else {
+            GRACE_WITHOUT_SESSION
+        };
+        self.at.get_or_insert(self.last_call.after(grace));
     }
 
-    /// Whether it is to go as soon as it calls.
+    /// Whether the disconnect is scheduled. The client's next call then triggers it.
     pub fn has_begun(&self) -> bool {
         self.at.is_some()
     }
 
-    /// When it is told to go at the latest.
+    /// When the client is disconnected at the latest.
     pub fn deadline(&self) -> Option<Instant> {
         self.at
     }
 
-    /// Whether it is to be told now.
+    /// Whether the deadline has passed.
     pub fn is_due(&self, now: Instant) -> bool {
         self.at.is_some_and(|at| at <= now)
     }

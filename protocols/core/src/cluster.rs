@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What members of a cluster tell each other of its nodes, in both directions.
+//! Converts between the model's cluster nodes and the packets that describe them: topology, announcements and votes.
 
 use std::sync::Arc;
-use std::time::Duration;
 
-use hind_model::time::{Instant, Now};
+use hind_model::time::Now;
 use hind_model::topology::{self, Member as Node, Topology, host_and_port};
 
 use crate::codec::packet::Packet;
@@ -14,44 +13,16 @@ use crate::codec::{
     Form, NamedParameter, Parameter, Since, TransportConfiguration, Version, hornetq,
 };
 
-/// Parameters that nobody writes out.
+#[doc(hidden)]
+pub use crate::compat::cluster::*;
+
+/// Connector parameters whose values are masked in a connector's text.
 const SECRETS: [&str; 2] = ["keyStorePassword", "trustStorePassword"];
 
-/// What else has to be known to reach a broker of this cluster than its host and port: names and values.
+/// The parameters of the cluster's connectors other than host and port, as names and values.
 pub type Reach<'a> = &'a [(String, String)];
 
-/// What a client hears of the topology.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Subscription {
-    /// Nothing: it has not asked.
-    None,
-    /// Where its own node is served. It has asked at that time, and has not called for a session yet.
-    Newcomer(Instant),
-    /// Where its own node is served: it is a client.
-    OwnNode,
-    /// Where each node of the cluster is, though it has not said that it is a member. A broker of Artemis that is half of a pair
-    /// counts over such a connection who may vote, and finds its primary.
-    Listener,
-    /// Where each node of the cluster is: it is a member.
-    Cluster,
-}
-
-impl Subscription {
-    /// Clients call for a session at once. Who pings after so long, and has not, is a listener.
-    const CLIENT_CALLS_WITHIN: Duration = Duration::from_secs(10);
-
-    /// It hears of all nodes.
-    pub(crate) fn is_of_cluster(self) -> bool {
-        matches!(self, Self::Listener | Self::Cluster)
-    }
-
-    /// Whether a ping of now shows that it is a listener.
-    pub(crate) fn is_found_to_listen(self, now: Instant) -> bool {
-        matches!(self, Self::Newcomer(since) if now.since(since) >= Self::CLIENT_CALLS_WITHIN)
-    }
-}
-
-/// This node as the others are to know it; `None`: nobody serves it.
+/// The NODE_ANNOUNCE of this node; `None`: it has no active broker.
 pub fn announcement(topology: &Topology, reach: Reach<'_>) -> Option<Packet> {
     let connector =
         |address: &Option<Arc<str>>| connector(address.as_ref()?, reach, Version::NEWEST);
@@ -66,39 +37,42 @@ pub fn announcement(topology: &Topology, reach: Reach<'_>) -> Option<Packet> {
     })))
 }
 
-/// A node, as its own broker tells of it.
-pub fn announced(news: NodeAnnounce) -> Node {
-    let (first, second) = (address(&news.connector), address(&news.backup_connector));
-    let connector = news.connector.as_ref().filter(|_| !news.backup);
-    let (active, backup) = match news.backup {
+/// The node that a NODE_ANNOUNCE describes.
+pub fn node_from_announce(update: NodeAnnounce) -> Node {
+    let (first, second) = (
+        address(&update.connector),
+        address(&update.backup_connector),
+    );
+    let connector = update.connector.as_ref().filter(|_| !update.backup);
+    let (active, backup) = match update.backup {
         true => (None, first),
         false => (first, second),
     };
     Node {
-        node_id: news.node_id.into(),
-        event: news.current_event_id,
+        node_id: update.node_id.into(),
+        event: update.current_event_id,
         active,
         backup,
-        connector: connector.map(written),
+        connector: connector.map(connector_text),
         is_reached: false,
     }
 }
 
-/// A node, as any broker tells of it.
-pub fn heard(news: ClusterTopology) -> Node {
-    let member = news.member.as_ref();
+/// The node that a CLUSTER_TOPOLOGY describes.
+pub fn node_from_topology(update: ClusterTopology) -> Node {
+    let member = update.member.as_ref();
     Node {
-        event: news.unique_event_id.0.unwrap_or_default(),
+        event: update.unique_event_id.0.unwrap_or_default(),
         active: member.and_then(|member| address(&member.primary)),
         backup: member.and_then(|member| address(&member.backup)),
-        connector: member.and_then(|member| member.primary.as_ref().map(written)),
-        node_id: news.node_id.into(),
+        connector: member.and_then(|member| member.primary.as_ref().map(connector_text)),
+        node_id: update.node_id.into(),
         is_reached: false,
     }
 }
 
-/// Where this node is served.
-pub(crate) fn own(topology: &Topology) -> Node {
+/// This broker's own node.
+pub(crate) fn own_node(topology: &Topology) -> Node {
     Node {
         node_id: Arc::clone(&topology.node_id),
         event: topology.event,
@@ -108,14 +82,14 @@ pub(crate) fn own(topology: &Topology) -> Node {
     }
 }
 
-/// Who serves a node, and who takes over; or that it has left. The `last` one completes the first answer.
+/// The CLUSTER_TOPOLOGY for a node: its active broker and its backup, or that it has left. `last` completes the initial
+/// topology, which clients wait for.
 pub(crate) fn member(node: &Node, last: bool, reach: Reach<'_>, version: Version) -> Packet {
     in_form(node, last, reach, version, version.topology_form(true))
 }
 
-/// The answer of a broker that is alone. It names no connector: the client takes the one by which it has come. Without
-/// `last` no client goes on.
-pub(crate) fn alone(node_id: &Arc<str>, now: Now, version: Version) -> Packet {
+/// The whole topology of a standalone broker. It names no connector, so the client uses the one that it connected with.
+pub(crate) fn standalone(node_id: &Arc<str>, now: Now, version: Version) -> Packet {
     let node = Node {
         node_id: Arc::clone(node_id),
         event: i64::try_from(now.wall).unwrap_or(i64::MAX),
@@ -142,13 +116,13 @@ fn in_form(node: &Node, last: bool, reach: Reach<'_>, version: Version, form: u8
     Packet::ClusterTopology(Box::new(topology.in_form(form)))
 }
 
-/// What a member has to hear when it knew `before` of the others, and `now` is right.
+/// The updates that take a subscriber from `before` to `now`: new and changed nodes, then those that have left.
 pub(crate) fn changes(before: &[Node], now: &[Node]) -> Vec<Node> {
     let is_known = |node: &Node| {
         let mut before = before.iter();
         before.any(|it| (&it.node_id, it.event) == (&node.node_id, node.event))
     };
-    let news = now.iter().filter(|node| !is_known(node)).cloned();
+    let update = now.iter().filter(|node| !is_known(node)).cloned();
     let is_gone = |known: &&Node| !now.iter().any(|node| node.node_id == known.node_id);
     let gone = before.iter().filter(is_gone).map(|known| Node {
         event: known.event.saturating_add(1),
@@ -156,7 +130,7 @@ pub(crate) fn changes(before: &[Node], now: &[Node]) -> Vec<Node> {
         backup: None,
         ..known.clone()
     });
-    news.chain(gone).collect()
+    update.chain(gone).collect()
 }
 
 pub(crate) fn connector(
@@ -174,14 +148,15 @@ pub(crate) fn connector(
     Some(hornetq::connector(&connector, version).into_owned())
 }
 
-/// The answer to a broker of Artemis that asks whether a node is served. It promises nothing: it says what this broker sees.
+/// The reply to an Artemis broker that asks whether a node has an active broker. It reports what this broker sees, and promises
+/// nothing.
 pub(crate) fn vote(question: &QuorumVote, members: &[Node]) -> Option<QuorumVote> {
     let about = question.connected_to.0.as_ref()?;
     let mut members = members.iter().filter(|node| node.is_reached);
     let served = members.find(|node| *node.node_id == *about.node_id);
     Some(QuorumVote {
         handler: question.handler.clone(),
-        // Whoever serves asks whether it is seen, a backup whether nobody is.
+        // An active broker asks to confirm that the node is reachable, a backup that it is not.
         vote: question.vote == served.is_some(),
         connected_to: Since(Some(ConnectedTo {
             node_id: about.node_id.clone(),
@@ -192,8 +167,8 @@ pub(crate) fn vote(question: &QuorumVote, members: &[Node]) -> Option<QuorumVote
     })
 }
 
-/// A connector as brokers of Artemis write it, which compare it by its text.
-fn written(connector: &TransportConfiguration) -> Arc<str> {
+/// A connector in the text form by which Artemis brokers compare connectors.
+fn connector_text(connector: &TransportConfiguration) -> Arc<str> {
     let parameters = connector
         .parameters
         .iter()
@@ -216,8 +191,8 @@ fn written(connector: &TransportConfiguration) -> Arc<str> {
     .into()
 }
 
-/// Where a connector leads (`host:port`, an IPv6 address in brackets).
-pub fn leads_to(connector: &TransportConfiguration) -> Option<String> {
+/// The `host:port` of a connector, with an IPv6 address in brackets.
+pub fn connector_address(connector: &TransportConfiguration) -> Option<String> {
     match connector.parameter("host")? {
         Parameter::Text(host) => Some(topology::address(host, connector.port()?)),
         _ => None,
@@ -225,5 +200,5 @@ pub fn leads_to(connector: &TransportConfiguration) -> Option<String> {
 }
 
 fn address(connector: &Option<TransportConfiguration>) -> Option<Arc<str>> {
-    leads_to(connector.as_ref()?).map(Into::into)
+    connector_address(connector.as_ref()?).map(Into::into)
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The machine of one connection: who deals with what arrives.
+//! The state machine of one connection: dispatches frames to their channels and engine events to their sessions.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,72 +11,73 @@ use hind_model::protocol::{self, Close, Outbound, PeerViolation};
 use hind_model::time::{Instant, Now};
 use hind_model::topology::Topology;
 
-use crate::answers::{Expected, Outcome};
 use crate::blocked::Blocked;
 use crate::closing::Closing;
-use crate::cluster::Subscription;
 use crate::codec::packet::connection::{DisconnectConsumer, code};
 use crate::codec::packet::session::CreateSession;
 use crate::codec::{Dialect, Frame, Kind, Malformed, Packet, Version, channel};
-use crate::context::{Context, say};
+use crate::context::{Context, send_packet};
 use crate::failover;
 use crate::handshake::LOGIN;
 use crate::options::Options;
-use crate::ping::LifeSigns;
 use crate::producer;
-use crate::reattach::{Search, next_kind};
+use crate::reattach::{ReattachState, next_kind};
 use crate::requests::Requests;
+use crate::response::{Expected, Outcome};
 use crate::session::Session;
+use crate::topology::Subscription;
+use crate::ttl::ConnectionTtl;
 
-/// The clause that a frame breaks which cannot be read. There is no specification to cite.
+/// The clause reported for a malformed frame. Core has no specification to cite.
 const CLAUSE: &str = "Core protocol, frames";
-/// How long a frame may be before anybody has logged in, in bytes.
+/// The maximum frame size on a connection without a session, in bytes.
 pub(crate) const GUEST_FRAME_MAX: usize = 64 * 1024;
 
 /// One connection of a Core or HornetQ client.
 ///
-/// Bytes and events go in, bytes and commands come out; see [`protocol::Connection`] for the contract. Frames of unknown
-/// channels are passed over, as Artemis does; one that cannot be read ends the connection.
+/// It takes bytes and events, and appends bytes and commands; see [`protocol::Connection`] for the contract. Frames on unknown
+/// channels are ignored, as in Artemis. A malformed frame closes the connection.
 ///
-/// *Limits*: frames by [`Options::frame_bytes_max`]; sessions per connection; what is under way to a consumer by its
-/// credit; what producers send while they are to wait by their credit and a little more, then nothing is read.
+/// *Limits*: the frame size by [`Options::frame_bytes_max`]; the number of sessions; the deliveries in flight by each
+/// consumer's credit; and, while producers are blocked, their input by their credit plus a margin, after which the socket is
+/// not read.
 #[derive(Debug)]
 pub struct Connection {
     pub(crate) options: Arc<Options>,
     pub(crate) node_id: Arc<str>,
-    /// `None`: the broker is alone.
+    /// `None`: the broker is standalone.
     pub(crate) topology: Option<Arc<Topology>>,
-    /// What the client is told of it, and told again when it changes.
+    /// Which part of the topology the client is sent.
     pub(crate) subscription: Subscription,
-    /// The client is a member of the cluster, and has shown it.
+    /// The peer has authenticated as a cluster member.
     pub(crate) is_member: bool,
-    /// `None`: the client has not said anything yet.
+    /// `None` until the handshake has arrived.
     dialect: Option<Dialect>,
     pub(crate) version: Version,
     /// The client has announced its version.
     pub(crate) has_version: bool,
-    pub(crate) life: LifeSigns,
-    /// By the number of their channel.
+    pub(crate) ttl: ConnectionTtl,
+    /// By channel id.
     pub(crate) sessions: BTreeMap<u32, Session>,
     requests: Requests<Expected>,
-    /// The session that is being created, while the login modules think.
+    /// The request for a session whose login is in progress.
     pub(crate) login: Option<Box<CreateSession>>,
-    /// Another is to be created, and has to wait for that.
+    /// The next frame requests another session and waits for that login.
     awaits_login: bool,
-    /// A session is searched for that the client had over another connection.
-    pub(crate) search: Search,
+    /// The progress of a request to reattach a session.
+    pub(crate) reattach_state: ReattachState,
     blocked: Blocked,
     pub(crate) closing: Closing,
     is_closed: bool,
-    /// What was left in the input: more than that is something heard.
+    /// The length of the input after the last read. Longer input means that the client has sent something.
     unread: usize,
 }
 
 impl Connection {
-    /// A connection that has just been accepted, by the node of that id.
+    /// A newly accepted connection to the node `node_id`.
     pub fn new(options: Arc<Options>, node_id: Arc<str>, now: Now) -> Self {
         Self {
-            life: LifeSigns::new(now, options.connection_ttl_override),
+            ttl: ConnectionTtl::new(now, options.connection_ttl_override),
             options,
             node_id,
             topology: None,
@@ -89,7 +90,7 @@ impl Connection {
             requests: Requests::default(),
             login: None,
             awaits_login: false,
-            search: Search::None,
+            reattach_state: ReattachState::None,
             blocked: Blocked::default(),
             closing: Closing::new(now.monotonic),
             is_closed: false,
@@ -97,7 +98,7 @@ impl Connection {
         }
     }
 
-    /// What sessions have at hand, and the sessions.
+    /// Splits the connection into the context for a session's handlers and the sessions.
     pub(crate) fn cx<'a>(
         &'a mut self,
         out: &'a mut Outbound,
@@ -146,7 +147,7 @@ impl Connection {
                 self.awaits_login = true;
                 break;
             }
-            if self.looks_elsewhere(input, limit, out)? {
+            if self.search_for_session(input, limit, out)? {
                 break;
             }
             let Some(frame) = Frame::take(input, limit)? else {
@@ -161,15 +162,15 @@ impl Connection {
         match frame.channel {
             channel::CONTROL => {
                 let packet = Packet::decode(frame, self.version)?;
-                self.control(now, &packet, out);
+                self.handle_control_channel(now, &packet, out);
             }
             channel::SESSION => {
                 let packet = Packet::decode(frame, self.version)?;
-                self.sessions(now, packet, out);
+                self.handle_session_channel(now, packet, out);
             }
             channel::CLUSTER => {
                 let packet = Packet::decode(frame, self.version)?;
-                self.cluster(packet, out);
+                self.handle_cluster_channel(packet, out);
             }
             of_session => {
                 let Ok(number) = u32::try_from(of_session) else {
@@ -179,47 +180,47 @@ impl Connection {
                     return Ok(());
                 }
                 let packet = Packet::decode(frame, self.version)?;
-                self.blocked.heard(&packet, frame.size());
+                self.blocked.received(&packet, frame.size());
                 let (mut cx, sessions) = self.cx(out);
                 if let Some(session) = sessions.get_mut(&number) {
-                    session.packet(packet, frame.size(), &mut cx);
+                    session.receive(packet, frame.size(), &mut cx);
                 }
             }
         }
         Ok(())
     }
 
-    fn answered(&mut self, ticket: Ticket, mut outcome: Outcome, out: &mut Outbound) {
+    fn handle_reply(&mut self, ticket: Ticket, mut outcome: Outcome, out: &mut Outbound) {
         if ticket == LOGIN {
             if let Outcome::Refused(refusal) = outcome {
-                self.not_logged_in(&refusal, out);
+                self.login_refused(&refusal, out);
             }
             return;
         }
         let Some(mut request) = self.requests.take(ticket) else {
             return;
         };
-        if let Expected::Room(credits) = &mut request.expected {
-            if matches!(outcome, Outcome::Told(Answer::AmpleRoom)) {
-                credits.credits = producer::ample(credits.credits);
+        if let Expected::ProducerCredits(credits) = &mut request.expected {
+            if matches!(outcome, Outcome::Answer(Answer::AmpleRoom)) {
+                credits.credits = producer::enlarged_credit(credits.credits);
                 outcome = Outcome::Done;
             }
             self.blocked.granted(credits.credits);
         }
         let is_over = matches!(request.expected, Expected::Closed);
         self.with_session(request.session, out, |session, cx| {
-            session.answered(request.expected, outcome, cx);
+            session.handle_reply(request.expected, outcome, cx);
         });
         if is_over {
             self.sessions.remove(&request.session);
         }
-        // Others may have waited for it: tickets are answered to in the order of the connection.
-        while let Some(relieved) = self.requests.next_relieved() {
-            self.with_session(relieved, out, Session::confirm);
+        // Tickets are ordered per connection, so the confirmations of other sessions may have waited for this reply.
+        while let Some(ready) = self.requests.next_ready() {
+            self.with_session(ready, out, Session::confirm);
         }
     }
 
-    /// Lets a session act, if it is there.
+    /// Calls `act` with a session, if it exists.
     fn with_session<R>(
         &mut self,
         number: u32,
@@ -231,17 +232,17 @@ impl Connection {
         Some(act(session, &mut cx))
     }
 
-    fn deal_with(&mut self, event: Event, out: &mut Outbound) {
+    fn handle_event(&mut self, event: Event, out: &mut Outbound) {
         match event {
             Event::LoggedIn(_, identity) => self.logged_in(identity, out),
-            Event::Done(ticket) => self.answered(ticket, Outcome::Done, out),
+            Event::Done(ticket) => self.handle_reply(ticket, Outcome::Done, out),
             Event::Answer(ticket, answer) => {
-                self.answered(ticket, Outcome::Told(*answer), out);
+                self.handle_reply(ticket, Outcome::Answer(*answer), out);
             }
             Event::Refused(Some(ticket), refusal) => {
-                self.answered(ticket, Outcome::Refused(refusal), out);
+                self.handle_reply(ticket, Outcome::Refused(refusal), out);
             }
-            // Of something that nobody waits for.
+            // The command had no ticket, so the client expects no response.
             Event::Refused(None, _) => {}
             Event::Deliver(delivery) => {
                 let session = session_of(delivery.consumer.0);
@@ -261,15 +262,16 @@ impl Connection {
                 let session = session_of(id.0);
                 let failed = |it: &mut Session, cx: &mut Context<'_>| it.download_failed(id, cx);
                 if self.with_session(session, out, failed) == Some(false) {
-                    self.close("the rest of a message could not be read".to_owned(), out);
+                    let why = "cannot read the rest of a partly delivered large message";
+                    self.close(why.to_owned(), out);
                 }
             }
             Event::Blocked(_) => self.blocked.begin(),
             Event::Unblocked => self.blocked.end(),
             Event::Detached(consumer, _) => self.detached(consumer.0, out),
-            // Of client sessions, which this protocol has none of.
+            // These concern MQTT's client sessions.
             Event::Attached(..) | Event::TakenOver => {}
-            Event::Topology(topology) => self.learn(topology, out),
+            Event::Topology(topology) => self.update_topology(topology, out),
             Event::Stopping => {
                 self.each_session(out, Session::confirm_all);
                 self.closing.begin(!self.sessions.is_empty());
@@ -277,7 +279,7 @@ impl Connection {
         }
     }
 
-    /// A queue is gone, and with it a consumer.
+    /// The engine has closed a consumer, usually because its queue was deleted.
     fn detached(&mut self, consumer: u64, out: &mut Outbound) {
         let is_known = self.version.knows_disconnect_consumer();
         self.with_session(session_of(consumer), out, |session, cx| {
@@ -286,17 +288,17 @@ impl Connection {
                 let gone = DisconnectConsumer {
                     consumer_id: i64::from(number),
                 };
-                cx.say(&mut session.channel, &Packet::DisconnectConsumer(gone));
+                cx.send(&mut session.channel, &Packet::DisconnectConsumer(gone));
             }
         });
     }
 
-    /// The node is served by others from now on, or by nobody: the client is told where to go, or where to look.
-    pub(crate) fn say_farewell(&mut self, out: &mut Outbound) {
+    /// Disconnects the client because this broker is no longer active, and fails any call that it is blocked in.
+    pub(crate) fn disconnect_and_unblock(&mut self, out: &mut Outbound) {
         self.disconnect(out);
-        // Whatever the client waits for on that channel.
-        let what = "AMQ219016: Connection failure detected. Unblocking a blocking call that will never get a response";
-        self.no_session(code::UNBLOCKED, what.to_owned(), out);
+        // The response to whichever call is pending on channel 1.
+        let text = "AMQ219016: Connection failure detected. Unblocking a blocking call that will never get a response";
+        self.refuse_session(code::UNBLOCKED, text.to_owned(), out);
     }
 
     /// Sends DISCONNECT, with a redirect if there is a target, and closes.
@@ -305,16 +307,20 @@ impl Connection {
             .topology
             .as_ref()
             .and_then(|it| it.failover_candidate());
-        let farewell =
-            failover::farewell(&self.node_id, elsewhere, &self.options.reach, self.version);
-        say(&farewell, channel::CONTROL, self.version, out);
+        let notice = failover::disconnect_packet(
+            &self.node_id,
+            elsewhere,
+            &self.options.reach,
+            self.version,
+        );
+        send_packet(&notice, channel::CONTROL, self.version, out);
         self.is_closed = true;
         out.close = Some(Close::Orderly);
     }
 
-    /// Whether a client that is silent is given up: not while nobody listens, except if there is nobody to be heard.
-    fn is_judged(&self) -> bool {
-        !self.is_closed && (self.life.is_away() || !protocol::Connection::paused(self))
+    /// Whether the connection TTL applies. It does not while the broker itself has paused reading, unless the socket is gone.
+    fn is_ttl_enforced(&self) -> bool {
+        !self.is_closed && (self.ttl.is_detached() || !protocol::Connection::paused(self))
     }
 
     fn close(&mut self, why: String, out: &mut Outbound) {
@@ -323,7 +329,7 @@ impl Connection {
     }
 }
 
-/// Whether the next frame, of which enough is there to tell, creates a session.
+/// Whether the next frame, which may be incomplete, requests a session.
 fn creates_session(input: &[u8]) -> bool {
     matches!(
         next_kind(input),
@@ -331,7 +337,7 @@ fn creates_session(input: &[u8]) -> bool {
     )
 }
 
-/// Consumers, transactions and bodies have the number of their session in their upper half.
+/// The ids of consumers, transactions and large bodies have their session's number in their upper 32 bits.
 fn session_of(id: u64) -> u32 {
     (id >> 32) as u32
 }
@@ -344,7 +350,7 @@ impl protocol::Connection for Connection {
         out: &mut Outbound,
     ) -> Result<(), PeerViolation> {
         if input.len() > self.unread {
-            self.life.heard(now);
+            self.ttl.record_activity(now);
         }
         let read = self.read(now, input, out);
         if read.is_err() || self.is_closed {
@@ -366,31 +372,34 @@ impl protocol::Connection for Connection {
         if matches!(event, Event::LoggedIn(..) | Event::Refused(Some(LOGIN), _)) {
             self.awaits_login = false;
         }
-        self.deal_with(event, out);
+        self.handle_event(event, out);
         if self.closing.is_due(now.monotonic) {
-            return self.say_farewell(out);
+            return self.disconnect_and_unblock(out);
         }
-        self.search_on(out);
-        if paused && !self.life.is_away() {
-            // Nobody listened while the socket was not read.
-            self.life.heard(now);
+        self.retry_reattach(out);
+        if paused && !self.ttl.is_detached() {
+            // The time during which the socket was not read does not count against the TTL.
+            self.ttl.record_activity(now);
         }
     }
 
     fn deadline(&self) -> Option<Instant> {
-        let life = self.is_judged().then(|| self.life.deadline()).flatten();
+        let ttl = self
+            .is_ttl_enforced()
+            .then(|| self.ttl.deadline())
+            .flatten();
         let closing = self.closing.deadline().filter(|_| !self.is_closed);
-        life.into_iter().chain(closing).min()
+        ttl.into_iter().chain(closing).min()
     }
 
     fn expire(&mut self, now: Now, out: &mut Outbound) {
         if !self.is_closed && self.closing.is_due(now.monotonic) {
-            return self.say_farewell(out);
+            return self.disconnect_and_unblock(out);
         }
-        if !self.is_judged() {
+        if !self.is_ttl_enforced() {
             return;
         }
-        if let Some(silent) = self.life.overdue(now) {
+        if let Some(silent) = self.ttl.overdue(now) {
             let millis = silent.as_millis();
             self.close(
                 format!("AMQ229014: Did not receive data from the client within the {millis}ms connection TTL"),
@@ -406,7 +415,7 @@ impl protocol::Connection for Connection {
                 .filter_map(|session| session.upload.as_ref())
         };
         self.awaits_login
-            || self.search.must_wait()
+            || self.reattach_state.must_wait()
             || self.blocked.must_wait()
             || uploads().any(|upload| upload.window.must_wait())
     }
@@ -415,24 +424,25 @@ impl protocol::Connection for Connection {
         if self.is_closed || self.login.is_some() {
             return false;
         }
-        self.life.leave();
+        self.ttl.detach();
         self.unread = 0;
-        self.search = Search::None;
-        self.let_go(out)
+        self.reattach_state = ReattachState::None;
+        self.detach_sessions(out)
     }
 
     fn reconnected(&mut self, now: Now, out: &mut Outbound) {
         if self.login.is_some() {
-            // Its answer would be taken for that to another login.
-            return self.close("the client came back while it logged in".to_owned(), out);
+            // The result of the pending login would be mistaken for that of the next one.
+            let why = "the client reconnected while a login was in progress";
+            return self.close(why.to_owned(), out);
         }
         self.unread = 0;
-        self.search = Search::None;
-        self.let_go(out);
-        self.life.come_back(now);
+        self.reattach_state = ReattachState::None;
+        self.detach_sessions(out);
+        self.ttl.reattach(now);
     }
 
     fn unknown(&mut self, _: Now, _: &mut Outbound) {
-        self.search = Search::InVain;
+        self.reattach_state = ReattachState::NotFound;
     }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Consumers: their beginning and end, their credit, what was delivered to them and what they say of it.
+//! Consumers: creation, closing, credit and acknowledgements.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -11,48 +11,48 @@ use hind_model::command::{
 use hind_model::event::{Delivery, Refusal};
 use hind_model::id::{ConsumerId, MessageId};
 
-use crate::answers::Expected;
 use crate::codec::packet::consumer::{
     Acknowledge, CloseConsumer, ConsumerCredits, CreateConsumer, Expired, ForceDelivery,
 };
 use crate::context::Context;
 use crate::credit::Balance;
 use crate::delivered::Delivered;
-use crate::large_message::Outgoing;
+use crate::download::Outgoing;
+use crate::response::Expected;
 use crate::session::Session;
 
 /// One consumer of a session.
 ///
-/// *Invariants*: `delivered` holds what the client may still speak of, in the order of delivery; `waiting` is empty unless
-/// a large message is at its front.
+/// *Invariants*: `delivered` holds the deliveries that the client may still acknowledge, in order; `pending` is empty unless a
+/// large message is at its front or the session is stopped.
 #[derive(Debug)]
 pub(crate) struct Consumer {
     pub id: ConsumerId,
     /// The name of its queue as the client wrote it, without prefix.
     pub queue: Arc<str>,
-    /// The prefix it had, which goes before the addresses of what it is sent.
+    /// The prefix of that name, which is added to the address of each delivered message.
     pub prefix: Option<Arc<str>>,
-    /// The engine has said yes: what is delivered before is for an earlier consumer of the same number.
+    /// The engine has opened the consumer. A delivery before that belongs to an earlier consumer with the same number.
     is_open: bool,
-    /// The client waits for the answer to its beginning.
-    pub is_awaited: bool,
+    /// The client waits for the response to its creation.
+    pub requires_response: bool,
     pub browses: bool,
     settles: bool,
     pub balance: Balance,
     delivered: Delivered,
-    /// What must go behind a large message.
-    pub waiting: VecDeque<Waiting>,
+    /// What has to follow a large message.
+    pub pending: VecDeque<Pending>,
     /// The large message at the front of `waiting`, if it has begun.
     pub outgoing: Option<Outgoing>,
 }
 
-/// Something for the client that has its turn when a large message has gone.
+/// An item that waits behind a large message.
 #[derive(Debug)]
-pub(crate) enum Waiting {
+pub(crate) enum Pending {
     /// A message.
     Delivery(Delivery),
-    /// The mark with this number.
-    Mark(i64),
+    /// The marker of a forced delivery, with this sequence number.
+    Marker(i64),
 }
 
 impl Consumer {
@@ -60,26 +60,26 @@ impl Consumer {
         self.prefix.as_ref()
     }
 
-    /// It is gone from its queue, and the client has not heard of it.
+    /// Forgets a delivery that left its queue without reaching the client.
     pub fn forget(&mut self, message: MessageId) {
         self.delivered.take(message);
     }
 
-    /// The client has thrown away what it had: all of it goes back. With `one_in_hand` the first of them counts as an
-    /// attempt.
-    pub fn give_back(&mut self, number: u32, one_in_hand: bool, cx: &mut Context<'_>) {
+    /// Returns all unacknowledged deliveries to the queue, because the client has discarded them. With `first_failed`, the
+    /// oldest counts as a delivery attempt.
+    pub fn release_deliveries(&mut self, number: u32, first_failed: bool, cx: &mut Context<'_>) {
         debug_assert_eq!(self.id.0 & u64::from(u32::MAX), u64::from(number));
         if let Some(outgoing) = self.outgoing.take() {
-            cx.ask(outgoing.close());
+            cx.submit(outgoing.close());
         }
-        self.waiting.clear();
-        if one_in_hand && let Some(first) = self.delivered.take_first() {
-            cx.ask(self.settle(Deliveries::One(first), Outcome::Failed));
+        self.pending.clear();
+        if first_failed && let Some(first) = self.delivered.take_first() {
+            cx.submit(self.settle(Deliveries::One(first), Outcome::Failed));
         }
         if let Some(last) = self.delivered.take_all() {
-            cx.ask(self.settle(Deliveries::UpTo(last), Outcome::Released));
+            cx.submit(self.settle(Deliveries::UpTo(last), Outcome::Released));
         }
-        self.adjust(cx);
+        self.correct_credit(cx);
     }
 
     fn settle(&self, deliveries: Deliveries, outcome: Outcome) -> Command {
@@ -92,13 +92,13 @@ impl Consumer {
         Command::Consumer(self.id, ConsumerCommand::Settle(settle))
     }
 
-    /// Tells the engine what the client will take, if that is not what it thinks.
-    pub fn adjust(&mut self, cx: &mut Context<'_>) {
-        if self.waiting.is_empty()
+    /// Sends the engine a credit correction, if one is needed.
+    pub fn correct_credit(&mut self, cx: &mut Context<'_>) {
+        if self.pending.is_empty()
             && let Some(bytes) = self.balance.correction()
         {
             let credit = ConsumerCommand::Credit(Credit::bytes(bytes));
-            cx.ask(Command::Consumer(self.id, credit));
+            cx.submit(Command::Consumer(self.id, credit));
         }
     }
 }
@@ -109,7 +109,7 @@ impl Session {
         let free = number.filter(|number| !self.consumers.contains_key(number));
         let Some(number) = free else {
             if create.requires_response {
-                self.say_refused(None, &Refusal::Unknown("free consumer id"), cx);
+                self.send_exception(None, &Refusal::Unknown("free consumer id"), cx);
             }
             return;
         };
@@ -120,15 +120,15 @@ impl Session {
             queue: Arc::clone(&queue),
             prefix: name.prefix,
             is_open: false,
-            is_awaited: create.requires_response,
+            requires_response: create.requires_response,
             browses: create.browse_only,
-            settles: !create.browse_only && !self.terms.pre_acknowledge,
+            settles: !create.browse_only && !self.mode.pre_acknowledge,
             balance: Balance::default(),
             delivered: Delivered::default(),
-            waiting: VecDeque::new(),
+            pending: VecDeque::new(),
             outgoing: None,
         };
-        let settling = match self.terms.pre_acknowledge && !create.browse_only {
+        let settling = match self.mode.pre_acknowledge && !create.browse_only {
             true => Settling::BySending,
             false => Settling::ByDelivery,
         };
@@ -150,7 +150,7 @@ impl Session {
         };
         let id = consumer.id;
         self.consumers.insert(number, consumer);
-        cx.ask(Command::Consumer(id, ConsumerCommand::Open(Box::new(open))));
+        cx.submit(Command::Consumer(id, ConsumerCommand::Open(Box::new(open))));
         if create.requires_response {
             let query = ResourceCommand::QueryQueue { queue };
             self.resource(query, Expected::ConsumerQueue(number), cx);
@@ -163,18 +163,18 @@ impl Session {
         }
     }
 
-    /// Answered even if the consumer is gone: a client closes one that it was told is gone.
+    /// Responds even if the consumer is unknown: a client also closes a consumer that the broker has disconnected.
     pub(crate) fn close_consumer(&mut self, close: &CloseConsumer, cx: &mut Context<'_>) {
         let consumer = number(close.consumer_id).and_then(|number| self.consumers.remove(&number));
         let Some(mut consumer) = consumer else {
-            return self.say_done(None, cx);
+            return self.send_null_response(None, cx);
         };
         if let Some(outgoing) = consumer.outgoing.take() {
-            cx.ask(outgoing.close());
+            cx.submit(outgoing.close());
         }
         let ticket = cx.ticket(&self.channel, Expected::Null(None));
         let close = ConsumerCommand::Close(Some(ticket));
-        cx.ask(Command::Consumer(consumer.id, close));
+        cx.submit(Command::Consumer(consumer.id, close));
     }
 
     fn consumer(&mut self, id: i64) -> Option<&mut Consumer> {
@@ -186,7 +186,7 @@ impl Session {
             return;
         };
         consumer.balance.granted(credits.credits);
-        self.go_on(number(credits.consumer_id).unwrap_or_default(), cx);
+        self.send_pending(number(credits.consumer_id).unwrap_or_default(), cx);
     }
 
     pub(crate) fn force_delivery(&mut self, force: &ForceDelivery, cx: &mut Context<'_>) {
@@ -195,12 +195,15 @@ impl Session {
         };
         let id = consumer.id;
         let number = number(force.consumer_id).unwrap_or_default();
-        let ticket = cx.ticket(&self.channel, Expected::Mark(number, force.sequence));
-        cx.ask(Command::Consumer(id, ConsumerCommand::Flush(ticket)));
+        let ticket = cx.ticket(
+            &self.channel,
+            Expected::ForcedDelivery(number, force.sequence),
+        );
+        cx.submit(Command::Consumer(id, ConsumerCommand::Flush(ticket)));
     }
 
-    /// One message, or all up to it. Who is not asked what becomes of messages (a browser, or one for whom sending is
-    /// acknowledging) may say it all the same.
+    /// Acknowledges one message, or all up to it. A browser or a pre-acknowledging consumer may acknowledge too, without
+    /// effect.
     pub(crate) fn acknowledge(&mut self, ack: &Acknowledge, one: bool, cx: &mut Context<'_>) {
         let message = MessageId(ack.message_id.cast_unsigned());
         let consumer = self.consumer(ack.consumer_id);
@@ -214,8 +217,8 @@ impl Session {
         });
         let Some((consumer, delivery)) = found else {
             return match (ack.requires_response, is_asked) {
-                (true, true) => self.say_refused(None, &Refusal::Unknown("delivery"), cx),
-                (true, false) => self.say_done(None, cx),
+                (true, true) => self.send_exception(None, &Refusal::Unknown("delivery"), cx),
+                (true, false) => self.send_null_response(None, cx),
                 (false, _) => {}
             };
         };
@@ -228,7 +231,7 @@ impl Session {
             transaction: self.transaction_of_acks(cx),
             ticket: self.ticket_if(ack.requires_response, None, cx),
         };
-        cx.ask(Command::Consumer(consumer, ConsumerCommand::Settle(settle)));
+        cx.submit(Command::Consumer(consumer, ConsumerCommand::Settle(settle)));
     }
 
     /// The client has found a message expired.
@@ -237,11 +240,11 @@ impl Session {
         if let Some(consumer) = self.consumer(expired.consumer_id)
             && let Some(delivery) = consumer.delivered.take(message)
         {
-            cx.ask(consumer.settle(Deliveries::One(delivery), Outcome::Expired));
+            cx.submit(consumer.settle(Deliveries::One(delivery), Outcome::Expired));
         }
     }
 
-    /// A message for a consumer.
+    /// Handles a delivery from the engine.
     pub(crate) fn deliver(&mut self, delivery: Delivery, cx: &mut Context<'_>) {
         let number = (delivery.consumer.0 & u64::from(u32::MAX)) as u32;
         let Some(consumer) = self.consumers.get_mut(&number) else {
@@ -255,18 +258,18 @@ impl Session {
             let message = delivery.message.id;
             consumer.delivered.push(message, delivery.delivery);
         }
-        if consumer.waiting.is_empty() && delivery.message.body.large().is_none() {
+        if consumer.pending.is_empty() && delivery.message.body.large().is_none() {
             let channel = &mut self.channel;
             consumer.send(channel, &delivery, cx);
-            consumer.adjust(cx);
+            consumer.correct_credit(cx);
         } else {
-            consumer.waiting.push_back(Waiting::Delivery(delivery));
-            self.go_on(number, cx);
+            consumer.pending.push_back(Pending::Delivery(delivery));
+            self.send_pending(number, cx);
         }
     }
 }
 
-/// By what a session knows its consumer.
+/// The session's number for a consumer id from the wire.
 fn number(id: i64) -> Option<u32> {
     u32::try_from(id).ok()
 }

@@ -6,16 +6,15 @@ use hind_model::command::Command;
 use hind_model::id::Ticket;
 use hind_model::protocol::{Close, Outbound, Segments};
 
-use crate::answers::Expected;
 use crate::channel::{Channel, SentFrame, is_confirmable};
 use crate::codec::{Dialect, Packet, Splice, Version};
 use crate::hornetq;
 use crate::options::{Name, Options};
 use crate::requests::Requests;
+use crate::response::Expected;
 
-/// How much of what it has sent a session keeps to send it again, in bytes. A client confirms what it has, every time its
-/// own window is full.
-const KEPT_MAX: usize = 256 * 1024 * 1024;
+/// The limit of a session's resend cache, in bytes. A client confirms packets whenever its confirmation window is full.
+const RESEND_CACHE_MAX: usize = 256 * 1024 * 1024;
 
 /// The connection's state and output buffers, as a session's handler needs them.
 pub(crate) struct Context<'a> {
@@ -27,7 +26,8 @@ pub(crate) struct Context<'a> {
 }
 
 impl Context<'_> {
-    /// What the client means by a name. Old ones say in the name itself whether it is that of a queue or of a topic.
+    /// Splits a client's name of an address or queue into prefix and bare name. For clients before Artemis 2, a `jms.` prefix
+    /// gives the routing type even if the acceptor has no such prefix.
     pub fn name<'n>(&self, name: &'n str) -> Name<'n> {
         let mut name = self.options.name(name);
         if name.routing.is_none() && self.version <= Version::LAST_OF_TWO_ENDS {
@@ -36,27 +36,28 @@ impl Context<'_> {
         name
     }
 
-    /// Asks something of the engine.
-    pub fn ask(&mut self, command: Command) {
+    /// Appends a command for the engine.
+    pub fn submit(&mut self, command: Command) {
         self.out.commands.push(command);
     }
 
-    /// A ticket whose answer is to be turned into what the client expects.
+    /// Registers a request; `expected` determines the response to the engine's reply.
     pub fn ticket(&mut self, channel: &Channel, expected: Expected) -> Ticket {
         self.requests.open(number(channel), expected)
     }
 
-    /// The same for something that may have to wait for others.
-    pub fn patient_ticket(&mut self, channel: &Channel, expected: Expected) -> Ticket {
-        self.requests.open_patient(number(channel), expected)
+    /// Like [`Context::ticket`], for a request that may stay open indefinitely and must not delay confirmations.
+    pub fn unordered_ticket(&mut self, channel: &Channel, expected: Expected) -> Ticket {
+        self.requests.open_unordered(number(channel), expected)
     }
 
-    /// Sends a packet on the channel of a session; how long its frame is, in bytes.
-    pub fn say(&mut self, channel: &mut Channel, packet: &Packet) -> usize {
+    /// Sends a packet on a session's channel, and keeps it for resending if the session can be reattached. Returns the
+    /// size of the frame, in bytes.
+    pub fn send(&mut self, channel: &mut Channel, packet: &Packet) -> usize {
         if !channel.is_resumable() || !is_confirmable(packet) {
-            return match channel.is_away() {
+            return match channel.is_detached() {
                 true => 0,
-                false => say(packet, channel.id(), self.version, self.out),
+                false => send_packet(packet, channel.id(), self.version, self.out),
             };
         }
         let mut buffer = BytesMut::new();
@@ -67,28 +68,36 @@ impl Context<'_> {
             Segments::SHARED,
             &mut buffer,
         );
-        if !channel.is_away() {
+        if !channel.is_detached() {
             frame
                 .pieces()
                 .for_each(|piece| self.out.bytes.payload(piece));
         }
         let size = frame.size();
         channel.sent(packet, frame);
-        if channel.kept_bytes() > KEPT_MAX {
-            let why = "the client does not confirm what it receives, and wants it to be kept";
-            self.out.close = Some(Close::Refused(why.to_owned()));
+        if channel.kept_bytes() > RESEND_CACHE_MAX {
+            let why = format!(
+                "the client has left more than {RESEND_CACHE_MAX} bytes unconfirmed on channel {}; lower its confirmationWindowSize",
+                channel.id()
+            );
+            self.out.close = Some(Close::Refused(why));
         }
         size
     }
 }
 
-/// By what a session is known to the engine: the number of its channel.
+/// The number of a session, which is the id of its channel.
 pub(crate) fn number(channel: &Channel) -> u32 {
     u32::try_from(channel.id()).expect("checked when the session was created")
 }
 
-/// Sends a packet; how long its frame is, in bytes.
-pub(crate) fn say(packet: &Packet, channel: i64, version: Version, out: &mut Outbound) -> usize {
+/// Sends a packet, and returns the size of its frame in bytes.
+pub(crate) fn send_packet(
+    packet: &Packet,
+    channel: i64,
+    version: Version,
+    out: &mut Outbound,
+) -> usize {
     let before = out.bytes.len();
     let head = out.bytes.head();
     if let Some(Splice { at, body }) =

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Core message ↔ engine message.
+//! Converts between Core messages and the engine's messages.
 //!
-//! Text is UTF-16 here and UTF-8 there, in properties as in the bodies of text messages; all else keeps its bytes. What
-//! UTF-8 cannot hold, half a surrogate pair, becomes a replacement character.
+//! Text in properties and in the bodies of text messages is UTF-16 in Core and UTF-8 in the engine; everything else keeps its
+//! bytes. An unpaired surrogate becomes U+FFFD.
 
 use std::sync::Arc;
 
@@ -21,42 +21,42 @@ use crate::body::Description;
 use crate::codec::{self, Body, Dialect, Head, HeadBuilder, Utf16, Uuid, hornetq};
 use crate::options::prefixed;
 
-/// What stands before the UUID in a JMSMessageID, and in the filter field that shows it.
+/// The prefix of the UUID in a `JMSMessageID` and in the filter identifier `AMQUserID`.
 const USER_ID: &str = "ID:";
 /// From this length a body is a slice of the read buffer; below, it is copied to its exact size, so that a message that
 /// waits on a queue does not keep a buffer of 64 KiB in memory.
 const SHARED_BODY: usize = 16 * 1024;
 
-/// About what the properties of a message that was published by MQTT take besides those it carries, in bytes.
+/// An estimate of the properties that are added to a message from MQTT, in bytes.
 const PUBLISHED: usize = 256;
 
-/// A message as the engine holds it, with the routing type that its sender wants.
-pub(crate) fn admitted(
+/// Converts a message for the engine. Also returns the routing type that its sender asks for.
+pub(crate) fn to_engine(
     message: &codec::Message,
     address: Arc<str>,
     dialect: Dialect,
     scratch: &mut Scratch,
 ) -> (Message, Option<RoutingType>) {
-    let (mut admitted, routing, compressed) = envelope(&message.head, address, dialect, scratch);
+    let (mut converted, routing, compressed) = envelope(&message.head, address, dialect, scratch);
     match message.view() {
-        Body::Text(Some(text)) if !compressed => admitted.body = utf8(text).into(),
+        Body::Text(Some(text)) if !compressed => converted.body = utf8(text).into(),
         Body::Text(None) if !compressed => {
-            let mut builder = admitted.properties.without(&[]);
+            let mut builder = converted.properties.without(&[]);
             builder.push(TEXT_IS_NULL, message::Value::Null);
-            admitted.properties = builder.finish();
+            converted.properties = builder.finish();
         }
         body => {
-            if admitted.kind == Kind::Text && !compressed && matches!(body, Body::Opaque(_)) {
-                // Not what its sender says it is.
-                admitted.kind = Kind::Bytes;
+            if converted.kind == Kind::Text && !compressed && matches!(body, Body::Opaque(_)) {
+                // The body is not a valid text.
+                converted.kind = Kind::Bytes;
             }
-            admitted.body = owned(&message.body).into();
+            converted.body = owned(&message.body).into();
         }
     }
-    (admitted, routing)
+    (converted, routing)
 }
 
-/// Everything but the body; with what the sender says of routing and compression.
+/// Converts everything but the body. Also returns the requested routing type, and whether the body is compressed.
 pub(crate) fn envelope(
     head: &Head,
     address: Arc<str>,
@@ -64,7 +64,7 @@ pub(crate) fn envelope(
     scratch: &mut Scratch,
 ) -> (Message, Option<RoutingType>, bool) {
     let renamed = match dialect {
-        Dialect::HornetQ => hornetq::admitted(head),
+        Dialect::HornetQ => hornetq::to_artemis_names(head),
         Dialect::Artemis => None,
     };
     let head = renamed.as_ref().unwrap_or(head);
@@ -85,7 +85,7 @@ pub(crate) fn envelope(
     (message, routing, compressed)
 }
 
-/// Whether the body is no body of its kind, because the sender has compressed it.
+/// Whether the sender has compressed the body, so that it cannot be decoded by its type.
 pub(crate) fn is_compressed(message: &Message) -> bool {
     message.properties.get(COMPRESSED) == Some(message::Value::Boolean(true))
 }
@@ -108,7 +108,7 @@ fn engine_properties(from: codec::Properties<'_>, text: &mut String) -> properti
         return properties::Properties::default();
     }
     let mut builder = PropertiesBuilder::with_capacity(from.iter().map(size).sum());
-    // Key and value one behind the other: nothing is allocated for each.
+    // Name and value share one reused buffer, so that no property needs an allocation.
     for (key, value) in from.iter() {
         text.clear();
         append(key, text);
@@ -122,7 +122,7 @@ fn engine_properties(from: codec::Properties<'_>, text: &mut String) -> properti
     builder.finish()
 }
 
-/// What a property takes in the engine's encoding, if its text is ASCII.
+/// The size of a property in the engine's encoding, if its text is ASCII.
 fn size((key, value): (Utf16<'_>, codec::Value<'_>)) -> usize {
     let value = match value {
         codec::Value::Null => 0,
@@ -169,16 +169,16 @@ pub(crate) fn head(
         .all_properties()
         .chain(native)
         .chain(message.annotation_copies());
-    let shown = body.amend(message, properties);
-    let shown = shown.map(|(name, value)| match &reply_to {
+    let properties = body.amend(message, properties);
+    let properties = properties.map(|(name, value)| match &reply_to {
         Some(address) if name == REPLY_TO => (name, codec::Value::Text(address.as_str())),
         _ => (name, value.into()),
     });
     let published = message.published.as_ref().map_or(0, |_| PUBLISHED);
     let room = 2 * message.carried_size() + published;
-    let head = builder.finish_with(shown, room, scratch.bytes());
+    let head = builder.finish_with(properties, room, scratch.bytes());
     match dialect {
-        Dialect::HornetQ => hornetq::shown(&head).unwrap_or(head),
+        Dialect::HornetQ => hornetq::to_hornetq_names(&head).unwrap_or(head),
         Dialect::Artemis => head,
     }
 }
@@ -203,8 +203,8 @@ fn reply_to(message: &Message, dialect: Dialect) -> Option<String> {
     Some(format!("{prefix}{address}"))
 }
 
-/// A `JMSMessageID` can only be a UUID here. For any other id Artemis draws one with each delivery; this one is made of the id,
-/// so that a message that comes again is known by it.
+/// Core can carry only a UUID as the `JMSMessageID`. For any other id Artemis generates a new one with each delivery. This one
+/// is derived from the id, so that a redelivered message keeps it.
 fn uuid(user_id: &str) -> Uuid {
     Uuid::parse(user_id.strip_prefix(USER_ID).unwrap_or(user_id)).unwrap_or_else(|| {
         let digest = Sha1::digest(user_id);

@@ -1,33 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The credit of one consumer, which its client counts in bytes of frames and the engine in bytes of messages.
 
-/// What stands for credit without limit: far from where sums would overflow, and from where anybody would notice.
+/// Unlimited credit: more than can be used up, and small enough that sums do not overflow.
 const UNLIMITED: i64 = i64::MAX / 4;
 
-/// Both sides' view of the credit that is left, in bytes.
+/// The remaining credit of a consumer as the client and the engine count it, in bytes.
 ///
-/// The engine is only ever told differences, so that what it has delivered meanwhile and has not been seen here yet cannot
-/// distort anything. It is told seldom: when the client has granted more, or when one side would have the consumer wait
-/// and the other would not.
+/// The engine is sent only differences, so deliveries that are in flight cannot distort the balance. A correction is sent only
+/// when the client has granted credit, or when one side would stop delivering and the other would not.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Balance {
-    /// What the client still takes: it counts whole frames.
+    /// The credit by the client's count, in bytes of frames.
     client: i64,
-    /// What the engine believes of that.
+    /// The credit by the engine's count.
     engine: i64,
-    /// The client has granted something that the engine has not been told.
-    is_news: bool,
+    /// The client has granted credit since the last correction.
+    has_new_grant: bool,
 }
 
 impl Balance {
-    /// The client says what it will take: so much more; with −1 anything; with 0 no more than is under way.
+    /// Adds a grant from the client: −1 is unlimited, and 0 withdraws the remaining credit.
     pub fn granted(&mut self, credits: i32) {
         self.client = match credits {
             ..0 => UNLIMITED,
             0 => 0,
             _ => (self.client + i64::from(credits)).min(UNLIMITED),
         };
-        self.is_news = true;
+        self.has_new_grant = true;
     }
 
     /// The engine has delivered a message of that size.
@@ -40,18 +39,18 @@ impl Balance {
         self.client -= size as i64;
     }
 
-    /// Whether the client takes more.
+    /// Whether the client has credit left.
     pub fn is_open(&self) -> bool {
         self.client > 0
     }
 
-    /// What the engine has to be told, if anything: the difference.
+    /// The difference to send to the engine, if a correction is needed.
     pub fn correction(&mut self) -> Option<i64> {
         let disagree = (self.client > 0) != (self.engine > 0);
-        if !disagree && !std::mem::take(&mut self.is_news) {
+        if !disagree && !std::mem::take(&mut self.has_new_grant) {
             return None;
         }
-        self.is_news = false;
+        self.has_new_grant = false;
         let difference = self.client - self.engine;
         self.engine = self.client;
         (difference != 0).then_some(difference)
@@ -62,7 +61,7 @@ impl Balance {
 mod tests {
     use super::*;
 
-    /// What the engine has, if it is told every correction and delivers whenever it can.
+    /// Delivers while the engine has credit, applying every correction, and returns the number of messages.
     fn delivers(balance: &mut Balance, engine: &mut i64, charge: u64, frame: usize) -> usize {
         let mut delivered = 0;
         *engine += balance.correction().unwrap_or(0);
@@ -77,7 +76,7 @@ mod tests {
     }
 
     #[test]
-    fn a_window_holds_as_many_frames_as_the_client_thinks_whatever_the_engine_counts() {
+    fn a_window_is_counted_in_frame_bytes_whatever_the_engine_charges() {
         for (charge, frame) in [(100, 100), (60, 110), (110, 60), (1, 1000)] {
             let (mut balance, mut engine) = (Balance::default(), 0);
             for _ in 0..50 {
@@ -112,7 +111,7 @@ mod tests {
     }
 
     #[test]
-    fn the_engine_is_told_once_for_many_deliveries() {
+    fn one_correction_covers_many_deliveries() {
         let mut balance = Balance::default();
         balance.granted(1 << 20);
         assert_eq!(balance.correction(), Some(1 << 20));

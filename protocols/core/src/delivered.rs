@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a client was sent and has not settled yet.
+//! The deliveries that a consumer has not acknowledged yet.
 
 use std::collections::VecDeque;
 
 use hind_model::id::{DeliveryId, MessageId};
 
-/// Deliveries in their order, found by the message they were of, which is how clients name them.
+/// Unacknowledged deliveries in order, looked up by message id, which is how clients name them.
 ///
-/// *Invariant*: while `is_sorted`, the ids of the messages go up, as they do unless priorities or redeliveries mix them:
-/// then one is found in few steps, in whatever order a client settles.
+/// *Invariant*: while `is_sorted`, the message ids ascend and a binary search finds them. Priorities and redeliveries can break
+/// that order.
 #[derive(Debug)]
 pub(crate) struct Delivered {
     list: VecDeque<(MessageId, DeliveryId)>,
@@ -26,12 +26,12 @@ impl Default for Delivered {
 
 impl Delivered {
     pub fn push(&mut self, message: MessageId, delivery: DeliveryId) {
-        let goes_up = self.list.back().is_none_or(|(last, _)| *last < message);
-        self.is_sorted = goes_up && (self.is_sorted || self.list.is_empty());
+        let ascends = self.list.back().is_none_or(|(last, _)| *last < message);
+        self.is_sorted = ascends && (self.is_sorted || self.list.is_empty());
         self.list.push_back((message, delivery));
     }
 
-    fn place(&self, message: MessageId) -> Option<usize> {
+    fn position(&self, message: MessageId) -> Option<usize> {
         // Most clients settle in order.
         if self.list.front().is_some_and(|(id, _)| *id == message) {
             return Some(0);
@@ -42,24 +42,24 @@ impl Delivered {
         }
     }
 
-    /// Which delivery it was; forgotten.
+    /// Removes the delivery of a message.
     pub fn take(&mut self, message: MessageId) -> Option<DeliveryId> {
-        let at = self.place(message)?;
+        let at = self.position(message)?;
         self.list.remove(at).map(|(_, delivery)| delivery)
     }
 
-    /// Which delivery it was; forgotten, with all before it.
+    /// Removes the delivery of a message and all earlier ones, and returns the former.
     pub fn take_up_to(&mut self, message: MessageId) -> Option<DeliveryId> {
-        let at = self.place(message)?;
+        let at = self.position(message)?;
         self.list.drain(..=at).next_back().map(|(_, last)| last)
     }
 
-    /// The oldest one; forgotten.
+    /// Removes the oldest delivery.
     pub fn take_first(&mut self) -> Option<DeliveryId> {
         self.list.pop_front().map(|(_, delivery)| delivery)
     }
 
-    /// The newest one; all are forgotten.
+    /// Removes all deliveries, and returns the newest.
     pub fn take_all(&mut self) -> Option<DeliveryId> {
         self.list.drain(..).next_back().map(|(_, last)| last)
     }
@@ -78,7 +78,7 @@ mod tests {
     }
 
     #[test]
-    fn every_order_of_messages_and_of_settling_finds_the_same() {
+    fn deliveries_are_found_in_any_order_of_ids_and_acknowledgements() {
         for messages in [[2, 4, 6, 8], [6, 8, 2, 4], [8, 6, 4, 2]] {
             for start in 0..4 {
                 let mut one_by_one = delivered(&messages);
@@ -103,7 +103,7 @@ mod tests {
         assert!(!delivered.is_sorted);
         assert_eq!(delivered.take_first(), Some(DeliveryId(1)));
         delivered.push(MessageId(4), DeliveryId(3));
-        assert!(!delivered.is_sorted, "nobody has looked through it");
+        assert!(!delivered.is_sorted, "the order is not checked again");
         assert_eq!(delivered.take_all(), Some(DeliveryId(3)));
         delivered.push(MessageId(1), DeliveryId(4));
         assert!(delivered.is_sorted);

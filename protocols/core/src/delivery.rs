@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Messages out: one frame each, or the mark that says that there are no more.
+//! Sends deliveries to consumers: messages that fit one frame, and the marker that ends a forced delivery.
 
 use std::borrow::Cow;
 
@@ -9,25 +9,25 @@ use hind_model::event::Delivery;
 use crate::channel::Channel;
 use crate::codec::packet::consumer::Receive;
 use crate::codec::{HeadBuilder, Message, Packet, Value};
-use crate::consumer::{Consumer, Waiting};
+use crate::consumer::{Consumer, Pending};
 use crate::context::Context;
 use crate::options::prefixed;
 use crate::session::Session;
 use crate::{body, convert};
 
-/// By which property a client knows the mark it has asked for.
+/// The property by which a client recognises the marker of a forced delivery.
 const FORCED_DELIVERY: &str = "_hornetq.forced.delivery.seq";
 
 impl Consumer {
-    /// Which attempt a delivery is, as clients count: browsers attempt nothing.
-    pub fn attempt(&self, delivery: &Delivery) -> i32 {
+    /// The delivery count as clients see it: from 1 on, and 0 for browsers.
+    pub fn delivery_count(&self, delivery: &Delivery) -> i32 {
         if self.browses {
             return 0;
         }
         i32::try_from(delivery.attempts).map_or(i32::MAX, |before| before.saturating_add(1))
     }
 
-    /// By what the client knows it.
+    /// The client's id of the consumer.
     pub fn number(&self) -> i64 {
         (self.id.0 & u64::from(u32::MAX)) as i64
     }
@@ -41,14 +41,14 @@ impl Consumer {
         let receive = Receive {
             message: Message { body, head },
             consumer_id: self.number(),
-            delivery_count: self.attempt(delivery),
+            delivery_count: self.delivery_count(delivery),
         };
-        let size = cx.say(channel, &Packet::Receive(receive));
+        let size = cx.send(channel, &Packet::Receive(receive));
         self.balance.sent(size);
     }
 
-    /// Sends the mark, which costs nothing and is never acknowledged.
-    pub fn send_mark(&self, channel: &mut Channel, sequence: i64, cx: &mut Context<'_>) {
+    /// Sends the marker of a forced delivery. It costs no credit and is never acknowledged.
+    pub fn send_marker(&self, channel: &mut Channel, sequence: i64, cx: &mut Context<'_>) {
         let mut head = HeadBuilder {
             address: Some(Cow::Owned(
                 prefixed(self.prefix(), &self.queue).into_owned(),
@@ -65,20 +65,20 @@ impl Consumer {
             consumer_id: self.number(),
             delivery_count: 0,
         };
-        cx.say(channel, &Packet::Receive(receive));
+        cx.send(channel, &Packet::Receive(receive));
     }
 }
 
 impl Session {
-    /// The engine has delivered all there is: the mark goes behind it.
-    pub(crate) fn mark(&mut self, number: u32, sequence: i64, cx: &mut Context<'_>) {
+    /// The engine has delivered all available messages: the marker follows them.
+    pub(crate) fn queue_marker(&mut self, number: u32, sequence: i64, cx: &mut Context<'_>) {
         let Some(consumer) = self.consumers.get_mut(&number) else {
             return;
         };
-        if consumer.waiting.is_empty() {
-            consumer.send_mark(&mut self.channel, sequence, cx);
+        if consumer.pending.is_empty() {
+            consumer.send_marker(&mut self.channel, sequence, cx);
         } else {
-            consumer.waiting.push_back(Waiting::Mark(sequence));
+            consumer.pending.push_back(Pending::Marker(sequence));
         }
     }
 }

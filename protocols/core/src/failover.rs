@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Whom clients are told to go to when they have to leave.
+//! The DISCONNECT packet, with the broker that the client should fail over to.
 
 use std::sync::Arc;
 
@@ -8,10 +8,9 @@ use crate::codec::Version;
 use crate::codec::packet::Packet;
 use crate::codec::packet::connection::{DisconnectNotice, reason};
 
-/// What is said before an orderly end. Without anybody else to go to, Artemis gives the reason "scale down" whenever it is
-/// stopped, and clients take it for the order to look for another broker. With somebody they go there at once, if they are
-/// of a version that can be told so.
-pub(crate) fn farewell(
+/// The packet that precedes an orderly close. It redirects the client to `elsewhere` if its version supports that. Otherwise
+/// the reason is "scale down", which Artemis gives whenever it stops, and which makes clients look for another broker.
+pub(crate) fn disconnect_packet(
     node_id: &str,
     elsewhere: Option<&Arc<str>>,
     reach: Reach<'_>,
@@ -20,7 +19,7 @@ pub(crate) fn farewell(
     let target = elsewhere
         .filter(|_| version.disconnect_form() >= 3)
         .and_then(|address| connector(address, reach, version));
-    let farewell = DisconnectNotice {
+    let notice = DisconnectNotice {
         node_id: node_id.into(),
         reason: match target {
             Some(_) => reason::REDIRECT,
@@ -28,5 +27,5 @@ pub(crate) fn farewell(
         },
         target: target.map(|connector| (node_id.into(), connector)),
     };
-    farewell.packet(version)
+    notice.packet(version)
 }

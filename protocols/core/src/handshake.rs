@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How a connection begins, and how sessions are created on it: channels 0 and 1.
-
-use std::sync::Arc;
+//! The channels that exist without a session: pings and topology subscription (0), session creation (1) and the introduction of
+//! cluster members (3).
 
 use hind_model::command::Command;
 use hind_model::event::Refusal;
@@ -9,10 +8,9 @@ use hind_model::id::Ticket;
 use hind_model::protocol::{Login, Outbound};
 use hind_model::security::user::{Credentials, Identity};
 use hind_model::time::Now;
-use hind_model::topology::{Member, Topology};
 
 use crate::channel::Channel;
-use crate::cluster::{self, Subscription};
+use crate::cluster;
 use crate::codec::packet::cluster::ClusterConnectReply;
 use crate::codec::packet::connection::{Exception, code};
 use crate::codec::packet::replication::BackupRegistrationFailed;
@@ -20,26 +18,27 @@ use crate::codec::packet::session::{CreateSession, CreateSessionResponse};
 use crate::codec::packet::topology::CheckForFailoverReply;
 use crate::codec::{Packet, Version, channel};
 use crate::connection::Connection;
-use crate::context::say;
+use crate::context::send_packet;
 use crate::refusal;
 use crate::session::Session;
+use crate::topology::Subscription;
 
-/// The ticket of a login: no request of a session has it.
+/// The ticket of a login. No request of a session uses it.
 pub(crate) const LOGIN: Ticket = Ticket(0);
-/// How many sessions one connection may have.
+/// The maximum number of sessions on one connection.
 const SESSIONS_MAX: usize = 10_000;
 
 impl Connection {
-    /// Life signs and topology.
-    pub(crate) fn control(&mut self, now: Now, packet: &Packet, out: &mut Outbound) {
+    /// Handles a packet on channel 0: a ping or a topology subscription.
+    pub(crate) fn handle_control_channel(&mut self, now: Now, packet: &Packet, out: &mut Outbound) {
         match packet {
             Packet::Ping(ping) => {
-                self.life.ping(now, ping);
-                say(packet, channel::CONTROL, self.version, out);
+                self.ttl.ping(now, ping);
+                send_packet(packet, channel::CONTROL, self.version, out);
                 self.each_session(out, Session::confirm_all);
-                if self.subscription.is_found_to_listen(now.monotonic) {
-                    self.subscription = Subscription::Listener;
-                    self.tell_changes(&[], self.others(), out);
+                if self.subscription.is_observer_at(now.monotonic) {
+                    self.subscription = Subscription::Observer;
+                    self.send_changes(&[], self.other_nodes(), out);
                 }
             }
             Packet::SubscribeTopology(subscribe) => {
@@ -48,107 +47,29 @@ impl Connection {
                     self.has_version = true;
                 }
                 self.subscription = match subscribe.cluster_connection {
-                    true => Subscription::Cluster,
-                    false => Subscription::Newcomer(now.monotonic),
+                    true => Subscription::Member,
+                    false => Subscription::Unclassified(now.monotonic),
                 };
-                self.tell_topology(now, out);
-                if self.is_served_elsewhere() {
-                    self.say_farewell(out);
+                self.send_topology(now, out);
+                if self.is_passive() {
+                    self.disconnect_and_unblock(out);
                 }
             }
             _ => {}
         }
     }
 
-    /// The first answer: the client waits for the last part of it.
-    fn tell_topology(&self, now: Now, out: &mut Outbound) {
-        let Some(topology) = &self.topology else {
-            let alone = cluster::alone(&self.node_id, now, self.version);
-            return say_control(&alone, self.version, out);
-        };
-        let others = match self.subscription.is_of_cluster() {
-            true => self.others(),
-            false => &[],
-        };
-        let own = cluster::member(
-            &cluster::own(topology),
-            others.is_empty(),
-            &self.options.reach,
-            self.version,
-        );
-        say_control(&own, self.version, out);
-        for (number, other) in (1..).zip(others) {
-            let other = cluster::member(
-                other,
-                number == others.len(),
-                &self.options.reach,
-                self.version,
-            );
-            say_control(&other, self.version, out);
-        }
-    }
-
-    /// Something has changed about who serves the node, or about the others; or this is the first that is heard of it.
-    pub(crate) fn learn(&mut self, topology: Arc<Topology>, out: &mut Outbound) {
-        let known = self.topology.as_ref();
-        if known.is_some_and(|known| known.event > topology.event) {
-            return;
-        }
-        let is_news = known.is_none_or(|known| known.event < topology.event);
-        self.node_id = Arc::clone(&topology.node_id);
-        if is_news && self.subscription != Subscription::None && topology.active.is_some() {
-            let news = cluster::member(
-                &cluster::own(&topology),
-                false,
-                &self.options.reach,
-                self.version,
-            );
-            say_control(&news, self.version, out);
-        }
-        if self.subscription.is_of_cluster() {
-            self.tell_changes(self.others(), &topology.members, out);
-        }
-        self.topology = Some(topology);
-    }
-
-    /// The other nodes of the cluster.
-    fn others(&self) -> &[Member] {
-        self.topology.as_ref().map_or(&[], |it| &it.members)
-    }
-
-    /// What has become of the other nodes, to somebody who knew them as `before`.
-    fn tell_changes(&self, before: &[Member], after: &[Member], out: &mut Outbound) {
-        for news in cluster::changes(before, after) {
-            let news = cluster::member(&news, false, &self.options.reach, self.version);
-            say_control(&news, self.version, out);
-        }
-    }
-
-    /// It calls for a session: a client, which is not to go to other nodes.
-    fn take_for_client(&mut self, out: &mut Outbound) {
-        match self.subscription {
-            Subscription::Listener => self.tell_changes(self.others(), &[], out),
-            Subscription::Newcomer(_) => {}
-            _ => return,
-        }
-        self.subscription = Subscription::OwnNode;
-    }
-
-    pub(crate) fn is_served_elsewhere(&self) -> bool {
-        self.topology.as_ref().is_some_and(|it| !it.is_here)
-    }
-
-    /// Sessions are created, looked for, and their broker is checked.
-    pub(crate) fn sessions(&mut self, now: Now, packet: Packet, out: &mut Outbound) {
-        self.closing.called(now.monotonic);
-        self.take_for_client(out);
-        if self.is_served_elsewhere() || self.closing.has_begun() {
-            // A client that comes back asks here before it asks for the topology.
+    /// Handles a packet on channel 1: session creation, reattachment or the failover check.
+    pub(crate) fn handle_session_channel(&mut self, now: Now, packet: Packet, out: &mut Outbound) {
+        self.closing.record_call(now.monotonic);
+        self.classify_as_client(out);
+        if self.is_passive() || self.closing.has_begun() {
+            // A reconnecting client calls here before it subscribes to the topology.
             return match packet {
                 Packet::CheckForFailover(check) if check.node_id.is_none() => {
                     self.decline(now, out)
                 }
-                _ => self.say_farewell(out),
+                _ => self.disconnect_and_unblock(out),
             };
         }
         match packet {
@@ -161,7 +82,7 @@ impl Connection {
 
     fn answer_failover_check(&self, ok_to_failover: bool, out: &mut Outbound) {
         let reply = Packet::CheckForFailoverReply(CheckForFailoverReply { ok_to_failover });
-        say(&reply, channel::SESSION, self.version, out);
+        send_packet(&reply, channel::SESSION, self.version, out);
     }
 
     /// From 2.57 on, a client with credentials opens every connection with a failover check (its CONNECT). It tries its
@@ -169,7 +90,7 @@ impl Connection {
     fn decline(&mut self, now: Now, out: &mut Outbound) {
         let knows_active = self.topology.as_ref().and_then(|it| it.redirect_target());
         if knows_active.is_some() && !self.closing.has_begun() {
-            self.tell_topology(now, out);
+            self.send_topology(now, out);
             // The client closes the connection. A disconnect could overtake the reply inside the client.
             return self.answer_failover_check(false, out);
         }
@@ -178,36 +99,38 @@ impl Connection {
         self.disconnect(out);
     }
 
-    /// Members of the cluster introduce themselves.
-    pub(crate) fn cluster(&mut self, packet: Packet, out: &mut Outbound) {
+    /// Handles a packet on channel 3, from a cluster member.
+    pub(crate) fn handle_cluster_channel(&mut self, packet: Packet, out: &mut Outbound) {
         match packet {
             Packet::ClusterConnect(connect) => {
-                let shown = Credentials {
+                let credentials = Credentials {
                     user: Some(connect.user),
                     password: Some(connect.password),
                 };
-                self.is_member = self.options.cluster_user.as_ref() == Some(&shown);
+                self.is_member = self.options.cluster_user.as_ref() == Some(&credentials);
                 let authorized = self.is_member;
                 let reply = Packet::ClusterConnectReply(ClusterConnectReply { authorized });
-                say(&reply, channel::CLUSTER, self.version, out);
+                send_packet(&reply, channel::CLUSTER, self.version, out);
             }
             Packet::NodeAnnounce(announced) if self.is_member => {
-                let node = cluster::announced(*announced);
+                let node = cluster::node_from_announce(*announced);
                 out.commands.push(Command::Meet(node));
             }
             Packet::BackupRegistration(_) => {
-                /// "Already replicating": the backup looks for another primary. It would wait for ever for one that is silent.
-                const TAKEN: i32 = 2;
-                let reply = BackupRegistrationFailed { code: TAKEN };
+                /// Makes the backup look for another primary. Without a response it would wait forever.
+                const ALREADY_REPLICATING: i32 = 2;
+                let reply = BackupRegistrationFailed {
+                    code: ALREADY_REPLICATING,
+                };
                 let reply = Packet::BackupRegistrationFailed(reply);
-                say(&reply, channel::CLUSTER, self.version, out);
+                send_packet(&reply, channel::CLUSTER, self.version, out);
             }
             Packet::QuorumVote(question) if self.is_member => {
                 let topology = self.topology.as_ref();
                 let members = topology.map_or(&[][..], |it| &it.members);
                 if let Some(vote) = cluster::vote(&question, members) {
                     let reply = Packet::QuorumVoteReply(vote);
-                    say(&reply, channel::CLUSTER, self.version, out);
+                    send_packet(&reply, channel::CLUSTER, self.version, out);
                 }
             }
             _ => {}
@@ -216,13 +139,13 @@ impl Connection {
 
     fn create_session(&mut self, create: Box<CreateSession>, out: &mut Outbound) {
         if !Version::is_admitted(create.version) {
-            let what = format!(
-                "AMQ229010: Server and client versions incompatible: the client speaks {}, spoken here are {} to {}",
+            let text = format!(
+                "AMQ229010: Server and client versions incompatible: the client uses protocol version {}, and the broker supports {} to {}",
                 create.version,
                 Version::OLDEST.number(),
                 Version::NEWEST.number()
             );
-            return self.no_session(code::INCOMPATIBLE_CLIENT_SERVER_VERSIONS, what, out);
+            return self.refuse_session(code::INCOMPATIBLE_CLIENT_SERVER_VERSIONS, text, out);
         }
         // A client that recreates a session after a reconnect names the broker's version here, not its own.
         if !std::mem::replace(&mut self.has_version, true) {
@@ -231,12 +154,17 @@ impl Connection {
         let is_free = u32::try_from(create.channel)
             .is_ok_and(|channel| !self.sessions.contains_key(&channel));
         if !is_free || Channel::new(create.channel, -1).is_none() {
-            let what = format!("channel {} is not free for a session", create.channel);
-            return self.no_session(code::ILLEGAL_STATE, what, out);
+            let text = format!(
+                "Cannot create a session on channel {}: the channel id is in use or invalid",
+                create.channel
+            );
+            return self.refuse_session(code::ILLEGAL_STATE, text, out);
         }
         if self.sessions.len() >= SESSIONS_MAX {
-            let what = format!("a connection may have {SESSIONS_MAX} sessions");
-            return self.no_session(code::ILLEGAL_STATE, what, out);
+            let text = format!(
+                "Cannot create a session: the connection has reached its limit of {SESSIONS_MAX} sessions. Close unused sessions, or open another connection."
+            );
+            return self.refuse_session(code::ILLEGAL_STATE, text, out);
         }
         let credentials = Credentials {
             user: create.username.clone(),
@@ -251,7 +179,7 @@ impl Connection {
         self.login = Some(create);
     }
 
-    /// The client of the session that is being created was let in.
+    /// The pending login has succeeded: opens the session.
     pub(crate) fn logged_in(&mut self, identity: Identity, out: &mut Outbound) {
         let Some(create) = self.login.take() else {
             return;
@@ -266,22 +194,18 @@ impl Connection {
             version: Version::NEWEST.number(),
         };
         let created = Packet::CreateSessionResponse(created);
-        say(&created, channel::SESSION, self.version, out);
+        send_packet(&created, channel::SESSION, self.version, out);
     }
 
-    /// It was not.
-    pub(crate) fn not_logged_in(&mut self, refusal: &Refusal, out: &mut Outbound) {
+    /// The pending login has failed.
+    pub(crate) fn login_refused(&mut self, refusal: &Refusal, out: &mut Outbound) {
         if self.login.take().is_some() {
-            self.no_session(refusal::exception(refusal), refusal.to_string(), out);
+            self.refuse_session(refusal::exception(refusal), refusal.to_string(), out);
         }
     }
 
-    pub(crate) fn no_session(&mut self, code: i32, what: String, out: &mut Outbound) {
-        let exception = Packet::Exception(Exception::to(None, code, what));
-        say(&exception, channel::SESSION, self.version, out);
+    pub(crate) fn refuse_session(&mut self, code: i32, text: String, out: &mut Outbound) {
+        let exception = Packet::Exception(Exception::to(None, code, text));
+        send_packet(&exception, channel::SESSION, self.version, out);
     }
-}
-
-fn say_control(packet: &Packet, version: Version, out: &mut Outbound) {
-    say(packet, channel::CONTROL, version, out);
 }

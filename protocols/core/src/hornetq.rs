@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What JMS clients before Artemis 2 expect of addresses: that a prefix tells queues from topics.
+//! The `jms.` address prefixes by which JMS clients before Artemis 2 tell queues from topics.
 
 use std::sync::Arc;
 
@@ -7,8 +7,7 @@ use hind_model::address::routing_type::RoutingType;
 
 use crate::codec::hornetq::Destination;
 
-/// What such a client has to find before an address, or it takes the message's destination for invalid; `None`: a prefix
-/// is there.
+/// The prefix to add to an address for such a client, which otherwise rejects the destination; `None`: the address has one.
 pub(crate) fn missing_prefix(address: &str, routing: RoutingType) -> Option<Arc<str>> {
     if Destination::split(address).is_some() {
         return None;
@@ -20,7 +19,7 @@ pub(crate) fn missing_prefix(address: &str, routing: RoutingType) -> Option<Arc<
     Some(destination.prefix().into())
 }
 
-/// What the prefix of an address says of routing, where the acceptor has none and the prefix is a part of the name.
+/// The routing type that an address's prefix implies, for an acceptor that leaves the prefix in the name.
 pub(crate) fn routing(address: &str) -> Option<RoutingType> {
     let (destination, _) = Destination::split(address)?;
     Some(match destination.is_anycast() {

@@ -1,27 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Artemis's Core protocol, and HornetQ's, which is its past, for clients of version 121 to 136: from HornetQ 2.4 over
-//! Artemis 1.5 to 2.57.
+//! Artemis's Core protocol and its predecessor, HornetQ's, for protocol versions 121 to 136: from HornetQ 2.4 and Artemis 1.5
+//! to Artemis 2.57.
 //!
 //! ```text
-//!            ┌─ codec ──────────────────────────────────────────────────────────────────────┐
-//! bytes ────▶│ Frame: length, type, channel ──▶ Packet: the table, one struct per packet    │
-//!            │                                     └─ Message: body (a slice), head (as it  │
-//! bytes ◀────│ Packet::encode / encode_around ◀────   came), properties (read when asked)   │
-//!            └──────────────────────────────────────────────────────────────────────────────┘
-//!                    │ Packet
-//! channel 0          ├──▶ ping       LifeSigns: who must be heard from, and by when
-//! channel 10 and on  └──▶ channel    Channel: which packets arrived, what is kept to be sent again
+//! bytes ◀─▶ codec ◀─▶ connection ─┬─ channels 0, 1, 3:  handshake, topology, reattach, failover
+//!                                 └─ channels from 10:  session ─┬─ producer, upload
+//!                                                                ├─ consumer, delivery, download
+//!                                                                └─ transaction, resource
 //! ```
 //!
-//! The codec knows neither the engine nor the state of a connection; all it is told is the [`Version`](codec::Version)
-//! that both ends speak, which decides how messages are laid out, which fields a packet ends with, and which form of an
-//! answer a client waits for. A [`Channel`] belongs to a session and outlives its connection.
+//! The [`codec`] knows neither the engine nor the state of a connection. It needs only the [`Version`](codec::Version), which
+//! decides the layout of messages, the trailing fields of packets and the form of responses. [`Connection`] translates packets
+//! into engine commands, and events into packets. A [`Channel`] belongs to a session and outlives its connection.
 //!
-//! Reading order: [`codec`], [`Packet`](codec::Packet), then the nouns. There is no public specification; the reference is
-//! what was recorded between unmodified clients and Artemis 2.44, which the tests hold frame by frame.
+//! There is no public specification. The reference is the traffic recorded between unmodified clients and Artemis 2.44, which
+//! the tests replay frame by frame.
 #![forbid(unsafe_code)]
 
-mod answers;
 mod blocked;
 mod body;
 mod channel;
@@ -36,22 +31,29 @@ mod convert;
 mod credit;
 mod delivered;
 mod delivery;
+mod download;
 mod failover;
 mod handshake;
 mod hornetq;
-mod large_message;
+mod large_text;
 mod options;
-mod ping;
 mod producer;
 mod reattach;
 mod refusal;
 pub mod relay;
 mod requests;
 mod resource;
+mod response;
 mod session;
+mod topology;
 mod transaction;
+mod ttl;
+mod upload;
+
+#[doc(hidden)]
+pub use compat::root::*;
 
 pub use channel::{Channel, OutOfStep, SentFrame, is_confirmable};
 pub use connection::Connection;
 pub use options::Options;
-pub use ping::{DEFAULT_TTL, LifeSigns};
+pub use ttl::{ConnectionTtl, DEFAULT_TTL};

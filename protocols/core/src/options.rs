@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What may follow `?` in an acceptor's URI for Core (manual, chapters Configuring Transports and Address Model).
+//! The Core parameters of an acceptor's URI (manual, chapters Configuring Transports and Address Model).
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -9,23 +9,22 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::protocol::options::{self, BadOption, prefixes};
 use hind_model::security::user::Credentials;
 
-/// How one acceptor serves Core.
+/// The Core settings of one acceptor.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Options {
-    /// `anycastPrefix`: names that begin with one of these are those of anycast addresses.
+    /// `anycastPrefix`: the prefixes that mark anycast addresses.
     pub anycast_prefixes: Vec<Arc<str>>,
-    /// `multicastPrefix`: names that begin with one of these are those of multicast addresses.
+    /// `multicastPrefix`: the prefixes that mark multicast addresses.
     pub multicast_prefixes: Vec<Arc<str>>,
-    /// `connection-ttl-override`: how long a client may be silent, whatever it says; the host's to set.
+    /// `connection-ttl-override`: replaces the TTL that a client asks for. Set by the host.
     pub connection_ttl_override: Option<Duration>,
-    /// How long a transaction may stay open, as clients are told that ask; the host's to set.
+    /// `transaction-timeout`, as reported to clients that ask for it. Set by the host.
     pub transaction_timeout: Duration,
-    /// `cluster-user` and `cluster-password`, by which members of the cluster are known; the host's to set. `None`: there is
-    /// no cluster.
+    /// `cluster-user` and `cluster-password`, which authenticate cluster members; `None`: there is no cluster. Set by the host.
     pub cluster_user: Option<Credentials>,
-    /// What the connectors say that clients and members are told of, beside host and port: names and values; the host's to set.
+    /// The parameters other than host and port of the connectors that clients and members are sent. Set by the host.
     pub reach: Arc<[(String, String)]>,
-    /// The longest frame in bytes, which is held in memory; the host's to set. Clients send what is larger in parts.
+    /// The maximum frame size, in bytes. A frame is held in memory; clients send large messages in parts. Set by the host.
     pub frame_bytes_max: usize,
 }
 
@@ -45,14 +44,14 @@ impl Default for Options {
 }
 
 impl Options {
-    /// The keys that mean something here.
+    /// The URI parameters that [`Options::parse`] reads.
     pub const KEYS: [&'static str; 2] = ["anycastPrefix", "multicastPrefix"];
 
-    /// The options of an acceptor with these parameters. Keys of other protocols and of the transport are passed over:
-    /// whether a key is known at all is the configuration's question.
+    /// The options of an acceptor with these parameters. Other keys are ignored; the configuration checks whether a key is
+    /// known at all.
     ///
     /// # Errors
-    /// The first value that makes no sense, with its key.
+    /// The first invalid value, with its key.
     pub fn parse<'a>(
         parameters: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> Result<Self, BadOption> {
@@ -68,7 +67,7 @@ impl Options {
         Ok(read)
     }
 
-    /// What a client means by a name: the name without the acceptor's prefix, and what the prefix says.
+    /// Splits the acceptor's prefix from a client's name of an address or queue.
     pub(crate) fn name<'a>(&self, name: &'a str) -> Name<'a> {
         let find = |prefixes: &[Arc<str>], routing| {
             let found = prefixes
@@ -90,18 +89,18 @@ impl Options {
     }
 }
 
-/// The name of an address or queue as a client writes it, taken apart.
+/// A client's name of an address or queue, split into prefix and bare name.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Name<'a> {
     /// Without prefix.
     pub bare: &'a str,
-    /// The prefix it had.
+    /// The prefix that the name had.
     pub prefix: Option<Arc<str>>,
-    /// What the prefix says.
+    /// The routing type that the prefix implies.
     pub routing: Option<RoutingType>,
 }
 
-/// A name as the client writes it.
+/// A name with the client's prefix.
 pub(crate) fn prefixed<'a>(prefix: Option<&Arc<str>>, bare: &'a str) -> Cow<'a, str> {
     match prefix {
         Some(prefix) => Cow::Owned(format!("{prefix}{bare}")),
@@ -114,7 +113,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn prefixes_say_how_an_address_routes_and_are_no_part_of_its_name() {
+    fn a_prefix_gives_the_routing_type_and_is_removed_from_the_name() {
         let parameters = [
             ("anycastPrefix", "jms.queue.,queue:"),
             ("multicastPrefix", "jms.topic."),

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Messages in, and the credit for them.
+//! Producers: sends and producer credit.
 
 use std::sync::Arc;
 
@@ -8,23 +8,23 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::command::{self, Command, SessionCommand};
 use hind_model::event::Refusal;
 
-use crate::answers::Expected;
 use crate::codec::Head;
 use crate::codec::packet::producer::{ProducerCredits, Send};
 use crate::context::Context;
 use crate::convert;
+use crate::response::Expected;
 use crate::session::Session;
 
-/// Where a session sends to: mostly there where it sent last.
+/// Resolves the address of each message of a session. The last one is cached, because it usually repeats.
 #[derive(Debug, Default)]
 pub(crate) struct LastAddress {
-    /// Where messages without an address go: what the client said, else the first address it sent to.
+    /// The address of messages that have none: the session's default address, or else the first that it sent to.
     default: Option<Destination>,
-    /// The last address as it stood in the message, and what it means.
+    /// The last address as encoded in its message, and its destination.
     last: Option<(Bytes, Destination)>,
 }
 
-/// An address, and what its prefix says of routing.
+/// An address, and the routing type that its prefix implies.
 type Destination = (Arc<str>, Option<RoutingType>);
 
 fn destination(name: &str, cx: &Context<'_>) -> Destination {
@@ -40,7 +40,7 @@ impl LastAddress {
         }
     }
 
-    /// Where a message goes; `None`: nobody knows.
+    /// The destination of a message; `None`: it has no valid address, and the session has no default.
     pub fn of(&mut self, head: &Head, cx: &Context<'_>) -> Option<Destination> {
         let Some(address) = head.address() else {
             return self.default.clone();
@@ -57,19 +57,19 @@ impl LastAddress {
     }
 }
 
-/// How much credit a producer gets that has asked for so much, where nothing is to hold it back.
+/// The credit to grant for a request of `asked` bytes on an address that needs no back-pressure.
 ///
-/// With what it asks for by default, a producer waits for the broker after every 32 KiB, and both work in small pieces. Java's
-/// clients count what they got beyond what they asked for, and ask for that much more from then on: so they keep asking for
-/// what they are given here, as if their window was that large. Who asks for less than by default wants to be held back.
-pub(crate) fn ample(asked: i32) -> i32 {
-    /// Half of `producerWindowSize`, as clients have it unless told otherwise.
+/// With the default window, a producer waits for the broker after every 32 KiB, and both work in small batches. The Java client
+/// adds any excess credit to its later requests, so a larger grant enlarges its window. A request below the default comes from
+/// a deliberately small window and is granted as it is.
+pub(crate) fn enlarged_credit(asked: i32) -> i32 {
+    /// Half of the default `producerWindowSize`.
     const DEFAULT: i32 = 32 * 1024;
-    const AMPLE: i32 = 512 * 1024;
+    const ENLARGED: i32 = 512 * 1024;
     if asked < DEFAULT {
         asked
     } else {
-        asked.max(AMPLE)
+        asked.max(ENLARGED)
     }
 }
 
@@ -77,10 +77,10 @@ impl Session {
     pub(crate) fn send(&mut self, send: &Send, cx: &mut Context<'_>) {
         let correlation = send.correlation.0;
         let Some((address, routing)) = self.addresses.of(&send.message.head, cx) else {
-            return self.send_nowhere(send.requires_response, correlation, cx);
+            return self.refuse_missing_address(send.requires_response, correlation, cx);
         };
         let (message, wanted) =
-            convert::admitted(&send.message, address, cx.dialect, &mut cx.out.scratch);
+            convert::to_engine(&send.message, address, cx.dialect, &mut cx.out.scratch);
         let transaction = self.transaction_of_sends(cx);
         let ticket = self.ticket_if(send.requires_response, correlation, cx);
         let send = command::Send {
@@ -92,31 +92,31 @@ impl Session {
             upload: None,
             ticket,
         };
-        cx.ask(Command::Send(self.id(), send));
+        cx.submit(Command::Send(self.id(), send));
     }
 
-    /// A message without an address, in a session that has none either.
-    pub(crate) fn send_nowhere(
+    /// Refuses a message that has no address.
+    pub(crate) fn refuse_missing_address(
         &mut self,
-        is_awaited: bool,
+        requires_response: bool,
         correlation: Option<i64>,
         cx: &mut Context<'_>,
     ) {
-        if is_awaited {
+        if requires_response {
             let refusal = Refusal::InvalidName("the message has no address".to_owned());
-            self.say_refused(correlation, &refusal, cx);
+            self.send_exception(correlation, &refusal, cx);
         }
     }
 
-    /// Credit is given when there is room on the address.
+    /// Credit is granted when the address has capacity.
     pub(crate) fn request_credits(&mut self, request: ProducerCredits, cx: &mut Context<'_>) {
         let address = cx.name(&request.address).bare.into();
-        let ticket = cx.patient_ticket(&self.channel, Expected::Room(request));
+        let ticket = cx.unordered_ticket(&self.channel, Expected::ProducerCredits(request));
         let room = SessionCommand::Room {
             address,
             patient: false,
             ticket,
         };
-        cx.ask(Command::Session(self.id(), room));
+        cx.submit(Command::Session(self.id(), room));
     }
 }

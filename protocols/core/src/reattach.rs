@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Sessions that outlive their connection: a client with a confirmation window comes back over another one, and both ends
-//! send again what the other has not received.
+//! Session reattachment: a client with a confirmation window continues its sessions over a new connection, and both ends resend
+//! what the other has not received.
 //!
-//! The machine itself waits without a socket ([`Reattachment`]); the engine knows nothing of it.
+//! The state machine waits without a socket (see [`Reattachment`]). The engine does not notice the interruption.
 
 use std::sync::Arc;
 
@@ -13,42 +13,42 @@ use hind_model::protocol::{Outbound, Reattachment};
 use crate::codec::packet::session::{ReattachSession, ReattachSessionResponse};
 use crate::codec::{Frame, Kind, Malformed, Packet, channel};
 use crate::connection::Connection;
-use crate::context::say;
+use crate::context::send_packet;
+use crate::session::Session;
 
-/// How far the search for a session is that a client had before.
+/// The progress of a request to reattach a session.
 #[derive(Debug, Default)]
-pub(crate) enum Search {
-    /// Nobody is searched for.
+pub(crate) enum ReattachState {
+    /// There is no such request.
     #[default]
     None,
-    /// The host looks for the machine that has it.
-    Elsewhere,
-    /// There is no such machine, so the answer is no.
-    InVain,
-    /// It is here, and something it was asked for before is not done yet.
-    Here(ReattachSession),
+    /// The host is looking for the state machine that has the session.
+    Searching,
+    /// No state machine has the session, so the request is declined.
+    NotFound,
+    /// The session is here, but packets from the old connection are still being processed.
+    Draining(ReattachSession),
 }
 
-impl Search {
-    /// Nothing is read before it is over.
+impl ReattachState {
+    /// Whether reading from the socket must pause.
     pub const fn must_wait(&self) -> bool {
-        matches!(self, Self::Elsewhere | Self::Here(_))
+        matches!(self, Self::Searching | Self::Draining(_))
     }
 }
 
 impl Connection {
-    /// Whether the next frame asks for a session that another machine may have: the host is asked for that one, and the
-    /// frame is left for it.
-    pub(crate) fn looks_elsewhere(
+    /// If the next frame reattaches a session that another state machine may have, asks the host for that machine and leaves
+    /// the frame in the input for it. Returns whether it did.
+    pub(crate) fn search_for_session(
         &mut self,
         input: &[u8],
         limit: usize,
         out: &mut Outbound,
     ) -> Result<bool, Malformed> {
-        let is_new = self.sessions.is_empty() && matches!(self.search, Search::None);
+        let is_new = self.sessions.is_empty() && matches!(self.reattach_state, ReattachState::None);
         // A passive broker has no sessions, and its host does not search.
-        if !is_new || self.is_served_elsewhere() || next_kind(input) != Some(Kind::ReattachSession)
-        {
+        if !is_new || self.is_passive() || next_kind(input) != Some(Kind::ReattachSession) {
             return Ok(false);
         }
         let whole = Frame::length(input, limit)?.and_then(|length| input.get(..length));
@@ -62,58 +62,58 @@ impl Connection {
         };
         out.succession
             .push(Reattachment::Wanted(wanted.name.into()));
-        self.search = Search::Elsewhere;
+        self.reattach_state = ReattachState::Searching;
         Ok(true)
     }
 
-    /// A client wants to go on with a session.
+    /// Handles REATTACH_SESSION.
     pub(crate) fn reattach(&mut self, wanted: ReattachSession, out: &mut Outbound) {
-        self.search = Search::None;
+        self.reattach_state = ReattachState::None;
         let mut sessions = self.sessions.iter_mut();
         let found = sessions.find(|(_, session)| *session.name == *wanted.name);
         let Some((&number, session)) = found else {
-            return self.reattached(None, out);
+            return self.send_reattach_response(None, out);
         };
         if session.is_busy() {
-            // What has arrived but is not done would be sent again, and done twice.
-            self.search = Search::Here(wanted);
+            // The client would resend the packets that are still being processed, and they would take effect twice.
+            self.reattach_state = ReattachState::Draining(wanted);
             return;
         }
         let last = session.channel.last_received();
         let again = session.channel.resume(wanted.last_confirmed_command_id);
         let Ok(again) = again.map(|frames| frames.cloned().collect::<Vec<_>>()) else {
             self.abandon(number, out);
-            return self.reattached(None, out);
+            return self.send_reattach_response(None, out);
         };
-        self.reattached(Some(last), out);
+        self.send_reattach_response(Some(last), out);
         for frame in &again {
             frame.pieces().for_each(|piece| out.bytes.payload(piece));
         }
     }
 
-    /// Something was done: perhaps that was what a client waits for that has come back.
-    pub(crate) fn search_on(&mut self, out: &mut Outbound) {
-        if matches!(self.search, Search::Here(_))
-            && let Search::Here(wanted) = std::mem::take(&mut self.search)
+    /// Retries a reattachment that waits for packets to be processed.
+    pub(crate) fn retry_reattach(&mut self, out: &mut Outbound) {
+        if matches!(self.reattach_state, ReattachState::Draining(_))
+            && let ReattachState::Draining(wanted) = std::mem::take(&mut self.reattach_state)
         {
             self.reattach(wanted, out);
         }
     }
 
-    fn reattached(&self, last_received: Option<i32>, out: &mut Outbound) {
+    fn send_reattach_response(&self, last_received: Option<i32>, out: &mut Outbound) {
         let response = ReattachSessionResponse {
             last_confirmed_command_id: last_received.unwrap_or(-1),
             reattached: last_received.is_some(),
         };
         let response = Packet::ReattachSessionResponse(response);
-        say(&response, channel::SESSION, self.version, out);
+        send_packet(&response, channel::SESSION, self.version, out);
     }
 
-    /// Lets go of the connection: sessions that cannot go on over another are closed. Whether any can.
-    pub(crate) fn let_go(&mut self, out: &mut Outbound) -> bool {
-        let ending = |(number, session): (&u32, &mut crate::session::Session)| {
-            session.channel.leave();
-            (!session.goes_on()).then_some(*number)
+    /// Detaches all sessions from the socket, and closes those that cannot be reattached. Returns whether any remain.
+    pub(crate) fn detach_sessions(&mut self, out: &mut Outbound) -> bool {
+        let ending = |(number, session): (&u32, &mut Session)| {
+            session.channel.detach();
+            (!session.can_reattach()).then_some(*number)
         };
         let ended: Vec<u32> = self.sessions.iter_mut().filter_map(ending).collect();
         for number in ended {
@@ -122,7 +122,7 @@ impl Connection {
         !self.sessions.is_empty()
     }
 
-    /// Gives up a session that nobody will come back for.
+    /// Closes a session whose client is lost.
     fn abandon(&mut self, number: u32, out: &mut Outbound) {
         if let Some(session) = self.sessions.remove(&number) {
             out.succession
@@ -134,7 +134,7 @@ impl Connection {
     }
 }
 
-/// What the next frame is, if enough of it is there to tell.
+/// The type of the next frame, if its type byte has arrived.
 pub(crate) fn next_kind(input: &[u8]) -> Option<Kind> {
     Kind::from_number(input.get(4)?.cast_signed())
 }

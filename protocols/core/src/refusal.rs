@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The engine's refusals as the exceptions of clients: one table.
+//! Maps the engine's refusals to Core exception codes.
 
 use hind_model::event::Refusal;
 
 use crate::codec::packet::connection::code;
 
-/// Which of the client's exceptions a refusal is. The text is the refusal's own.
+/// The exception code for a refusal. The exception's text is that of the refusal.
 pub(crate) const fn exception(refusal: &Refusal) -> i32 {
     match refusal {
         Refusal::NotAuthenticated { .. }

@@ -105,7 +105,7 @@ impl ActiveBroker {
             _ => None,
         });
         let reach = reach.collect();
-        let node = cluster::heard(*news);
+        let node = cluster::node_from_topology(*news);
         let is_from_active = node.event & Topology::event(0, true, 0) != 0;
         Some(Self {
             node_id: node.node_id,

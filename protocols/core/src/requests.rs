@@ -1,33 +1,33 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What was asked of the engine and is not answered yet, by ticket.
+//! The requests that wait for a reply from the engine, by ticket.
 
 use std::collections::{BTreeMap, VecDeque};
 
 use hind_model::id::Ticket;
 
-/// Tickets from here on are those of questions that may stay open for any time.
-const PATIENT: u64 = 1 << 63;
+/// The first ticket of the unordered requests, which may stay open indefinitely.
+const UNORDERED: u64 = 1 << 63;
 
-/// Something the engine will answer, and what is then to be said.
+/// A request that waits for the engine's reply.
 #[derive(Debug)]
 pub(crate) struct Request<T> {
-    /// The session that has asked.
+    /// The session that made it.
     pub session: u32,
-    /// What it waits for.
+    /// What to do with the reply.
     pub expected: T,
 }
 
-/// Open requests in the order in which they were made, which is nearly that of their answers.
+/// Open requests in the order in which they were made, which is nearly that of their replies.
 ///
-/// *Invariants*: the front is open; ticket `first + n` is at place `n`.
+/// *Invariants*: the front is open; ticket `first + n` is at index `n`.
 #[derive(Debug)]
 pub(crate) struct Requests<T> {
     first: u64,
     open: VecDeque<Option<Request<T>>>,
-    /// Those that may wait long and would keep everything behind them in the list.
-    patient: BTreeMap<u64, Request<T>>,
-    next_patient: u64,
-    /// Sessions that wait until everything up to a ticket is answered, whoever has asked it; by ticket.
+    /// Requests that may wait long. In `open` they would keep all later entries from being removed.
+    unordered: BTreeMap<u64, Request<T>>,
+    next_unordered: u64,
+    /// Sessions that wait until all requests of the connection up to a ticket are answered, in ticket order.
     waiting: VecDeque<(Ticket, u32)>,
 }
 
@@ -36,39 +36,39 @@ impl<T> Default for Requests<T> {
         Self {
             first: 1,
             open: VecDeque::new(),
-            patient: BTreeMap::new(),
-            next_patient: PATIENT,
+            unordered: BTreeMap::new(),
+            next_unordered: UNORDERED,
             waiting: VecDeque::new(),
         }
     }
 }
 
 impl<T> Requests<T> {
-    /// A ticket for something that is answered soon.
+    /// A ticket for a request that is answered soon.
     pub fn open(&mut self, session: u32, expected: T) -> Ticket {
         self.open.push_back(Some(Request { session, expected }));
         Ticket(self.first + self.open.len() as u64 - 1)
     }
 
-    /// A ticket for something that may have to wait for others, for ever perhaps.
-    pub fn open_patient(&mut self, session: u32, expected: T) -> Ticket {
-        let ticket = self.next_patient;
-        self.next_patient += 1;
-        self.patient.insert(ticket, Request { session, expected });
+    /// A ticket for a request that may stay open indefinitely.
+    pub fn open_unordered(&mut self, session: u32, expected: T) -> Ticket {
+        let ticket = self.next_unordered;
+        self.next_unordered += 1;
+        self.unordered.insert(ticket, Request { session, expected });
         Ticket(ticket)
     }
 
-    /// The last ticket given for something that is answered soon; 0: none yet.
+    /// The last ticket from [`Requests::open`]; 0: none yet.
     pub fn last(&self) -> Ticket {
         Ticket(self.first + self.open.len() as u64 - 1)
     }
 
     /// Whether everything up to that ticket is answered.
-    pub fn is_answered_to(&self, ticket: Ticket) -> bool {
+    pub fn is_answered_up_to(&self, ticket: Ticket) -> bool {
         ticket.0 < self.first
     }
 
-    /// A session waits until everything that has been asked by now is answered.
+    /// Registers a session that waits until all requests made so far are answered.
     pub fn wait(&mut self, session: u32) {
         let entry = (self.last(), session);
         if self.waiting.back() != Some(&entry) {
@@ -76,19 +76,19 @@ impl<T> Requests<T> {
         }
     }
 
-    /// The next session that has waited for what is answered now.
-    pub fn next_relieved(&mut self) -> Option<u32> {
+    /// The next session whose wait is over.
+    pub fn next_ready(&mut self) -> Option<u32> {
         let (ticket, _) = self.waiting.front()?;
-        if !self.is_answered_to(*ticket) {
+        if !self.is_answered_up_to(*ticket) {
             return None;
         }
         self.waiting.pop_front().map(|(_, session)| session)
     }
 
-    /// It is answered. `None`: it was answered before.
+    /// Removes an answered request. `None`: it was answered before.
     pub fn take(&mut self, ticket: Ticket) -> Option<Request<T>> {
-        if ticket.0 >= PATIENT {
-            return self.patient.remove(&ticket.0);
+        if ticket.0 >= UNORDERED {
+            return self.unordered.remove(&ticket.0);
         }
         let at = usize::try_from(ticket.0.checked_sub(self.first)?).ok()?;
         let taken = self.open.get_mut(at)?.take();
@@ -108,7 +108,7 @@ mod tests {
     fn answers_find_their_requests_in_any_order_and_once() {
         let mut requests = Requests::default();
         let tickets: Vec<_> = (0..4).map(|n| requests.open(n, n * 10)).collect();
-        let patient = requests.open_patient(9, 90);
+        let unordered = requests.open_unordered(9, 90);
         for at in [1, 0, 3, 2] {
             let found = requests
                 .take(tickets[at])
@@ -118,7 +118,7 @@ mod tests {
         }
         assert!(requests.open.is_empty());
         assert_eq!(requests.open(7, 70), Ticket(5));
-        assert_eq!(requests.take(patient).map(|it| it.expected), Some(90));
-        assert!(requests.take(patient).is_none() && requests.take(Ticket(0)).is_none());
+        assert_eq!(requests.take(unordered).map(|it| it.expected), Some(90));
+        assert!(requests.take(unordered).is_none() && requests.take(Ticket(0)).is_none());
     }
 }

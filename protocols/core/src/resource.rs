@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Addresses and queues: made, deleted and asked about.
+//! Creating, deleting and querying addresses and queues.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,7 +9,6 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::command::{self, Command, ResourceCommand};
 use hind_model::event::{AddressFacts, QueueFacts};
 
-use crate::answers::Expected;
 use crate::codec::packet::address::{
     BindingQuery, BindingQueryResponse, CreateAddress, QueueDefaults, SupportedRouting,
 };
@@ -20,9 +19,10 @@ use crate::codec::packet::queue::{
 use crate::codec::{Form, Packet, SimpleString, Version};
 use crate::context::Context;
 use crate::options::{Name, prefixed};
+use crate::response::Expected;
 use crate::session::Session;
 
-/// No limit, or not for ever: what the protocol says with a number below zero.
+/// The protocol's value for "no limit".
 const NONE: i8 = -1;
 
 impl Session {
@@ -42,7 +42,7 @@ impl Session {
             routing,
             auto_created: create.auto_created,
         };
-        self.ask_if(create.requires_response, command, cx);
+        self.submit_resource(create.requires_response, command, cx);
     }
 
     pub(crate) fn create_queue(&mut self, create: CreateQueue, cx: &mut Context<'_>) {
@@ -66,7 +66,7 @@ impl Session {
             options,
         };
         let command = ResourceCommand::CreateQueue(Box::new(queue));
-        self.ask_if(create.requires_response, command, cx);
+        self.submit_resource(create.requires_response, command, cx);
     }
 
     pub(crate) fn create_shared_queue(&mut self, create: CreateSharedQueue, cx: &mut Context<'_>) {
@@ -91,12 +91,12 @@ impl Session {
             options,
         };
         let command = ResourceCommand::CreateQueue(Box::new(queue));
-        self.ask_if(create.requires_response, command, cx);
+        self.submit_resource(create.requires_response, command, cx);
     }
 
     pub(crate) fn delete_queue(&mut self, delete: &DeleteQueue, cx: &mut Context<'_>) {
         let queue = cx.name(&delete.name).bare.into();
-        self.ask_if(true, ResourceCommand::DeleteQueue { queue }, cx);
+        self.submit_resource(true, ResourceCommand::DeleteQueue { queue }, cx);
     }
 
     pub(crate) fn query_queue(&mut self, query: &QueueQuery, cx: &mut Context<'_>) {
@@ -113,8 +113,13 @@ impl Session {
         self.resource(ResourceCommand::QueryAddress { address }, expected, cx);
     }
 
-    fn ask_if(&mut self, is_awaited: bool, command: ResourceCommand, cx: &mut Context<'_>) {
-        let expected = match is_awaited {
+    fn submit_resource(
+        &mut self,
+        requires_response: bool,
+        command: ResourceCommand,
+        cx: &mut Context<'_>,
+    ) {
+        let expected = match requires_response {
             true => Expected::Null(None),
             false => Expected::Nothing,
         };
@@ -128,7 +133,7 @@ impl Session {
         cx: &mut Context<'_>,
     ) {
         let ticket = cx.ticket(&self.channel, expected);
-        cx.ask(Command::Resource(self.id(), command, ticket));
+        cx.submit(Command::Resource(self.id(), command, ticket));
     }
 }
 
@@ -144,12 +149,12 @@ fn number(routing: RoutingType) -> i8 {
     i8::from(routing == RoutingType::Anycast)
 }
 
-/// What the prefix of an address says goes before what the client says.
-fn routing(address: &Name<'_>, said: Option<i8>) -> Option<RoutingType> {
-    address.routing.or_else(|| said.and_then(routing_type))
+/// The routing type of an address's prefix takes precedence over the one in the packet.
+fn routing(address: &Name<'_>, requested: Option<i8>) -> Option<RoutingType> {
+    address.routing.or_else(|| requested.and_then(routing_type))
 }
 
-/// What a client has chosen. A number below zero is a choice, too: none.
+/// The queue options that a client has set. A negative number sets "no limit".
 fn overrides(options: &QueueOptions) -> QueueOptionsOverrides {
     let millis = |millis: i64| u64::try_from(millis).ok().map(Duration::from_millis);
     let text = |text: &SimpleString| Some(Arc::from(&**text));
@@ -201,7 +206,7 @@ fn simple(text: Option<&str>) -> Option<SimpleString> {
     text.map(SimpleString::from)
 }
 
-/// What a client is told of a queue, under the names by which it calls it.
+/// The response to a queue query, with the client's prefix on the address.
 pub(crate) fn queue(facts: &QueueFacts, prefix: Option<&Arc<str>>, version: Version) -> Packet {
     let report = QueueReport {
         auto_created: facts.auto_created,
@@ -261,7 +266,7 @@ fn report(facts: &QueueFacts) -> QueueReportOptions {
     }
 }
 
-/// What a client is told of an address, its queues under the names by which it calls them.
+/// The response to a binding query, with the client's prefix on the queue names.
 pub(crate) fn address(facts: &AddressFacts, prefix: Option<&Arc<str>>, version: Version) -> Packet {
     let settings = &facts.settings;
     let queues = facts.queues.iter();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! One session: what its client says on its channel, and what the engine is asked for it.
+//! One session: translates the packets on its channel into engine commands.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -9,62 +9,63 @@ use hind_model::id::{ConsumerId, SessionId, Ticket, TransactionId};
 use hind_model::protocol::Reattachment;
 use hind_model::security::user::Identity;
 
-use crate::answers::Expected;
 use crate::channel::{Channel, is_confirmable};
 use crate::codec::packet::connection::PacketsConfirmed;
 use crate::codec::packet::session::{AddMetadataConfirmed, CreateSession};
 use crate::codec::{Dialect, Packet, SimpleString, hornetq};
 use crate::consumer::Consumer;
 use crate::context::{Context, number};
-use crate::large_message::Upload;
 use crate::producer::LastAddress;
+use crate::response::Expected;
+use crate::upload::Upload;
 
-/// What JMS clients say of each session, whatever its value.
+/// The metadata key that JMS clients set on every session.
 const JMS_SESSION: &str = "jms-session";
 
-/// What the client chose when it created the session.
+/// The transaction and acknowledgement modes from the client's CREATESESSION.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Terms {
-    /// Transactions are branches of distributed ones.
+pub(crate) struct SessionMode {
+    /// The session takes part in XA transactions.
     pub xa: bool,
-    /// Sends are no part of a transaction.
+    /// Sends are not part of a transaction.
     pub auto_commit_sends: bool,
-    /// Acknowledgements are no part of a transaction.
+    /// Acknowledgements are not part of a transaction.
     pub auto_commit_acks: bool,
     /// A message is acknowledged by being sent.
     pub pre_acknowledge: bool,
 }
 
-/// A session.
+/// A Core session.
 ///
-/// Requests are dealt with in order, and answered when what they changed is durable. A session that does not commit by
-/// itself has one transaction after the other, each begun by its first send or acknowledgement.
+/// Requests are processed in order, and answered when their effects are durable. A transacted session has one transaction at a
+/// time, which begins with its first send or acknowledgement.
 #[derive(Debug)]
 pub(crate) struct Session {
     pub channel: Channel,
-    /// The client's name for it, by which it finds it again.
+    /// The name that the client gave the session. Reattachment finds the session by it.
     pub name: Arc<str>,
-    pub terms: Terms,
+    pub mode: SessionMode,
     pub consumers: BTreeMap<u32, Consumer>,
-    /// The open transaction, or the branch the session works on.
+    /// The open local transaction, or the current XA branch.
     pub transaction: Option<TransactionId>,
     pub last_transaction: u32,
-    /// Its client is a JMS one.
+    /// The client is a JMS client.
     pub is_jms: bool,
     /// Where messages without an address go, and the address of the last one.
     pub addresses: LastAddress,
     pub upload: Option<Upload>,
     last_body: u32,
-    /// Packets that are to be confirmed when they are dealt with, oldest first: with the last ticket given by then.
-    arrivals: VecDeque<(Ticket, usize)>,
-    /// The client has said good-bye.
+    /// The sizes of received packets that are still being processed, oldest first. Each can be confirmed when all requests up
+    /// to its ticket are answered.
+    unconfirmed: VecDeque<(Ticket, usize)>,
+    /// The client has sent SESS_CLOSE.
     is_closed: bool,
-    /// It wants no message before it says so: not even one that it was about to be sent.
+    /// The client has sent SESS_STOP. No pending delivery begins before SESS_START.
     pub is_stopped: bool,
 }
 
 impl Session {
-    /// Opens the session of a client that was let in. Its consumers wait for SESS_START.
+    /// Opens a session after a successful login. Its consumers wait for SESS_START.
     pub fn open(
         channel: Channel,
         create: &CreateSession,
@@ -74,7 +75,7 @@ impl Session {
         let session = Self {
             channel,
             name: create.name.as_str().into(),
-            terms: Terms {
+            mode: SessionMode {
                 xa: create.xa,
                 auto_commit_sends: create.auto_commit_sends,
                 auto_commit_acks: create.auto_commit_acks,
@@ -87,7 +88,7 @@ impl Session {
             addresses: LastAddress::new(create.default_address.as_deref(), cx),
             upload: None,
             last_body: 0,
-            arrivals: VecDeque::new(),
+            unconfirmed: VecDeque::new(),
             is_closed: false,
             is_stopped: false,
         };
@@ -96,48 +97,48 @@ impl Session {
             identity,
             client_id: client_id.map(|id| Arc::from(id.as_str())),
         };
-        cx.ask(Command::Session(session.id(), open));
-        cx.ask(Command::Session(session.id(), SessionCommand::Stop(None)));
+        cx.submit(Command::Session(session.id(), open));
+        cx.submit(Command::Session(session.id(), SessionCommand::Stop(None)));
         let name = Arc::clone(&session.name);
         cx.out.succession.push(Reattachment::Known(name));
         session
     }
 
-    /// By what the engine knows it.
+    /// The engine's id of the session.
     pub fn id(&self) -> SessionId {
         SessionId(u64::from(number(&self.channel)))
     }
 
-    /// By what the engine knows one of its consumers.
+    /// The engine's id of one of its consumers.
     pub fn consumer_id(&self, consumer: u32) -> ConsumerId {
         ConsumerId(self.id().0 << 32 | u64::from(consumer))
     }
 
-    /// Whether something that has arrived is not dealt with yet.
+    /// Whether a received packet is still being processed.
     pub fn is_busy(&self) -> bool {
-        !self.arrivals.is_empty()
+        !self.unconfirmed.is_empty()
     }
 
-    /// Whether it can go on over another connection.
-    pub fn goes_on(&self) -> bool {
+    /// Whether the session can be reattached over another connection.
+    pub fn can_reattach(&self) -> bool {
         self.channel.is_resumable() && !self.is_closed
     }
 
-    /// A number for a large body on its way in or out.
+    /// A new id for an upload or download.
     pub fn next_body(&mut self) -> u64 {
         self.last_body = self.last_body.wrapping_add(1);
         self.id().0 << 32 | u64::from(self.last_body)
     }
 
-    /// A packet of its client, and how long its frame was, in bytes.
-    pub fn packet(&mut self, packet: Packet, size: usize, cx: &mut Context<'_>) {
+    /// Handles a packet whose frame had `size` bytes.
+    pub fn receive(&mut self, packet: Packet, size: usize, cx: &mut Context<'_>) {
         if self.is_closed {
             return;
         }
         let counts = self.channel.is_resumable() && is_confirmable(&packet);
-        self.deal_with(packet, cx);
+        self.handle_packet(packet, cx);
         if counts {
-            self.arrivals.push_back((cx.requests.last(), size));
+            self.unconfirmed.push_back((cx.requests.last(), size));
             self.confirm(cx);
             if self.is_busy() {
                 cx.requests.wait(number(&self.channel));
@@ -145,7 +146,7 @@ impl Session {
         }
     }
 
-    fn deal_with(&mut self, packet: Packet, cx: &mut Context<'_>) {
+    fn handle_packet(&mut self, packet: Packet, cx: &mut Context<'_>) {
         match packet {
             Packet::Send(send) => self.send(&send, cx),
             Packet::SendLarge(send) => self.send_large(&send, cx),
@@ -168,16 +169,16 @@ impl Session {
             Packet::BindingQuery(query) => self.query_address(&query, cx),
             Packet::StartSession(()) => {
                 self.is_stopped = false;
-                cx.ask(Command::Session(self.id(), SessionCommand::Start));
+                cx.submit(Command::Session(self.id(), SessionCommand::Start));
                 for number in self.consumers.keys().copied().collect::<Vec<_>>() {
-                    self.go_on(number, cx);
+                    self.send_pending(number, cx);
                 }
             }
             Packet::StopSession(()) => {
                 self.is_stopped = true;
                 let ticket = cx.ticket(&self.channel, Expected::Null(None));
                 let stop = SessionCommand::Stop(Some(ticket));
-                cx.ask(Command::Session(self.id(), stop));
+                cx.submit(Command::Session(self.id(), stop));
             }
             Packet::CloseSession(()) => self.close(cx),
             Packet::AddMetadata(metadata) => {
@@ -192,16 +193,16 @@ impl Session {
                 self.metadata(key, data, true, true, cx);
             }
             Packet::PacketsConfirmed(PacketsConfirmed { command_id }) => {
-                // Who speaks of packets that were never sent is told nothing: it only keeps itself from resuming.
+                // A confirmation of packets that were never sent is ignored. At worst, that client cannot reattach.
                 let _ = self.channel.confirmed(command_id);
             }
-            other => self.branch(other, cx),
+            other => self.handle_xa(other, cx),
         }
     }
 
     fn close(&mut self, cx: &mut Context<'_>) {
         if let Some(confirmed) = self.channel.flush() {
-            self.say_confirmed(confirmed, cx);
+            self.send_confirmation(confirmed, cx);
         }
         self.is_closed = true;
         let name = Arc::clone(&self.name);
@@ -210,7 +211,7 @@ impl Session {
         self.upload = None;
         let ticket = cx.ticket(&self.channel, Expected::Closed);
         let close = SessionCommand::Close(Some(ticket));
-        cx.ask(Command::Session(self.id(), close));
+        cx.submit(Command::Session(self.id(), close));
     }
 
     fn metadata(
@@ -218,11 +219,11 @@ impl Session {
         key: String,
         value: String,
         unique: bool,
-        is_awaited: bool,
+        requires_response: bool,
         cx: &mut Context<'_>,
     ) {
         self.is_jms |= key == JMS_SESSION;
-        let ticket = is_awaited.then(|| cx.ticket(&self.channel, Expected::Null(None)));
+        let ticket = requires_response.then(|| cx.ticket(&self.channel, Expected::Null(None)));
         let metadata = Metadata {
             key: key.into(),
             value: value.into(),
@@ -230,10 +231,10 @@ impl Session {
             ticket,
         };
         let metadata = SessionCommand::Metadata(Box::new(metadata));
-        cx.ask(Command::Session(self.id(), metadata));
+        cx.submit(Command::Session(self.id(), metadata));
     }
 
-    /// A filter in the broker's words.
+    /// The client's filter with Artemis's identifiers; empty if there is none.
     pub fn filter(&self, filter: Option<SimpleString>, cx: &Context<'_>) -> String {
         match (filter, cx.dialect) {
             (None, _) => String::new(),
@@ -242,14 +243,14 @@ impl Session {
         }
     }
 
-    /// A ticket if the client waits for an answer, or for the packet to be confirmed.
+    /// A ticket, if the client waits for a response or the packet has to be confirmed.
     pub fn ticket_if(
         &mut self,
-        is_awaited: bool,
+        requires_response: bool,
         correlation: Option<i64>,
         cx: &mut Context<'_>,
     ) -> Option<Ticket> {
-        if is_awaited {
+        if requires_response {
             Some(cx.ticket(&self.channel, Expected::Null(correlation)))
         } else if self.channel.is_resumable() {
             Some(cx.ticket(&self.channel, Expected::Nothing))
@@ -258,35 +259,35 @@ impl Session {
         }
     }
 
-    /// What has arrived so far is not dealt with before what has been asked by now is answered.
+    /// Delays the confirmation of the packets received so far until all requests made by now are answered.
     pub fn hold_confirmations(&mut self, cx: &mut Context<'_>) {
-        for (ticket, _) in &mut self.arrivals {
+        for (ticket, _) in &mut self.unconfirmed {
             *ticket = cx.requests.last();
         }
         cx.requests.wait(number(&self.channel));
     }
 
-    /// Confirms what has been dealt with, if it is time.
+    /// Counts the packets that have been processed, and confirms them whenever the confirmation window is full.
     pub fn confirm(&mut self, cx: &mut Context<'_>) {
-        while let Some((ticket, size)) = self.arrivals.front().copied()
-            && cx.requests.is_answered_to(ticket)
+        while let Some((ticket, size)) = self.unconfirmed.front().copied()
+            && cx.requests.is_answered_up_to(ticket)
         {
-            self.arrivals.pop_front();
-            if let Some(confirmed) = self.channel.dealt_with(size) {
-                self.say_confirmed(confirmed, cx);
+            self.unconfirmed.pop_front();
+            if let Some(confirmed) = self.channel.processed(size) {
+                self.send_confirmation(confirmed, cx);
             }
         }
     }
 
-    /// Confirms it whether it is time or not: the client has nothing else to say.
+    /// Confirms the processed packets even if the confirmation window is not full.
     pub fn confirm_all(&mut self, cx: &mut Context<'_>) {
         if let Some(confirmed) = self.channel.flush() {
-            self.say_confirmed(confirmed, cx);
+            self.send_confirmation(confirmed, cx);
         }
     }
 
-    fn say_confirmed(&mut self, command_id: i32, cx: &mut Context<'_>) {
+    fn send_confirmation(&mut self, command_id: i32, cx: &mut Context<'_>) {
         let confirmed = Packet::PacketsConfirmed(PacketsConfirmed { command_id });
-        cx.say(&mut self.channel, &confirmed);
+        cx.send(&mut self.channel, &confirmed);
     }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Transactions of a session, and its work on branches of distributed ones.
+//! A session's local transactions and XA branches.
 
 use std::time::Duration;
 
@@ -7,26 +7,26 @@ use hind_model::command::{Command, TransactionCommand, XaCommand};
 use hind_model::id;
 use hind_model::id::TransactionId;
 
-use crate::answers::Expected;
 use crate::codec::packet::transaction::{Commit, Rollback, XaCommit, XaEnd, XaTimeout};
 use crate::codec::{Packet, Xid};
 use crate::context::Context;
+use crate::response::Expected;
 use crate::session::Session;
 
 impl Session {
-    /// The transaction that what is sent now belongs to.
+    /// The transaction of the next send.
     pub(crate) fn transaction_of_sends(&mut self, cx: &mut Context<'_>) -> Option<TransactionId> {
-        self.transaction_unless(self.terms.auto_commit_sends, cx)
+        self.transaction_unless(self.mode.auto_commit_sends, cx)
     }
 
-    /// The transaction that what is acknowledged now belongs to.
+    /// The transaction of the next acknowledgement.
     pub(crate) fn transaction_of_acks(&mut self, cx: &mut Context<'_>) -> Option<TransactionId> {
-        self.transaction_unless(self.terms.auto_commit_acks, cx)
+        self.transaction_unless(self.mode.auto_commit_acks, cx)
     }
 
-    /// The open one, begun if need be; outside its branches a session for distributed transactions has none.
+    /// The open transaction, begun if necessary. An XA session has none outside a branch.
     fn transaction_unless(&mut self, auto: bool, cx: &mut Context<'_>) -> Option<TransactionId> {
-        if self.terms.xa {
+        if self.mode.xa {
             return self.transaction;
         }
         if auto {
@@ -35,7 +35,7 @@ impl Session {
         if self.transaction.is_none() {
             let id = self.next_transaction();
             let begin = TransactionCommand::BeginUntimed(self.id());
-            cx.ask(Command::Transaction(id, begin));
+            cx.submit(Command::Transaction(id, begin));
             self.transaction = Some(id);
         }
         self.transaction
@@ -52,34 +52,34 @@ impl Session {
             Some(id) => {
                 let ticket = cx.ticket(&self.channel, Expected::Commit(correlation));
                 let commit = TransactionCommand::Commit(Some(ticket));
-                cx.ask(Command::Transaction(id, commit));
+                cx.submit(Command::Transaction(id, commit));
             }
-            // Nothing was done in it.
-            None => self.say_done(correlation, cx),
+            // The transaction is empty.
+            None => self.send_null_response(correlation, cx),
         }
     }
 
-    /// What was acknowledged counts as an attempt; what was only sent to the client ahead of its need does not, except
-    /// the message that it had in hand, if it says so.
+    /// Acknowledged messages count as a delivery attempt. Prefetched ones do not, except the one that the application was
+    /// processing, if the client asks for that.
     pub(crate) fn rollback(&mut self, rollback: &Rollback, cx: &mut Context<'_>) {
-        // Where acknowledgements are part of the transaction, the one in hand was acknowledged and counts by that.
-        let had_one_in_hand =
+        // If acknowledgements are transacted, the message being processed was acknowledged and is counted for that reason.
+        let first_failed =
             rollback.consider_last_message_as_delivered && self.transaction.is_none();
         for (number, consumer) in &mut self.consumers {
-            consumer.give_back(*number, had_one_in_hand, cx);
+            consumer.release_deliveries(*number, first_failed, cx);
         }
-        match self.transaction.take_if(|_| !self.terms.xa) {
+        match self.transaction.take_if(|_| !self.mode.xa) {
             Some(id) => {
                 let ticket = cx.ticket(&self.channel, Expected::Null(None));
                 let rollback = TransactionCommand::Rollback(Some(ticket));
-                cx.ask(Command::Transaction(id, rollback));
+                cx.submit(Command::Transaction(id, rollback));
             }
-            None => self.say_done(None, cx),
+            None => self.send_null_response(None, cx),
         }
     }
 
-    /// Whatever else a session may be told is about branches; the rest is not for it, and ignored as Artemis does.
-    pub(crate) fn branch(&mut self, packet: Packet, cx: &mut Context<'_>) {
+    /// Handles an XA packet. Any other packet is ignored, as in Artemis.
+    pub(crate) fn handle_xa(&mut self, packet: Packet, cx: &mut Context<'_>) {
         let (command, expected) = match packet {
             Packet::XaStart(xid) => {
                 let id = self.next_transaction();
@@ -105,16 +105,16 @@ impl Session {
                 let xid = xid.into();
                 (XaCommand::End { xid, failed }, Expected::Xa)
             }
-            Packet::XaFailed(xid) => return self.lose_branch(&xid.into(), cx),
+            Packet::XaFailed(xid) => return self.restart_as_rollback_only(&xid.into(), cx),
             Packet::XaPrepare(xid) => (XaCommand::Prepare(xid.into()), Expected::Xa),
             Packet::XaCommit(XaCommit { xid, one_phase }) => {
                 let xid = xid.into();
                 (XaCommand::Commit { xid, one_phase }, Expected::Xa)
             }
             Packet::XaRollback(xid) => {
-                // The client has thrown away what it had.
+                // The client has discarded its prefetched messages.
                 for (number, consumer) in &mut self.consumers {
-                    consumer.give_back(*number, false, cx);
+                    consumer.release_deliveries(*number, false, cx);
                 }
                 (XaCommand::Rollback(xid.into()), Expected::Xa)
             }
@@ -129,21 +129,19 @@ impl Session {
                 let seconds = cx.options.transaction_timeout.as_secs();
                 let seconds = i32::try_from(seconds).unwrap_or(i32::MAX);
                 let timeout = Packet::XaGetTimeoutResponse(XaTimeout { seconds });
-                cx.say(&mut self.channel, &timeout);
+                cx.send(&mut self.channel, &timeout);
                 return;
             }
             _ => return,
         };
         let ticket = cx.ticket(&self.channel, expected);
-        cx.ask(Command::Xa(self.id(), command, ticket));
+        cx.submit(Command::Xa(self.id(), command, ticket));
     }
-}
 
-impl Session {
-    /// A client that has lost its connection goes on in a branch that the broker has undone meanwhile, or may have. What it
-    /// sends from now on is to come to nothing with the rest: there is such a branch again, and it can only be rolled back.
-    /// If it had been prepared, all this is refused, and so is what the client sends in it.
-    fn lose_branch(&mut self, xid: &id::Xid, cx: &mut Context<'_>) {
+    /// Handles SESS_XA_FAILED: after a reconnect, the client continues a branch that the broker may have rolled back. Its
+    /// further work must be rolled back too, so the branch is started again as rollback-only. If the branch was prepared, these
+    /// commands are refused, and so is the client's work in it.
+    fn restart_as_rollback_only(&mut self, xid: &id::Xid, cx: &mut Context<'_>) {
         let (begins, joins) = (self.next_transaction(), self.next_transaction());
         self.transaction = Some(joins);
         let failed = true;
@@ -156,14 +154,14 @@ impl Session {
             XaCommand::Join(xid.clone(), joins),
         ] {
             let ticket = cx.ticket(&self.channel, Expected::Nothing);
-            cx.ask(Command::Xa(self.id(), command, ticket));
+            cx.submit(Command::Xa(self.id(), command, ticket));
         }
     }
 }
 
 impl From<Xid> for id::Xid {
     fn from(xid: Xid) -> Self {
-        // Copied, because they outlive the frame they lie in by far.
+        // Copied, so that a long-lived branch does not keep the read buffer in memory.
         let owned = |bytes: &[u8]| bytes::Bytes::copy_from_slice(bytes);
         Self {
             format: xid.format_id,

@@ -7,6 +7,9 @@ use std::borrow::Cow;
 
 use super::{Head, NamedParameter, TransportConfiguration, Version};
 
+#[doc(hidden)]
+pub use crate::compat::hornetq::*;
+
 /// The kind of JMS destination that such a client indicates by the prefix of an address.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Destination {
@@ -68,12 +71,12 @@ const PROPERTIES: [(&str, &str); 10] = [
 ];
 
 /// The head of a message from a HornetQ client, with its properties under Artemis's names; `None`: no name differs.
-pub fn admitted(head: &Head) -> Option<Head> {
+pub fn to_artemis_names(head: &Head) -> Option<Head> {
     renamed(head, |(old, new)| (old, new))
 }
 
 /// The head of a message for a HornetQ client, with its properties under HornetQ's names; `None`: no name differs.
-pub fn shown(head: &Head) -> Option<Head> {
+pub fn to_hornetq_names(head: &Head) -> Option<Head> {
     renamed(head, |(old, new)| (new, old))
 }
 
@@ -210,7 +213,7 @@ mod tests {
             .properties
             .push("_HQ_SCHED_DELIVERY", &Value::Long(7));
         let sent = builder.finish();
-        let inside = admitted(&sent).expect("two have other names");
+        let inside = to_artemis_names(&sent).expect("two have other names");
         let names = |head: &Head| -> Vec<String> {
             let properties = head.properties();
             properties
@@ -224,9 +227,9 @@ mod tests {
         );
         let delivered = inside.properties().get("_AMQ_SCHED_DELIVERY");
         assert_eq!(delivered, Some(Value::Long(7)));
-        assert_eq!(shown(&inside), Some(sent.clone()));
-        assert_eq!(shown(&sent), None);
-        assert_eq!(admitted(&inside), None);
+        assert_eq!(to_hornetq_names(&inside), Some(sent.clone()));
+        assert_eq!(to_hornetq_names(&sent), None);
+        assert_eq!(to_artemis_names(&inside), None);
     }
 
     #[test]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use hind_core::Options;
-use hind_core::cluster::announced;
+use hind_core::cluster::node_from_announce;
 use hind_core::codec::packet::cluster::{
     ClusterConnect, ClusterConnectReply, ConnectedTo, NodeAnnounce, QuorumVote,
 };
@@ -174,7 +174,7 @@ fn whoever_has_shown_that_it_is_a_member_may_tell_where_it_is() {
 #[test]
 fn a_broker_of_artemis_that_asks_for_a_vote_hears_what_is_seen_of_a_node() {
     let connector = TransportConfiguration::tcp("artemis", "10.0.0.1", 61616);
-    let known = announced(NodeAnnounce {
+    let known = node_from_announce(NodeAnnounce {
         node_id: "x".to_owned(),
         backup_group_name: None,
         backup: false,

@@ -2,7 +2,7 @@
 //! Which clients a passive broker relays, and what they are sent on the way.
 
 use bytes::BytesMut;
-use hind_core::cluster::heard;
+use hind_core::cluster::node_from_topology;
 use hind_core::codec::packet::connection::Ping;
 use hind_core::codec::packet::topology::{CheckForFailover, SubscribeTopology};
 use hind_core::codec::{Dialect, Form, Frame, Packet, Version};
@@ -108,7 +108,7 @@ fn a_relayed_client_learns_its_failover_target_between_two_frames() {
     let mut members = Vec::new();
     while let Some(frame) = Frame::take(&mut handshake.to_client, usize::MAX).expect("frames") {
         if let Ok(Packet::ClusterTopology(news)) = Packet::decode(&frame, Version::NEWEST) {
-            let member = heard(*news);
+            let member = node_from_topology(*news);
             assert_eq!(&*member.node_id, "node@b:61616");
             members.push((member.event, member.active, member.backup));
         }

@@ -1,28 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Long texts between two encodings, translated as they pass: here a flag, a length in bytes and UTF-16 with the low byte
-//! first; in the engine UTF-8.
+//! Streaming conversion of large text bodies between Core's form (a flag, a length in bytes, little-endian UTF-16) and the
+//! engine's UTF-8.
 
 use bytes::{BufMut, Bytes, BytesMut};
 use hind_model::protocol::{CoreText, Utf8Validator};
 
-/// The body of a text message on its way into the broker.
+/// Converts the body of an arriving text message to UTF-8.
 ///
 /// A Core client can write anything into such a body. One that does not begin as a text is stored unchanged, as bytes.
 #[derive(Debug)]
-pub(crate) enum Admitted {
+pub(crate) enum TextDecoder {
     /// The bytes so far, which are fewer than the head of a text.
     Undecided(Vec<u8>),
     Text(CoreText),
     Bytes,
 }
 
-impl Default for Admitted {
+impl Default for TextDecoder {
     fn default() -> Self {
         Self::Undecided(Vec::new())
     }
 }
 
-impl Admitted {
+impl TextDecoder {
     /// The next part of the body, as it is stored.
     pub fn push(&mut self, part: &Bytes) -> Bytes {
         match self {
@@ -45,7 +45,7 @@ impl Admitted {
         }
     }
 
-    /// There is no text, not even an empty one.
+    /// Whether the text is null, which differs from empty.
     pub fn is_null(&self) -> bool {
         matches!(self, Self::Undecided(begun) if *begun == [0])
     }
@@ -56,19 +56,19 @@ impl Admitted {
     }
 }
 
-/// A text on its way to a client: first measured, then translated.
+/// Converts a stored text to Core's form in two passes: the first measures it, the second encodes it.
 #[derive(Debug, Default)]
-pub(crate) struct Shown {
+pub(crate) struct TextEncoder {
     units: u64,
     /// Present if the body is not known to be UTF-8.
     utf8: Option<Utf8Validator>,
     is_measured: bool,
     has_begun: bool,
-    /// The beginning of a character that the last window cut in two.
+    /// The first bytes of a character that continues in the next window.
     cut: Vec<u8>,
 }
 
-impl Shown {
+impl TextEncoder {
     pub fn new(is_unchecked: bool) -> Self {
         Self {
             utf8: is_unchecked.then(Utf8Validator::default),
@@ -96,12 +96,12 @@ impl Shown {
         self.is_measured
     }
 
-    /// How long the whole body is for clients, in bytes.
+    /// The size of the encoded body, in bytes.
     pub fn size(&self) -> u64 {
         CoreText::HEAD as u64 + 2 * self.units
     }
 
-    /// The next window, translated; the first with what stands before the text.
+    /// Encodes the next window. The first is preceded by the flag and the length.
     pub fn push(&mut self, window: &[u8]) -> Bytes {
         let mut out = BytesMut::with_capacity(CoreText::HEAD + 2 * (window.len() + self.cut.len()));
         if !std::mem::replace(&mut self.has_begun, true) {
@@ -144,49 +144,49 @@ mod tests {
     const TEXTS: [&str; 5] = ["", "plain", "größer €uro", "𝄞 clef 𝄞", "a\0b"];
 
     #[test]
-    fn texts_come_in_and_go_out_the_same_wherever_they_are_cut() {
+    fn a_text_converts_in_both_directions_wherever_it_is_cut() {
         for text in TEXTS {
             let body = text_body(Some(text));
             for size in 1..=body.len() {
-                let mut admitted = Admitted::default();
+                let mut decoder = TextDecoder::default();
                 let parts = body
                     .chunks(size)
-                    .map(|part| admitted.push(&body.slice_ref(part)));
+                    .map(|part| decoder.push(&body.slice_ref(part)));
                 assert_eq!(parts.collect::<Vec<_>>().concat(), text.as_bytes());
-                assert!(!admitted.is_null());
+                assert!(!decoder.is_null());
             }
             for size in 1..=text.len() {
-                let mut shown = Shown::default();
+                let mut encoder = TextEncoder::default();
                 text.as_bytes()
                     .chunks(size)
-                    .for_each(|part| shown.measure(part));
-                assert_eq!(shown.size(), body.len() as u64, "{text} by {size}");
-                let parts = text.as_bytes().chunks(size).map(|part| shown.push(part));
+                    .for_each(|part| encoder.measure(part));
+                assert_eq!(encoder.size(), body.len() as u64, "{text} by {size}");
+                let parts = text.as_bytes().chunks(size).map(|part| encoder.push(part));
                 assert_eq!(parts.collect::<Vec<_>>().concat(), body, "{text} by {size}");
             }
         }
     }
 
     #[test]
-    fn no_text_is_not_an_empty_text_and_half_a_character_is_replaced() {
-        let mut admitted = Admitted::default();
-        assert_eq!(admitted.push(&text_body(None)), "");
-        assert!(admitted.is_null());
+    fn a_null_text_is_recognised_and_an_unpaired_surrogate_is_replaced() {
+        let mut decoder = TextDecoder::default();
+        assert_eq!(decoder.push(&text_body(None)), "");
+        assert!(decoder.is_null());
         let mut half = text_body(Some("ab")).to_vec();
         half[5..7].copy_from_slice(&0xd800_u16.to_le_bytes());
-        assert_eq!(Admitted::default().push(&half.into()), "\u{fffd}b");
+        assert_eq!(TextDecoder::default().push(&half.into()), "\u{fffd}b");
     }
 
     #[test]
     fn a_body_that_does_not_begin_as_a_text_is_stored_unchanged() {
         for body in ["plain bytes", "\0\0\0\x03a\0b\0c\0", "\x01\0\0\0\x03abc"].map(Bytes::from) {
             for size in 1..=body.len() {
-                let mut admitted = Admitted::default();
+                let mut decoder = TextDecoder::default();
                 let parts = body
                     .chunks(size)
-                    .map(|part| admitted.push(&body.slice_ref(part)));
+                    .map(|part| decoder.push(&body.slice_ref(part)));
                 assert_eq!(parts.collect::<Vec<_>>().concat(), body);
-                assert!(admitted.is_bytes() && !admitted.is_null());
+                assert!(decoder.is_bytes() && !decoder.is_null());
             }
         }
     }

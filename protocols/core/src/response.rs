@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the engine says of a session's requests, as the packets that its client waits for.
+//! Translates the engine's replies into the response packets that the client waits for.
 
 use std::sync::Arc;
 
@@ -16,32 +16,32 @@ use crate::refusal;
 use crate::resource;
 use crate::session::Session;
 
-/// What a client waits for, or the session itself.
+/// What to do when the engine replies to a request.
 #[derive(Debug)]
 pub(crate) enum Expected {
-    /// Nobody waits; but until then the packet is not confirmed.
+    /// No response; the reply only allows the packet to be confirmed.
     Nothing,
-    /// NULL_RESPONSE with this correlation, or EXCEPTION.
+    /// NULL_RESPONSE with this correlation id, or EXCEPTION.
     Null(Option<i64>),
-    /// The same, to a commit.
+    /// Like `Null`, for a commit.
     Commit(Option<i64>),
-    /// The same, and the session is gone.
+    /// NULL_RESPONSE, after which the session is removed.
     Closed,
-    /// A consumer begins.
+    /// The consumer with this number is open.
     Consumer(u32),
-    /// Its queue, as the answer to its beginning, if it has begun.
+    /// The description of that consumer's queue, which is the response to its creation.
     ConsumerQueue(u32),
-    /// A queue, for a client that asked for it with this prefix.
+    /// The description of a queue that the client named with this prefix.
     Queue(Option<Arc<str>>),
-    /// An address, likewise.
+    /// The description of an address that the client named with this prefix.
     Address(Option<Arc<str>>),
-    /// All there is has been delivered: the mark with this number.
-    Mark(u32, i64),
+    /// All available messages were delivered to this consumer: the marker with this sequence number follows.
+    ForcedDelivery(u32, i64),
     /// Credit for producers.
-    Room(ProducerCredits),
-    /// A large message has begun; only a refusal is ever said.
+    ProducerCredits(ProducerCredits),
+    /// The start of a large message. The engine replies only to refuse it.
     UploadBegun(UploadId),
-    /// Its body is on the disk.
+    /// The body of a large message is stored.
     Upload,
     /// XA_RESP.
     Xa,
@@ -51,27 +51,27 @@ pub(crate) enum Expected {
     XaBranches,
 }
 
-/// How the engine has answered.
+/// The engine's reply to a request.
 #[derive(Debug)]
 pub(crate) enum Outcome {
-    /// It is done.
+    /// The request has succeeded.
     Done,
-    /// There is something to say about it.
-    Told(Answer),
-    /// It is not done.
+    /// The request has succeeded, with a result.
+    Answer(Answer),
+    /// The request was refused.
     Refused(Refusal),
 }
 
 impl Session {
-    /// The engine has answered a request.
-    pub fn answered(&mut self, expected: Expected, outcome: Outcome, cx: &mut Context<'_>) {
+    /// Handles the engine's reply to one of the session's requests.
+    pub fn handle_reply(&mut self, expected: Expected, outcome: Outcome, cx: &mut Context<'_>) {
         if !matches!(expected, Expected::Upload) {
-            // That packet is dealt with when its message is.
+            // The last part of a large message is confirmed only when the message itself has been sent.
             self.confirm(cx);
         }
         match outcome {
             Outcome::Done => self.done(expected, cx),
-            Outcome::Told(answer) => self.told(expected, answer, cx),
+            Outcome::Answer(answer) => self.send_answer(expected, answer, cx),
             Outcome::Refused(refusal) => self.refused(expected, &refusal, cx),
         }
     }
@@ -79,22 +79,22 @@ impl Session {
     fn done(&mut self, expected: Expected, cx: &mut Context<'_>) {
         match expected {
             Expected::Null(correlation) | Expected::Commit(correlation) => {
-                self.say_done(correlation, cx);
+                self.send_null_response(correlation, cx);
             }
-            Expected::Closed => self.say_done(None, cx),
+            Expected::Closed => self.send_null_response(None, cx),
             Expected::Consumer(number) => self.consumer_opened(number),
-            Expected::Mark(number, sequence) => self.mark(number, sequence, cx),
-            Expected::Room(credits) => {
-                cx.say(&mut self.channel, &Packet::ProducerCredits(credits));
+            Expected::ForcedDelivery(number, sequence) => self.queue_marker(number, sequence, cx),
+            Expected::ProducerCredits(credits) => {
+                cx.send(&mut self.channel, &Packet::ProducerCredits(credits));
             }
             Expected::Upload => self.uploaded(cx),
-            Expected::Xa => self.say_xa(xa::OK, None, cx),
+            Expected::Xa => self.send_xa_response(xa::OK, None, cx),
             Expected::XaTimeout => {
                 let done = XaSetTimeoutResponse { ok: true };
-                cx.say(&mut self.channel, &Packet::XaSetTimeoutResponse(done));
+                cx.send(&mut self.channel, &Packet::XaSetTimeoutResponse(done));
             }
             Expected::XaBranches => {
-                cx.say(&mut self.channel, &Packet::XaInDoubtResponse(Vec::new()));
+                cx.send(&mut self.channel, &Packet::XaInDoubtResponse(Vec::new()));
             }
             Expected::Nothing
             | Expected::UploadBegun(_)
@@ -104,10 +104,10 @@ impl Session {
         }
     }
 
-    fn told(&mut self, expected: Expected, answer: Answer, cx: &mut Context<'_>) {
+    fn send_answer(&mut self, expected: Expected, answer: Answer, cx: &mut Context<'_>) {
         let packet = match (expected, answer) {
             (Expected::Queue(prefix), Answer::Queue(facts)) => {
-                // It compares the address with that of its topic, and deletes a subscription to another one.
+                // An old client compares the address with that of its topic, and deletes the subscription if they differ.
                 let is_old = facts.exists && cx.version <= Version::LAST_OF_TWO_ENDS;
                 let missing = || hornetq::missing_prefix(&facts.address, facts.routing);
                 let prefix = prefix.or_else(|| is_old.then(missing).flatten());
@@ -127,76 +127,78 @@ impl Session {
             (Expected::Address(prefix), Answer::Address(facts)) => {
                 resource::address(&facts, prefix.as_ref(), cx.version)
             }
-            (Expected::Xa, Answer::Xa(Prepared::Ready)) => return self.say_xa(xa::OK, None, cx),
+            (Expected::Xa, Answer::Xa(Prepared::Ready)) => {
+                return self.send_xa_response(xa::OK, None, cx);
+            }
             (Expected::Xa, Answer::Xa(Prepared::ReadOnly)) => {
-                return self.say_xa(xa::READ_ONLY, None, cx);
+                return self.send_xa_response(xa::READ_ONLY, None, cx);
             }
             (Expected::XaBranches, Answer::Branches(branches)) => {
                 Packet::XaInDoubtResponse(branches.into_iter().map(Xid::from).collect())
             }
             _ => return,
         };
-        cx.say(&mut self.channel, &packet);
+        cx.send(&mut self.channel, &packet);
     }
 
     fn refused(&mut self, expected: Expected, refusal: &Refusal, cx: &mut Context<'_>) {
         match expected {
-            Expected::Null(correlation) => self.say_refused(correlation, refusal, cx),
-            // Whatever has happened to a transaction that is not there: it was not committed.
+            Expected::Null(correlation) => self.send_exception(correlation, refusal, cx),
+            // A transaction that the engine does not know was not committed.
             Expected::Commit(correlation) if matches!(refusal, Refusal::Unknown(_)) => {
                 let code = code::TRANSACTION_ROLLED_BACK;
                 let exception = Exception::to(correlation, code, refusal.to_string());
-                cx.say(&mut self.channel, &Packet::Exception(exception));
+                cx.send(&mut self.channel, &Packet::Exception(exception));
             }
-            Expected::Commit(correlation) => self.say_refused(correlation, refusal, cx),
-            Expected::Closed => self.say_done(None, cx),
+            Expected::Commit(correlation) => self.send_exception(correlation, refusal, cx),
+            Expected::Closed => self.send_null_response(None, cx),
             Expected::Consumer(number) => {
-                let is_awaited = self
+                let requires_response = self
                     .consumers
                     .remove(&number)
-                    .is_some_and(|consumer| consumer.is_awaited);
-                if is_awaited {
-                    self.say_refused(None, refusal, cx);
+                    .is_some_and(|consumer| consumer.requires_response);
+                if requires_response {
+                    self.send_exception(None, refusal, cx);
                 }
             }
             Expected::ConsumerQueue(number) if !self.consumers.contains_key(&number) => {}
             Expected::ConsumerQueue(_) | Expected::Queue(_) | Expected::Address(_) => {
-                self.say_refused(None, refusal, cx);
+                self.send_exception(None, refusal, cx);
             }
-            Expected::Room(credits) => {
+            Expected::ProducerCredits(credits) => {
                 let packet = match refusal {
                     Refusal::AddressFull(_) => Packet::ProducerFailCredits(credits),
-                    // Whatever else is wrong, the client is to hear of it when it sends.
+                    // Any other refusal is reported when the client sends.
                     _ => Packet::ProducerCredits(credits),
                 };
-                cx.say(&mut self.channel, &packet);
+                cx.send(&mut self.channel, &packet);
             }
-            Expected::UploadBegun(id) => self.upload_unwanted(id, refusal.clone()),
+            Expected::UploadBegun(id) => self.upload_begin_refused(id, refusal.clone()),
             Expected::Upload => self.upload_refused(refusal, cx),
             Expected::Xa => {
                 let code = match refusal {
                     Refusal::Xa(error) => error.code(),
                     _ => xa::RESOURCE_MANAGER_ERROR,
                 };
-                self.say_xa(code, Some(refusal.to_string()), cx);
+                self.send_xa_response(code, Some(refusal.to_string()), cx);
             }
             Expected::XaTimeout => {
                 let done = XaSetTimeoutResponse { ok: false };
-                cx.say(&mut self.channel, &Packet::XaSetTimeoutResponse(done));
+                cx.send(&mut self.channel, &Packet::XaSetTimeoutResponse(done));
             }
-            Expected::XaBranches => self.say_refused(None, refusal, cx),
-            Expected::Nothing | Expected::Mark(..) => {}
+            Expected::XaBranches => self.send_exception(None, refusal, cx),
+            Expected::Nothing | Expected::ForcedDelivery(..) => {}
         }
     }
 
-    /// NULL_RESPONSE.
-    pub fn say_done(&mut self, correlation: Option<i64>, cx: &mut Context<'_>) {
+    /// Sends NULL_RESPONSE.
+    pub fn send_null_response(&mut self, correlation: Option<i64>, cx: &mut Context<'_>) {
         let done = Packet::NullResponse(NullResponse::to(correlation));
-        cx.say(&mut self.channel, &done);
+        cx.send(&mut self.channel, &done);
     }
 
-    /// EXCEPTION, which somebody must be waiting for.
-    pub fn say_refused(
+    /// Sends EXCEPTION. The client must be waiting for a response.
+    pub fn send_exception(
         &mut self,
         correlation: Option<i64>,
         refusal: &Refusal,
@@ -204,16 +206,16 @@ impl Session {
     ) {
         let code = refusal::exception(refusal);
         let exception = Exception::to(correlation, code, refusal.to_string());
-        cx.say(&mut self.channel, &Packet::Exception(exception));
+        cx.send(&mut self.channel, &Packet::Exception(exception));
     }
 
-    fn say_xa(&mut self, code: i32, error: Option<String>, cx: &mut Context<'_>) {
+    fn send_xa_response(&mut self, code: i32, error: Option<String>, cx: &mut Context<'_>) {
         let response = XaResponse {
             error: error.is_some(),
             code,
             message: error,
             correlation: Since(None),
         };
-        cx.say(&mut self.channel, &Packet::XaResponse(response));
+        cx.send(&mut self.channel, &Packet::XaResponse(response));
     }
 }
