@@ -109,7 +109,7 @@ fn read(path: &Path) -> io::Result<Option<Register>> {
         Ok(bytes) => match register_from_bytes(&bytes) {
             Some(register) => Ok(Some(register)),
             None => {
-                let problem = format!("{} does not hold a register", path.display());
+                let problem = format!("{} is damaged or was not written by Hind", path.display());
                 Err(io::Error::new(io::ErrorKind::InvalidData, problem))
             }
         },

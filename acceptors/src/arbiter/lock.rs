@@ -10,7 +10,7 @@ use hind_ha::policy::{Etcd, TlsParameters, ZooKeeper};
 use hind_tls::Pem;
 
 use super::{etcd, file, zookeeper};
-use crate::logging::lines::Line;
+use crate::logging::catalogue::arbiters;
 
 /// How long the answer to a holder is delayed if an Artemis broker has taken its lock.
 const TAKEN_PAUSE: Duration = Duration::from_millis(250);
@@ -126,12 +126,11 @@ impl Manager {
             }
             Err(cause) => {
                 if self.failures.is_new(Instant::now(), &cause) {
-                    Line::server_warn(format!(
+                    arbiters::LOCK_REQUEST_FAILED.log(format!(
                         "Request to {service} failed: {}. The lock {:?} cannot be taken or renewed until a retry succeeds.",
                         crate::logging::escape::line(&cause),
                         request.name
-                    ))
-                    .say();
+                    ));
                 }
                 None
             }

@@ -21,7 +21,7 @@ use tokio::sync::{Mutex, Semaphore};
 use tokio::task::spawn_blocking;
 
 use crate::arbiter::replace;
-use crate::logging::lines::Line;
+use crate::logging::catalogue::arbiters;
 use crate::socket::Socket;
 use crate::system::clock::Clock;
 
@@ -96,7 +96,10 @@ impl VoteServer {
     /// As [`admit`](Self::admit), in a broker, which goes on without its vote.
     pub async fn vote(self: Arc<Self>, socket: Socket, read: BytesMut) {
         if let Err(error) = self.admit(socket, read).await {
-            Line::server_error(format!("this broker votes on other pairs no more: {error}")).say();
+            arbiters::VOTE_NOT_STORED.log(format!(
+                "Cannot write vote state {error}. This broker no longer votes on other pairs; check the disk, then \
+                 restart it."
+            ));
         }
     }
 
@@ -120,11 +123,11 @@ impl VoteServer {
             .as_ref()
             .is_none_or(|known| *known == member);
         if !is_welcome {
-            Line::server_warn(format!(
-                "a broker of the cluster of user {:?} was turned away that asked for a vote: see the cluster user and password",
-                member.user
-            ))
-            .say();
+            arbiters::VOTE_CREDENTIALS_WRONG.log(format!(
+                "Refused a vote request from {} as user {:?}: wrong cluster credentials. Use the same cluster user and \
+                 password on the pair and on its voters.",
+                socket.remote(), member.user
+            ));
         }
         is_welcome
     }
@@ -165,7 +168,7 @@ fn read(path: &Path) -> io::Result<Vec<(NodeId, Vote)>> {
     match fs::read(path) {
         Ok(bytes) => decode_file(&bytes).map_err(|_| {
             let problem = format!(
-                "{} is damaged, or nobody who votes wrote it",
+                "cannot read vote state {}: bad checksum or unknown format",
                 path.display()
             );
             io::Error::new(io::ErrorKind::InvalidData, problem)

@@ -17,7 +17,9 @@ use tokio::sync::mpsc;
 use crate::arbiter::vote_server::{VoteServer, VoteServerOptions, about};
 use crate::disk::data_directory;
 use crate::disk::lock_file::LockFile;
-use crate::logging::lines::Line;
+use crate::logging::catalogue::arbiters;
+use crate::logging::line::Line;
+use crate::logging::quota::Quota;
 use crate::socket::{Socket, tls};
 use crate::system::clock::Clock;
 use crate::system::signals::Signals;
@@ -59,11 +61,11 @@ pub fn run(options: WitnessOptions) -> io::Result<()> {
             )
         })?;
         Line::server_info(format!(
-            "witness at {}: remembers in {}",
+            "Started witness at {}, with its vote state in {}",
             listener.local_addr()?,
             options.data.display()
         ))
-        .say();
+        .log();
         tokio::select! {
             error = accept(&listener, Arc::new(booth), options.tls) => Err(error),
             () = Signals::next(&mut signals) => Ok(()),
@@ -78,6 +80,7 @@ async fn accept(
     tls: Option<Arc<Server>>,
 ) -> io::Error {
     let (failed, mut failure) = mpsc::unbounded_channel();
+    let quota = Quota::default();
     loop {
         let accepted = tokio::select! {
             accepted = listener.accept() => accepted,
@@ -101,7 +104,14 @@ async fn accept(
                 });
             }
             // No descriptors: some connection will end.
-            Err(_) => tokio::time::sleep(Duration::from_millis(100)).await,
+            Err(error) => {
+                if quota.admits("", "accept", 1).is_some() {
+                    arbiters::WITNESS_ACCEPT_FAILED.log(format!(
+                        "The witness cannot accept connections: {error}. It retries; check the limit on open files."
+                    ));
+                }
+                tokio::time::sleep(Duration::from_millis(100)).await;
+            }
         }
     }
 }
@@ -109,6 +119,9 @@ async fn accept(
 /// Whoever only looks whether somebody listens is not worth a line.
 fn refused(peer: SocketAddr, why: Option<String>) {
     if let Some(why) = why {
-        Line::server_warn(format!("no TLS with {peer}: {why}")).say();
+        arbiters::WITNESS_HANDSHAKE_FAILED.log(format!(
+            "TLS handshake with {peer} failed: {why}. The connection is closed; compare the TLS parameters of the witness \
+             and of the broker's connector."
+        ));
     }
 }

@@ -109,7 +109,10 @@ impl Folder {
             _ => self.opened(number, true)?,
         };
         if open.end != offset {
-            let why = format!("it is {} bytes long, not {offset}", open.end);
+            let why = format!(
+                "the file is {} bytes long, but {offset} were expected",
+                open.end
+            );
             return Err(io::Error::other(why)).during("append to", &path);
         }
         let length = pieces.iter().map(|piece| piece.len() as u64).sum::<u64>();
@@ -246,8 +249,8 @@ impl Folder {
             if page && self.temporary {
                 fs::remove_file(&path).during("delete", &path)?;
             }
-            self.idle.find(&entry).during("look at", &path)?;
-            self.doomed.find(&entry).during("look at", &path)?;
+            self.idle.find(&entry).during("stat", &path)?;
+            self.doomed.find(&entry).during("stat", &path)?;
         }
         self.begun = true;
         Ok(())
@@ -322,7 +325,7 @@ impl Folder {
                 opened => opened,
             };
             let file = file.during("open", &path)?;
-            let end = file.metadata().during("look at", &path)?.len();
+            let end = file.metadata().during("stat", &path)?.len();
             return self.keep_open(number, file, to_write, end);
         }
         self.uses += 1;

@@ -20,6 +20,7 @@
 //! whatever its size up to some 100 KiB. Batches that demand none are written at once: nobody waits for the disk's word
 //! on them.
 
+use std::any::Any;
 use std::fmt;
 use std::io;
 use std::panic::{self, AssertUnwindSafe};
@@ -111,6 +112,15 @@ impl fmt::Debug for Inner {
             .field("sleeper", &self.sleeper)
             .finish_non_exhaustive()
     }
+}
+
+fn panicked(payload: &(dyn Any + Send)) -> Completion {
+    let owned = payload.downcast_ref::<String>().map(String::as_str);
+    let message = owned.or(payload.downcast_ref::<&str>().copied());
+    Completion::Failed(format!(
+        "internal error: a journal operation panicked: {}",
+        message.unwrap_or("no message")
+    ))
 }
 
 fn demands_sync(request: &Request) -> bool {
@@ -295,8 +305,7 @@ impl DiskQueue {
         let done = panic::catch_unwind(round);
         let took = began.elapsed();
         let broken = done.is_err();
-        let completions =
-            done.unwrap_or_else(|_| vec![Completion::Failed("the disk panicked".to_owned())]);
+        let completions = done.unwrap_or_else(|panic| vec![panicked(&*panic)]);
         if !completions.is_empty() {
             answer(completions);
         }

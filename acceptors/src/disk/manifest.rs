@@ -20,7 +20,7 @@ impl Disk {
         let mut options = OpenOptions::new();
         let file = options.write(true).create(true).truncate(false).open(&path);
         let file = file.during("open", &path)?;
-        let is_new = file.metadata().during("look at", &path)?.len() == 0;
+        let is_new = file.metadata().during("stat", &path)?.len() == 0;
         file.write_all_at(bytes, 0).during("write", &path)?;
         sync_file(&file, self.options.datasync).during("sync", &path)?;
         if is_new {

@@ -17,6 +17,8 @@ use hind_model::time::Instant;
 use parking_lot::{Condvar, Mutex};
 
 use super::lock_file::{LockFile, revalidate};
+use crate::logging::catalogue::disks;
+use crate::logging::quota::Quota;
 use crate::system::clock::Clock;
 
 /// How often whoever waits tries the lock.
@@ -35,6 +37,7 @@ pub struct StoreLock {
     address: Option<Arc<str>>,
     state: Mutex<State>,
     ended: Condvar,
+    quota: Quota,
 }
 
 #[derive(Debug, Default)]
@@ -82,6 +85,7 @@ impl StoreLock {
             address,
             state: Mutex::default(),
             ended: Condvar::new(),
+            quota: Quota::default(),
         }
     }
 
@@ -138,14 +142,11 @@ impl StoreLock {
     fn try_lock(&self, state: &mut State, now: Instant) -> Option<StoreEvent> {
         if state.role.is_none() {
             // Two of one role take turns: the second one waits like any other.
-            state.role = LockFile::lock_at(&self.role_path(self.primary)).ok();
-            let written = state
-                .role
-                .as_ref()
-                .map(|role| role.write(self.own_line().as_bytes()));
-            if !matches!(written, Some(Ok(()))) {
-                state.role = None;
-            }
+            let role = LockFile::lock_at(&self.role_path(self.primary))
+                .and_then(|role| role.write(self.own_line().as_bytes()).map(|()| role));
+            state.role = role
+                .inspect_err(|error| self.warn_if_unavailable(error))
+                .ok();
         }
         let signature = || {
             let text = read(&self.store_path);
@@ -158,7 +159,10 @@ impl StoreLock {
             Ok(lock) => {
                 // If it cannot be read, the lock is released and tried again.
                 let mut buffer = [0; 4096];
-                let content = lock.read(&mut buffer).ok()?;
+                let content = lock
+                    .read(&mut buffer)
+                    .inspect_err(|error| self.warn_if_unavailable(error))
+                    .ok()?;
                 // Artemis leaves a binary node id in the file.
                 let signature = str::from_utf8(content).map(parse).unwrap_or_default();
                 state.store = Some(lock);
@@ -168,7 +172,22 @@ impl StoreLock {
                 Some(StoreEvent::Held(now, signature()))
             }
             // A store out of reach may come back.
-            Err(_) => None,
+            Err(error) => {
+                self.warn_if_unavailable(&error);
+                None
+            }
+        }
+    }
+
+    /// Logs a failure once a minute, unless it only means that another process holds the lock.
+    fn warn_if_unavailable(&self, error: &io::Error) {
+        if error.kind() != io::ErrorKind::WouldBlock && self.quota.admits("", "store", 1).is_some()
+        {
+            disks::STORE_UNAVAILABLE.log(format!(
+                "Cannot use the lock files of the shared store in {}: {error}. This broker retries, and cannot become \
+                 active meanwhile; check the file server and the directory's permissions.",
+                self.directory.display()
+            ));
         }
     }
 

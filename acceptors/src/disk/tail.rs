@@ -131,7 +131,7 @@ impl Disk {
             let path = self.segment_path(segment);
             let file = OpenOptions::new().write(true).open(&path);
             let file = file.during("open", &path)?;
-            file.set_len(offset).during("cut", &path)?;
+            file.set_len(offset).during("truncate", &path)?;
             file.sync_all().during("sync", &path)?;
         }
         Ok(Completion::Cut)

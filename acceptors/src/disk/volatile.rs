@@ -36,13 +36,13 @@ impl VolatileDisk {
             Request::ListSegments => Some(Completion::Segments(Vec::new())),
             Request::ReadSegment(segment) | Request::ReadPart { segment, .. } => {
                 Some(Completion::Failed(format!(
-                    "segment {} was never kept: persistence is off",
+                    "cannot read journal segment {}: persistence-enabled is false",
                     segment.0
                 )))
             }
             Request::SyncAll => Some(Completion::Synced),
             Request::CopyAside(_) => Some(Completion::CopiedAside(Err(
-                "persistence is off".to_owned()
+                "persistence-enabled is false".to_owned(),
             ))),
             Request::SetAside { directory, .. } | Request::SetAsideAll { directory } => {
                 Some(Completion::SetAside(directory))

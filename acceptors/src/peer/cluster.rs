@@ -25,7 +25,8 @@ use tokio::sync::{Notify, watch};
 use tokio::time::{Instant, MissedTickBehavior};
 
 use crate::connector::dialer::Dialer;
-use crate::logging::lines::Line;
+use crate::logging::catalogue::peers;
+use crate::logging::line::Line;
 use crate::peer::discovery;
 use crate::runtime::turn::Turn;
 use crate::socket::Socket;
@@ -146,10 +147,10 @@ impl Cluster {
             match end {
                 Ok(End::Over) => (pause, told) = (shortest, false),
                 Ok(End::Refused) if !std::mem::replace(&mut told, true) => {
-                    Line::server_warn(format!(
-                        "{address} does not accept this broker into its cluster: see cluster-user and cluster-password"
-                    ))
-                    .say();
+                    peers::CREDENTIALS_REFUSED.log(format!(
+                        "The broker at {address} refused the cluster connection: wrong cluster credentials. Set the same \
+                         cluster-user and cluster-password on both brokers."
+                    ));
                 }
                 _ => {}
             }
@@ -186,7 +187,7 @@ impl Cluster {
                         self.turn.submit(Input::Reached(address.into(), true));
                         let now = topology.borrow_and_update().clone();
                         link.announce(&now, &self.options.reach).await?;
-                        Line::server_info(format!("{address} is in the cluster with this broker")).say();
+                        Line::server_info(format!("Cluster connection to {address} is established")).log();
                     }
                     Some(Packet::Disconnect(_) | Packet::DisconnectV2(_) | Packet::DisconnectV3(_)) => {
                         self.part(address, nodes);

@@ -10,7 +10,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::Instant;
 
 use super::{PATIENCE, Peers};
-use crate::logging::lines::Line;
+use crate::logging::catalogue::peers;
 use crate::socket::Socket;
 
 /// The pause before the next attempt, and how long it grows while links end as soon as they have begun: that broker is not
@@ -44,10 +44,10 @@ pub(super) async fn keep(peers: Arc<Peers>, address: String) {
             Ok(Some((_, Some(false)))) => {
                 pause = PAUSE_MAX;
                 if !std::mem::replace(&mut told, true) {
-                    Line::server_warn(format!(
-                        "{address} does not accept this broker into its cluster: see cluster-user and cluster-password"
-                    ))
-                    .say();
+                    peers::CREDENTIALS_REFUSED.log(format!(
+                        "The broker at {address} refused the replication connection: wrong cluster credentials. Set the \
+                         same cluster-user and cluster-password on both brokers."
+                    ));
                 }
             }
             _ => {}

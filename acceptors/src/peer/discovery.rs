@@ -15,7 +15,7 @@ use socket2::{Domain, Socket, Type};
 use tokio::net::UdpSocket;
 use tokio::sync::Notify;
 
-use crate::logging::lines::Line;
+use crate::logging::catalogue::peers;
 
 /// The pause after the network has refused something.
 const PAUSE: Duration = Duration::from_secs(5);
@@ -36,14 +36,14 @@ pub async fn announce(group: BroadcastGroup, me: String, newcomer: Arc<Notify>) 
     let datagram = announcement.encode();
     let mut told = false;
     loop {
-        if let Err(error) = say(&group, &datagram, &newcomer).await {
-            complain(
-                "announce this broker to",
-                &group.name,
-                &group.udp,
-                &error,
-                &mut told,
-            );
+        if let Err(error) = say(&group, &datagram, &newcomer).await
+            && !std::mem::replace(&mut told, true)
+        {
+            peers::BROADCAST_FAILED.log(format!(
+                "unable to start broadcast group {} ({}:{}): {error}. Other brokers cannot discover this one until a \
+                 retry succeeds; check the group's addresses and the multicast route.",
+                group.name, group.udp.address, group.udp.port
+            ));
         }
         tokio::time::sleep(PAUSE).await;
     }
@@ -66,8 +66,14 @@ async fn say(group: &BroadcastGroup, datagram: &Bytes, newcomer: &Notify) -> io:
 pub async fn listen(group: DiscoveryGroup, me: String, found: impl Fn(&str, String) + Send) {
     let mut told = false;
     loop {
-        if let Err(error) = hear(&group.udp, &me, &found).await {
-            complain("hear", &group.name, &group.udp, &error, &mut told);
+        if let Err(error) = hear(&group.udp, &me, &found).await
+            && !std::mem::replace(&mut told, true)
+        {
+            peers::DISCOVERY_FAILED.log(format!(
+                "error receiving packet in discovery group {} ({}:{}): {error}. No brokers are discovered until a retry \
+                 succeeds; check the group's addresses and the multicast route.",
+                group.name, group.udp.address, group.udp.port
+            ));
         }
         tokio::time::sleep(PAUSE).await;
     }
@@ -94,21 +100,13 @@ async fn hear(
     }
 }
 
-fn complain(what: &str, name: &str, group: &UdpGroup, error: &io::Error, told: &mut bool) {
-    if !std::mem::replace(told, true) {
-        let (address, port) = (group.address, group.port);
-        Line::server_warn(format!(
-            "cannot {what} the group {name} ({address}:{port}), and goes on trying: {error}"
-        ))
-        .say();
-    }
-}
-
 /// The interface to use; `None`: as the system chooses.
 fn interface(group: &UdpGroup) -> io::Result<Option<IpAddr>> {
-    let bind = group.local_bind_address.as_deref();
-    let wrong = |_| io::Error::other("local-bind-address is no address");
-    bind.map(|it| it.parse().map_err(wrong)).transpose()
+    let Some(text) = &group.local_bind_address else {
+        return Ok(None);
+    };
+    let invalid = |error| io::Error::other(format!("local-bind-address {text:?}: {error}"));
+    text.parse().map(Some).map_err(invalid)
 }
 
 fn speaker(group: &UdpGroup) -> io::Result<UdpSocket> {

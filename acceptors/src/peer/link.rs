@@ -5,11 +5,11 @@ use std::future::poll_fn;
 use std::io;
 
 use bytes::BytesMut;
-use hind_ha::peer::codec::decode;
-use hind_ha::peer::{LinkId, Loss, Message, PeerEvent};
+use hind_ha::peer::codec::{Malformed, decode};
+use hind_ha::peer::{LinkId, Message, PeerEvent};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf};
 
-use super::{PATIENCE, Peers, loss};
+use super::{PATIENCE, Peers};
 use crate::runtime::peer_queue::SendQueue;
 use crate::socket::Socket;
 use crate::socket::outbox::Outbox;
@@ -47,16 +47,15 @@ pub(super) async fn run(
     socket: Socket,
     read: BytesMut,
     queue: &SendQueue,
-) -> Loss {
+) -> io::Result<()> {
     // One that has no socket any more says so at the first read.
     let _ = socket.tcp().set_nodelay(true);
     let (reader, writer) = tokio::io::split(socket);
-    let ended = tokio::select! {
+    tokio::select! {
         ended = hear(peers, id, reader, read) => ended,
         ended = write(queue, writer) => ended,
         () = linger(queue) => Ok(()),
-    };
-    loss(ended.err().as_ref())
+    }
 }
 
 /// Hands on what arrives; ends with the stream.
@@ -77,7 +76,10 @@ async fn hear(
                     events.push(PeerEvent::Said(message));
                 }
                 Ok(None) => break,
-                Err(_) => return Err(io::ErrorKind::InvalidData.into()),
+                Err(Malformed) => {
+                    let cause = "received a malformed replication message";
+                    return Err(io::Error::new(io::ErrorKind::InvalidData, cause));
+                }
             }
         }
         if !events.is_empty() {

@@ -25,7 +25,7 @@ use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::{Notify, mpsc};
 
 use crate::connector::dialer::Dialer;
-use crate::logging::lines::Line;
+use crate::logging::catalogue::peers;
 use crate::logging::quota::Quota;
 use crate::peer::options::PeerOptions;
 use crate::runtime::peer_queue::{Check, PeerQueue};
@@ -163,9 +163,7 @@ impl Peers {
         let greeting = tokio::time::timeout(PATIENCE, greeting(&mut socket, &mut read)).await;
         let Ok(Some(greeting)) = greeting else {
             if let Some(version) = other_version(&read) {
-                let address = socket.tcp().peer_addr();
-                let address = address.map_or("an unknown address".to_owned(), |it| it.to_string());
-                self.warn_of_version(&address, version);
+                self.warn_of_version(&socket.remote(), version);
                 // The answer carries this broker's version, so that the other one can log the mismatch too.
                 if socket.write_all(&answer(false)).await.is_ok() {
                     let _ = socket.flush().await;
@@ -179,11 +177,11 @@ impl Peers {
         };
         let welcome = options.greeting == greeting;
         if !welcome && self.quota.admits("", "cluster", 1).is_some() {
-            Line::server_warn(format!(
-                "a broker that says it is of the cluster of user {:?} was turned away: see cluster-user and cluster-password",
-                greeting.user
-            ))
-            .say();
+            peers::PEER_CREDENTIALS_WRONG.log(format!(
+                "Refused a replication connection from {} as user {:?}: wrong cluster credentials. Set the same \
+                 cluster-user and cluster-password on both brokers.",
+                socket.remote(), greeting.user
+            ));
         }
         let mut answering = async || {
             socket.write_all(&answer(welcome)).await?;
@@ -196,11 +194,10 @@ impl Peers {
 
     fn warn_of_version(&self, address: &str, version: u32) {
         if self.quota.admits("", "version", 1).is_some() {
-            Line::server_warn(format!(
+            peers::VERSION_MISMATCH.log(format!(
                 "The broker at {address} uses version {version} of the replication protocol, this broker version {VERSION}. \
                  They cannot form a pair; run compatible releases of Hind on both."
-            ))
-            .say();
+            ));
         }
     }
 
@@ -212,10 +209,20 @@ impl Peers {
             self.prober.opened(id, remote);
         }
         self.tell(id, PeerEvent::Opened);
-        let loss = link::run(&self, id, socket, read, &queue).await;
+        let remote = socket.remote();
+        let error = link::run(&self, id, socket, read, &queue).await.err();
         self.prober.closed(id);
         // If it is not there any more the node has ended it, and knows.
         if self.queue.remove(id) {
+            let loss = loss(error.as_ref());
+            if let (Loss::Broken, Some(error)) = (loss, error)
+                && self.quota.admits("", "link", 1).is_some()
+            {
+                peers::LINK_FAILED.log(format!(
+                    "The replication connection with {remote} failed: {error}. The brokers reconnect; if this repeats, \
+                     check the network between them."
+                ));
+            }
             self.tell(id, PeerEvent::Lost(loss));
         }
     }

@@ -17,7 +17,7 @@ use tokio::time::{sleep, timeout};
 
 use super::PATIENCE;
 use crate::connector::resolver::Resolver;
-use crate::logging::lines::Line;
+use crate::logging::catalogue::peers;
 
 /// The first and the longest pause between attempts to find a peer's listener.
 const RETRY: Duration = Duration::from_millis(50);
@@ -126,11 +126,10 @@ impl Prober {
             };
             // A peer that is starting may not listen yet, so only a lasting failure is logged, once.
             if pause < RETRY_MAX && pause * 2 >= RETRY_MAX {
-                Line::server_warn(format!(
+                peers::PEER_ADDRESS_UNREACHABLE.log(format!(
                     "The broker connected from {remote} announces the address {address:?}, which cannot be reached from here: {error}. \
                      Without an arbiter, its crash may not lead to a failover; check its connector."
-                ))
-                .say();
+                ));
             }
             sleep(pause).await;
             pause = RETRY_MAX.min(pause * 2);

@@ -53,6 +53,12 @@ impl Socket {
         }
     }
 
+    /// The remote address, for the log.
+    pub(crate) fn remote(&self) -> String {
+        let address = self.tcp().peer_addr();
+        address.map_or_else(|_| "an unknown address".to_owned(), |it| it.to_string())
+    }
+
     /// The certificate that the other side has shown, if it has.
     pub fn certificate(&self) -> Option<Certificate> {
         let chain = match self {

@@ -6,6 +6,7 @@ use std::net::SocketAddr;
 
 use hind_tls::{Certificate, Server};
 use tokio::net::lookup_host;
+use tokio::time::error::Elapsed;
 use tokio_rustls::LazyConfigAcceptor;
 use tokio_rustls::rustls::server::Acceptor as Hello;
 use tokio_rustls::rustls::{self, InvalidMessage};
@@ -24,14 +25,16 @@ pub(crate) async fn accept(
 ) -> Result<Socket, Option<String>> {
     let shaking = greet(tls, socket.into(), peer);
     let shaken = match tls.handshake_timeout() {
-        Some(patience) => tokio::time::timeout(patience, shaking).await,
-        None => Ok(shaking.await),
+        Some(limit) => match tokio::time::timeout(limit, shaking).await {
+            Ok(outcome) => outcome,
+            Err(Elapsed { .. }) => return Err(Some(format!("timed out after {limit:?}"))),
+        },
+        None => shaking.await,
     };
     match shaken {
-        Ok(Ok(socket)) => Ok(socket),
-        Ok(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => Err(None),
-        Ok(Err(error)) => Err(Some(reason(&error))),
-        Err(_) => Err(Some("it took too long".to_owned())),
+        Ok(socket) => Ok(socket),
+        Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Err(None),
+        Err(error) => Err(Some(reason(&error))),
     }
 }
 
@@ -41,7 +44,7 @@ async fn greet(tls: &Server, socket: Metered, peer: SocketAddr) -> io::Result<So
     if !tls.answers_to(name.as_deref()) {
         let name = name.unwrap_or_default();
         return Err(io::Error::other(format!(
-            "it asks for {name}, which sniHost does not let in"
+            "the requested server name {name:?} does not match sniHost"
         )));
     }
     let stream = hello.into_stream(tls.config()).await?;
@@ -52,7 +55,7 @@ async fn greet(tls: &Server, socket: Metered, peer: SocketAddr) -> io::Result<So
     {
         let names = certificate.host_names().join(", ");
         return Err(io::Error::other(format!(
-            "its certificate is for {names}, and verifyHost wants its own host there"
+            "verifyHost is set, and no host in the client's certificate ({names}) has the client's address"
         )));
     }
     Ok(socket)
@@ -74,7 +77,7 @@ fn reason(error: &io::Error) -> String {
     let inner = error.get_ref().and_then(|inner| inner.downcast_ref());
     match inner {
         Some(rustls::Error::InvalidMessage(InvalidMessage::InvalidContentType)) => {
-            "it does not speak TLS".to_owned()
+            "not an SSL/TLS record; set sslEnabled=true on the client".to_owned()
         }
         _ => error.to_string(),
     }

@@ -215,7 +215,12 @@ impl Key {
 
 impl Snapshot {
     fn register(&self) -> Result<Option<Register>, String> {
-        let damaged = || format!("the key {} does not hold a register", self.register.name);
+        let damaged = || {
+            format!(
+                "the key {} is damaged or was not written by Hind",
+                self.register.name
+            )
+        };
         let bytes = self.register.value.as_ref();
         bytes
             .map(|it| register_from_bytes(it).ok_or_else(damaged))

@@ -112,7 +112,7 @@ impl<'a> Znodes<'a> {
         let register = match &stored {
             Some((bytes, _)) => Some(register_from_bytes(bytes).ok_or_else(|| {
                 Failure::Refused(format!(
-                    "the znode {} does not hold a register",
+                    "the znode {} is damaged or was not written by Hind",
                     self.register
                 ))
             })?),

@@ -17,7 +17,8 @@ use super::reserve_file::ReserveFile;
 use crate::disk::bulk::BulkQueue;
 use crate::disk::file_pool::FilePool;
 use crate::disk::usage::{self, FreeSpaceLimit};
-use crate::logging::lines::Line;
+use crate::logging::catalogue::disks;
+use crate::logging::line::Line;
 use crate::logging::quota::Quota;
 
 const MIB: u64 = 1 << 20;
@@ -119,10 +120,10 @@ impl Volume {
         }
         if let Err(error) = refilled {
             self.warn("refill", |file| {
-                format!(
+disks::RESERVE_NOT_ALLOCATED.line(format!(
                     "Cannot allocate the disk space reserve {file}: {error}. The broker may stop if another process fills \
-                     this file system."
-                )
+                     this file system; free space there."
+                ))
             });
         }
         Ok(space)
@@ -202,11 +203,14 @@ impl Volume {
         let shrunk = reserve.shrink_to(held.saturating_sub(STEP).max(floor));
         drop(reserve);
         self.warn("release", |file| match &shrunk {
-            Ok(()) => format!(
+Ok(()) => disks::RESERVE_IN_USE.line(format!(
                 "No space is left on the file system of {file}: the broker now writes into this reserve. Consume messages \
                  or free space there; the broker stops when the reserve is used up."
-            ),
-            Err(error) => format!("Cannot release the disk space reserve {file}: {error}"),
+            )),
+            Err(error) => disks::RESERVE_NOT_RELEASED.line(format!(
+                "Cannot release the disk space reserve {file}: {error}. The write that needs the space fails; free space \
+                 on this file system."
+            )),
         });
         shrunk.is_ok()
     }
@@ -244,29 +248,29 @@ impl Volume {
         }
         let emptied = merged_copy::empty_oldest(&self.directory);
         let journal = self.directory.display();
-        let text = match &emptied {
+        let line = match &emptied {
             Ok(None) => return false,
-            Ok(Some(copy)) => format!(
+            Ok(Some(copy)) => disks::MERGED_COPY_DELETED.line(format!(
                 "No space is left on the file system of {journal}: deleted the files in {}. The other broker of the pair had \
                  all their acknowledged messages. Give the broker more space if you want to keep such copies.",
                 copy.display()
-            ),
-            Err(error) => format!(
+            )),
+            Err(error) => disks::MERGED_COPY_NOT_DELETED.line(format!(
                 "No space is left on the file system of {journal}, and the broker cannot delete its merged copies: {error}. \
                  Delete those that `activation list` shows as merged."
-            ),
+            )),
         };
         if emptied.is_ok() || self.quota.admits("", "copy", 1).is_some() {
-            Line::server_warn(text).say();
+            line.log();
         }
         emptied.is_ok()
     }
 
     /// Logs a line about the reserve file, at most once a minute.
-    fn warn(&self, kind: &'static str, text: impl FnOnce(&str) -> String) {
+    fn warn(&self, kind: &'static str, line: impl FnOnce(&str) -> Line) {
         if self.quota.admits("", kind, 1).is_some() {
             let file = self.reserve.lock().path().display().to_string();
-            Line::server_warn(text(&file)).say();
+            line(&file).log();
         }
     }
 }

@@ -14,7 +14,7 @@
 //! | `HIND30xx` | messages and transactions |
 //! | `HIND31xx` | paging and limits |
 //! | `HIND40xx` | journal |
-//! | `HIND41xx` | disk space |
+//! | `HIND41xx` | disks |
 //! | `HIND42xx` | damaged and lost data |
 //! | `HIND50xx` | pairs |
 //! | `HIND51xx` | connections between brokers |
@@ -48,6 +48,8 @@ macro_rules! subject {
 }
 
 pub(crate) mod acceptors;
+pub(crate) mod arbiters;
+pub(crate) mod disks;
 pub(crate) mod integrity;
 pub(crate) mod journal;
 pub(crate) mod limits;
@@ -57,6 +59,7 @@ pub(crate) mod network_check;
 #[cfg(test)]
 mod page;
 pub(crate) mod pair;
+pub(crate) mod peers;
 pub(crate) mod server;
 
 /// All subjects, in the order of their ids.
@@ -67,8 +70,11 @@ pub const SUBJECTS: &[Subject] = &[
     messages::SUBJECT,
     limits::SUBJECT,
     journal::SUBJECT,
+    disks::SUBJECT,
     integrity::SUBJECT,
     pair::SUBJECT,
+    peers::SUBJECT,
+    arbiters::SUBJECT,
     network_check::SUBJECT,
 ];
 

@@ -1,0 +1,28 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Log messages about free disk space and access to a shared store.
+
+subject! {
+    "Disks";
+
+    RESERVE_NOT_ALLOCATED = HIND4101, Warn,
+        meaning: "The [disk space reserve](limits.md#reserves) cannot be allocated. The broker may stop if another \
+            process fills the file system.",
+        action: "Free space on that file system, or raise the broker's quota.";
+    RESERVE_IN_USE = HIND4102, Warn,
+        meaning: "A file system is full, and the broker writes into its reserve. It stops when the reserve is used up.",
+        action: "Consume messages or free disk space.";
+    RESERVE_NOT_RELEASED = HIND4103, Warn,
+        meaning: "A file system is full, and the reserve file cannot be shrunk. The write fails, and the broker stops.",
+        action: "Free disk space, check the permissions of `space.reserve`, and start the broker again.";
+    MERGED_COPY_DELETED = HIND4104, Warn,
+        meaning: "The journal's file system is full, so an `oldreplica.N` directory was emptied. The peer had all its \
+            acknowledged messages.",
+        action: "Give the broker more space if you want to keep such copies.";
+    MERGED_COPY_NOT_DELETED = HIND4105, Warn,
+        meaning: "The journal's file system is full, and the merged `oldreplica.N` directories cannot be emptied.",
+        action: "Delete those that `artemis activation list` shows as merged.";
+    STORE_UNAVAILABLE = HIND4106, Warn,
+        meaning: "A lock file of the shared store cannot be opened, locked or written. The broker retries, and cannot \
+            become active meanwhile.",
+        action: "Check the file server, the mount and the permissions of the directory.";
+}

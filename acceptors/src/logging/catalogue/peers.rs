@@ -1,0 +1,31 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Log messages about replication links, cluster connections and discovery.
+
+subject! {
+    "Connections between brokers";
+
+    DISCOVERY_FAILED = AMQ212035, Warn,
+        meaning: "The broker cannot receive from a discovery group, and finds no brokers through it. It retries every 5 s.",
+        action: "Check `group-address`, `group-port` and `local-bind-address`, and that the host has a multicast route.";
+    BROADCAST_FAILED = AMQ222116, Warn,
+        meaning: "The broker cannot send to a broadcast group, so other brokers do not discover it. It retries every 5 s.",
+        action: "Check `group-address`, `group-port` and `local-bind-address`, and that the host has a multicast route.";
+    CREDENTIALS_REFUSED = HIND5101, Warn,
+        meaning: "Another broker refused this broker's cluster credentials, so the two form no pair or cluster. This \
+            broker retries.",
+        action: "Set the same `cluster-user` and `cluster-password` on both brokers.";
+    PEER_CREDENTIALS_WRONG = HIND5102, Warn,
+        meaning: "A replication connection was refused, because its cluster credentials are wrong.",
+        action: "Set the same `cluster-user` and `cluster-password` on both brokers. If you do not know the address, \
+            restrict who can reach the acceptor.";
+    VERSION_MISMATCH = HIND5103, Warn,
+        meaning: "Another broker uses a different version of the replication protocol, so the two cannot form a pair.",
+        action: "Run [compatible releases](upgrading.md) on both.";
+    PEER_ADDRESS_UNREACHABLE = HIND5104, Warn,
+        meaning: "The address that the peer announces cannot be reached from this broker. Without an arbiter, a crash of \
+            the peer may not lead to a failover.",
+        action: "Correct the connector that the peer's cluster connection names.";
+    LINK_FAILED = HIND5105, Warn,
+        meaning: "The replication connection ended with an error other than a close or reset. The brokers reconnect.",
+        action: "Check the network, and any proxy between the brokers.";
+}
