@@ -2,7 +2,7 @@
 //! Clients cannot take the file descriptors that the disk needs, and a shortage with another cause only delays the broker.
 
 use std::fs::File;
-use std::io::{BufRead, BufReader, Read, Write};
+use std::io::{BufRead, BufReader, Read, Seek, Write};
 use std::net::TcpStream;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
@@ -28,6 +28,19 @@ fn limit_descriptors(limit: u64) {
 
 fn take_all_descriptors() -> Vec<File> {
     std::iter::from_fn(|| File::open("/dev/null").ok()).collect()
+}
+
+/// How often a thread has slept or blocked, from its open `status` file in `/proc`.
+fn sleeps(mut status: &File) -> u64 {
+    let mut text = String::new();
+    status.rewind().expect("rewinds");
+    status.read_to_string(&mut text).expect("reads");
+    let count = text
+        .lines()
+        .find_map(|line| line.strip_prefix("voluntary_ctxt_switches:"));
+    count
+        .and_then(|it| it.trim().parse().ok())
+        .expect("a count")
 }
 
 /// Whether a new client gets an answer to its login.
@@ -70,24 +83,28 @@ fn a_body_is_not_given_up_as_unreadable_for_lack_of_a_descriptor() {
         std::fs::write(directory.path().join("hind-large-1.hlm"), "body").expect("writes");
         let mut bulk = Bulk::open(&directories).expect("opens");
         let (body, offset, length) = (LargeId(1), 0, 4);
+        let status = File::open("/proc/thread-self/status").expect("opens");
         limit_descriptors(100);
         let fillers = take_all_descriptors();
-        let reader = std::thread::spawn(move || {
-            bulk.execute(Request::Large(LargeRequest::Read {
-                body,
-                offset,
-                length,
-            }))
+        let sleeps_before = sleeps(&status);
+        // A read that fails for another reason is given up after two sleeps.
+        std::thread::spawn(move || {
+            while sleeps(&status) < sleeps_before + 10 {
+                std::thread::yield_now();
+            }
+            drop(fillers);
         });
-        // Longer than a read that fails for another reason is repeated.
-        std::thread::sleep(Duration::from_millis(400));
-        drop(fillers);
+        let completion = bulk.execute(Request::Large(LargeRequest::Read {
+            body,
+            offset,
+            length,
+        }));
         let read = LargeCompletion::Read {
             body,
             offset,
             bytes: Bytes::from("body"),
         };
-        assert_eq!(reader.join().expect("ends"), Some(Completion::Large(read)));
+        assert_eq!(completion, Some(Completion::Large(read)));
     });
 }
 
