@@ -5,9 +5,11 @@ mod broker;
 mod bulk;
 mod cut_off;
 mod disk;
+mod embedding;
 mod fence;
 mod group_commit;
 mod hand_over;
+mod released_api;
 #[path = "../toy/mod.rs"]
 mod toy;
 mod turn;
