@@ -16,7 +16,7 @@ use hind_core::codec::{
     Body, Frame, HeadBuilder, Message, Packet, Since, Uuid, Value, Version, message_kind, text_body,
 };
 
-/// Many, and each of them short: the best is one that nobody interrupted.
+/// Many short rounds, so that the best one ran without interruption.
 const ROUNDS: usize = 400;
 const READS: usize = 5;
 const LIMIT: usize = 1 << 20;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a message costs on its way through the whole machine, in and out, with what a host does around it: nanoseconds, the
-//! best of several rounds. Compare runs on one machine only.
+//! The cost of a message through the whole connection, in and out, including the host's share: nanoseconds, the best of several
+//! rounds. Compare runs on one machine only.
 //!
-//! `cargo bench -p hind-core --bench machine` runs all; a word behind `--` picks those that contain it.
+//! `cargo bench -p hind-core --bench machine` runs all; a word after `--` selects those that contain it.
 #![allow(
     clippy::disallowed_methods,
     clippy::print_stdout,
@@ -29,7 +29,7 @@ use hind_model::protocol::{Connection as _, Outbound};
 use hind_model::security::user::Identity;
 use hind_model::time::Now;
 
-/// Many, and each of them short: the best is one that nobody interrupted.
+/// Many short rounds, so that the best one ran without interruption.
 const ROUNDS: usize = 400;
 /// Messages of one read, and of one turn.
 const BATCH: usize = 50;
@@ -110,8 +110,8 @@ impl Client {
             default_address: None,
             client_id: Form(None),
         };
-        client.says(1, &Packet::CreateSession(Box::new(create)));
-        client.hears(Event::LoggedIn(Ticket(0), Identity::default()));
+        client.sends(1, &Packet::CreateSession(Box::new(create)));
+        client.notify(Event::LoggedIn(Ticket(0), Identity::default()));
         client
     }
 
@@ -126,25 +126,25 @@ impl Client {
             requires_response: false,
             priority: Since(Some(0)),
         };
-        let asked = client.says(SESSION, &Packet::CreateConsumer(create));
+        let asked = client.sends(SESSION, &Packet::CreateConsumer(create));
         let [Command::Consumer(_, ConsumerCommand::Open(open)), ..] = &asked[..] else {
             panic!("a consumer is opened: {asked:?}");
         };
-        client.hears(Event::Done(open.ticket));
+        client.notify(Event::Done(open.ticket));
         let credits = ConsumerCredits {
             consumer_id: 0,
             credits: -1,
         };
-        client.says(SESSION, &Packet::ConsumerCredits(credits));
+        client.sends(SESSION, &Packet::ConsumerCredits(credits));
         client
     }
 
-    fn says(&mut self, channel: i64, packet: &Packet) -> Vec<Command> {
+    fn sends(&mut self, channel: i64, packet: &Packet) -> Vec<Command> {
         packet.encode(channel, Version::NEWEST, &mut self.input);
         self.reads()
     }
 
-    /// A host takes what is asked as a whole.
+    /// Returns the commands as one batch, as a host takes them.
     fn reads(&mut self) -> Vec<Command> {
         let read = self
             .machine
@@ -154,7 +154,7 @@ impl Client {
         std::mem::take(&mut self.out.commands)
     }
 
-    fn hears(&mut self, event: Event) {
+    fn notify(&mut self, event: Event) {
         self.machine.event(Now::default(), event, &mut self.out);
         self.writes();
         self.out.commands.clear();
@@ -183,7 +183,7 @@ fn send(what: &str, size: usize, kind: i8) {
 
 /// What a producer sends comes out again, and is acknowledged as JMS clients do it: all up to the last one, or one by one.
 fn deliver(what: &str, size: usize, kind: i8, one_by_one: bool) {
-    let asked = Client::new().says(SESSION, &packet(size, kind));
+    let asked = Client::new().sends(SESSION, &packet(size, kind));
     let Some(Command::Send(_, send)) = asked.into_iter().next() else {
         panic!("a message was sent");
     };
@@ -193,7 +193,7 @@ fn deliver(what: &str, size: usize, kind: i8, one_by_one: bool) {
         let first = last + 1;
         for message in messages(&send.message, first) {
             last += 1;
-            client.hears(Event::Deliver(Delivery {
+            client.notify(Event::Deliver(Delivery {
                 consumer: ConsumerId(SESSION as u64 * (1 << 32)),
                 delivery: DeliveryId(last),
                 packet: None,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What members of a cluster and their clients hear of its nodes.
+//! The topology, announcements and votes that cluster members and clients exchange with a broker.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -63,11 +63,11 @@ fn subscribes(driver: &mut Driver, cluster_connection: bool) {
         cluster_connection,
         client_version,
     };
-    driver.says(channel::CONTROL, Packet::SubscribeTopology(subscribe));
+    driver.sends_packet(channel::CONTROL, Packet::SubscribeTopology(subscribe));
 }
 
-/// Which nodes were told of: whether they are there, and whether that was the last one.
-fn told(driver: &mut Driver) -> Vec<(String, bool, bool)> {
+/// The topology updates in the output: the node id, whether the node is present, and whether the update is the last.
+fn updates(driver: &mut Driver) -> Vec<(String, bool, bool)> {
     let topology = |(_, packet)| match packet {
         Packet::ClusterTopology(it) => {
             let last = it.member.as_ref().is_some_and(|member| member.last);
@@ -76,79 +76,83 @@ fn told(driver: &mut Driver) -> Vec<(String, bool, bool)> {
         Packet::Ping(_) => None,
         other => panic!("expected the topology: {other:?}"),
     };
-    driver.said().into_iter().filter_map(topology).collect()
+    driver.output().into_iter().filter_map(topology).collect()
 }
 
 #[test]
-fn a_member_hears_of_all_nodes_and_a_client_of_its_own() {
+fn a_member_is_sent_all_nodes_and_a_client_only_its_own() {
     let others = [node("x", 1, Some("x:1")), node("y", 1, Some("y:1"))];
     for (is_member, expected) in [(true, &["own", "x", "y"][..]), (false, &["own"])] {
         let mut driver = member();
-        driver.tell(topology(&others));
+        driver.notify(topology(&others));
         subscribes(&mut driver, is_member);
-        let told = told(&mut driver);
-        let names: Vec<_> = told.iter().map(|(name, ..)| &**name).collect();
+        let updates = updates(&mut driver);
+        let names: Vec<_> = updates.iter().map(|(name, ..)| &**name).collect();
         assert_eq!(names, expected);
-        let last: Vec<_> = told.iter().map(|(.., last)| *last).collect();
-        assert_eq!(last.iter().rposition(|last| *last), Some(told.len() - 1));
+        let last: Vec<_> = updates.iter().map(|(.., last)| *last).collect();
+        assert_eq!(last.iter().rposition(|last| *last), Some(updates.len() - 1));
         assert_eq!(last.iter().filter(|last| **last).count(), 1, "{last:?}");
     }
 }
 
 #[test]
-fn a_member_hears_what_has_changed_of_the_others_and_nothing_else() {
+fn a_member_is_sent_only_the_nodes_that_changed() {
     let mut driver = member();
     let x = node("x", 1, Some("x:1"));
-    driver.tell(topology(std::slice::from_ref(&x)));
+    driver.notify(topology(std::slice::from_ref(&x)));
     subscribes(&mut driver, true);
-    driver.said();
-    driver.tell(topology(&[x, node("y", 1, Some("y:1"))]));
-    assert_eq!(told(&mut driver), [("y".to_owned(), true, false)]);
-    driver.tell(topology(&[node("y", 2, Some("z:1"))]));
+    driver.output();
+    driver.notify(topology(&[x, node("y", 1, Some("y:1"))]));
+    assert_eq!(updates(&mut driver), [("y".to_owned(), true, false)]);
+    driver.notify(topology(&[node("y", 2, Some("z:1"))]));
     let expected = [
         ("y".to_owned(), true, false),
         ("x".to_owned(), false, false),
     ];
-    assert_eq!(told(&mut driver), expected);
+    assert_eq!(updates(&mut driver), expected);
 }
 
-/// A broker of Artemis that is half of a pair counts over such a connection who may vote, and does not say that it is a member.
+/// An Artemis broker of a pair counts its voters over such a connection, without identifying itself as a member.
 #[test]
-fn whoever_calls_for_no_session_hears_of_all_nodes_until_it_does() {
+fn a_subscriber_without_a_session_is_sent_all_nodes_until_it_creates_one() {
     let mut driver = member();
-    driver.tell(topology(&[node("x", 1, Some("x:1"))]));
+    driver.notify(topology(&[node("x", 1, Some("x:1"))]));
     subscribes(&mut driver, false);
     let pings = |driver: &mut Driver| {
         let ping = Ping {
             connection_ttl: 60_000,
         };
-        driver.says(channel::CONTROL, Packet::Ping(ping));
-        told(driver)
+        driver.sends_packet(channel::CONTROL, Packet::Ping(ping));
+        updates(driver)
     };
-    assert_eq!(told(&mut driver), [("own".to_owned(), true, true)]);
+    assert_eq!(updates(&mut driver), [("own".to_owned(), true, true)]);
     assert_eq!(pings(&mut driver), [], "clients ping at once, too");
     driver.passes(Duration::from_secs(30));
     assert_eq!(pings(&mut driver), [("x".to_owned(), true, false)]);
     driver.passes(Duration::from_secs(30));
     assert_eq!(pings(&mut driver), [], "it knows");
     let create = Box::new(create_session(Mode::Auto));
-    driver.says(channel::SESSION, Packet::CreateSession(create));
-    assert_eq!(told(&mut driver), [("x".to_owned(), false, false)]);
-    driver.tell(topology(&[node("x", 9, Some("x:1"))]));
-    assert_eq!(told(&mut driver), [], "messages do not move between nodes");
+    driver.sends_packet(channel::SESSION, Packet::CreateSession(create));
+    assert_eq!(updates(&mut driver), [("x".to_owned(), false, false)]);
+    driver.notify(topology(&[node("x", 9, Some("x:1"))]));
+    assert_eq!(
+        updates(&mut driver),
+        [],
+        "messages do not move between nodes"
+    );
 }
 
 #[test]
-fn whoever_has_shown_that_it_is_a_member_may_tell_where_it_is() {
+fn only_an_authenticated_member_may_announce_a_node() {
     for (password, authorized) in [("cp", true), ("guess", false)] {
         let mut driver = member();
         let connect = ClusterConnect {
             user: "cu".to_owned(),
             password: password.to_owned(),
         };
-        driver.says(channel::CLUSTER, Packet::ClusterConnect(connect));
+        driver.sends_packet(channel::CLUSTER, Packet::ClusterConnect(connect));
         let reply = Packet::ClusterConnectReply(ClusterConnectReply { authorized });
-        assert_eq!(driver.said(), [(channel::CLUSTER, reply)]);
+        assert_eq!(driver.output(), [(channel::CLUSTER, reply)]);
         let announce = NodeAnnounce {
             node_id: "x".to_owned(),
             backup_group_name: None,
@@ -158,7 +162,7 @@ fn whoever_has_shown_that_it_is_a_member_may_tell_where_it_is() {
             backup_connector: None,
             scale_down_group_name: None,
         };
-        driver.says(channel::CLUSTER, Packet::NodeAnnounce(Box::new(announce)));
+        driver.sends_packet(channel::CLUSTER, Packet::NodeAnnounce(Box::new(announce)));
         let connector = format!("{CONNECTOR}?host=x&port=1");
         let expected = Command::Meet(Member {
             connector: Some(connector.into()),
@@ -172,7 +176,7 @@ fn whoever_has_shown_that_it_is_a_member_may_tell_where_it_is() {
 }
 
 #[test]
-fn a_broker_of_artemis_that_asks_for_a_vote_hears_what_is_seen_of_a_node() {
+fn a_quorum_vote_is_answered_by_whether_the_node_is_reachable() {
     let connector = TransportConfiguration::tcp("artemis", "10.0.0.1", 61616);
     let known = node_from_announce(NodeAnnounce {
         node_id: "x".to_owned(),
@@ -188,10 +192,10 @@ fn a_broker_of_artemis_that_asks_for_a_vote_hears_what_is_seen_of_a_node() {
         user: "cu".to_owned(),
         password: "cp".to_owned(),
     };
-    driver.says(channel::CLUSTER, Packet::ClusterConnect(connect));
-    driver.said();
+    driver.sends_packet(channel::CLUSTER, Packet::ClusterConnect(connect));
+    driver.output();
     let text = format!("{CONNECTOR}?host=10-0-0-1&port=61616");
-    // A backup asks whether nobody is seen, who serves whether it is.
+    // A backup asks to confirm that the node is unreachable, an active broker that it is reachable.
     for (is_reached, vote, answer) in [
         (true, false, false),
         (false, false, true),
@@ -202,7 +206,7 @@ fn a_broker_of_artemis_that_asks_for_a_vote_hears_what_is_seen_of_a_node() {
             is_reached,
             ..known.clone()
         };
-        driver.tell(topology(&[node]));
+        driver.notify(topology(&[node]));
         let about = |transport_configuration: Option<&str>| {
             Since(Some(ConnectedTo {
                 node_id: "x".to_owned(),
@@ -215,21 +219,21 @@ fn a_broker_of_artemis_that_asks_for_a_vote_hears_what_is_seen_of_a_node() {
             vote,
             connected_to: about(None),
         };
-        driver.says(channel::CLUSTER, Packet::QuorumVote(question));
+        driver.sends_packet(channel::CLUSTER, Packet::QuorumVote(question));
         let reply = QuorumVote {
             handler,
             vote: answer,
             connected_to: about(is_reached.then_some(&*text)),
         };
         assert_eq!(
-            driver.said(),
+            driver.output(),
             [(channel::CLUSTER, Packet::QuorumVoteReply(reply))]
         );
     }
 }
 
 #[test]
-fn a_backup_of_artemis_is_told_to_look_for_another_primary() {
+fn the_registration_of_an_artemis_backup_is_refused() {
     let mut driver = member();
     let registration = BackupRegistration {
         user: "cu".to_owned(),
@@ -238,7 +242,7 @@ fn a_backup_of_artemis_is_told_to_look_for_another_primary() {
         connector: TransportConfiguration::tcp("artemis", "x", 1),
     };
     let registration = Packet::BackupRegistration(Box::new(registration));
-    driver.says(channel::CLUSTER, registration);
+    driver.sends_packet(channel::CLUSTER, registration);
     let refusal = Packet::BackupRegistrationFailed(BackupRegistrationFailed { code: 2 });
-    assert_eq!(driver.said(), [(channel::CLUSTER, refusal)]);
+    assert_eq!(driver.output(), [(channel::CLUSTER, refusal)]);
 }

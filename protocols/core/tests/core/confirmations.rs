@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The confirmation window against a recorded session that lost its connection and went on over another.
+//! The confirmation window, checked against a recorded session that was reattached.
 
 use bytes::Bytes;
 use hind_core::codec::packet::session::CreateSession;
@@ -8,7 +8,7 @@ use hind_core::{Channel, SentFrame};
 
 use crate::recordings::{Recorded, encode, frame, named};
 
-/// The session of which most was recorded.
+/// The session with the most recorded packets.
 const SESSION: i64 = 11;
 
 fn read(recorded: &Recorded) -> (Frame, Packet) {
@@ -27,13 +27,13 @@ fn session(frames: &[Recorded]) -> Box<CreateSession> {
         .expect("the session was created")
 }
 
-/// Both ends of the session's channel, each told what the recording says it received and sent.
+/// Both ends of the session's channel, fed with the recorded packets.
 struct Ends {
     client: Channel,
     broker: Channel,
-    /// What either end was to confirm because its window was full, in order: by the client?, the number.
+    /// The confirmations that full windows called for, in order: whether by the client, and the packet number.
     due: Vec<(bool, i32)>,
-    /// What either end was recorded to confirm.
+    /// The confirmations in the recording.
     recorded: Vec<(bool, i32)>,
 }
 
@@ -88,7 +88,7 @@ fn both_ends_count_as_the_recorded_ones_did() {
     let mut ends = Ends::new(session.confirmation_window);
     ends.play(&before);
 
-    // What the two told each other when they met again.
+    // The packet numbers that both ends exchanged at the reattachment.
     let again: Vec<Packet> = after.iter().map(|recorded| read(recorded).1).collect();
     let from_client = again.iter().find_map(|packet| match packet {
         Packet::ReattachSession(ask) if ask.name == session.name => {

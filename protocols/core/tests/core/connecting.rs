@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How a connection begins and ends.
+//! The handshake, the login, the connection TTL and the end of a connection.
 
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use hind_model::protocol::{Close, Connection as _};
 use crate::driver::{Driver, Mode, SESSION, create_session};
 use crate::recordings;
 
-/// What a client of every generation says until its first session is there, in the bytes it said it in.
+/// Replays the recorded bytes of each client version up to its first session.
 #[test]
 fn recorded_clients_of_all_versions_find_a_broker_and_a_session() {
     for recording in recordings::all() {
@@ -37,12 +37,12 @@ fn recorded_clients_of_all_versions_find_a_broker_and_a_session() {
         {
             driver.sends(&frame.bytes);
             if driver.machine.paused() {
-                // It has lost a connection before.
-                driver.is_told_that_nobody_has_it();
+                // The client tries to reattach a session.
+                driver.search_fails();
             }
         }
         let known = driver
-            .said()
+            .output()
             .iter()
             .filter(|(channel, packet)| {
                 *channel == 0 && packet.kind().name().starts_with("CLUSTER_TOPOLOGY")
@@ -54,25 +54,25 @@ fn recorded_clients_of_all_versions_find_a_broker_and_a_session() {
             "{}",
             recording.name
         );
-        driver.let_in();
-        let said = driver.said();
+        driver.logs_in();
+        let output = driver.output();
         assert!(
-            matches!(said[..], [(1, Packet::CreateSessionResponse(_))]),
-            "{}: {said:?}",
+            matches!(output[..], [(1, Packet::CreateSessionResponse(_))]),
+            "{}: {output:?}",
             recording.name
         );
     }
 }
 
 #[test]
-fn a_ping_is_answered_by_the_same_and_says_how_long_the_next_silence_may_be() {
+fn a_ping_is_echoed_and_sets_the_connection_ttl() {
     let mut driver = Driver::new();
     let ping = Packet::Ping(Ping {
         connection_ttl: 5_000,
     });
     driver.sends(b"ARTEMIS");
-    driver.says(0, ping.clone());
-    assert_eq!(driver.said(), [(0, ping)]);
+    driver.sends_packet(0, ping.clone());
+    assert_eq!(driver.output(), [(0, ping)]);
     driver.passes(Duration::from_millis(4_999));
     assert_eq!(driver.close, None);
     driver.passes(Duration::from_millis(1));
@@ -81,14 +81,14 @@ fn a_ping_is_answered_by_the_same_and_says_how_long_the_next_silence_may_be() {
 
 /// A client does not connect before it has seen the last of the topology. [C]
 #[test]
-fn a_broker_that_is_alone_is_all_of_the_topology() {
+fn a_standalone_broker_sends_a_topology_of_one_node() {
     let mut driver = Driver::new();
     let subscribe = SubscribeTopology {
         cluster_connection: false,
         client_version: Form(Some(136)),
     };
     driver.sends(b"ARTEMIS");
-    driver.says(0, Packet::SubscribeTopology(subscribe));
+    driver.sends_packet(0, Packet::SubscribeTopology(subscribe));
     let alone = ClusterTopology {
         node_id: "node-1".to_owned(),
         unique_event_id: Form(Some(driver.now.wall as i64)),
@@ -102,24 +102,24 @@ fn a_broker_that_is_alone_is_all_of_the_topology() {
         server_version: Form(Some(136)),
     };
     assert_eq!(
-        driver.said(),
+        driver.output(),
         [(0, Packet::ClusterTopology(Box::new(alone)))]
     );
 }
 
 #[track_caller]
 fn exception(driver: &mut Driver) -> i32 {
-    match &driver.said()[..] {
+    match &driver.output()[..] {
         [(1, Packet::Exception(exception))] => exception.code,
         other => panic!("expected an exception: {other:?}"),
     }
 }
 
 #[test]
-fn who_is_not_let_in_hears_why_and_may_try_again() {
+fn a_failed_login_gets_a_security_exception_and_may_be_retried() {
     let mut driver = Driver::new();
     driver.sends(b"ARTEMIS");
-    driver.says(
+    driver.sends_packet(
         1,
         Packet::CreateSession(Box::new(create_session(Mode::Auto))),
     );
@@ -141,16 +141,16 @@ fn who_is_not_let_in_hears_why_and_may_try_again() {
 }
 
 #[test]
-fn strangers_and_channels_in_use_are_refused() {
+fn an_unsupported_version_and_a_channel_in_use_are_refused() {
     let mut driver = Driver::session(Mode::Auto);
-    driver.says(
+    driver.sends_packet(
         1,
         Packet::CreateSession(Box::new(create_session(Mode::Auto))),
     );
     assert_eq!(exception(&mut driver), code::ILLEGAL_STATE);
-    let mut stranger = create_session(Mode::Auto);
-    (stranger.channel, stranger.version) = (11, Version::OLDEST.number() - 1);
-    driver.says(1, Packet::CreateSession(Box::new(stranger)));
+    let mut too_old = create_session(Mode::Auto);
+    (too_old.channel, too_old.version) = (11, Version::OLDEST.number() - 1);
+    driver.sends_packet(1, Packet::CreateSession(Box::new(too_old)));
     assert_eq!(
         exception(&mut driver),
         code::INCOMPATIBLE_CLIENT_SERVER_VERSIONS
@@ -163,40 +163,40 @@ fn a_second_session_waits_for_the_login_of_the_first() {
     driver.sends(b"ARTEMIS");
     let mut second = create_session(Mode::Auto);
     second.channel = 11;
-    driver.says(
+    driver.sends_packet(
         1,
         Packet::CreateSession(Box::new(create_session(Mode::Auto))),
     );
-    driver.says(1, Packet::CreateSession(Box::new(second)));
+    driver.sends_packet(1, Packet::CreateSession(Box::new(second)));
     assert!(driver.machine.paused());
-    driver.let_in();
+    driver.logs_in();
     assert!(!driver.machine.paused());
-    driver.let_in();
-    assert_eq!(driver.said().len(), 2);
+    driver.logs_in();
+    assert_eq!(driver.output().len(), 2);
 }
 
 #[test]
-fn a_session_is_closed_when_the_engine_says_so() {
+fn closing_a_session_is_answered_after_the_engine_has_closed_it() {
     let mut driver = Driver::session(Mode::Auto);
-    driver.says(SESSION, Packet::CloseSession(()));
+    driver.sends_packet(SESSION, Packet::CloseSession(()));
     let asked = driver.asked();
     let [Command::Session(_, SessionCommand::Close(ticket))] = &asked[..] else {
         panic!("expected the session to be closed: {asked:?}");
     };
-    assert_eq!(driver.said(), []);
+    assert_eq!(driver.output(), []);
     driver.done(*ticket);
     assert!(matches!(driver.answer(), Packet::NullResponse(_)));
-    driver.says(SESSION, Packet::CloseSession(()));
+    driver.sends_packet(SESSION, Packet::CloseSession(()));
     assert_eq!(driver.asked(), [], "the channel is unknown now");
 }
 
 #[test]
-fn a_broker_that_stops_says_good_bye() {
+fn a_broker_that_stops_sends_a_disconnect() {
     let mut driver = Driver::session(Mode::Auto);
     driver.passes(Duration::from_secs(1));
-    driver.tell(Event::Stopping);
+    driver.notify(Event::Stopping);
     assert!(matches!(
-        driver.said()[..],
+        driver.output()[..],
         [(0, Packet::DisconnectV3(_)), (1, Packet::Exception(_))]
     ));
     assert_eq!(driver.close, Some(Close::Orderly));

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Messages out.
+//! Consumers: deliveries, acknowledgements, credit and large messages.
 
 use bytes::Bytes;
 use hind_core::codec::packet::connection::code;
@@ -33,9 +33,9 @@ fn received(driver: &mut Driver) -> Receive {
 }
 
 #[test]
-fn a_consumer_reads_a_queue_that_exists_and_hears_of_it() {
+fn a_consumer_on_a_missing_queue_gets_exactly_one_exception() {
     let mut driver = Driver::session(Mode::Auto);
-    driver.says(SESSION, create_consumer(0, false));
+    driver.sends_packet(SESSION, create_consumer(0, false));
     let asked = driver.asked();
     let [
         Command::Consumer(CONSUMER, ConsumerCommand::Open(open)),
@@ -61,7 +61,7 @@ fn a_consumer_reads_a_queue_that_exists_and_hears_of_it() {
         unreachable!("it was just seen");
     };
     driver.refuse(Some(*ticket), Refusal::QueueMissing("q".into()));
-    assert_eq!(driver.said(), [], "one request, one answer");
+    assert_eq!(driver.output(), [], "one request, one answer");
 }
 
 #[test]
@@ -85,11 +85,11 @@ fn attempts_are_counted_from_one_and_browsers_make_none() {
     driver.deliver_again(text("a"), 2);
     assert_eq!(received(&mut driver).delivery_count, 3);
     let mut driver = Driver::session(Mode::Auto);
-    driver.says(SESSION, create_consumer(0, true));
+    driver.sends_packet(SESSION, create_consumer(0, true));
     driver.answers_open();
     let id = driver.deliver(text("a"));
     assert_eq!(received(&mut driver).delivery_count, 0);
-    driver.says(SESSION, Packet::Acknowledge(acknowledge(id, true)));
+    driver.sends_packet(SESSION, Packet::Acknowledge(acknowledge(id, true)));
     assert!(
         matches!(driver.answer(), Packet::NullResponse(_)),
         "ignored, not refused"
@@ -97,16 +97,16 @@ fn attempts_are_counted_from_one_and_browsers_make_none() {
 }
 
 #[test]
-fn acknowledging_one_is_that_one_and_acknowledging_is_all_up_to_it() {
+fn an_individual_acknowledgement_settles_one_message_and_a_plain_one_all_up_to_it() {
     let mut driver = Driver::consuming(Mode::Auto, -1);
     let ids: Vec<_> = (0..5)
         .map(|n| driver.deliver(text(&n.to_string())))
         .collect();
-    driver.said();
-    driver.says(SESSION, Packet::AcknowledgeOne(acknowledge(ids[1], false)));
+    driver.output();
+    driver.sends_packet(SESSION, Packet::AcknowledgeOne(acknowledge(ids[1], false)));
     let settle = driver.settled();
     assert_eq!(settle.deliveries, Deliveries::One(DeliveryId(2)));
-    driver.says(SESSION, Packet::Acknowledge(acknowledge(ids[3], true)));
+    driver.sends_packet(SESSION, Packet::Acknowledge(acknowledge(ids[3], true)));
     let settle = driver.settled();
     assert_eq!(
         (settle.deliveries, settle.outcome),
@@ -114,7 +114,7 @@ fn acknowledging_one_is_that_one_and_acknowledging_is_all_up_to_it() {
     );
     driver.done(settle.ticket);
     assert!(matches!(driver.answer(), Packet::NullResponse(_)));
-    driver.says(SESSION, Packet::Acknowledge(acknowledge(ids[3], true)));
+    driver.sends_packet(SESSION, Packet::Acknowledge(acknowledge(ids[3], true)));
     let Packet::Exception(exception) = driver.answer() else {
         panic!("expected an exception");
     };
@@ -122,18 +122,18 @@ fn acknowledging_one_is_that_one_and_acknowledging_is_all_up_to_it() {
 }
 
 #[test]
-fn a_forced_delivery_is_a_mark_behind_everything_there_is() {
+fn a_forced_delivery_ends_with_a_marker_message() {
     let mut driver = Driver::consuming(Mode::Auto, -1);
     let force = ForceDelivery {
         consumer_id: 0,
         sequence: 7,
     };
-    driver.says(SESSION, Packet::ForceDelivery(force));
+    driver.sends_packet(SESSION, Packet::ForceDelivery(force));
     let asked = driver.asked();
     let [Command::Consumer(CONSUMER, ConsumerCommand::Flush(ticket))] = &asked[..] else {
         panic!("expected a question: {asked:?}");
     };
-    assert_eq!(driver.said(), []);
+    assert_eq!(driver.output(), []);
     driver.done(Some(*ticket));
     let mark = received(&mut driver);
     let sequence = mark
@@ -149,26 +149,26 @@ fn a_forced_delivery_is_a_mark_behind_everything_there_is() {
 }
 
 #[test]
-fn what_is_delivered_for_an_earlier_consumer_of_the_same_number_is_not_for_this_one() {
+fn a_delivery_for_a_closed_consumer_does_not_reach_a_new_one_with_the_same_id() {
     let mut driver = Driver::consuming(Mode::Auto, -1);
-    driver.says(
+    driver.sends_packet(
         SESSION,
         Packet::CloseConsumer(CloseConsumer { consumer_id: 0 }),
     );
-    driver.says(SESSION, create_consumer(0, false));
+    driver.sends_packet(SESSION, create_consumer(0, false));
     driver.deliver(text("for the first"));
-    assert_eq!(driver.said(), []);
+    assert_eq!(driver.output(), []);
     driver.answers_open();
     driver.deliver(text("for the second"));
     received(&mut driver);
 }
 
 #[test]
-fn a_consumer_whose_queue_is_gone_is_told_and_may_close_all_the_same() {
+fn a_consumer_of_a_deleted_queue_is_disconnected_and_can_still_be_closed() {
     let mut driver = Driver::consuming(Mode::Auto, -1);
-    driver.tell(Event::Detached(CONSUMER, Refusal::QueueMissing("q".into())));
+    driver.notify(Event::Detached(CONSUMER, Refusal::QueueMissing("q".into())));
     assert!(matches!(driver.answer(), Packet::DisconnectConsumer(_)));
-    driver.says(
+    driver.sends_packet(
         SESSION,
         Packet::CloseConsumer(CloseConsumer { consumer_id: 0 }),
     );
@@ -177,7 +177,7 @@ fn a_consumer_whose_queue_is_gone_is_told_and_may_close_all_the_same() {
 }
 
 #[test]
-fn the_engine_is_told_of_credit_once_for_many_messages() {
+fn one_credit_command_covers_many_deliveries() {
     let mut driver = Driver::consuming(Mode::Auto, 1 << 20);
     for _ in 0..500 {
         driver.deliver(text("some text, which takes twice as much on the wire"));
@@ -212,18 +212,18 @@ fn opened(driver: &mut Driver) -> DownloadId {
 
 /// All chunks of one large message before anything else to that consumer. [C]
 #[test]
-fn a_large_message_goes_out_in_parts_and_what_comes_after_it_behind_it() {
+fn a_large_message_is_sent_in_parts_before_the_next_message() {
     let mut driver = Driver::consuming(Mode::Auto, -1);
     let (message, bytes) = large(250_000);
     driver.deliver(message);
     driver.deliver(text("small"));
-    assert_eq!(driver.said(), []);
+    assert_eq!(driver.output(), []);
     let id = opened(&mut driver);
     let mut body = Vec::new();
     let mut kinds = String::new();
     for window in [bytes.slice(..130_000), bytes.slice(130_000..)] {
-        driver.tell(Event::Window(id, window));
-        for (_, packet) in driver.said() {
+        driver.notify(Event::Window(id, window));
+        for (_, packet) in driver.output() {
             match packet {
                 Packet::ReceiveLarge(head) => {
                     kinds.push('L');
@@ -252,12 +252,12 @@ fn a_large_message_that_was_being_read_does_not_begin_in_a_session_that_has_stop
     driver.deliver(message);
     driver.deliver(text("small"));
     let id = opened(&mut driver);
-    driver.says(SESSION, Packet::StopSession(()));
-    driver.tell(Event::Window(id, bytes));
-    assert_eq!(driver.said(), []);
-    driver.says(SESSION, Packet::StartSession(()));
-    let said = driver.said();
-    let kinds: Vec<_> = said.iter().map(|(_, packet)| packet.kind()).collect();
+    driver.sends_packet(SESSION, Packet::StopSession(()));
+    driver.notify(Event::Window(id, bytes));
+    assert_eq!(driver.output(), []);
+    driver.sends_packet(SESSION, Packet::StartSession(()));
+    let output = driver.output();
+    let kinds: Vec<_> = output.iter().map(|(_, packet)| packet.kind()).collect();
     let expected = [
         codec::Kind::ReceiveLarge,
         codec::Kind::ReceiveContinuation,
@@ -272,15 +272,15 @@ fn a_large_message_waits_for_credit_between_its_parts() {
     let (message, bytes) = large(250_000);
     driver.deliver(message);
     let id = opened(&mut driver);
-    driver.tell(Event::Window(id, bytes.slice(..130_000)));
-    driver.tell(Event::Window(id, bytes.slice(130_000..)));
+    driver.notify(Event::Window(id, bytes.slice(..130_000)));
+    driver.notify(Event::Window(id, bytes.slice(130_000..)));
     let mut parts = 0;
     while parts < 10 {
-        let said = driver.said();
-        let is_over = said.iter().any(
+        let output = driver.output();
+        let is_over = output.iter().any(
             |(_, packet)| matches!(packet, Packet::ReceiveContinuation(part) if !part.continues),
         );
-        parts += said.len();
+        parts += output.len();
         if is_over {
             break;
         }
@@ -294,18 +294,18 @@ fn received_large(mut message: Message, file: &'static [u8]) -> (i8, i64, Vec<u8
     message.body = large(file.len() as u64).0.body;
     let mut driver = Driver::consuming(Mode::Auto, -1);
     driver.deliver(message);
-    let mut said = Vec::new();
-    while said.is_empty() {
+    let mut output = Vec::new();
+    while output.is_empty() {
         let id = opened(&mut driver);
-        driver.tell(Event::Window(id, Bytes::from_static(file)));
-        said = driver.said();
+        driver.notify(Event::Window(id, Bytes::from_static(file)));
+        output = driver.output();
     }
     let [
         (_, Packet::ReceiveLarge(large)),
         (_, Packet::ReceiveContinuation(part)),
-    ] = &said[..]
+    ] = &output[..]
     else {
-        panic!("unexpected: {said:?}");
+        panic!("unexpected: {output:?}");
     };
     let properties = large.head.properties();
     let sizes: Vec<_> = properties

@@ -18,7 +18,7 @@ use hind_test_driver::START;
 
 /// The channel of the session that most tests have.
 pub const SESSION: i64 = 10;
-/// By what the engine knows its first consumer.
+/// The engine's id of that session's first consumer.
 pub const CONSUMER: ConsumerId = ConsumerId(10 << 32);
 
 /// How a session is opened.
@@ -32,7 +32,7 @@ pub enum Mode {
     Transacted,
     /// ActiveMQJMSConstants.PRE_ACKNOWLEDGE.
     PreAcknowledge,
-    /// Of an XAConnection.
+    /// A session of an XAConnection.
     Xa,
 }
 
@@ -72,7 +72,7 @@ impl Driver {
         }
     }
 
-    /// A client with one session; nothing of how it came to be is left to be looked at.
+    /// A client with one session. The output and commands of its creation are discarded.
     pub fn session(mode: Mode) -> Self {
         let mut driver = Self::new();
         driver.sends(b"ARTEMIS");
@@ -84,10 +84,10 @@ impl Driver {
         let mut create = create_session(mode);
         create.confirmation_window = confirmation_window;
         create.version = self.version.number();
-        self.says(1, Packet::CreateSession(Box::new(create)));
-        self.let_in();
+        self.sends_packet(1, Packet::CreateSession(Box::new(create)));
+        self.logs_in();
         assert!(matches!(
-            &self.said()[..],
+            &self.output()[..],
             [(1, Packet::CreateSessionResponse(_))]
         ));
         assert!(matches!(
@@ -102,20 +102,20 @@ impl Driver {
     /// A session with the consumer [`CONSUMER`], whose queue has been found.
     pub fn consuming(mode: Mode, credits: i32) -> Self {
         let mut driver = Self::session(mode);
-        driver.says(SESSION, create_consumer(0, false));
+        driver.sends_packet(SESSION, create_consumer(0, false));
         driver.answers_open();
         driver.credits(credits);
         driver.asked();
         driver
     }
 
-    /// The engine lets the last consumer begin.
+    /// The engine accepts the last consumer.
     pub fn answers_open(&mut self) {
         let ticket = self.asked().into_iter().find_map(|command| match command {
             Command::Consumer(_, ConsumerCommand::Open(open)) => Some(open.ticket),
             _ => None,
         });
-        self.tell(Event::Done(ticket.expect("a consumer was opened")));
+        self.notify(Event::Done(ticket.expect("a consumer was opened")));
     }
 
     pub fn credits(&mut self, credits: i32) {
@@ -124,11 +124,11 @@ impl Driver {
             consumer_id,
             credits,
         };
-        self.says(SESSION, Packet::ConsumerCredits(credits));
+        self.sends_packet(SESSION, Packet::ConsumerCredits(credits));
     }
 
-    /// The client says a packet on a channel.
-    pub fn says(&mut self, channel: i64, packet: impl Borrow<Packet>) {
+    /// The client sends a packet on a channel.
+    pub fn sends_packet(&mut self, channel: i64, packet: impl Borrow<Packet>) {
         let mut bytes = BytesMut::new();
         packet.borrow().encode(channel, self.version, &mut bytes);
         self.sends(&bytes);
@@ -143,8 +143,8 @@ impl Driver {
         self.pending_login().is_some()
     }
 
-    /// Looks no further at what was said than that it is in whole frames.
-    pub fn said_in_frames(&mut self) {
+    /// Discards the output, after checking that it consists of whole frames.
+    pub fn discard_frames(&mut self) {
         let mut bytes = self.output_bytes();
         while let Some(frame) = Frame::take(&mut bytes, usize::MAX).expect("frames") {
             assert!(frame.kind().is_ok());
@@ -152,14 +152,9 @@ impl Driver {
         assert!(bytes.is_empty(), "whole frames only");
     }
 
-    pub fn let_in(&mut self) {
+    pub fn logs_in(&mut self) {
         assert_eq!(self.pending_login().map(|it| it.ticket), Some(Ticket(0)));
         self.accept_login();
-    }
-
-    /// The engine says something; then the host offers what was left unread.
-    pub fn tell(&mut self, event: Event) {
-        self.notify(event);
     }
 
     /// The engine delivers a message to [`CONSUMER`]; its id is also that of the delivery.
@@ -174,33 +169,28 @@ impl Driver {
         id as i64
     }
 
-    /// The host has looked for the machine that this one wants its client to be given.
-    pub fn is_told_that_nobody_has_it(&mut self) {
-        self.search_fails();
-    }
-
-    /// What the machine has said since the last look: channels and packets.
-    pub fn said(&mut self) -> Vec<(i64, Packet)> {
-        let mut said = Vec::new();
+    /// The packets that the connection has sent since the last call, with their channels.
+    pub fn output(&mut self) -> Vec<(i64, Packet)> {
+        let mut output = Vec::new();
         let mut bytes = self.output_bytes();
         while let Some(frame) = Frame::take(&mut bytes, usize::MAX).expect("frames") {
             let packet = Packet::decode(&frame, self.version).expect("a packet");
-            said.push((frame.channel, packet));
+            output.push((frame.channel, packet));
         }
         assert!(bytes.is_empty(), "whole frames only");
-        said
+        output
     }
 
-    /// The one packet that was said on the session's channel.
+    /// The only packet of the output, which must be on the session's channel.
     pub fn answer(&mut self) -> Packet {
-        let said = self.said();
-        match <[_; 1]>::try_from(said) {
+        let output = self.output();
+        match <[_; 1]>::try_from(output) {
             Ok([(SESSION, packet)]) => packet,
             other => panic!("expected one answer: {other:?}"),
         }
     }
 
-    /// The one settlement that was asked for.
+    /// The only command, which must be a settlement.
     pub fn settled(&mut self) -> Settle {
         match &self.asked()[..] {
             [Command::Consumer(CONSUMER, ConsumerCommand::Settle(settle))] => *settle,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What clients are told of a node that has two brokers.
+//! The topology and the redirects that the clients of a replicated pair are sent.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use hind_model::topology::Topology;
 
 use crate::driver::{Driver, Mode, create_session};
 
-/// `a` serves and `b` takes over, or the other way round.
+/// The topology of a pair whose brokers are on the hosts `active` and `backup`.
 pub fn served_by(active: &str, backup: &str, epoch: u64, is_here: bool) -> Event {
     Event::Topology(Arc::new(Topology {
         node_id: "node".into(),
@@ -32,7 +32,7 @@ fn subscribes(driver: &mut Driver) {
         cluster_connection: false,
         client_version,
     };
-    driver.says(0, Packet::SubscribeTopology(subscribe));
+    driver.sends_packet(0, Packet::SubscribeTopology(subscribe));
 }
 
 fn reconnects() -> Packet {
@@ -48,7 +48,7 @@ fn hosts(topology: &ClusterTopology) -> (String, String, bool) {
 
 /// [C] The forms that clients of these versions are sent by a broker in a cluster.
 #[test]
-fn a_client_hears_of_both_brokers_in_the_form_of_its_version() {
+fn a_client_is_sent_both_brokers_in_the_topology_form_of_its_version() {
     for (version, form) in [
         (124, "CLUSTER_TOPOLOGY_V2"),
         (128, "CLUSTER_TOPOLOGY_V3"),
@@ -56,12 +56,12 @@ fn a_client_hears_of_both_brokers_in_the_form_of_its_version() {
     ] {
         let mut driver = Driver::new();
         driver.version = Version::spoken_with(version);
-        driver.tell(served_by("a", "b", 1, true));
+        driver.notify(served_by("a", "b", 1, true));
         driver.sends(b"ARTEMIS");
         subscribes(&mut driver);
-        let said = driver.said();
-        let [(0, packet @ Packet::ClusterTopology(topology))] = &said[..] else {
-            panic!("expected the topology: {said:?}");
+        let output = driver.output();
+        let [(0, packet @ Packet::ClusterTopology(topology))] = &output[..] else {
+            panic!("expected the topology: {output:?}");
         };
         assert_eq!(packet.kind().name(), form);
         assert_eq!(hosts(topology), ("a:61616".into(), "b:61616".into(), true));
@@ -73,46 +73,46 @@ fn a_client_hears_of_both_brokers_in_the_form_of_its_version() {
 fn an_old_client_keeps_its_version_when_it_recreates_a_session_with_that_of_the_broker() {
     let mut driver = Driver::new();
     driver.version = Version::spoken_with(129);
-    driver.tell(served_by("a", "b", 1, true));
+    driver.notify(served_by("a", "b", 1, true));
     driver.sends(b"ARTEMIS");
     subscribes(&mut driver);
     let mut recreate = create_session(Mode::Auto);
     recreate.version = Version::NEWEST.number();
-    driver.says(1, Packet::CreateSession(Box::new(recreate)));
-    driver.let_in();
-    driver.said();
-    driver.tell(served_by("a", "c", 2, true));
-    assert_eq!(driver.said()[0].1.kind().name(), "CLUSTER_TOPOLOGY_V3");
+    driver.sends_packet(1, Packet::CreateSession(Box::new(recreate)));
+    driver.logs_in();
+    driver.output();
+    driver.notify(served_by("a", "c", 2, true));
+    assert_eq!(driver.output()[0].1.kind().name(), "CLUSTER_TOPOLOGY_V3");
 }
 
 #[test]
-fn who_has_asked_for_the_topology_hears_of_news_and_only_of_news() {
+fn a_subscriber_is_sent_the_topology_again_only_when_it_changes() {
     let mut driver = Driver::new();
-    driver.tell(served_by("a", "b", 1, true));
+    driver.notify(served_by("a", "b", 1, true));
     driver.sends(b"ARTEMIS");
     subscribes(&mut driver);
-    driver.said();
-    driver.tell(served_by("a", "b", 1, true));
-    assert_eq!(driver.said(), []);
-    driver.tell(served_by("a", "c", 2, true));
-    let said = driver.said();
-    let [(0, Packet::ClusterTopology(topology))] = &said[..] else {
-        panic!("expected the topology: {said:?}");
+    driver.output();
+    driver.notify(served_by("a", "b", 1, true));
+    assert_eq!(driver.output(), []);
+    driver.notify(served_by("a", "c", 2, true));
+    let output = driver.output();
+    let [(0, Packet::ClusterTopology(topology))] = &output[..] else {
+        panic!("expected the topology: {output:?}");
     };
     assert_eq!(hosts(topology), ("a:61616".into(), "c:61616".into(), false));
 }
 
-/// The farewell that leads a client to `b`.
+/// Asserts that the packet is a disconnect that redirects the client to `b`.
 #[track_caller]
-fn is_sent_to_b(driver: &Driver, said: &Packet) {
-    let Packet::DisconnectV3(farewell) = said else {
-        panic!("expected a farewell: {said:?}");
+fn assert_redirected_to_b(driver: &Driver, output: &Packet) {
+    let Packet::DisconnectV3(notice) = output else {
+        panic!("expected a disconnect: {output:?}");
     };
     let DisconnectV3 {
         reason,
         target_connector,
         ..
-    } = &**farewell;
+    } = &**notice;
     assert_eq!(*reason, reason::REDIRECT);
     let target = TransportConfiguration::tcp("b:61616", "b", 61616);
     assert_eq!(target_connector.as_ref(), Some(&target));
@@ -120,15 +120,15 @@ fn is_sent_to_b(driver: &Driver, said: &Packet) {
 }
 
 #[test]
-fn a_standby_sends_clients_to_the_active_one_whatever_they_ask_first() {
+fn a_passive_broker_redirects_clients_whatever_their_first_request() {
     let mut driver = Driver::new();
-    driver.tell(served_by("b", "a", 1, false));
+    driver.notify(served_by("b", "a", 1, false));
     driver.sends(b"ARTEMIS");
     subscribes(&mut driver);
-    let said = driver.said();
-    assert_eq!(said.len(), 3);
-    assert!(matches!(&said[0].1, Packet::ClusterTopology(it) if hosts(it).0 == "b:61616"));
-    is_sent_to_b(&driver, &said[1].1);
+    let output = driver.output();
+    assert_eq!(output.len(), 3);
+    assert!(matches!(&output[0].1, Packet::ClusterTopology(it) if hosts(it).0 == "b:61616"));
+    assert_redirected_to_b(&driver, &output[1].1);
 
     let reattach = ReattachSession {
         name: "session".to_owned(),
@@ -140,13 +140,13 @@ fn a_standby_sends_clients_to_the_active_one_whatever_they_ask_first() {
         Packet::CreateSession(Box::new(create_session(Mode::Auto))),
     ] {
         let mut driver = Driver::new();
-        driver.tell(served_by("b", "a", 1, false));
+        driver.notify(served_by("b", "a", 1, false));
         driver.sends(b"ARTEMIS");
-        driver.says(1, first);
-        let said = driver.said();
-        is_sent_to_b(&driver, &said[0].1);
-        // Who calls waits for the answer, whatever else comes: `ha.py wrong-stop-a-first` took a minute.
-        assert!(matches!(&said[1], (1, Packet::Exception(it)) if it.code == code::UNBLOCKED));
+        driver.sends_packet(1, first);
+        let output = driver.output();
+        assert_redirected_to_b(&driver, &output[0].1);
+        // A blocked call waits for its response even after a disconnect: `ha.py wrong-stop-a-first` took a minute.
+        assert!(matches!(&output[1], (1, Packet::Exception(it)) if it.code == code::UNBLOCKED));
         assert!(!driver.is_logging_in());
     }
 }
@@ -160,11 +160,11 @@ const CONNECT: &[u8] = b"ARTEMIS\0\0\0\x33\xfc\0\0\0\0\0\0\0\x01\0\
 fn a_connect_is_accepted_by_the_active_broker_and_declined_by_the_passive_one() {
     for is_active in [true, false] {
         let mut driver = Driver::new();
-        driver.tell(served_by("a", "b", 1, is_active));
+        driver.notify(served_by("a", "b", 1, is_active));
         driver.sends(CONNECT);
-        let said = driver.said();
-        let Some((1, Packet::CheckForFailoverReply(reply))) = said.last() else {
-            panic!("expected the reply: {said:?}");
+        let output = driver.output();
+        let Some((1, Packet::CheckForFailoverReply(reply))) = output.last() else {
+            panic!("expected the reply: {output:?}");
         };
         assert_eq!((reply.ok_to_failover, &driver.close), (is_active, &None));
     }
@@ -173,74 +173,74 @@ fn a_connect_is_accepted_by_the_active_broker_and_declined_by_the_passive_one() 
 #[test]
 fn a_connect_at_a_broker_that_stops_is_declined_and_then_redirected() {
     let mut driver = Driver::new();
-    driver.tell(served_by("b", "a", 2, false));
-    driver.tell(Event::Stopping);
+    driver.notify(served_by("b", "a", 2, false));
+    driver.notify(Event::Stopping);
     driver.sends(CONNECT);
-    let said = driver.said();
-    let [(1, Packet::CheckForFailoverReply(reply)), (0, farewell)] = &said[..] else {
-        panic!("expected the reply and a disconnect: {said:?}");
+    let output = driver.output();
+    let [(1, Packet::CheckForFailoverReply(reply)), (0, notice)] = &output[..] else {
+        panic!("expected the reply and a disconnect: {output:?}");
     };
     assert!(!reply.ok_to_failover);
-    is_sent_to_b(&driver, farewell);
+    assert_redirected_to_b(&driver, notice);
 }
 
 #[test]
-fn while_nobody_knows_who_serves_clients_are_sent_to_look_at_the_other_one() {
+fn while_the_active_broker_is_unknown_clients_are_redirected_to_the_peer() {
     let mut driver = Driver::new();
     let Event::Topology(topology) = served_by("a", "b", 1, false) else {
         unreachable!("it is one");
     };
-    let nobody = Topology {
+    let unknown = Topology {
         active: None,
         ..(*topology).clone()
     };
-    driver.tell(Event::Topology(Arc::new(nobody)));
+    driver.notify(Event::Topology(Arc::new(unknown)));
     driver.sends(b"ARTEMIS");
-    driver.says(1, reconnects());
-    let said = driver.said();
-    is_sent_to_b(&driver, &said[0].1);
+    driver.sends_packet(1, reconnects());
+    let output = driver.output();
+    assert_redirected_to_b(&driver, &output[0].1);
 }
 
 #[test]
-fn an_active_one_that_hands_over_sends_its_clients_to_the_other() {
+fn a_broker_that_hands_over_redirects_its_clients_to_its_peer() {
     let mut driver = Driver::session(Mode::Auto);
-    driver.tell(served_by("a", "b", 1, true));
-    driver.tell(served_by("b", "a", 2, false));
-    assert_eq!(driver.said(), []);
+    driver.notify(served_by("a", "b", 1, true));
+    driver.notify(served_by("b", "a", 2, false));
+    assert_eq!(driver.output(), []);
     driver.passes(Duration::from_secs(1));
-    driver.tell(Event::Stopping);
-    let said = driver.said();
-    is_sent_to_b(&driver, &said[0].1);
+    driver.notify(Event::Stopping);
+    let output = driver.output();
+    assert_redirected_to_b(&driver, &output[0].1);
 }
 
-/// A client that comes back makes one call after the other, and waits 30 s for each.
+/// A reconnecting client makes one call after the other, and waits 30 s for each.
 #[test]
-fn who_has_just_called_is_told_to_go_at_its_next_call_or_a_moment_later() {
+fn a_reconnecting_client_is_redirected_at_its_next_call_or_after_a_grace_period() {
     let comes = || {
         let mut driver = Driver::new();
-        driver.tell(served_by("a", "b", 1, true));
+        driver.notify(served_by("a", "b", 1, true));
         driver.sends(b"ARTEMIS");
-        driver.says(1, reconnects());
-        assert_eq!(driver.said().len(), 1);
-        driver.tell(served_by("b", "a", 2, false));
-        driver.tell(Event::Stopping);
-        assert_eq!(driver.said(), []);
+        driver.sends_packet(1, reconnects());
+        assert_eq!(driver.output().len(), 1);
+        driver.notify(served_by("b", "a", 2, false));
+        driver.notify(Event::Stopping);
+        assert_eq!(driver.output(), []);
         driver
     };
     let mut driver = comes();
-    driver.says(
+    driver.sends_packet(
         1,
         Packet::CreateSession(Box::new(create_session(Mode::Auto))),
     );
-    let said = driver.said();
-    is_sent_to_b(&driver, &said[0].1);
-    assert!(matches!(&said[1], (1, Packet::Exception(_))));
+    let output = driver.output();
+    assert_redirected_to_b(&driver, &output[0].1);
+    assert!(matches!(&output[1], (1, Packet::Exception(_))));
 
     // Without a session it is on its way to ask for one: closed meanwhile, it would wait 30 s for the answer.
     let mut driver = comes();
     driver.passes(Duration::from_millis(1_499));
-    assert_eq!(driver.said(), []);
+    assert_eq!(driver.output(), []);
     driver.passes(Duration::from_millis(1));
-    let said = driver.said();
-    is_sent_to_b(&driver, &said[0].1);
+    let output = driver.output();
+    assert_redirected_to_b(&driver, &output[0].1);
 }

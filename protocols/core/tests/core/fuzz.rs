@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Seeded mutation of recorded and made frames: no panic, nothing reserved on the word of a length, and what is read
-//! after all can be written.
+//! Seeded mutation of recorded and synthetic frames: decoding never panics or reserves memory for an unchecked length, and
+//! whatever decodes can be encoded.
 //!
 //! A failure prints its seed; `HIND_CORE_SEED=n` runs that case alone.
 
@@ -9,8 +9,8 @@ use std::panic::{AssertUnwindSafe, catch_unwind};
 use bytes::{Bytes, BytesMut};
 use hind_core::codec::{Body, Frame, Packet, Version};
 
-use crate::made;
 use crate::recordings::{all, encode};
+use crate::synthetic;
 
 const CASES: u64 = 150_000;
 
@@ -35,7 +35,7 @@ impl Random {
     }
 }
 
-/// Lengths and counts that one might believe.
+/// Boundary values for lengths and counts.
 const LENGTHS: [i32; 12] = [
     i32::MIN,
     -1,
@@ -51,14 +51,14 @@ const LENGTHS: [i32; 12] = [
     i32::MAX,
 ];
 
-/// Frames to begin with: each recorded one once, and the made ones.
+/// The frames to mutate: each distinct recorded one, and the synthetic ones.
 fn corpus() -> Vec<(Bytes, Version)> {
     let recorded = all().into_iter().flat_map(|recording| {
         let version = recording.version;
         let frames = recording.frames.into_iter();
         frames.map(move |recorded| (recorded.bytes, version))
     });
-    let made = made::packets().into_iter();
+    let made = synthetic::packets().into_iter();
     let made = made.map(|(packet, version)| (encode(&packet, 11, version), version));
     let mut corpus: Vec<_> = recorded.chain(made).collect();
     corpus.sort();
@@ -66,7 +66,7 @@ fn corpus() -> Vec<(Bytes, Version)> {
     corpus
 }
 
-/// The frame with something wrong in it, or something else right.
+/// The frame with up to four random changes.
 pub fn mutate(frame: &[u8], random: &mut Random) -> Vec<u8> {
     let mut bytes = frame.to_vec();
     for _ in 0..=random.below(4) {
@@ -100,7 +100,7 @@ pub fn mutate(frame: &[u8], random: &mut Random) -> Vec<u8> {
     bytes
 }
 
-/// Reads a frame, everything in it that is read late, and writes it again. Whether there was a packet in it.
+/// Decodes a frame, including its lazily decoded parts, and encodes it again. Returns whether it held a packet.
 fn exercise(bytes: &[u8], version: Version) -> bool {
     let mut input = BytesMut::from(bytes);
     let Ok(Some(frame)) = Frame::take(&mut input, 1 << 20) else {
@@ -153,7 +153,7 @@ fn look_into(packet: &Packet) {
 }
 
 #[test]
-fn mutated_frames_are_refused_or_understood_and_nothing_else() {
+fn mutated_frames_are_rejected_or_round_trip() {
     let corpus = corpus();
     let only = std::env::var("HIND_CORE_SEED").ok();
     let seeds = match only.and_then(|seed| seed.parse::<u64>().ok()) {
@@ -180,8 +180,8 @@ fn mutated_frames_are_refused_or_understood_and_nothing_else() {
 }
 
 #[test]
-fn every_beginning_of_a_frame_is_refused_or_understood() {
-    for (packet, version) in made::packets() {
+fn truncated_frames_are_rejected_or_round_trip() {
+    for (packet, version) in synthetic::packets() {
         let whole = encode(&packet, 11, version);
         for end in 13..whole.len() {
             let mut bytes = whole[..end].to_vec();

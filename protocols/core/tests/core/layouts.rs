@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Messages between clients of different versions, and frames too long to be copied.
+//! Message layouts across versions, and bodies that are sent without copying.
 
 use bytes::{Bytes, BytesMut};
 use hind_core::codec::packet::consumer::{Receive, ReceiveContinuation};
@@ -13,7 +13,7 @@ use crate::recordings::{all, decode, encode};
 
 const OLD: Version = Version::LAST_OF_TWO_ENDS;
 
-/// A message made by hand, as a broker makes its notifications.
+/// A message built with `HeadBuilder`, as the broker builds its notifications.
 fn message(id: i64, body: Bytes) -> Message {
     let mut head = HeadBuilder {
         id,
@@ -74,7 +74,7 @@ fn offsets_that_point_elsewhere_are_refused() {
 }
 
 #[test]
-fn what_a_broker_makes_is_what_it_reads() {
+fn a_built_head_decodes_to_the_same_fields() {
     let made = message(7, text_body(None));
     let Ok(Packet::Receive(read)) = decode(
         &encode(&receive(made.clone()), 10, Version::NEWEST),
@@ -94,7 +94,7 @@ fn what_a_broker_makes_is_what_it_reads() {
 }
 
 #[test]
-fn a_long_body_is_left_out_and_fits_where_it_is_left_out() {
+fn a_long_body_is_spliced_without_a_copy_and_gives_the_same_frame() {
     let body = Bytes::from(vec![7; 5000]);
     let part = Packet::ReceiveContinuation(ReceiveContinuation {
         body: body.clone(),

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The codec against what real clients and brokers said, and against what they never would; and the machine between a
-//! client and an engine that say what a test tells them to.
+//! Tests of the codec, against recorded traffic and malformed input, and of the connection, between a scripted client and a
+//! scripted engine.
 
 mod cluster;
 mod confirmations;
@@ -10,14 +10,14 @@ mod driver;
 mod failing_over;
 mod fuzz;
 mod layouts;
-mod made;
-mod meaning;
 mod old_clients;
 mod producing;
 mod reattaching;
-mod recorded;
+mod recorded_messages;
+mod recorded_requests;
 mod recordings;
 mod relaying;
-mod requests;
+mod round_trip;
 mod storm;
+mod synthetic;
 mod transactions;

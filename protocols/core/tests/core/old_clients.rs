@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What clients before Artemis 2 are told otherwise than later ones.
+//! Responses that differ for clients before Artemis 2.
 
 use hind_core::codec::packet::queue::QueueQuery;
 use hind_core::codec::{Packet, Version};
@@ -42,20 +42,20 @@ fn the_address_of_a_queue_has_the_prefix_that_an_old_client_compares_it_with() {
         driver.sends(b"ARTEMIS");
         let mut create = create_session(Mode::Auto);
         create.version = version.number();
-        driver.says(1, Packet::CreateSession(Box::new(create)));
-        driver.let_in();
-        driver.said();
+        driver.sends_packet(1, Packet::CreateSession(Box::new(create)));
+        driver.logs_in();
+        driver.output();
         driver.asked();
         for (exists, expected) in [(true, expected), (false, "t")] {
             let name = "me.sub".into();
-            driver.says(SESSION, Packet::QueueQuery(QueueQuery { name }));
+            driver.sends_packet(SESSION, Packet::QueueQuery(QueueQuery { name }));
             let [Command::Resource(_, _, ticket)] = driver.asked()[..] else {
                 panic!("expected a question");
             };
             let answer = Answer::Queue(subscription(exists));
-            driver.tell(Event::Answer(ticket, Box::new(answer)));
+            driver.notify(Event::Answer(ticket, Box::new(answer)));
             let Packet::QueueQueryResponse(response) = driver.answer() else {
-                panic!("expected what there is to know");
+                panic!("expected the query's response");
             };
             assert_eq!(response.address.as_deref(), Some(expected), "{version:?}");
         }

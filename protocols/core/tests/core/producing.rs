@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Messages in.
+//! Producers: sends, credit and large messages.
 
 use bytes::Bytes;
 use hind_core::codec::packet::connection::{Exception, NullResponse, code};
@@ -50,14 +50,14 @@ fn sent(driver: &mut Driver) -> command::Send {
 }
 
 #[test]
-fn a_text_message_is_text_and_its_sender_is_answered_by_its_own_number() {
+fn a_text_message_is_converted_and_its_response_has_its_correlation_id() {
     let mut driver = Driver::session(Mode::Auto);
     let mut head = head(message_kind::TEXT);
     head.user_id = Uuid::parse("01234567-89ab-cdef-0011-223344556677");
     head.properties.push("_AMQ_ROUTING_TYPE", &Value::Byte(1));
     head.properties.push("größe", &Value::Text("ä"));
     head.properties.push("char", &Value::Char(65));
-    driver.says(SESSION, send(&head, text_body(Some("grün")), -2));
+    driver.sends_packet(SESSION, send(&head, text_body(Some("grün")), -2));
     let sent = sent(&mut driver);
     assert_eq!(
         (sent.message.kind, &sent.message.body),
@@ -76,7 +76,7 @@ fn a_text_message_is_text_and_its_sender_is_answered_by_its_own_number() {
         (sent.routing, sent.transaction),
         (Some(RoutingType::Anycast), None)
     );
-    assert_eq!(driver.said(), [], "not before it is durable");
+    assert_eq!(driver.output(), [], "not before it is durable");
     driver.done(sent.ticket);
     let done = Packet::NullResponse(NullResponse::to(Some(-2)));
     assert_eq!(driver.answer(), done);
@@ -93,16 +93,16 @@ impl IntoBody for &str {
 }
 
 #[test]
-fn no_text_is_not_an_empty_text() {
+fn a_null_text_differs_from_an_empty_text() {
     let mut driver = Driver::session(Mode::Auto);
-    driver.says(SESSION, send(&head(message_kind::TEXT), text_body(None), 0));
+    driver.sends_packet(SESSION, send(&head(message_kind::TEXT), text_body(None), 0));
     let null = sent(&mut driver);
     assert!(null.message.body.is_empty() && null.ticket.is_none());
     assert_eq!(
         null.message.properties.get(TEXT_IS_NULL),
         Some(message::Value::Null)
     );
-    driver.says(
+    driver.sends_packet(
         SESSION,
         send(&head(message_kind::TEXT), text_body(Some("")), 0),
     );
@@ -110,9 +110,9 @@ fn no_text_is_not_an_empty_text() {
 }
 
 #[test]
-fn a_message_that_is_refused_is_an_exception_of_its_number() {
+fn a_refused_send_gets_an_exception_with_its_correlation_id() {
     let mut driver = Driver::session(Mode::Auto);
-    driver.says(SESSION, send(&head(message_kind::BYTES), Bytes::new(), -3));
+    driver.sends_packet(SESSION, send(&head(message_kind::BYTES), Bytes::new(), -3));
     let ticket = sent(&mut driver).ticket;
     let full = Refusal::AddressFull("q".into());
     driver.refuse(ticket, full.clone());
@@ -126,10 +126,10 @@ fn a_message_without_address_goes_where_the_session_sent_first() {
     let mut driver = Driver::session(Mode::Auto);
     let mut nowhere = head(message_kind::BYTES);
     nowhere.address = None;
-    driver.says(SESSION, send(&nowhere, Bytes::new(), -2));
+    driver.sends_packet(SESSION, send(&nowhere, Bytes::new(), -2));
     assert!(matches!(driver.answer(), Packet::Exception(_)));
-    driver.says(SESSION, send(&head(message_kind::BYTES), Bytes::new(), 0));
-    driver.says(SESSION, send(&nowhere, Bytes::new(), 0));
+    driver.sends_packet(SESSION, send(&head(message_kind::BYTES), Bytes::new(), 0));
+    driver.sends_packet(SESSION, send(&nowhere, Bytes::new(), 0));
     let asked = driver.asked();
     let to = |command: &Command| matches!(command, Command::Send(_, send) if &*send.message.address == "q");
     assert!(asked.len() == 2 && asked.iter().all(to), "{asked:?}");
@@ -137,7 +137,7 @@ fn a_message_without_address_goes_where_the_session_sent_first() {
 
 /// Artemis 1.x has its users write `jms.queue.` nowhere, and its clients everywhere.
 #[test]
-fn an_old_client_says_in_the_name_whether_it_is_that_of_a_queue() {
+fn the_jms_prefix_of_an_old_client_gives_the_routing_type() {
     for (version, routing) in [(128, Some(RoutingType::Anycast)), (136, None)] {
         let mut driver = Driver::new();
         driver.version = Version::spoken_with(version);
@@ -145,7 +145,7 @@ fn an_old_client_says_in_the_name_whether_it_is_that_of_a_queue() {
         driver.creates_session(Mode::Auto, -1);
         let mut head = head(message_kind::BYTES);
         head.address = Some("jms.queue.q".into());
-        driver.says(SESSION, send(&head, Bytes::new(), 0));
+        driver.sends_packet(SESSION, send(&head, Bytes::new(), 0));
         let sent = sent(&mut driver);
         assert_eq!(
             (&*sent.message.address, sent.routing),
@@ -164,8 +164,8 @@ fn recorded_messages_go_through_the_engine_unchanged() {
                 continue;
             };
             let mut driver = Driver::consuming(Mode::Auto, -1);
-            let told = sent.message.clone();
-            driver.says(
+            let original = sent.message.clone();
+            driver.sends_packet(
                 SESSION,
                 Packet::Send(Send {
                     requires_response: false,
@@ -179,9 +179,9 @@ fn recorded_messages_go_through_the_engine_unchanged() {
             let Packet::Receive(received) = driver.answer() else {
                 panic!("expected a message");
             };
-            let place = format!("{}: {told:?}", recording.name);
-            assert_eq!(received.message.body, told.body, "{place}");
-            let (a, b) = (&received.message.head, &told.head);
+            let place = format!("{}: {original:?}", recording.name);
+            assert_eq!(received.message.body, original.body, "{place}");
+            let (a, b) = (&received.message.head, &original.head);
             assert_eq!(a.user_id(), b.user_id(), "{place}");
             assert_eq!(
                 (a.kind(), a.is_durable(), a.priority()),
@@ -199,14 +199,14 @@ fn recorded_messages_go_through_the_engine_unchanged() {
 }
 
 #[test]
-fn credit_is_given_when_there_is_room_and_refused_when_there_will_be_none() {
+fn producer_credit_is_granted_unless_the_address_is_full() {
     let mut driver = Driver::session(Mode::Auto);
     let request = ProducerCredits {
         credits: 32_768,
         address: "q".into(),
     };
     for refused in [false, true] {
-        driver.says(SESSION, Packet::RequestProducerCredits(request.clone()));
+        driver.sends_packet(SESSION, Packet::RequestProducerCredits(request.clone()));
         let asked = driver.asked();
         let [
             Command::Session(
@@ -219,7 +219,7 @@ fn credit_is_given_when_there_is_room_and_refused_when_there_will_be_none() {
         else {
             panic!("expected a question: {asked:?}");
         };
-        assert_eq!((&**address, driver.said()), ("q", vec![]));
+        assert_eq!((&**address, driver.output()), ("q", vec![]));
         if refused {
             driver.refuse(Some(*ticket), Refusal::AddressFull("q".into()));
             assert_eq!(
@@ -234,19 +234,19 @@ fn credit_is_given_when_there_is_room_and_refused_when_there_will_be_none() {
 }
 
 #[test]
-fn where_nothing_holds_producers_back_they_get_more_credit_than_they_ask_for() {
+fn without_back_pressure_producers_get_more_credit_than_they_ask_for() {
     let mut driver = Driver::session(Mode::Auto);
     let mut given = |asked| {
         let request = |credits| ProducerCredits {
             credits,
             address: "q".into(),
         };
-        driver.says(SESSION, Packet::RequestProducerCredits(request(asked)));
+        driver.sends_packet(SESSION, Packet::RequestProducerCredits(request(asked)));
         let commands = driver.asked();
         let [Command::Session(_, SessionCommand::Room { ticket, .. })] = &commands[..] else {
             panic!("expected a question: {commands:?}");
         };
-        driver.tell(Event::Answer(*ticket, Box::new(Answer::AmpleRoom)));
+        driver.notify(Event::Answer(*ticket, Box::new(Answer::AmpleRoom)));
         match driver.answer() {
             Packet::ProducerCredits(credits) => credits.credits,
             other => panic!("expected credit: {other:?}"),
@@ -259,21 +259,21 @@ fn where_nothing_holds_producers_back_they_get_more_credit_than_they_ask_for() {
 }
 
 #[test]
-fn who_sends_without_credit_while_producers_wait_is_not_read_for_long() {
+fn a_blocked_producer_that_sends_without_credit_is_no_longer_read() {
     let mut driver = Driver::session(Mode::Auto);
-    driver.tell(Event::Blocked(Block::DiskFull));
+    driver.notify(Event::Blocked(Block::DiskFull));
     let mut sent = 0;
     while !driver.machine.paused() {
         assert!(sent < 200, "read without end");
         let body = Bytes::from(vec![0; 10_000]);
-        driver.says(SESSION, send(&head(message_kind::BYTES), body, 0));
+        driver.sends_packet(SESSION, send(&head(message_kind::BYTES), body, 0));
         sent += 1;
     }
     assert!(
         sent > 100,
         "clients that count a little less than the frame are read on"
     );
-    driver.tell(Event::Unblocked);
+    driver.notify(Event::Unblocked);
     assert!(!driver.machine.paused());
 }
 
@@ -291,10 +291,10 @@ fn part(body: Bytes, total: Option<i64>) -> Packet {
 fn a_large_text_is_uploaded_as_utf_8_and_sent_when_it_is_on_the_disk() {
     let mut driver = Driver::session(Mode::Auto);
     let head = head(message_kind::TEXT).finish();
-    driver.says(SESSION, Packet::SendLarge(SendLarge { head }));
+    driver.sends_packet(SESSION, Packet::SendLarge(SendLarge { head }));
     let body = text_body(Some("groß"));
-    driver.says(SESSION, part(body.slice(..8), None));
-    driver.says(SESSION, part(body.slice(8..), Some(body.len() as i64)));
+    driver.sends_packet(SESSION, part(body.slice(..8), None));
+    driver.sends_packet(SESSION, part(body.slice(8..), Some(body.len() as i64)));
     assert!(
         driver.machine.paused(),
         "what comes next must not overtake it"
@@ -334,8 +334,8 @@ fn a_large_message_that_is_refused_fails_its_transaction() {
     let full = || Refusal::AddressFull("q".into());
     let mut driver = Driver::session(Mode::Transacted);
     let head = head(message_kind::BYTES).finish();
-    driver.says(SESSION, Packet::SendLarge(SendLarge { head }));
-    driver.says(SESSION, part(Bytes::from_static(b"body"), Some(4)));
+    driver.sends_packet(SESSION, Packet::SendLarge(SendLarge { head }));
+    driver.sends_packet(SESSION, part(Bytes::from_static(b"body"), Some(4)));
     for command in driver.asked() {
         match command {
             Command::Upload(_, UploadCommand::Begin(begin)) => driver.refuse(begin.ticket, full()),
@@ -357,8 +357,8 @@ fn a_large_body_that_may_be_prepared_is_synced_although_its_message_is_not_durab
         let mut head = head(message_kind::BYTES);
         head.durable = false;
         let head = head.finish();
-        driver.says(SESSION, Packet::SendLarge(SendLarge { head }));
-        driver.says(SESSION, part(Bytes::from_static(b"body"), Some(4)));
+        driver.sends_packet(SESSION, Packet::SendLarge(SendLarge { head }));
+        driver.sends_packet(SESSION, part(Bytes::from_static(b"body"), Some(4)));
         let ends = driver
             .asked()
             .into_iter()
@@ -371,13 +371,13 @@ fn a_large_body_that_may_be_prepared_is_synced_although_its_message_is_not_durab
 }
 
 #[test]
-fn a_compressed_text_is_not_text() {
+fn a_compressed_text_body_is_stored_unconverted() {
     let mut driver = Driver::session(Mode::Auto);
     let mut head = head(message_kind::TEXT);
     head.properties
         .push("_AMQ_LARGE_COMPRESSED", &Value::Boolean(true));
     let zlib = Bytes::from_static(&[0x78, 0x9c, 3, 0, 0, 0, 0, 1]);
-    driver.says(SESSION, send(&head, zlib.clone(), 0));
+    driver.sends_packet(SESSION, send(&head, zlib.clone(), 0));
     let sent = sent(&mut driver).message;
     assert_eq!((sent.kind, &sent.body), (Kind::Text, &zlib.into()));
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Sessions with a confirmation window go on over another connection.
+//! Reattachment of sessions that have a confirmation window.
 
 use std::time::Duration;
 
@@ -33,7 +33,7 @@ fn consuming() -> Driver {
     let mut driver = Driver::new();
     driver.sends(b"ARTEMIS");
     driver.creates_session(Mode::Auto, WINDOW);
-    driver.says(SESSION, create_consumer(0, false));
+    driver.sends_packet(SESSION, create_consumer(0, false));
     let asked = driver.asked();
     let [
         Command::Consumer(_, ConsumerCommand::Open(open)),
@@ -46,35 +46,35 @@ fn consuming() -> Driver {
     driver.done(Some(*query));
     driver.credits(-1);
     driver.asked();
-    driver.said();
+    driver.output();
     driver
 }
 
 #[test]
-fn a_client_that_comes_back_is_sent_what_it_has_missed_and_nothing_twice() {
+fn a_reattached_client_is_resent_exactly_the_packets_that_it_missed() {
     let mut driver = consuming();
     driver.deliver(text("0, received"));
     driver.deliver(text("1, on its way when the connection broke"));
-    let before = driver.said();
+    let before = driver.output();
     assert!(driver.breaks(), "the machine waits for the client");
     driver.deliver(text("2, while it was away"));
-    assert_eq!(driver.said(), []);
+    assert_eq!(driver.output(), []);
     driver.comes_back();
-    driver.says(1, reattach(0));
-    let said = driver.said();
-    assert_eq!(said[0], response(1, true));
-    assert_eq!((said.len(), &said[1]), (3, &before[1]));
+    driver.sends_packet(1, reattach(0));
+    let output = driver.output();
+    assert_eq!(output[0], response(1, true));
+    assert_eq!((output.len(), &output[1]), (3, &before[1]));
     assert_eq!(driver.asked(), [], "the engine knows nothing of it");
     driver.deliver(text("3"));
-    assert_eq!(driver.said().len(), 1);
+    assert_eq!(driver.output().len(), 1);
 }
 
-/// It would send it again, and it would be done twice.
+/// Otherwise the client would resend the request, and it would take effect twice.
 #[test]
-fn a_client_that_comes_back_waits_until_what_it_has_asked_before_is_done() {
+fn reattachment_waits_for_the_requests_of_the_old_connection() {
     let mut driver = consuming();
     let id = driver.deliver(text("a"));
-    driver.says(
+    driver.sends_packet(
         SESSION,
         Packet::Acknowledge(Acknowledge {
             consumer_id: 0,
@@ -83,33 +83,33 @@ fn a_client_that_comes_back_waits_until_what_it_has_asked_before_is_done() {
         }),
     );
     let ticket = driver.settled().ticket;
-    driver.said();
+    driver.output();
     assert!(driver.breaks());
     driver.comes_back();
-    driver.says(1, reattach(0));
-    assert_eq!(driver.said(), []);
+    driver.sends_packet(1, reattach(0));
+    assert_eq!(driver.output(), []);
     driver.done(ticket);
-    let said = driver.said();
-    assert_eq!(said[0], response(2, true));
-    assert!(matches!(said[1..], [(SESSION, Packet::NullResponse(_))]));
+    let output = driver.output();
+    assert_eq!(output[0], response(2, true));
+    assert!(matches!(output[1..], [(SESSION, Packet::NullResponse(_))]));
 }
 
 /// Sessions share the tickets of their connection. Found by the simulator: the client was never answered.
 #[test]
-fn a_session_is_found_again_though_the_last_answer_was_for_another() {
+fn a_session_reattaches_although_the_last_reply_was_for_another_session() {
     let mut driver = consuming();
     let mut other = create_session(Mode::Auto);
     (other.channel, other.name) = (SESSION + 1, "other".to_owned());
-    driver.says(1, Packet::CreateSession(Box::new(other)));
-    driver.let_in();
+    driver.sends_packet(1, Packet::CreateSession(Box::new(other)));
+    driver.logs_in();
     driver.asked();
     let message_id = driver.deliver(text("a"));
-    driver.says(SESSION + 1, Packet::StopSession(()));
+    driver.sends_packet(SESSION + 1, Packet::StopSession(()));
     let asked = driver.asked();
     let [Command::Session(_, SessionCommand::Stop(slow))] = asked[..] else {
         panic!("expected that the other session is stopped: {asked:?}");
     };
-    driver.says(
+    driver.sends_packet(
         SESSION,
         Packet::Acknowledge(Acknowledge {
             consumer_id: 0,
@@ -120,11 +120,11 @@ fn a_session_is_found_again_though_the_last_answer_was_for_another() {
     let quick = driver.settled().ticket;
     driver.done(quick);
     driver.done(slow);
-    driver.said();
+    driver.output();
     assert!(driver.breaks());
     driver.comes_back();
-    driver.says(1, reattach(0));
-    assert_eq!(driver.said()[0], response(2, true));
+    driver.sends_packet(1, reattach(0));
+    assert_eq!(driver.output()[0], response(2, true));
 }
 
 /// What it had counts as an attempt, so that a message that kills its consumers ends among the dead letters.
@@ -139,7 +139,7 @@ fn a_session_without_a_window_is_lost_with_its_connection() {
 }
 
 #[test]
-fn a_client_that_does_not_come_back_is_given_up_after_its_time() {
+fn a_detached_session_is_closed_after_the_connection_ttl() {
     let mut driver = consuming();
     assert!(driver.breaks());
     driver.passes(Duration::from_secs(59));
@@ -149,12 +149,12 @@ fn a_client_that_does_not_come_back_is_given_up_after_its_time() {
 }
 
 #[test]
-fn a_session_that_nobody_has_is_created_anew() {
+fn reattaching_an_unknown_session_fails_and_a_new_one_can_be_created() {
     let mut driver = Driver::new();
     driver.sends(b"ARTEMIS");
-    driver.says(1, reattach(-1));
-    assert_eq!(driver.said(), [], "another machine may have it");
-    driver.is_told_that_nobody_has_it();
-    assert_eq!(driver.said(), [response(-1, false)]);
+    driver.sends_packet(1, reattach(-1));
+    assert_eq!(driver.output(), [], "another machine may have it");
+    driver.search_fails();
+    assert_eq!(driver.output(), [response(-1, false)]);
     driver.creates_session(Mode::Auto, WINDOW);
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Conversations between real clients and Artemis 2.44, frame by frame.
+//! Recorded traffic between real clients and Artemis 2.44.
 //!
-//! A file is one connection. Its first line gives the client's version; `>` is what the client said, `<` what the broker
-//! answered, in hexadecimal. A `~` marks a frame of which only the beginning was kept, behind its whole length.
+//! A file is one connection. Its first line gives the client's version. `>` marks a frame from the client and `<` one from the
+//! broker, in hexadecimal. `~` marks a frame of which only the length and the beginning were kept.
 
 use std::path::Path;
 

@@ -37,10 +37,10 @@ fn opening(packets: &[(i64, Packet)]) -> BytesMut {
 /// What a probe finds at a broker of the pair in which `a` serves.
 fn probe(is_active: bool) -> Option<ActiveBroker> {
     let mut driver = Driver::new();
-    driver.tell(served_by("a", "b", 1, is_active));
+    driver.notify(served_by("a", "b", 1, is_active));
     driver.sends(&ActiveBroker::probe(Dialect::Artemis));
     let mut answer = BytesMut::new();
-    driver.said()[0].1.encode(0, Version::NEWEST, &mut answer);
+    driver.output()[0].1.encode(0, Version::NEWEST, &mut answer);
     let frame = Frame::take(&mut answer, usize::MAX).expect("a frame");
     ActiveBroker::from_answer(&frame.expect("whole"))
 }

@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Seeded storms: what recorded clients said, mixed up, changed and cut anywhere, for a machine whose engine answers in
-//! any order, refuses, blocks and goes away. It never panics, says whole frames only, answers each request of the engine
-//! once, and asks for nothing after its end.
+//! Seeded random sessions: recorded client frames are mixed, mutated and dropped, while the engine replies in any order,
+//! refuses and blocks. The connection never panics, sends only whole frames, and issues no command after it has closed.
 //!
 //! A failure prints its seed; `HIND_CORE_SEED=n` runs that case alone.
 
@@ -64,11 +63,11 @@ fn large(kind: Kind) -> Message {
     Message::new("q".into(), kind, body)
 }
 
-/// Something that the engine says by itself.
-fn news(random: &mut Random, driver: &mut Driver) {
+/// An unsolicited event from the engine, or a broken socket.
+fn random_event(random: &mut Random, driver: &mut Driver) {
     match random.below(8) {
-        0 => driver.tell(Event::Blocked(Block::DiskFull)),
-        1 => driver.tell(Event::Unblocked),
+        0 => driver.notify(Event::Blocked(Block::DiskFull)),
+        1 => driver.notify(Event::Unblocked),
         2 => _ = driver.deliver(large(Kind::Bytes)),
         3 => _ = driver.deliver(large(Kind::Text)),
         4 => {
@@ -83,15 +82,15 @@ fn news(random: &mut Random, driver: &mut Driver) {
 fn storm(recordings: &[Recording], seed: u64) {
     let mut random = Random::new(seed);
     let recording = &recordings[random.below(recordings.len())];
-    let said = || recording.frames.iter().filter(|frame| frame.from_client);
-    let mut frames = said().cycle();
+    let client_frames = || recording.frames.iter().filter(|frame| frame.from_client);
+    let mut frames = client_frames().cycle();
     let mut driver = Driver::new();
     driver.version = recording.version;
     driver.sends(b"ARTEMIS");
     let (mut tickets, mut events) = (Vec::new(), Vec::new());
     for _ in 0..STEPS {
         match random.below(12) {
-            0 => news(&mut random, &mut driver),
+            0 => random_event(&mut random, &mut driver),
             1 if random.below(8) == 0 => {
                 let Some(frame) = frames.next() else { return };
                 driver.sends(&mutate(&frame.bytes, &mut random));
@@ -103,7 +102,7 @@ fn storm(recordings: &[Recording], seed: u64) {
                     _ => driver.done(Some(ticket)),
                 }
             }
-            6 if !events.is_empty() => driver.tell(events.remove(0)),
+            6 if !events.is_empty() => driver.notify(events.remove(0)),
             _ => {
                 let Some(frame) = frames.next() else { return };
                 if random.below(10) > 0 {
@@ -112,15 +111,15 @@ fn storm(recordings: &[Recording], seed: u64) {
             }
         }
         if driver.is_logging_in() {
-            driver.let_in();
+            driver.logs_in();
         }
         if driver.is_searching() {
-            driver.is_told_that_nobody_has_it();
+            driver.search_fails();
         }
         for command in driver.asked() {
             consequences(command, &mut tickets, &mut events);
         }
-        driver.said_in_frames();
+        driver.discard_frames();
         if driver.close.is_some() || driver.violation.is_some() {
             break;
         }
@@ -128,7 +127,7 @@ fn storm(recordings: &[Recording], seed: u64) {
     let is_over = driver.violation.is_some() || driver.close.is_some();
     if is_over {
         driver.sends(
-            &said()
+            &client_frames()
                 .flat_map(|frame| frame.bytes.to_vec())
                 .collect::<Vec<_>>(),
         );

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Transactions of a session, and branches.
+//! Local transactions and XA branches.
 
 use bytes::Bytes;
 use hind_core::codec::packet::connection::{Exception, NullResponse, code};
@@ -30,9 +30,9 @@ fn commit(correlation: Option<i64>) -> Packet {
 }
 
 #[test]
-fn a_transaction_begins_with_what_is_done_in_it_and_again_after_its_end() {
+fn each_transaction_begins_with_its_first_acknowledgement() {
     let mut driver = Driver::consuming(Mode::Transacted, -1);
-    driver.says(SESSION, commit(Some(-2)));
+    driver.sends_packet(SESSION, commit(Some(-2)));
     assert_eq!(
         driver.answer(),
         Packet::NullResponse(NullResponse::to(Some(-2)))
@@ -40,8 +40,8 @@ fn a_transaction_begins_with_what_is_done_in_it_and_again_after_its_end() {
     assert_eq!(driver.asked(), [], "there was nothing to commit");
     for round in 0..2 {
         let id = driver.deliver(text("a"));
-        driver.says(SESSION, acknowledge(id));
-        driver.says(SESSION, commit(Some(-3)));
+        driver.sends_packet(SESSION, acknowledge(id));
+        driver.sends_packet(SESSION, commit(Some(-3)));
         let asked = driver.asked();
         let [
             Command::Transaction(begun, TransactionCommand::BeginUntimed(_)),
@@ -52,7 +52,7 @@ fn a_transaction_begins_with_what_is_done_in_it_and_again_after_its_end() {
             panic!("expected a transaction in round {round}: {asked:?}");
         };
         assert_eq!((Some(*begun), begun), (settle.transaction, committed));
-        driver.said();
+        driver.output();
         if round == 0 {
             driver.done(*ticket);
             assert!(matches!(driver.answer(), Packet::NullResponse(_)));
@@ -86,13 +86,13 @@ const RECOVER: Packet = Packet::Rollback(Rollback {
 
 /// A listener calls `recover`: its message is not acknowledged yet, and the client clears those behind it.
 #[test]
-fn the_message_in_hand_counts_as_an_attempt_and_those_sent_ahead_do_not() {
+fn recover_counts_an_attempt_for_the_current_message_but_not_for_prefetched_ones() {
     let mut driver = Driver::consuming(Mode::Auto, -1);
     for what in ["in hand", "ahead", "ahead"] {
         driver.deliver(text(what));
     }
-    driver.said();
-    driver.says(SESSION, RECOVER);
+    driver.output();
+    driver.sends_packet(SESSION, RECOVER);
     let asked = driver.asked();
     let expected = [
         (Deliveries::One(DeliveryId(1)), Outcome::Failed),
@@ -104,14 +104,14 @@ fn the_message_in_hand_counts_as_an_attempt_and_those_sent_ahead_do_not() {
 
 /// Artemis counts the first message sent ahead here, too, which no client has seen.
 #[test]
-fn what_was_acknowledged_in_a_transaction_is_all_that_counts_when_it_is_rolled_back() {
+fn a_rollback_counts_attempts_only_for_acknowledged_messages() {
     let mut driver = Driver::consuming(Mode::Client, -1);
     let first = driver.deliver(text("acknowledged"));
     driver.deliver(text("ahead"));
-    driver.says(SESSION, acknowledge(first));
+    driver.sends_packet(SESSION, acknowledge(first));
     driver.asked();
-    driver.said();
-    driver.says(SESSION, RECOVER);
+    driver.output();
+    driver.sends_packet(SESSION, RECOVER);
     let asked = driver.asked();
     let [
         ahead,
@@ -137,34 +137,34 @@ fn branch() -> Xid {
 }
 
 #[test]
-fn work_on_a_branch_names_it_and_its_answers_are_those_of_xa() {
+fn work_in_a_branch_carries_its_id_and_responses_carry_xa_codes() {
     let mut driver = Driver::consuming(Mode::Xa, -1);
     let xid = branch();
     let before = driver.deliver(text("outside"));
-    driver.says(SESSION, acknowledge(before));
+    driver.sends_packet(SESSION, acknowledge(before));
     assert_eq!(driver.settled().transaction, None);
-    driver.says(SESSION, Packet::XaStart(xid.clone()));
+    driver.sends_packet(SESSION, Packet::XaStart(xid.clone()));
     let asked = driver.asked();
     let [Command::Xa(_, XaCommand::Start(_, branch), ticket)] = &asked[..] else {
         panic!("expected a branch: {asked:?}");
     };
-    driver.said();
+    driver.output();
     driver.done(Some(*ticket));
     assert!(matches!(driver.answer(), Packet::XaResponse(done) if done.code == 0 && !done.error));
     let inside = driver.deliver(text("inside"));
-    driver.says(SESSION, acknowledge(inside));
+    driver.sends_packet(SESSION, acknowledge(inside));
     assert_eq!(driver.settled().transaction, Some(*branch));
-    driver.said();
+    driver.output();
     let failed = false;
-    driver.says(
+    driver.sends_packet(
         SESSION,
         Packet::XaEnd(XaEnd {
             xid: xid.clone(),
             failed,
         }),
     );
-    driver.says(SESSION, Packet::XaPrepare(xid.clone()));
-    driver.says(SESSION, Packet::XaForget(xid));
+    driver.sends_packet(SESSION, Packet::XaPrepare(xid.clone()));
+    driver.sends_packet(SESSION, Packet::XaForget(xid));
     let tickets: Vec<_> = driver
         .asked()
         .into_iter()
@@ -175,10 +175,10 @@ fn work_on_a_branch_names_it_and_its_answers_are_those_of_xa() {
         .collect();
     driver.done(Some(tickets[0]));
     let prepared = Answer::Xa(Prepared::ReadOnly);
-    driver.tell(Event::Answer(tickets[1], Box::new(prepared)));
+    driver.notify(Event::Answer(tickets[1], Box::new(prepared)));
     driver.refuse(Some(tickets[2]), Refusal::Xa(XaError::Unknown));
     let codes: Vec<_> = driver
-        .said()
+        .output()
         .into_iter()
         .map(|(_, packet)| match packet {
             Packet::XaResponse(response) => (response.error, response.code),
@@ -190,11 +190,11 @@ fn work_on_a_branch_names_it_and_its_answers_are_those_of_xa() {
 
 /// The client clears its buffers before it asks: what was in them is to come again.
 #[test]
-fn a_branch_rolled_back_gives_back_what_the_session_had_at_hand() {
+fn an_xa_rollback_releases_the_prefetched_messages() {
     let mut driver = Driver::consuming(Mode::Xa, -1);
     driver.deliver(text("a"));
     driver.deliver(text("b"));
-    driver.says(SESSION, Packet::XaRollback(branch()));
+    driver.sends_packet(SESSION, Packet::XaRollback(branch()));
     let asked = driver.asked();
     let [
         Command::Consumer(_, ConsumerCommand::Settle(settle)),
@@ -208,11 +208,11 @@ fn a_branch_rolled_back_gives_back_what_the_session_had_at_hand() {
     assert_eq!(outcome, Outcome::Released);
 }
 
-/// SESS_XA_FAILED, said after a reconnect in the middle of a branch: the client sends on as if nothing had happened. [C]
+/// SESS_XA_FAILED, sent after a reconnect in the middle of a branch: the client sends on as if nothing had happened. [C]
 #[test]
-fn what_is_sent_in_a_branch_that_was_lost_belongs_to_one_that_can_only_be_rolled_back() {
+fn work_after_xa_failed_belongs_to_a_rollback_only_branch() {
     let mut driver = Driver::consuming(Mode::Xa, -1);
-    driver.says(SESSION, Packet::XaFailed(branch()));
+    driver.sends_packet(SESSION, Packet::XaFailed(branch()));
     let asked = driver.asked();
     let [
         Command::Xa(_, XaCommand::Start(begun, _), _),
@@ -224,7 +224,7 @@ fn what_is_sent_in_a_branch_that_was_lost_belongs_to_one_that_can_only_be_rolled
     };
     assert!(begun == xid && xid == joined);
     let id = driver.deliver(text("a"));
-    driver.says(SESSION, acknowledge(id));
+    driver.sends_packet(SESSION, acknowledge(id));
     assert_eq!(driver.settled().transaction, Some(*work));
     for command in asked {
         if let Command::Xa(_, _, ticket) = command {
@@ -233,9 +233,9 @@ fn what_is_sent_in_a_branch_that_was_lost_belongs_to_one_that_can_only_be_rolled
     }
     assert!(
         driver
-            .said()
+            .output()
             .iter()
             .all(|(_, packet)| matches!(packet, Packet::Receive(_))),
-        "nobody waits for an answer"
+        "the client expects no response"
     );
 }

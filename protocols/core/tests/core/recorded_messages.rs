@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What recorded frames say: that a frame is written as it was read does not prove that its fields are where they belong.
+//! The fields of recorded messages. A round trip alone does not prove that each field is decoded in its place.
 
 use hind_core::codec::{
     Body, Head, Kind, Message, Packet, Utf16, Uuid, Value, Version, message_kind,
@@ -106,7 +106,7 @@ fn a_delivery_is_what_was_sent_with_an_id() {
 }
 
 #[test]
-fn bodies_are_what_their_kinds_say() {
+fn recorded_bodies_decode_by_their_message_type() {
     let messages = sent("v136_message_types");
     let Body::Text(Some(hello)) = messages[0].view() else {
         panic!("not a text");

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Every recorded frame is read to its end and written as it was.
+//! Every recorded frame decodes, and encodes to the same bytes.
 
 use std::collections::BTreeSet;
 
@@ -27,9 +27,9 @@ fn every_recorded_frame_is_written_as_it_was_read() {
     assert_eq!((frames, kinds.len()), (4117, 72));
 }
 
-/// What the table names and no client was ever seen to send is at least made up elsewhere: `made.rs`.
+/// `synthetic.rs` covers the packet types that no recording holds.
 #[test]
-fn what_was_never_recorded_is_known() {
+fn every_packet_type_is_recorded_or_synthetic() {
     let mut kinds: BTreeSet<Kind> = Kind::ALL.iter().copied().collect();
     for recording in all() {
         for recorded in &recording.frames {
@@ -37,10 +37,13 @@ fn what_was_never_recorded_is_known() {
             kinds.remove(&packet.expect("just read").kind());
         }
     }
-    let made: BTreeSet<Kind> = crate::made::packets()
+    let made: BTreeSet<Kind> = crate::synthetic::packets()
         .iter()
         .map(|(packet, _)| packet.kind())
         .collect();
     let missing: Vec<_> = kinds.difference(&made).collect();
-    assert!(missing.is_empty(), "neither recorded nor made: {missing:?}");
+    assert!(
+        missing.is_empty(),
+        "neither recorded nor synthetic: {missing:?}"
+    );
 }

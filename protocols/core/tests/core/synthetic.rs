@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Packets that no recording holds, written and read back; and every packet of either kind, of every version.
+//! Synthetic packets of the types and forms that no recording holds, and their round trips.
 
 use bytes::Bytes;
 use hind_core::codec::packet::cluster::{ConnectedTo, QuorumVote, ScaleDownAnnouncement};
@@ -359,7 +359,7 @@ fn of_large_messages() -> Vec<Packet> {
 }
 
 #[test]
-fn what_was_made_is_read_as_it_was_written() {
+fn synthetic_packets_round_trip() {
     for (packet, version) in packets() {
         let bytes = encode(&packet, 11, version);
         assert_eq!(decode(&bytes, version).as_ref(), Ok(&packet));
@@ -369,9 +369,9 @@ fn what_was_made_is_read_as_it_was_written() {
     }
 }
 
-/// Spelt out from the table, not from the code: the two that one could write the wrong way round.
+/// Literal bytes for the two packets whose fields could most easily be swapped.
 #[test]
-fn bytes_stand_where_the_table_has_them() {
+fn xa_failed_and_a_page_event_encode_to_the_expected_bytes() {
     let (failed, version) = packets()
         .into_iter()
         .find(|(packet, _)| packet.kind() == Kind::XaFailed)
@@ -392,8 +392,8 @@ fn bytes_stand_where_the_table_has_them() {
 }
 
 #[test]
-fn a_farewell_has_the_form_its_client_understands() {
-    let farewell = DisconnectNotice {
+fn a_disconnect_has_the_form_of_the_client_version() {
+    let notice = DisconnectNotice {
         node_id: "n".into(),
         reason: reason::SHUT_DOWN,
         target: Some(("t".into(), connector())),
@@ -406,14 +406,14 @@ fn a_farewell_has_the_form_its_client_understands() {
         (131, Kind::DisconnectV3),
         (136, Kind::DisconnectV3),
     ] {
-        let packet = farewell.clone().packet(Version::spoken_with(version));
+        let packet = notice.clone().packet(Version::spoken_with(version));
         assert_eq!(packet.kind(), kind, "{version}");
     }
 }
 
-/// A newer peer may say more, and an older one less, than is known here.
+/// A newer peer may append fields that are unknown here.
 #[test]
-fn bytes_behind_a_packet_are_left_alone() {
+fn trailing_bytes_of_a_packet_are_ignored() {
     for (packet, version) in packets() {
         if matches!(packet.kind(), Kind::ReplicationPageWrite | Kind::QuorumVote) {
             continue; // What ends with the frame cannot have anything behind it.

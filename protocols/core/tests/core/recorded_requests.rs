@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What recorded requests and answers say, field by field.
+//! The fields of recorded requests and responses.
 
 use hind_core::codec::packet::connection::{code, reason};
 use hind_core::codec::packet::queue::QueueOptions;
 use hind_core::codec::packet::transaction::xa;
 use hind_core::codec::{Kind, Packet};
 
-use crate::meaning::{first, packets};
+use crate::recorded_messages::{first, packets};
 use crate::recordings::named;
 
 /// The first packet of a kind, by its fields.
@@ -33,7 +33,7 @@ fn acknowledgements_name_the_consumer_before_the_message() {
 }
 
 #[test]
-fn consumers_are_opened_fed_and_asked_for_the_rest() {
+fn recorded_consumer_packets_have_their_fields() {
     let consumer = recorded!("v136_ack_modes", CreateConsumer, CreateConsumer);
     assert_eq!((consumer.id, &*consumer.queue), (0, "acks2"));
     assert!(!consumer.browse_only && consumer.requires_response);
@@ -107,10 +107,10 @@ fn branches_end_and_are_committed_as_asked() {
 }
 
 #[test]
-fn members_and_farewells_are_understood() {
-    let farewell = recorded!("v136_broker_stop_disconnect_v3", DisconnectV3, DisconnectV3);
-    assert_eq!(farewell.reason, reason::SCALE_DOWN);
-    assert!(farewell.target_node_id.is_none() && farewell.target_connector.is_none());
+fn recorded_disconnect_topology_and_cluster_packets_have_their_fields() {
+    let notice = recorded!("v136_broker_stop_disconnect_v3", DisconnectV3, DisconnectV3);
+    assert_eq!(notice.reason, reason::SCALE_DOWN);
+    assert!(notice.target_node_id.is_none() && notice.target_connector.is_none());
     let topology = recorded!(
         "v136_failover_to_backup",
         ClusterTopologyV4,
@@ -131,7 +131,7 @@ fn members_and_farewells_are_understood() {
 }
 
 #[test]
-fn a_session_is_asked_for_with_its_flags() {
+fn a_recorded_create_session_has_its_flags() {
     let Packet::CreateSession(session) =
         first("hornetq_2.4.7_prefix_acceptor", Kind::CreateSession)
     else {
