@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a certificate says of its owner, in Java's words: operators have written them into their files.
+//! The subject and alternative names of a certificate, formatted as Java does, because operators use that form in their
+//! files.
 
 use std::fmt::Write;
 
@@ -9,10 +10,10 @@ use x509_parser::extensions::GeneralName;
 use x509_parser::prelude::FromDer;
 use x509_parser::x509::{AttributeTypeAndValue, X509Name};
 
-/// The certificate that a client has shown, checked already.
+/// A client's certificate that has passed verification.
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct Certificate {
-    /// The whole of it: two that say the same may be of different people.
+    /// The whole certificate, so that two with equal names do not compare equal.
     der: Vec<u8>,
     subject: String,
     uris: Vec<String>,
@@ -20,7 +21,7 @@ pub struct Certificate {
 }
 
 impl Certificate {
-    /// Reads it; `None`: it is none.
+    /// Parses a certificate; `None` if it is malformed.
     #[must_use]
     pub fn read(der: &CertificateDer<'_>) -> Option<Self> {
         let (_, certificate) = X509Certificate::from_der(der).ok()?;
@@ -61,7 +62,7 @@ fn alternatives<'a>(certificate: &'a X509Certificate<'_>) -> Vec<GeneralName<'a>
     extension.map_or_else(Vec::new, |it| it.value.general_names.clone())
 }
 
-/// For which hosts a certificate is.
+/// The hosts for which a certificate is issued.
 fn host_names(certificate: &X509Certificate<'_>) -> Vec<String> {
     let alternatives = alternatives(certificate).into_iter();
     let names = alternatives.filter_map(|name| match name {
@@ -108,7 +109,7 @@ fn distinguished_name(name: &X509Name<'_>) -> String {
 }
 
 fn pair(attribute: &AttributeTypeAndValue<'_>) -> String {
-    /// What Java calls them.
+    /// Java's keywords by OID.
     const KEYWORDS: [(&str, &str); 18] = [
         ("2.5.4.3", "CN"),
         ("2.5.4.6", "C"),
@@ -137,7 +138,9 @@ fn pair(attribute: &AttributeTypeAndValue<'_>) -> String {
         Err(_) => {
             let mut text = format!("{keyword}=#");
             let bytes = attribute.as_slice().iter();
-            bytes.for_each(|byte| write!(text, "{byte:02x}").expect("a text takes everything"));
+            bytes.for_each(|byte| {
+                write!(text, "{byte:02x}").expect("writing to a String cannot fail")
+            });
             text
         }
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The side that calls: a connector, or a client of the command line.
+//! The TLS client, for connectors and the command line.
 
 use std::path::Path;
 use std::sync::Arc;
@@ -20,7 +20,7 @@ use crate::pem::Pem;
 use crate::store::KeyEntry;
 use crate::{suites, trust};
 
-/// Everything a connector needs to speak TLS.
+/// The TLS configuration of a connector.
 #[derive(Clone, Debug)]
 pub struct Client {
     config: Arc<ClientConfig>,
@@ -34,8 +34,8 @@ impl Client {
     /// A file or a parameter cannot be used; the text says which and why.
     pub fn open(options: &Options, folder: &Path) -> Result<Self, Error> {
         let provider = Arc::new(suites::provider(&options.suites)?);
-        let servers = trust::of_servers(options, &provider, folder)?;
-        let keys = identity::of(options, &provider, folder)?.map(|identity| identity.keys);
+        let servers = trust::server_verifier(options, &provider, folder)?;
+        let keys = identity::load(options, &provider, folder)?.map(|identity| identity.keys);
         Self::new(options, provider, servers, keys.unwrap_or_default())
     }
 
@@ -50,7 +50,7 @@ impl Client {
             all.collect::<Result<Vec<_>, _>>().map_err(unreadable)
         };
         let provider = Arc::new(suites::provider(&[])?);
-        let servers = trust::of_servers_among(certificates(&pem.trusted)?, &provider)?;
+        let servers = trust::pem_server_verifier(certificates(&pem.trusted)?, &provider)?;
         let mut keys = Vec::new();
         if let Some((chain, key)) = &pem.identity {
             let entry = KeyEntry {
@@ -85,35 +85,32 @@ impl Client {
         })
     }
 
-    /// For a connection that begins now.
+    /// The configuration for a new connection.
     pub fn config(&self) -> Arc<ClientConfig> {
         Arc::clone(&self.config)
     }
 
-    /// What a server at this host is asked for.
+    /// The server name to request (SNI) when connecting to `host`.
     ///
     /// # Errors
-    /// That is no name of a host.
+    /// The name is neither a DNS name nor an IP address.
     pub fn server_name(&self, host: &str) -> Result<ServerName<'static>, Error> {
         let name = self.name.as_deref().unwrap_or(host);
         let name = name.trim_start_matches('[').trim_end_matches(']');
         let parsed = ServerName::try_from(name.to_owned());
-        parsed.map_err(|_| {
-            Error::new(format!(
-                "{name} is no name of a host that has a certificate"
-            ))
-        })
+        parsed
+            .map_err(|error| Error::new(format!("cannot use {name} as a TLS server name: {error}")))
     }
 }
 
-/// Shows a server the first certificate that it understands, if it asks.
+/// Presents the first certificate whose signature scheme the server supports.
 #[derive(Debug)]
 struct Keys(Vec<Arc<CertifiedKey>>);
 
 impl ResolvesClientCert for Keys {
     fn resolve(&self, _: &[&[u8]], schemes: &[SignatureScheme]) -> Option<Arc<CertifiedKey>> {
-        let understands = |key: &&Arc<CertifiedKey>| key.key.choose_scheme(schemes).is_some();
-        self.0.iter().find(understands).cloned()
+        let is_supported = |key: &&Arc<CertifiedKey>| key.key.choose_scheme(schemes).is_some();
+        self.0.iter().find(is_supported).cloned()
     }
 
     fn has_certs(&self) -> bool {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Why nobody can speak TLS here: always with the file or the parameter that is to blame.
+//! The error of a TLS set-up, which always names the file or parameter at fault.
 
 use std::fmt;
 use std::path::Path;

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How a file is seen to have changed without reading it.
+//! Detection of changes to a file without reading it.
 
 use std::fs;
 use std::os::unix::fs::MetadataExt;
 use std::path::Path;
 use std::time::SystemTime;
 
-/// What shows that a file has changed. A file that was put in the place of another (as every careful editor does) has
-/// another number, even if it has the same length and, on a coarse clock or by `cp -p`, the same time.
+/// The metadata that changes when a file changes. It includes the inode, because a file that replaces another can have
+/// the same length and, on a coarse clock or with `cp -p`, the same modification time.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct FileStamp {
     device: u64,
@@ -17,7 +17,7 @@ pub struct FileStamp {
 }
 
 impl FileStamp {
-    /// That of a file as it is now; `None`: it is not there.
+    /// The current stamp of a file; `None` if its metadata cannot be read.
     pub fn of(path: &Path) -> Option<Self> {
         let meta = fs::metadata(path).ok()?;
         Some(Self {

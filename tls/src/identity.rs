@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What this side shows of itself: the keys of its store, each with its certificate.
+//! This side's identity: the keys of its key store, each with its certificate chain.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,19 +15,19 @@ use crate::options::Options;
 use crate::store::{KeyEntry, Store};
 use crate::weakness;
 
-/// Keys that can be shown; at least one.
+/// The usable keys of a key store; at least one.
 #[derive(Debug)]
 pub(crate) struct Identity {
     pub keys: Vec<Arc<CertifiedKey>>,
-    /// What the operator should know about them.
+    /// Warnings about their certificates.
     pub warnings: Vec<String>,
 }
 
-/// Reads the store of keys; `None`: none is named.
+/// Reads the key store; `None` if none is configured.
 ///
 /// # Errors
-/// It cannot be used, or lacks the key that is wanted.
-pub(crate) fn of(
+/// The store cannot be read, or lacks the configured key.
+pub(crate) fn load(
     options: &Options,
     provider: &CryptoProvider,
     folder: &Path,
@@ -39,7 +39,7 @@ pub(crate) fn of(
     let mut keys = Vec::new();
     for entry in entries {
         let key = certified(entry, provider).map_err(|what| Error::about(&path, what))?;
-        if let Some(warning) = validity(&key.cert[0]) {
+        if let Some(warning) = validity_warning(&key.cert[0]) {
             warnings.push(format!("{}: {warning}", path.display()));
         }
         keys.push(Arc::new(key));
@@ -47,10 +47,10 @@ pub(crate) fn of(
     Ok(Some(Identity { keys, warnings }))
 }
 
-/// The keys of the store that may be shown, at least one, and the store's name; `None`: none is named.
+/// The key store's path and the entries that `keyStoreAlias` selects, at least one; `None` if no store is configured.
 ///
 /// # Errors
-/// It cannot be used, or lacks the key that is wanted.
+/// The store cannot be read, or lacks the configured key.
 pub(crate) fn entries(
     options: &Options,
     folder: &Path,
@@ -66,17 +66,23 @@ pub(crate) fn entries(
             .keys
             .retain(|entry| entry.alias.eq_ignore_ascii_case(alias));
         if store.keys.is_empty() {
-            let problem = format!("it has no key {alias}; there are {}", known.join(", "));
+            let problem = format!(
+                "no key has the keyStoreAlias {alias}; the aliases are {}",
+                known.join(", ")
+            );
             return Err(Error::about(&path, problem));
         }
     }
     if store.keys.is_empty() {
-        return Err(Error::about(&path, "it holds certificates, but no key"));
+        return Err(Error::about(
+            &path,
+            "the key store holds certificates but no key",
+        ));
     }
     Ok(Some((path, store.keys)))
 }
 
-/// A key with its own certificate first, and then those who vouch for it.
+/// A key with its certificate chain, its own certificate first.
 pub(crate) fn certified(
     entry: KeyEntry,
     provider: &CryptoProvider,
@@ -101,7 +107,9 @@ pub(crate) fn certified(
                 .is_ok_and(|(_, it)| it.public_key().raw == public.as_ref())
         };
         let Some(own) = chain.iter().position(is_own) else {
-            return Err(format!("no certificate there belongs to the key{named}"));
+            return Err(format!(
+                "no certificate in the key store matches the key{named}"
+            ));
         };
         chain[..=own].rotate_right(1);
     }
@@ -111,8 +119,8 @@ pub(crate) fn certified(
     Ok(CertifiedKey::new(chain, key))
 }
 
-/// What others will say to a certificate that is not valid today.
-fn validity(certificate: &CertificateDer<'_>) -> Option<String> {
+/// A warning if the certificate is not valid now.
+fn validity_warning(certificate: &CertificateDer<'_>) -> Option<String> {
     let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
     let validity = certificate.validity();
     let subject = certificate.subject();
@@ -121,12 +129,13 @@ fn validity(certificate: &CertificateDer<'_>) -> Option<String> {
     }
     Some(if validity.not_after < x509_parser::time::ASN1Time::now() {
         format!(
-            "the certificate of {subject} expired on {}: clients that look will refuse it",
+            "the certificate of {subject} expired on {}, so clients that verify it will refuse to connect; renew it",
             validity.not_after
         )
     } else {
         format!(
-            "the certificate of {subject} is not valid before {}",
+            "the certificate of {subject} is not valid before {}, so clients that verify it will refuse to connect \
+             until then",
             validity.not_before
         )
     })

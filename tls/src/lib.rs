@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! TLS as Artemis's acceptors and connectors write it: what their parameters say, the files that keytool and openssl have made,
-//! and what [`rustls`] makes of both.
+//! Artemis's TLS parameters for acceptors and connectors, the key stores that keytool and openssl write, and the
+//! [`rustls`] configuration built from both.
 //!
-//! No sockets: whoever has a connection takes the [`rustls`] configuration from a [`Server`] or a [`Client`]. The clock that
-//! certificates are held against is that of the system.
+//! The crate opens no sockets: the owner of a connection takes the configuration from a [`Server`] or a [`Client`].
+//! Certificates are validated against the system clock.
 #![forbid(unsafe_code)]
 
 mod certificate;
@@ -24,7 +24,7 @@ pub use certificate::Certificate;
 pub use client::Client;
 pub use error::Error;
 pub use file_stamp::FileStamp;
-/// What speaks it, for those who have a connection.
+/// The TLS implementation, for the owners of connections.
 pub use rustls;
 
 pub use options::{ClientAuth, Options, Secret, StoreFile};

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What may follow `?` in the URI of an acceptor or a connector for TLS (manual, chapter Configuring the Transport).
+//! The TLS parameters in the URI of an acceptor or connector (manual, chapter Configuring the Transport).
 
 use std::fmt;
 use std::time::Duration;
@@ -7,12 +7,12 @@ use std::time::Duration;
 use hind_model::protocol::options::{self, BadOption, truth};
 use regex::Regex;
 
-/// A password in the clear. It is never shown.
+/// An unmasked password, hidden in `Debug` output.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Secret(String);
 
 impl Secret {
-    /// This password.
+    /// Wraps a password.
     pub fn new(text: impl Into<String>) -> Self {
         Self(text.into())
     }
@@ -28,38 +28,38 @@ impl fmt::Debug for Secret {
     }
 }
 
-/// A file with keys or certificates.
+/// A key store or trust store as configured.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct StoreFile {
-    /// As written; `None`: none is named.
+    /// The path as written; `None`: no store is configured.
     pub path: Option<String>,
-    /// What protects it.
+    /// The store's password.
     pub password: Option<Secret>,
-    /// `PEMCFG` means that it names others. What other types it may say is seen in the file itself: keytool has written PKCS #12
-    /// for years where everybody writes `JKS`.
+    /// The store's type. Only `PEMCFG`, a file that names other files, has an effect. Any other type is detected from
+    /// the content, because keytool writes PKCS #12 where configurations still say `JKS`.
     pub kind: Option<String>,
 }
 
-/// Whether a client has to show a certificate.
+/// Whether an acceptor requests a client certificate.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum ClientAuth {
-    /// It is not asked for one.
+    /// No certificate is requested.
     #[default]
     None,
-    /// It is asked, and may have none (`wantClientAuth`).
+    /// A certificate is requested but optional (`wantClientAuth`).
     Wanted,
-    /// Without one it is turned away (`needClientAuth`).
+    /// A client without a certificate is refused (`needClientAuth`).
     Needed,
 }
 
-/// Whose parameters they are: `sniHost` means another thing on each side.
+/// The side that the parameters configure; `sniHost` has a different meaning on each.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Side {
     Acceptor,
     Connector,
 }
 
-/// How one acceptor or connector speaks TLS.
+/// The TLS parameters of one acceptor or connector.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Options {
     side: Side,
@@ -67,25 +67,25 @@ pub struct Options {
     pub keys: StoreFile,
     /// `keyPassword`: what protects the key itself, if that is not the password of the store.
     pub key_password: Option<Secret>,
-    /// `keyStoreAlias`: which key is shown; `None`: the first that the other side understands.
+    /// `keyStoreAlias`: the key to present; `None`: the first whose signature scheme the peer supports.
     pub key_alias: Option<String>,
     /// `trustStorePath`, `trustStorePassword`, `trustStoreType`. Without one the system's authorities are trusted.
     pub trust: StoreFile,
-    /// `trustAll`: any certificate is good enough.
+    /// `trustAll`: any certificate is accepted.
     pub trust_all: bool,
     /// `crlPath`: a file that lists revoked certificates.
     pub crl_path: Option<String>,
-    /// `crcOptions` has `ONLY_END_ENTITY`: who vouches for a certificate may have been revoked.
+    /// `crcOptions` has `ONLY_END_ENTITY`: issuers are not checked for revocation.
     pub only_end_entity: bool,
-    /// `crcOptions` has `SOFT_FAIL`: whoever stands in no list passes, even if no list is from who has signed him.
+    /// `crcOptions` has `SOFT_FAIL`: a certificate is accepted even if there is no revocation list from its issuer.
     pub soft_fail: bool,
-    /// `enabledCipherSuites`, as Java names them; empty: all that there are.
+    /// `enabledCipherSuites`, by their Java names; empty: all supported ones.
     pub suites: Vec<String>,
-    /// `enabledProtocols`, as Java names them; empty: all that there are.
+    /// `enabledProtocols`, by their Java names; empty: all supported ones.
     pub versions: Vec<String>,
     /// `needClientAuth`, `wantClientAuth`.
     pub client_auth: ClientAuth,
-    /// `verifyHost`: the certificate of the other side has to name the host that it is.
+    /// `verifyHost`: the peer's certificate must name the peer's host.
     pub verify_host: bool,
     /// `sniHost` of an acceptor: a regular expression for the names that clients may ask for, if they ask for one.
     pub sni_pattern: Option<String>,
@@ -93,12 +93,12 @@ pub struct Options {
     pub sni_name: Option<String>,
     /// `sslAutoReload`: files that change are read again.
     pub auto_reload: bool,
-    /// `sslHandshakeTimeout`; `None`: without end.
+    /// `sslHandshakeTimeout`; `None`: no timeout.
     pub handshake_timeout: Option<Duration>,
 }
 
 impl Options {
-    /// What an acceptor without any parameter has.
+    /// The defaults of an acceptor.
     pub fn acceptor() -> Self {
         Self {
             side: Side::Acceptor,
@@ -121,7 +121,7 @@ impl Options {
         }
     }
 
-    /// What a connector without any parameter has.
+    /// The defaults of a connector.
     pub fn connector() -> Self {
         Self {
             side: Side::Connector,
@@ -130,10 +130,10 @@ impl Options {
         }
     }
 
-    /// Takes over what the parameters say, passwords in the clear. Keys that have nothing to do with TLS are passed over.
+    /// Applies URI parameters, whose passwords must be unmasked. Parameters unrelated to TLS are ignored.
     ///
     /// # Errors
-    /// The first value that makes no sense, with its key.
+    /// The first invalid value, with its key.
     pub fn parse<'a>(
         mut self,
         parameters: impl IntoIterator<Item = (&'a str, &'a str)>,
@@ -146,7 +146,7 @@ impl Options {
                     self.client_auth = ClientAuth::Wanted;
                 }
                 "sniHost" if self.side == Side::Acceptor => {
-                    whole(value).ok_or("a regular expression")?;
+                    whole_name_pattern(value).ok_or("a regular expression")?;
                     self.sni_pattern = Some(value.to_owned());
                 }
                 "sniHost" => self.sni_name = Some(value.to_owned()),
@@ -183,7 +183,7 @@ impl Options {
                     match word.as_str() {
                         "ONLY_END_ENTITY" => self.only_end_entity = true,
                         "SOFT_FAIL" => self.soft_fail = true,
-                        // Lists are all that there is.
+                        // CRLs are the only source of revocations.
                         "PREFER_CRLS" | "NO_FALLBACK" => {}
                         _ => return Err("ONLY_END_ENTITY, PREFER_CRLS, NO_FALLBACK, SOFT_FAIL"),
                     }
@@ -211,8 +211,8 @@ fn list(value: &str) -> Vec<String> {
         .collect()
 }
 
-/// A pattern that a name has to match from its beginning to its end, in capital or small letters; `None`: it is none.
-pub(crate) fn whole(value: &str) -> Option<Regex> {
+/// Compiles a case-insensitive pattern that must match a whole name; `None` if it is invalid.
+pub(crate) fn whole_name_pattern(value: &str) -> Option<Regex> {
     Regex::new(&format!("(?i)^(?:{value})$")).ok()
 }
 
@@ -221,7 +221,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_connector_looks_at_the_name_of_the_host_and_an_acceptor_does_not() {
+    fn verify_host_defaults_to_true_only_for_connectors() {
         let nothing = || std::iter::empty();
         let acceptor = Options::acceptor().parse(nothing()).expect("valid");
         let connector = Options::connector().parse(nothing()).expect("valid");
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn to_need_a_certificate_is_more_than_to_want_one_in_any_order() {
+    fn need_client_auth_overrides_want_client_auth_in_any_order() {
         for parameters in [
             [("needClientAuth", "true"), ("wantClientAuth", "true")],
             [("wantClientAuth", "true"), ("needClientAuth", "true")],
@@ -240,10 +240,10 @@ mod tests {
     }
 
     #[test]
-    fn what_an_acceptor_asks_of_names_is_a_pattern_for_the_whole_name() {
+    fn sni_host_of_an_acceptor_must_match_the_whole_name() {
         let options = Options::acceptor().parse([("sniHost", r"[a-z]+\.org|b")]);
         let pattern = options.expect("valid").sni_pattern.expect("given");
-        let pattern = whole(&pattern).expect("checked");
+        let pattern = whole_name_pattern(&pattern).expect("checked");
         assert!(pattern.is_match("a.ORG") && pattern.is_match("b"));
         assert!(!pattern.is_match("a.org.com") && !pattern.is_match("ab"));
         let bad = Options::acceptor().parse([("sniHost", "(")]);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the stores of a connector hold, as text: a value that settings can carry and compare.
+//! A connector's stores as PEM text, which settings can hold and compare.
 
 use std::fmt;
 use std::path::Path;
@@ -15,9 +15,9 @@ use crate::{identity, trust};
 /// Certificates and a key in PEM.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Pem {
-    /// Who is trusted, one section each; at least one.
+    /// The trusted certificates; at least one.
     pub trusted: String,
-    /// What this side shows, if there is anything: its certificate with those who vouch for it, and the key.
+    /// This side's certificate chain and key, if configured.
     pub identity: Option<(String, String)>,
 }
 
@@ -41,7 +41,7 @@ impl Pem {
         let mut found = None;
         if let Some((path, entries)) = identity::entries(options, folder)? {
             let first = entries.into_iter().next();
-            let entry = first.ok_or_else(|| Error::about(&path, "it holds no key"))?;
+            let entry = first.ok_or_else(|| Error::about(&path, "the key store holds no key"))?;
             let key = entry.key.map_err(|problem| Error::about(&path, problem))?;
             let (mut chain, mut text) = (String::new(), String::new());
             for certificate in &entry.chain {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The side that is called: an acceptor.
+//! The TLS server, for acceptors.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -15,22 +15,22 @@ use rustls::sign::CertifiedKey;
 use crate::error::Error;
 use crate::file_stamp::FileStamp;
 use crate::identity::{self, Identity};
-use crate::options::{Options, whole};
+use crate::options::{Options, whole_name_pattern};
 use crate::{store, suites, trust};
 
-/// Everything an acceptor needs to speak TLS. Its files may be read again at any time; connections that are up do not notice.
+/// The TLS configuration of an acceptor. Its files can be reloaded at any time without affecting open connections.
 #[derive(Debug)]
 pub struct Server {
     options: Options,
     folder: PathBuf,
-    /// What names clients may ask for.
+    /// The server names (SNI) that clients may request.
     names: Option<Regex>,
-    now: RwLock<Now>,
+    loaded: RwLock<Loaded>,
 }
 
-/// What the files have said.
+/// The configuration built from the files, and their stamps at that time.
 #[derive(Debug)]
-struct Now {
+struct Loaded {
     config: Arc<ServerConfig>,
     stamps: Vec<Option<FileStamp>>,
 }
@@ -44,19 +44,19 @@ impl Server {
     pub fn open(options: Options, folder: &Path) -> Result<(Self, Vec<String>), Error> {
         let stamps = stamps(&options, folder);
         let (config, warnings) = config(&options, folder)?;
-        let now = RwLock::new(Now { config, stamps });
+        let loaded = RwLock::new(Loaded { config, stamps });
         let server = Self {
-            names: options.sni_pattern.as_deref().and_then(whole),
+            names: options.sni_pattern.as_deref().and_then(whole_name_pattern),
             folder: folder.to_owned(),
             options,
-            now,
+            loaded,
         };
         Ok((server, warnings))
     }
 
-    /// For a client that comes now.
+    /// The configuration for a new connection.
     pub fn config(&self) -> Arc<ServerConfig> {
-        Arc::clone(&self.now.read().config)
+        Arc::clone(&self.loaded.read().config)
     }
 
     /// Whether clients may ask for this name.
@@ -67,7 +67,7 @@ impl Server {
             .is_none_or(|(pattern, name)| pattern.is_match(name))
     }
 
-    /// How long a client may take over its handshake; `None`: for ever.
+    /// The timeout for a client's handshake; `None`: no timeout.
     pub fn handshake_timeout(&self) -> Option<Duration> {
         self.options.handshake_timeout
     }
@@ -82,27 +82,27 @@ impl Server {
         self.options.auto_reload
     }
 
-    /// Reads the files again if one has changed. With `true` come warnings for the log.
+    /// Reloads the files if one has changed. Returns whether it did, and warnings for the log.
     ///
     /// # Errors
-    /// A file cannot be used: what was known stays in force.
+    /// A file cannot be used; the previous configuration stays in force.
     pub fn refresh(&self) -> Result<(bool, Vec<String>), Error> {
         let stamps = stamps(&self.options, &self.folder);
-        if self.now.read().stamps == stamps {
+        if self.loaded.read().stamps == stamps {
             return Ok((false, Vec::new()));
         }
         // One attempt for each change.
-        self.now.write().stamps = stamps;
+        self.loaded.write().stamps = stamps;
         self.reload().map(|warnings| (true, warnings))
     }
 
-    /// Reads the files again.
+    /// Reloads the files and returns warnings for the log.
     ///
     /// # Errors
-    /// A file cannot be used: what was known stays in force.
+    /// A file cannot be used; the previous configuration stays in force.
     pub fn reload(&self) -> Result<Vec<String>, Error> {
         let (config, warnings) = config(&self.options, &self.folder)?;
-        self.now.write().config = config;
+        self.loaded.write().config = config;
         Ok(warnings)
     }
 }
@@ -118,30 +118,30 @@ fn stamps(options: &Options, folder: &Path) -> Vec<Option<FileStamp>> {
 fn config(options: &Options, folder: &Path) -> Result<(Arc<ServerConfig>, Vec<String>), Error> {
     let provider = Arc::new(suites::provider(&options.suites)?);
     let versions = suites::versions(&options.versions)?;
-    let Some(identity) = identity::of(options, &provider, folder)? else {
+    let Some(identity) = identity::load(options, &provider, folder)? else {
         return Err(Error::new("sslEnabled needs a keyStorePath"));
     };
-    let clients = trust::of_clients(options, &provider, folder)?;
+    let clients = trust::client_verifier(options, &provider, folder)?;
     let Identity { keys, warnings } = identity;
     let mut config = ServerConfig::builder_with_provider(Arc::<CryptoProvider>::clone(&provider))
         .with_protocol_versions(&versions)
         .map_err(|error| Error::new(format!("enabledProtocols and enabledCipherSuites: {error}")))?
         .with_client_cert_verifier(clients)
         .with_cert_resolver(Arc::new(Keys(keys)));
-    // A ticket would come while the client says its first word: stomp.py reads and writes in two threads, and then hangs now and
-    // then, for good. Without one a client that comes back costs a whole handshake, a quarter of a millisecond.
+    // A session ticket would arrive during the client's first write. stomp.py reads and writes in two threads and then
+    // sometimes hangs for good. Without tickets a reconnect costs a full handshake, a quarter of a millisecond.
     config.send_tls13_tickets = 0;
     Ok((Arc::new(config), warnings))
 }
 
-/// Shows a client the first certificate that it understands.
+/// Presents the first certificate whose signature scheme the client supports.
 #[derive(Debug)]
 struct Keys(Vec<Arc<CertifiedKey>>);
 
 impl ResolvesServerCert for Keys {
     fn resolve(&self, hello: ClientHello<'_>) -> Option<Arc<CertifiedKey>> {
-        let understands =
+        let is_supported =
             |key: &&Arc<CertifiedKey>| key.key.choose_scheme(hello.signature_schemes()).is_some();
-        self.0.iter().find(understands).cloned()
+        self.0.iter().find(is_supported).cloned()
     }
 }

@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What Java calls the cipher suites and versions that there are.
+//! Cipher suites and protocol versions by their Java names.
 
 use rustls::crypto::{CryptoProvider, aws_lc_rs};
 use rustls::{SupportedCipherSuite, SupportedProtocolVersion, version};
 
 use crate::error::Error;
 
-/// Versions that nobody should speak any more, and this broker cannot.
-const GONE: [&str; 5] = ["SSLv2Hello", "SSLv3", "TLSv1", "TLSv1.0", "TLSv1.1"];
+/// Obsolete versions, which Hind does not support.
+const OBSOLETE: [&str; 5] = ["SSLv2Hello", "SSLv3", "TLSv1", "TLSv1.0", "TLSv1.1"];
 
-/// What does the arithmetic, with these suites in this order.
+/// The crypto provider, restricted to these suites in this order.
 ///
 /// # Errors
-/// One of them is unknown, or not to be had.
+/// A suite is unknown or unsupported.
 pub(crate) fn provider(suites: &[String]) -> Result<CryptoProvider, Error> {
     let mut provider = aws_lc_rs::default_provider();
     if !suites.is_empty() {
@@ -29,7 +29,7 @@ fn suite(provider: &CryptoProvider, name: &str) -> Result<SupportedCipherSuite, 
         let known: Vec<String> = all.iter().map(|suite| java_name(*suite)).collect();
         let known = known.join(", ");
         Error::new(format!(
-            "enabledCipherSuites: {name} is not spoken here, and never will be unless it is new; there are {known}"
+            "enabledCipherSuites: {name} is not supported; the supported suites are {known}"
         ))
     })
 }
@@ -43,8 +43,7 @@ fn java_name(suite: SupportedCipherSuite) -> String {
     }
 }
 
-/// The versions of this list that there are; all of them if it is empty. Old ones are passed over as long as one is left: a
-/// JDK does not speak them either.
+/// The supported versions in `names`; all if it is empty. Obsolete ones are skipped, as a JDK does.
 ///
 /// # Errors
 /// A version is unknown, or none is left.
@@ -54,10 +53,10 @@ pub(crate) fn versions(names: &[String]) -> Result<Vec<&'static SupportedProtoco
         match name.as_str() {
             "TLSv1.2" => versions.push(&version::TLS12),
             "TLSv1.3" => versions.push(&version::TLS13),
-            name if GONE.contains(&name) => {}
+            name if OBSOLETE.contains(&name) => {}
             _ => {
                 let problem =
-                    format!("enabledProtocols: {name} is none; there are TLSv1.2, TLSv1.3");
+                    format!("enabledProtocols: unknown protocol {name}; use TLSv1.2 or TLSv1.3");
                 return Err(Error::new(problem));
             }
         }
@@ -66,7 +65,7 @@ pub(crate) fn versions(names: &[String]) -> Result<Vec<&'static SupportedProtoco
         (true, _) => Ok(rustls::ALL_VERSIONS.to_vec()),
         (false, false) => Ok(versions),
         (false, true) => Err(Error::new(format!(
-            "enabledProtocols: {} is not spoken here, and never will be; there are TLSv1.2, TLSv1.3",
+            "enabledProtocols: only obsolete protocols are enabled ({}); use TLSv1.2 or TLSv1.3",
             names.join(", ")
         ))),
     }
@@ -93,11 +92,11 @@ mod tests {
     }
 
     #[test]
-    fn what_is_never_offered_is_an_error_that_says_so() {
+    fn obsolete_suites_and_versions_are_refused_by_name() {
         let refused = provider(&words("TLS_RSA_WITH_AES_128_CBC_SHA")).expect_err("too old");
         let text = refused.to_string();
         assert!(
-            text.contains("TLS_RSA_WITH_AES_128_CBC_SHA is not spoken here"),
+            text.contains("TLS_RSA_WITH_AES_128_CBC_SHA is not supported"),
             "{text}"
         );
         assert!(text.contains("TLS_AES_256_GCM_SHA384"), "{text}");

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Whose certificates are believed: as a JDK decides it, on top of `webpki`.
+//! Certificate verification with a JDK's rules, on top of `webpki`.
 //!
-//! A certificate that stands in the trust store itself is believed as it is, whoever has signed it and however old it is: that is
-//! how pairs of self-signed certificates work, and how long they do. Any other needs a chain to one that stands there.
+//! A certificate that is itself in the trust store is accepted regardless of its issuer and expiry; pairs of
+//! self-signed certificates rely on that. Any other needs a chain to a certificate in the trust store.
 
 use std::collections::BTreeSet;
 use std::path::Path;
@@ -29,9 +29,9 @@ use crate::relaxed::{Relaxed, RelaxedChains};
 use crate::store::{Store, find, read};
 use crate::weakness;
 
-/// Whom a trust store names.
+/// The content of the trust store and the revocation lists.
 struct Trusted {
-    /// Believed as they are.
+    /// Accepted without further checks.
     pinned: BTreeSet<Vec<u8>>,
     roots: Arc<RootCertStore>,
     revoked: Vec<CertificateRevocationListDer<'static>>,
@@ -94,10 +94,10 @@ fn with_key_of(
         .map_err(|error| weakness::explain(error, weakness::of_key(certificate)))
 }
 
-/// The certificates of those who are trusted: whom the store names, or without one those whom the system trusts.
+/// The certificates of the trust store, or the system's if none is configured.
 ///
 /// # Errors
-/// A file cannot be used, or names nobody.
+/// The store cannot be read, or is empty.
 pub(crate) fn certificates(
     options: &Options,
     folder: &Path,
@@ -108,15 +108,15 @@ pub(crate) fn certificates(
     let (path, store) = Store::open(path, &options.trust, None, folder)?;
     let trusted: Vec<_> = store.trusted().cloned().collect();
     match trusted.is_empty() {
-        true => Err(Error::about(&path, "it names nobody who is to be trusted")),
+        true => Err(Error::about(&path, "the trust store holds no certificate")),
         false => Ok(trusted),
     }
 }
 
-/// Reads who is trusted: whom the store names, or without one those whom the system trusts.
+/// Reads the trusted certificates and the revocation lists.
 ///
 /// # Errors
-/// A file cannot be used, or names nobody.
+/// A file cannot be read, or is empty.
 fn trusted(options: &Options, folder: &Path) -> Result<Trusted, Error> {
     let mut roots = RootCertStore::empty();
     let mut pinned = BTreeSet::new();
@@ -124,7 +124,7 @@ fn trusted(options: &Options, folder: &Path) -> Result<Trusted, Error> {
     if options.trust.path.is_some() {
         for certificate in all {
             pinned.insert(certificate.to_vec());
-            // One that cannot vouch for others still stands for itself.
+            // A certificate that cannot be a trust anchor is still pinned.
             let _ = roots.add(certificate);
         }
     } else {
@@ -134,12 +134,15 @@ fn trusted(options: &Options, folder: &Path) -> Result<Trusted, Error> {
     Ok(Trusted {
         pinned,
         roots: Arc::new(roots),
-        revoked: revoked.map_or(Ok(Vec::new()), |path| lists(path, folder))?,
+        revoked: revoked.map_or(Ok(Vec::new()), |path| revocation_lists(path, folder))?,
     })
 }
 
 /// The lists of revoked certificates in a file, PEM or DER.
-fn lists(path: &str, folder: &Path) -> Result<Vec<CertificateRevocationListDer<'static>>, Error> {
+fn revocation_lists(
+    path: &str,
+    folder: &Path,
+) -> Result<Vec<CertificateRevocationListDer<'static>>, Error> {
     let path = find(path, folder)?;
     let bytes = read(&path)?;
     if bytes.first() == Some(&0x30) {
@@ -153,17 +156,17 @@ fn lists(path: &str, folder: &Path) -> Result<Vec<CertificateRevocationListDer<'
     if lists.is_empty() {
         return Err(Error::about(
             &path,
-            "it holds no list of revoked certificates",
+            "the file in crlPath holds no certificate revocation list",
         ));
     }
     Ok(lists)
 }
 
-/// Who checks the certificates of clients.
+/// The verifier of client certificates.
 ///
 /// # Errors
 /// A file cannot be used.
-pub(crate) fn of_clients(
+pub(crate) fn client_verifier(
     options: &Options,
     provider: &Arc<CryptoProvider>,
     folder: &Path,
@@ -192,16 +195,16 @@ pub(crate) fn of_clients(
     let chains = builder
         .build()
         .map_err(|error| Error::new(format!("trustStorePath: {error}")))?;
-    Ok(Arc::new(Clients { exceptions, chains }))
+    Ok(Arc::new(ClientVerifier { exceptions, chains }))
 }
 
 #[derive(Debug)]
-struct Clients {
+struct ClientVerifier {
     exceptions: Exceptions,
     chains: Arc<dyn ClientCertVerifier>,
 }
 
-impl ClientCertVerifier for Clients {
+impl ClientCertVerifier for ClientVerifier {
     fn client_auth_mandatory(&self) -> bool {
         self.chains.client_auth_mandatory()
     }
@@ -255,11 +258,11 @@ impl ClientCertVerifier for Clients {
     }
 }
 
-/// Who checks the certificates of servers.
+/// The verifier of server certificates.
 ///
 /// # Errors
 /// A file cannot be used.
-pub(crate) fn of_servers(
+pub(crate) fn server_verifier(
     options: &Options,
     provider: &Arc<CryptoProvider>,
     folder: &Path,
@@ -284,18 +287,18 @@ pub(crate) fn of_servers(
             .map_err(|error| Error::new(format!("trustStorePath: {error}")))?;
         chains = Some((built, exceptions));
     }
-    Ok(Arc::new(Servers {
+    Ok(Arc::new(ServerVerifier {
         chains,
         provider: Arc::clone(provider),
-        names: options.verify_host,
+        verify_host: options.verify_host,
     }))
 }
 
-/// As [`of_servers`] with a connector's defaults and a trust store of these certificates.
+/// As [`server_verifier`] with a connector's defaults and a trust store of these certificates.
 ///
 /// # Errors
 /// None of them can be used.
-pub(crate) fn of_servers_among(
+pub(crate) fn pem_server_verifier(
     trusted: Vec<CertificateDer<'static>>,
     provider: &Arc<CryptoProvider>,
 ) -> Result<Arc<dyn ServerCertVerifier>, Error> {
@@ -311,35 +314,35 @@ pub(crate) fn of_servers_among(
     let chains = WebPkiServerVerifier::builder_with_provider(trusted.roots, Arc::clone(provider))
         .build()
         .map_err(|error| Error::new(format!("trustStorePath: {error}")))?;
-    Ok(Arc::new(Servers {
+    Ok(Arc::new(ServerVerifier {
         chains: Some((chains, exceptions)),
         provider: Arc::clone(provider),
-        names: true,
+        verify_host: true,
     }))
 }
 
 #[derive(Debug)]
-struct Servers {
-    /// `None`: every certificate is believed.
+struct ServerVerifier {
+    /// `None`: every certificate is accepted.
     chains: Option<(Arc<WebPkiServerVerifier>, Exceptions)>,
     provider: Arc<CryptoProvider>,
     /// The certificate has to name the host.
-    names: bool,
+    verify_host: bool,
 }
 
-impl Servers {
-    /// What follows if `webpki` does not find the host in the certificate.
-    fn name(&self, certificate: &CertificateDer<'_>, host: &ServerName<'_>) -> bool {
+impl ServerVerifier {
+    /// Whether to accept a certificate in which `webpki` did not find the host.
+    fn accepts_name(&self, certificate: &CertificateDer<'_>, host: &ServerName<'_>) -> bool {
         let by_common_name = || {
             let (_, certificate) = X509Certificate::from_der(certificate).ok()?;
             let name = common_name(&certificate)?;
             Some(name.eq_ignore_ascii_case(&host.to_str()))
         };
-        !self.names || by_common_name() == Some(true)
+        !self.verify_host || by_common_name() == Some(true)
     }
 }
 
-impl ServerCertVerifier for Servers {
+impl ServerCertVerifier for ServerVerifier {
     fn verify_server_cert(
         &self,
         end_entity: &CertificateDer<'_>,
@@ -374,7 +377,7 @@ impl ServerCertVerifier for Servers {
         let parsed =
             ParsedCertificate::try_from(relaxed.as_ref().map_or(end_entity, |it| &it.der))?;
         match rustls::client::verify_server_name(&parsed, server_name) {
-            Err(error) if is_about_name(&error) && self.name(end_entity, server_name) => {}
+            Err(error) if is_about_name(&error) && self.accepts_name(end_entity, server_name) => {}
             other => other?,
         }
         Ok(ServerCertVerified::assertion())

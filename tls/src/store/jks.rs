@@ -27,19 +27,19 @@ const DIGEST: usize = 20;
 /// How the keys of a JKS are encrypted.
 const SUN_PROTECTION: &str = "1.3.6.1.4.1.42.2.17.1.1";
 
-/// Whether the file says that it is one.
-pub(super) fn is_one(file: &[u8]) -> bool {
+/// Whether the file starts with the magic number of JKS or JCEKS.
+pub(super) fn has_magic(file: &[u8]) -> bool {
     let magic = file.first_chunk().map(|first| u32::from_be_bytes(*first));
     matches!(magic, Some(JKS | JCEKS))
 }
 
-/// Reads one.
+/// Reads a JKS or JCEKS store.
 ///
 /// # Errors
 /// A password is wrong, or the file is damaged.
 pub(super) fn read(file: &[u8], passwords: Passwords<'_>) -> Result<Store, Problem> {
     let cut = file.len().checked_sub(DIGEST);
-    let (content, digest) = file.split_at(cut.ok_or(Problem::Damaged("it is cut off"))?);
+    let (content, digest) = file.split_at(cut.ok_or(Problem::Damaged("the file is truncated"))?);
     if let Some(password) = passwords.store {
         let expected = sum(&[&utf16(password), PHRASE, content]);
         if !bool::from(expected.ct_eq(digest)) {
@@ -49,7 +49,7 @@ pub(super) fn read(file: &[u8], passwords: Passwords<'_>) -> Result<Store, Probl
     let mut reader = Reader(content);
     let (_, version, count) = (reader.u32()?, reader.u32()?, reader.u32()?);
     if !(1..=2).contains(&version) {
-        return Err(Problem::Damaged("it has no version that there is"));
+        return Err(Problem::Damaged("unknown JKS version"));
     }
     let mut store = Store::default();
     for _ in 0..count {
@@ -77,15 +77,15 @@ pub(super) fn read(file: &[u8], passwords: Passwords<'_>) -> Result<Store, Probl
 }
 
 fn unlock(info: &[u8], password: &str) -> Result<PrivateKeyDer<'static>, Problem> {
-    let damaged = Problem::Damaged("a key is cut off");
-    let (scheme, sealed) = envelope(info).ok_or(damaged)?;
+    let damaged = || Problem::Damaged("a key is truncated");
+    let (scheme, sealed) = envelope(info).ok_or_else(damaged)?;
     if scheme != SUN_PROTECTION {
         return Err(Problem::Damaged(
-            "its keys are protected as in JCEKS: `keytool -importkeystore -deststoretype PKCS12` makes one that is read",
+            "JCEKS keys are not supported; convert the store with `keytool -importkeystore -deststoretype PKCS12`",
         ));
     }
-    let (salt, rest) = sealed.split_first_chunk::<DIGEST>().ok_or(damaged)?;
-    let (key, check) = rest.split_last_chunk::<DIGEST>().ok_or(damaged)?;
+    let (salt, rest) = sealed.split_first_chunk::<DIGEST>().ok_or_else(damaged)?;
+    let (key, check) = rest.split_last_chunk::<DIGEST>().ok_or_else(damaged)?;
     let password = utf16(password);
     let (mut key, mut link) = (key.to_vec(), *salt);
     for block in key.chunks_mut(DIGEST) {
@@ -101,7 +101,7 @@ fn unlock(info: &[u8], password: &str) -> Result<PrivateKeyDer<'static>, Problem
     Ok(PrivatePkcs8KeyDer::from(key).into())
 }
 
-/// What protects a key, and the protected key.
+/// The OID of a key's encryption scheme, and the encrypted key.
 fn envelope(info: &[u8]) -> Option<(String, &[u8])> {
     let (_, outer) = Any::from_der(info).ok()?;
     let (rest, scheme) = Any::from_der(outer.data).ok()?;
@@ -126,7 +126,7 @@ struct Reader<'a>(&'a [u8]);
 impl<'a> Reader<'a> {
     fn take(&mut self, length: usize) -> Result<&'a [u8], Problem> {
         let cut = self.0.split_at_checked(length);
-        let (taken, rest) = cut.ok_or(Problem::Damaged("it ends within an entry"))?;
+        let (taken, rest) = cut.ok_or(Problem::Damaged("an entry is truncated"))?;
         self.0 = rest;
         Ok(taken)
     }

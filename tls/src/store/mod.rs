@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Files with keys and certificates, in every form in which operators have them.
+//! Key stores and trust stores in JKS, JCEKS, PKCS #12 and PEM format.
 //!
-//! What a file is shows in its first bytes: `keyStoreType` says `JKS` where nobody has said anything, and keytool writes
-//! PKCS #12 whatever the name of the file.
+//! The format is detected from the first bytes: `keyStoreType` defaults to `JKS`, and keytool writes PKCS #12 whatever
+//! the file is called.
 
 mod jks;
 mod pem;
@@ -19,21 +19,21 @@ use rustls::pki_types::{CertificateDer, PrivateKeyDer};
 use crate::error::Error;
 use crate::options::{Secret, StoreFile};
 
-/// No store is larger: whatever is, is none.
+/// At most this many bytes of a store are read.
 const SIZE_MAX: u64 = 16 << 20;
 /// The type of a file that only says where the others are.
 const PEM_CONFIGURATION: &str = "PEMCFG";
 
-/// A key with the certificates that vouch for it, its own among them.
+/// A private key with its certificate chain.
 #[derive(Debug)]
 pub(crate) struct KeyEntry {
     pub alias: String,
-    /// What is wrong with it matters only to who uses it: a store of certificates that are trusted may hold keys, too.
+    /// An unreadable key is an error only when it is used, because a trust store may hold keys too.
     pub key: Result<PrivateKeyDer<'static>, Problem>,
     pub chain: Vec<CertificateDer<'static>>,
 }
 
-/// What a file holds.
+/// The content of a key store or trust store.
 #[derive(Debug, Default)]
 pub(crate) struct Store {
     pub keys: Vec<KeyEntry>,
@@ -42,19 +42,22 @@ pub(crate) struct Store {
 }
 
 /// Why the content of a file cannot be used.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+#[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Problem {
     Password,
     KeyPassword,
     Damaged(&'static str),
+    /// A library refused the content: what is wrong, and the library's error.
+    Undecodable(&'static str, String),
 }
 
 impl std::fmt::Display for Problem {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
         match self {
             Self::Password => f.write_str("the password is wrong, or the file is damaged"),
-            Self::KeyPassword => f.write_str("the password of the key is wrong"),
-            Self::Damaged(what) => write!(f, "the file is damaged, or no key store: {what}"),
+            Self::KeyPassword => f.write_str("the password of the key is wrong; check keyPassword"),
+            Self::Damaged(what) => write!(f, "cannot read the store: {what}"),
+            Self::Undecodable(what, cause) => write!(f, "cannot read the store: {what} ({cause})"),
         }
     }
 }
@@ -62,22 +65,23 @@ impl std::fmt::Display for Problem {
 /// Passwords that open a file.
 #[derive(Clone, Copy, Debug)]
 struct Passwords<'a> {
-    /// `None`: what is not encrypted is taken without a look at who wrote it.
+    /// `None`: unencrypted entries are read without an integrity check.
     store: Option<&'a str>,
     key: Option<&'a str>,
 }
 
 impl Store {
-    /// Whom it vouches for: also the owners of its keys, as in Java.
+    /// The trusted certificates. As in Java, they include the certificates of the store's own keys.
     pub fn trusted(&self) -> impl Iterator<Item = &CertificateDer<'static>> {
         let own = self.keys.iter().filter_map(|entry| entry.chain.first());
         self.certificates.iter().chain(own)
     }
 
-    /// Reads a file; with it comes its path. Relative names are looked for in the working directory, then in `folder`.
+    /// Reads a store and returns it with its path. Relative names are looked up in the working directory, then in
+    /// `folder`.
     ///
     /// # Errors
-    /// It is not there, is no store, or wants another password.
+    /// The file is missing or malformed, or a password is wrong.
     pub fn open(
         path: &str,
         file: &StoreFile,
@@ -90,7 +94,7 @@ impl Store {
             store,
             key: key_password.map(Secret::text).or(store),
         };
-        let opened = if names_others(file) {
+        let opened = if is_pem_configuration(file) {
             let mut all = Vec::new();
             for source in sources(&path)? {
                 all.extend(read(&source)?);
@@ -106,10 +110,10 @@ impl Store {
     }
 
     fn decode(bytes: &[u8], passwords: Passwords<'_>) -> Result<Self, Problem> {
-        /// Every DER structure that can be meant begins so.
+        /// The DER tag with which a PKCS #12 file starts.
         const SEQUENCE: u8 = 0x30;
         match bytes {
-            _ if jks::is_one(bytes) => jks::read(bytes, passwords),
+            _ if jks::has_magic(bytes) => jks::read(bytes, passwords),
             [SEQUENCE, ..] => pkcs12::read(bytes, passwords),
             _ => pem::read(bytes, passwords),
         }
@@ -122,7 +126,7 @@ pub(crate) fn files(file: &StoreFile, folder: &Path) -> Vec<PathBuf> {
     let Some(Ok(path)) = path else {
         return Vec::new();
     };
-    let mut files = match names_others(file) {
+    let mut files = match is_pem_configuration(file) {
         true => sources(&path).unwrap_or_default(),
         false => Vec::new(),
     };
@@ -130,7 +134,7 @@ pub(crate) fn files(file: &StoreFile, folder: &Path) -> Vec<PathBuf> {
     files
 }
 
-fn names_others(file: &StoreFile) -> bool {
+fn is_pem_configuration(file: &StoreFile) -> bool {
     let kind = file.kind.as_deref().unwrap_or_default();
     kind.eq_ignore_ascii_case(PEM_CONFIGURATION)
 }
@@ -157,10 +161,10 @@ pub(crate) fn read(path: &Path) -> Result<Vec<u8>, Error> {
     content().map_err(|error| Error::about(path, error))
 }
 
-/// Where a file is that a parameter names.
+/// Resolves the path in a parameter.
 ///
 /// # Errors
-/// Nowhere.
+/// No such file exists.
 pub(crate) fn find(path: &str, folder: &Path) -> Result<PathBuf, Error> {
     let plain = path.strip_prefix("file:").unwrap_or(path);
     // file:///etc/keys has no host before its path.
@@ -171,7 +175,7 @@ pub(crate) fn find(path: &str, folder: &Path) -> Result<PathBuf, Error> {
         let wanted = if Path::new(plain).is_absolute() {
             String::new()
         } else {
-            format!(" (nor in {})", folder.display())
+            format!(" in the working directory or in {}", folder.display())
         };
         Error::new(format!("{path}: there is no such file{wanted}"))
     })

@@ -18,14 +18,15 @@ pub(super) fn sources(text: &str) -> impl Iterator<Item = &str> {
         .map(|(_, path)| path.trim())
 }
 
-/// Reads everything in a text that is a key or a certificate.
+/// Reads all keys and certificates in a PEM text.
 ///
 /// # Errors
-/// There is nothing, or a key wants another password.
+/// The text is malformed or holds neither.
 pub(super) fn read(text: &[u8], passwords: Passwords<'_>) -> Result<Store, Problem> {
     let (mut keys, mut certificates) = (Vec::new(), Vec::new());
     for section in Pem::iter_from_buffer(text) {
-        let section = section.map_err(|_| Problem::Damaged("a section of its PEM is cut off"))?;
+        let section = section
+            .map_err(|error| Problem::Undecodable("malformed PEM section", error.to_string()))?;
         let content = section.contents;
         match section.label.as_str() {
             "CERTIFICATE" | "X509 CERTIFICATE" => certificates.push(CertificateDer::from(content)),
@@ -37,7 +38,9 @@ pub(super) fn read(text: &[u8], passwords: Passwords<'_>) -> Result<Store, Probl
         }
     }
     if keys.is_empty() && certificates.is_empty() {
-        return Err(Problem::Damaged("it holds neither a key nor a certificate"));
+        return Err(Problem::Damaged(
+            "the file holds neither a key nor a certificate",
+        ));
     }
     let mut store = Store::default();
     if keys.is_empty() {
@@ -55,8 +58,9 @@ pub(super) fn read(text: &[u8], passwords: Passwords<'_>) -> Result<Store, Probl
 
 fn decrypt(info: &[u8], password: Option<&str>) -> Result<PrivateKeyDer<'static>, Problem> {
     let info = EncryptedPrivateKeyInfoRef::try_from(info);
-    let info =
-        info.map_err(|_| Problem::Damaged("its key is encrypted in a way that is not known"))?;
+    let info = info.map_err(|error| {
+        Problem::Undecodable("the key's encryption is not supported", error.to_string())
+    })?;
     let key = info
         .decrypt(password.unwrap_or_default())
         .map_err(|_| Problem::KeyPassword)?;

@@ -7,7 +7,7 @@ use rustls::pki_types::{CertificateDer, PrivatePkcs8KeyDer};
 
 use super::{KeyEntry, Passwords, Problem, Store};
 
-/// Reads one.
+/// Reads a PKCS #12 store.
 ///
 /// # Errors
 /// The password is wrong, or the file is damaged.
@@ -25,14 +25,14 @@ pub(super) fn read(file: &[u8], passwords: Passwords<'_>) -> Result<Store, Probl
             chain,
         });
     }
-    // Java marks whom it trusts; other programs put nothing else into a file without keys.
+    // Java marks trusted certificates; other programs write only trusted ones to a file without keys.
     let any_marked = certificates.iter().any(|bag| bag.trusted);
     certificates.retain(|bag| bag.trusted || (!any_marked && store.keys.is_empty()));
     store.certificates = certificates.iter().map(der).collect();
     Ok(store)
 }
 
-/// The certificate of a key, then who vouches for each.
+/// The certificate of a key, followed by its issuers.
 fn chain(key: &PrivateKeyBag, all: &[CertificateBag]) -> Vec<CertificateDer<'static>> {
     let id = key.local_key_id.as_ref().map(AsRef::as_ref);
     let own = all
@@ -62,8 +62,8 @@ fn problem(error: &Error) -> Problem {
     match error {
         Error::MacError(_) | Error::UnpadError | Error::Pkcs5Error(_) => Problem::Password,
         Error::UnsupportedEncryptionScheme | Error::UnsupportedMacAlgorithm => {
-            Problem::Damaged("it is encrypted in a way that is not known")
+            Problem::Damaged("the PKCS #12 encryption is not supported")
         }
-        _ => Problem::Damaged("it is no PKCS #12 either"),
+        _ => Problem::Undecodable("malformed PKCS #12", error.to_string()),
     }
 }

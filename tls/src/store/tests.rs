@@ -34,7 +34,7 @@ fn open(name: &str, password: &str, key_password: &str) -> Result<String, Error>
 }
 
 #[test]
-fn what_keytool_and_openssl_have_written_is_read() {
+fn stores_written_by_keytool_and_openssl_are_read() {
     let (store, key) = ("store-secret", "key-secret");
     for (name, password, key_password, expected) in [
         ("server.jks", store, key, "server:1 0"),
