@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Broker properties: `key = value` lines that change what broker.xml says (manual, chapter Configuration Reference).
+//! Broker properties: `key = value` lines that override broker.xml (manual, chapter Configuration Reference).
 //!
-//! A key is a path through the Java broker's configuration objects, `addressSettings."a.b".expiryAddress`. Each line is
-//! put into the tree of broker.xml where XML says the same, with its own place, and before that tree is checked: what is
-//! wrong with it is found, and said, as for XML. Names differ from those of broker.xml in letter case and hyphens;
-//! `vocabulary/properties.tsv` has those that differ in more. A name that is not known is noted and has no effect: files
-//! that work with one version of the Java broker have names of others.
+//! A key is a path through Artemis's configuration objects, such as `addressSettings."a.b".expiryAddress`. Each line is
+//! inserted into the tree of broker.xml, with its own position, before the tree is validated, so its errors are found
+//! and reported as for XML. Names differ from those of broker.xml in letter case and hyphens;
+//! `vocabulary/properties.tsv` lists the other differences. An unknown name gives a warning and has no effect, because
+//! files that work with one version of Artemis contain names of other versions.
 
 mod addresses;
 mod cluster_uris;
@@ -25,7 +25,7 @@ use crate::vocabulary::{ROOT, Vocabulary};
 use crate::xml::check;
 use crate::xml::{self, Element};
 use names::Names;
-use place::{Fault, Misfit, Places, Setting};
+use place::{Fault, Places, PropertyError, Setting};
 
 /// Stands in an exported configuration for what is secret.
 const REDACTED: &str = "**redacted**";
@@ -50,7 +50,7 @@ const CRITICAL: [&str; 8] = [
 struct Line {
     key: String,
     value: String,
-    /// What its key names is to be taken away.
+    /// The item that the key names is to be removed.
     removes: bool,
     surround: String,
     position: Position,
@@ -106,12 +106,12 @@ pub(crate) fn apply(
         let prefix = written.map_or(PREFIX.to_owned(), |written| written.text.clone());
         for line in lines(properties, &prefix, variables, findings) {
             if line.value == REDACTED {
-                let text = "an export leaves it out, so that what broker.xml says of it stays";
+                let text = "the value was redacted by an export and is ignored; the value from broker.xml applies";
                 let text = format!("{}: {text}", line.key);
                 findings.note(Level::Warn, &line.position, &line.key, text);
                 continue;
             }
-            let put = line.parts().map_err(Misfit::from).and_then(|parts| {
+            let put = line.parts().map_err(PropertyError::from).and_then(|parts| {
                 let setting = Setting {
                     rest: &parts,
                     removes: line.removes,
@@ -134,25 +134,25 @@ fn is_critical(key: &str) -> bool {
     CRITICAL.iter().any(|start| key.starts_with(start))
 }
 
-fn report(key: &str, misfit: Misfit, position: &Position, findings: &mut Findings) {
+fn report(key: &str, misfit: PropertyError, position: &Position, findings: &mut Findings) {
     match misfit {
-        Misfit::Unknown { name, nearest } => {
+        PropertyError::Unknown { name, nearest } => {
             let meant = nearest.map_or(String::new(), |near| format!(": did you mean {near}?"));
             let text = format!("unknown property {name} in {key} has no effect{meant}");
             findings.note(Level::Warn, position, &name, text);
         }
-        Misfit::Wrong(Fault { problem, expected }) => {
+        PropertyError::Wrong(Fault { problem, expected }) => {
             let error = ConfigError::new(position, key, format!("{key}: {problem}"));
             match is_critical(key) {
                 true => findings.error(error.expected(expected)),
                 false => findings.tolerate(&error.expected(expected), "it is ignored"),
             }
         }
-        Misfit::Refused(Fault { problem, expected }) => {
+        PropertyError::Refused(Fault { problem, expected }) => {
             let error = ConfigError::new(position, key, format!("{key}: {problem}"));
             findings.error(error.expected(expected));
         }
-        Misfit::NotBuilt(word) => {
+        PropertyError::NotBuilt(word) => {
             let shown = format!("<{}>", word.name);
             match check::note(&word, &shown) {
                 Some((level, text)) => findings.note(level, position, word.name, text),
@@ -174,7 +174,7 @@ fn parts(key: &str, surround: &str) -> Result<Vec<String>, Fault> {
         let (part, after) = match quoted {
             Some(inside) => inside
                 .split_once(surround)
-                .ok_or_else(|| Fault::new("a part of it is left open", surround))?,
+                .ok_or_else(|| Fault::new("a quoted part of the key is not closed", surround))?,
             None => rest.split_at(rest.find('.').unwrap_or(rest.len())),
         };
         parts.push(part.to_owned());

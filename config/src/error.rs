@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What reading a configuration has to say: errors that refuse the start, and notes that are logged.
+//! The results of reading a configuration: errors that prevent the start, notes for the log, and the effective values.
 
 use std::fmt;
 use std::sync::Arc;
@@ -27,7 +27,7 @@ impl fmt::Display for Position {
 /// `broker.xml:12:9: unknown element <journal-typ>: did you mean <journal-type>?`
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ConfigError {
-    /// Where.
+    /// The position of the fault.
     pub position: Position,
     /// The element, attribute or parameter concerned, by its bare name; empty when the file is not XML at all.
     pub element: String,
@@ -77,25 +77,25 @@ impl fmt::Display for ConfigError {
 
 impl std::error::Error for ConfigError {}
 
-/// How loud a note is.
+/// The log level of a note.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum Level {
-    /// Without consequence for what the operator meant.
+    /// The broker behaves as the operator intended.
     Info,
-    /// Something written does not act.
+    /// A setting is ignored or behaves differently.
     Warn,
 }
 
-/// One thing that is accepted but worth a line in the log. Several places that say the same share one note.
+/// A remark about an accepted setting, for the log. Positions with the same text share one note.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Note {
-    /// How loud.
+    /// The log level.
     pub level: Level,
     /// The first place.
     pub position: Position,
     /// The element, attribute or parameter concerned.
     pub element: String,
-    /// What is to be said about it.
+    /// The message.
     pub text: String,
     /// The further places.
     pub also: Vec<Position>,
@@ -127,14 +127,14 @@ impl Note {
     }
 }
 
-/// Where a value in force comes from.
+/// The source of an effective value.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Origin {
-    /// Nobody wrote it.
+    /// The default.
     Default,
     /// Written here.
     Written(Position),
-    /// Nobody wrote it; it follows from something outside the configuration, which this names.
+    /// Derived from something outside the configuration, which the text names.
     Computed(String),
 }
 
@@ -148,14 +148,14 @@ impl fmt::Display for Origin {
     }
 }
 
-/// One value in force, for `check config --print-effective`.
+/// One effective value, for `check config --print-effective`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Effective {
     /// The path of XML names, matches and names in brackets: `address-settings[#]/page-size-bytes`.
     pub name: String,
     /// As it would be written; a password only as `****`.
     pub value: String,
-    /// Where from.
+    /// Its source.
     pub origin: Origin,
 }
 

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What is wrong in one of an instance's small files, and where.
+//! An error with its position in one of an instance's auxiliary files, such as login.config.
 
 use std::fmt;
 
-/// A fault at a place of a text. The reader of a whole file returns all of them, not the first.
-/// Whoever read the file adds its name.
+/// An error at a line and column. A parser returns all errors of a file; its caller adds the file name.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct FileError {
     /// Counted from 1.

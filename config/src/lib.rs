@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! broker.xml, read once: text in, typed [`Settings`] or all the errors out.
+//! Reads broker.xml and its companion files: text in, typed [`Settings`] or a list of all errors out.
 //!
-//! [`load`] does no I/O; files come through a function of the caller, and so do variables, so that
-//! `check config` can read any instance anywhere. The steps: [`xml`](self) text becomes a tree with positions, the
-//! tree is checked against the vocabulary (every word of the Java broker's schema and what Hind does with it), and
-//! one file for each concept takes typed values out. Every step reports all it finds and goes on.
+//! [`load`] does no I/O. Files and variables come from functions of the caller, so that `check config` can read any
+//! instance. The XML text becomes a tree with positions; the tree is validated against the vocabulary (every name in
+//! Artemis's schema, with its status in Hind); then each module of [`broker`] reads one section. Every step reports all
+//! its findings and continues.
 #![forbid(unsafe_code)]
 
 pub mod broker;
@@ -14,6 +14,7 @@ pub mod error;
 pub mod file_error;
 pub mod logging;
 mod nearest;
+mod percent;
 pub mod properties_file;
 pub mod security;
 mod settings;
@@ -36,16 +37,16 @@ use xml::Source;
 #[doc(hidden)]
 pub use crate::compat::root::*;
 
-/// A configuration that may start.
+/// A valid configuration.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Loaded {
-    /// What it says.
+    /// The typed settings.
     pub settings: Settings,
-    /// What of it does not act, for the log.
+    /// Remarks for the log, such as ignored settings.
     pub notes: Vec<Note>,
 }
 
-/// A configuration that must not start, with everything that was found in it.
+/// An invalid configuration, with all findings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 #[non_exhaustive]
 pub struct Rejected {

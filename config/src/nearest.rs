@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The known word that somebody probably meant.
+//! Suggestions for misspelt names.
 
 /// The one of `known` nearest to `word`, when it is near enough to be worth a question: at most a third of the
 /// letters wrong, letter case and neighbours swapped counting as one.
@@ -62,7 +62,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn the_word_that_was_meant() {
+    fn a_misspelt_name_gets_the_nearest_suggestion() {
         let known = [
             "journal-type",
             "journal-directory",

@@ -15,7 +15,7 @@ pub struct PropertiesFile {
     pieces: Vec<Piece>,
 }
 
-/// One entry as read.
+/// A key and its value.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub struct Entry<'a> {
     pub key: &'a str,
@@ -279,7 +279,7 @@ fn unescape(text: &str) -> Result<String, String> {
             None => {}
         }
     }
-    String::from_utf16(&units).map_err(|_| "a \\u escape is half of a surrogate pair".to_owned())
+    String::from_utf16(&units).map_err(|_| "a \\u escape is an unpaired surrogate".to_owned())
 }
 
 fn hex_unit(chars: &mut std::str::Chars<'_>) -> Result<u16, String> {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Everything a configuration says, typed.
+//! [`Settings`], and the order in which the sections of broker.xml are read.
 
 use hind_model::address::name::WildcardSyntax;
 use hind_model::address::settings::AddressSettingsOverrides;
@@ -14,7 +14,7 @@ use crate::broker::connectors::{Connectors, Link};
 use crate::broker::core::{self, CriticalAnalyzer, GracefulShutdown, ManagementAddresses, Periods};
 use crate::broker::journal::{self, JournalSettings, Paths, RememberedIds};
 use crate::broker::lock_coordinators::{self, LockCoordinator};
-use crate::broker::lock_service::Surroundings;
+use crate::broker::lock_service::LockContext;
 use crate::broker::network_check::NetworkCheck;
 use crate::broker::paging::{self, Limits};
 use crate::broker::security_settings::{self, SecuritySettings};
@@ -27,13 +27,13 @@ use crate::vocabulary::Vocabulary;
 use crate::xml::Element;
 use crate::xml::reader::Reader;
 
-/// What a broker is to be.
+/// The typed configuration of a broker.
 ///
-/// *Invariants*: every value is in its range; nothing here is a text that means a number; `None` is a real value
-/// (no limit, never), not "not written"; names of acceptors and queues are unique.
+/// *Invariants*: every value is in its range; no number is held as text; `None` is a real value (no limit, never) and
+/// does not mean "not written"; names of acceptors and queues are unique.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Settings {
-    /// Where they stand: `<core>`.
+    /// The position of `<core>`.
     pub position: Position,
     /// The broker's name.
     pub name: String,
@@ -41,35 +41,35 @@ pub struct Settings {
     pub persistence_enabled: bool,
     /// Queues of AMQP subscriptions are named as those of Core clients.
     pub core_subscription_names: bool,
-    /// Doors for clients, in the order of the file.
+    /// The acceptors, in the order of the file.
     pub acceptors: Vec<Acceptor>,
     /// The locks that decide whether some of them are open.
     pub lock_coordinators: Vec<LockCoordinator>,
-    /// Who the other brokers are. It acts where the policy says so.
+    /// The cluster connections, credentials and broadcast groups.
     pub cluster: Cluster,
-    /// How every connector is spoken to.
+    /// The transport settings of all connectors.
     pub connectors: Vec<Link>,
-    /// How this broker stands to the other one of its pair; always one that this version serves.
+    /// The HA policy; always a supported one.
     pub ha_policy: HaPolicy,
     /// Addresses and queues to deploy at start.
     pub addresses: Vec<Address>,
-    /// Where messages go beside the address they are sent to, or instead.
+    /// The diverts.
     pub diverts: Vec<DivertDeployment>,
     /// What is written for each match, in the order of the file.
     pub address_settings: Vec<(String, AddressSettingsOverrides)>,
-    /// Who may do what.
+    /// Permissions and other security settings.
     pub security: SecuritySettings,
-    /// How addresses are taken apart.
+    /// The wildcard syntax of addresses.
     pub wildcards: WildcardSyntax,
-    /// Settings and permissions of addresses that nobody has named are looked up under this name.
+    /// Settings and permissions of addresses whose name is a UUID are looked up under this prefix.
     pub uuid_namespace: Option<String>,
     /// A match of settings between these two characters is taken letter by letter.
     pub literal_match_markers: Option<(char, char)>,
-    /// Where data lives.
+    /// The data directories.
     pub paths: Paths,
-    /// How it is written.
+    /// The journal's settings.
     pub journal: JournalSettings,
-    /// What is remembered about ids and deliveries.
+    /// The settings for duplicate ids and delivery counts.
     pub ids: RememberedIds,
     /// Limits of memory and disk.
     pub limits: Limits,
@@ -77,15 +77,15 @@ pub struct Settings {
     pub periods: Periods,
     /// How the broker stops.
     pub graceful_shutdown: GracefulShutdown,
-    /// The watch over stuck parts.
+    /// The critical analyzer's settings.
     pub critical_analyzer: CriticalAnalyzer,
-    /// What tells whether the broker is cut off from the network; `None`: nobody is asked.
+    /// The network check; `None`: none is configured.
     pub network_check: Option<NetworkCheck>,
     /// Addresses of management.
     pub management: ManagementAddresses,
-    /// What the audit log is told: `log4j2.properties` says so, not `broker.xml`.
+    /// The enabled audit loggers, from `log4j2.properties` and not from `broker.xml`.
     pub audit: Audit,
-    /// Leave for each method of management, if that is asked.
+    /// Per-method authorization for management, if enabled.
     pub message_rbac: Option<MessageRbac>,
     effective: Vec<Effective>,
 }
@@ -125,16 +125,16 @@ pub(crate) fn read(
     patterns(core, wildcards, literal_match_markers, findings);
     let connectors = Connectors::read(core, vocabulary, &codec, findings);
     let cluster = cluster(core, &connectors, &codec, findings);
-    let around = Surroundings {
+    let context = LockContext {
         codec: &codec,
         variables,
     };
-    let ha_policy = ha_policy::read(core, &cluster, &connectors, around, findings);
+    let ha_policy = ha_policy::read(core, &cluster, &connectors, context, findings);
     if !matches!(ha_policy, HaPolicy::PrimaryOnly) && !persistence_enabled {
         ha_policy::needs_persistence(core, findings);
     }
     if !ha_policy.uses_cluster() {
-        cluster_connections::without_balancing(core, &cluster, findings);
+        cluster_connections::warn_of_no_load_balancing(core, &cluster, findings);
     }
     let network_check = network_check::read(core, &ha_policy, findings);
     lone_pair::note(core, &ha_policy, &cluster, network_check.as_ref(), findings);
@@ -145,7 +145,7 @@ pub(crate) fn read(
         name,
         persistence_enabled,
         core_subscription_names,
-        lock_coordinators: lock_coordinators::read(core, &acceptors, around, findings),
+        lock_coordinators: lock_coordinators::read(core, &acceptors, context, findings),
         acceptors,
         cluster,
         connectors: connectors.into_links(),

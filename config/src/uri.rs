@@ -82,13 +82,13 @@ pub(crate) fn read(
         findings,
     };
     let address_at = place(element, parts.address_offset);
-    check.swallowed(&parts.path, &address_at);
+    check.reject_unseparated(&parts.path, &address_at);
     let (is_list, fragment_at) = (
         parts.fragment.starts_with("tcp://"),
         place(element, parts.fragment_offset),
     );
     if !is_list {
-        check.swallowed(&parts.fragment, &fragment_at);
+        check.reject_unseparated(&parts.fragment, &fragment_at);
     }
     let mut parameters = check.parameters();
     if !parts.fragment.is_empty() {
@@ -192,12 +192,12 @@ fn hosts_and_port(hosts: &str, port: &str) -> Result<(Vec<String>, Option<u16>),
         .map(str::to_owned)
         .collect();
     if names.is_empty() || !names.iter().all(is_host) {
-        return Err(format!("{} is no host", shown(hosts)));
+        return Err(format!("{} is not a valid host", shown(hosts)));
     }
     let number = (!port.is_empty()).then(|| port.parse()).transpose();
     Ok((
         names,
-        number.map_err(|_| format!("{} is no port", shown(port)))?,
+        number.map_err(|error| format!("{} is not a valid port: {error}", shown(port)))?,
     ))
 }
 

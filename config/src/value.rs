@@ -3,10 +3,10 @@
 
 use hind_model::address::settings::Factor;
 
-/// What a value must be: a kind, and for numbers a range.
+/// The type of a value: a kind, and for numbers a range.
 ///
-/// Written as `int`, `long >0,-1`, `bytes 1..2147483647`, `double 0..1`, `enum:A|B`, `chars 2`, `text`, `type:NAME`.
-/// A range that Artemis does not check ends in `else N`: see [`Value::substitute`].
+/// Written as `int`, `long >0,-1`, `bytes 1..2147483647`, `double 0..1`, `enum:A|B`, `chars 2`, `text`, `type:NAME`. A
+/// range that Artemis does not check ends in `else N`: see [`Value::substitute`].
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct Value {
     pub kind: Kind,
@@ -19,7 +19,7 @@ pub(crate) struct Value {
 pub(crate) enum Kind {
     /// Any text.
     Any,
-    /// Any text but none.
+    /// Any text that is not empty.
     Text,
     /// Any text, never shown.
     Secret,
@@ -89,7 +89,7 @@ impl Value {
         }
     }
 
-    /// `None` when `text` is a right value, else what would be.
+    /// Validates `text`. `None` if it is valid, else a description of the valid values.
     pub fn refuse(&self, text: &str) -> Option<String> {
         let right = match &self.kind {
             Kind::Any | Kind::Secret => true,

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The words of broker.xml and what Hind does with each: data files, compiled in.
+//! The vocabulary: every element, attribute and URI parameter of broker.xml, with its status in Hind.
 //!
-//! `elements.tsv` is taken from the schemas of the Java broker by `extract.py`; `additions.tsv` holds Hind's own
-//! words; `statuses.tsv` says for each what becomes of it; `acceptor-parameters.tsv` holds what may follow `?` in the
-//! URI of an acceptor or connector.
+//! The data files are compiled in. `extract.py` derives `elements.tsv` from Artemis's schemas; `additions.tsv` holds
+//! Hind's own elements; `statuses.tsv` gives the status of each; `acceptor-parameters.tsv` holds the URI parameters of
+//! acceptors and connectors.
 
 use std::collections::BTreeMap;
 use std::sync::LazyLock;
@@ -18,22 +18,22 @@ const PARAMETERS: &str = include_str!("../vocabulary/acceptor-parameters.tsv");
 /// The type of `<core>`.
 pub(crate) const ROOT: &str = "configurationType";
 
-/// What becomes of a known word.
+/// How Hind treats a known element, attribute or parameter.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Status {
-    /// It acts.
+    /// It is supported.
     Supported,
-    /// It will act; until then a WARN.
+    /// It is not supported yet: a WARN.
     Later,
     /// It has no meaning without a JVM: an INFO.
     Jvm,
     /// It has no effect: an INFO.
     Without,
-    /// Ignoring it would weaken what the operator meant: no start.
+    /// Ignoring it would weaken the configuration, so the broker refuses to start.
     Refused,
     /// A protocol's own parameter, read by the protocol's crate.
     Protocol,
-    /// Nothing is said of it; it shares the fate of what it stands in.
+    /// It has no status of its own and takes that of its parent.
     Inherited,
 }
 
@@ -59,7 +59,7 @@ pub(crate) enum Place {
     Text,
 }
 
-/// One known word.
+/// A known element, attribute or parameter.
 #[derive(Clone, Debug)]
 pub(crate) struct Word {
     pub place: Place,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! XML text into a tree that keeps positions: `${…}` replaced, local XIncludes put in their places.
+//! Parses XML into a tree with positions, with `${…}` replaced and local XIncludes resolved.
 //!
-//! The syntax is a library's work (roxmltree). It reads no external entities, so a configuration cannot make the
-//! broker read or fetch anything but what an `xi:include` names, and that only through the caller's `read`.
+//! roxmltree parses the syntax. It reads no external entities, so a configuration can make the broker read only what an
+//! `xi:include` names, and only through the caller's `read`.
 
 pub(crate) mod check;
 pub(crate) mod doctype;
@@ -183,7 +183,7 @@ impl Tree<'_, '_> {
             self.push_text(node.text().unwrap_or_default(), position, parent);
         } else if node.is_element() && nesting > NESTING_MAX {
             let name = node.tag_name().name();
-            let problem = format!("<{name}> stands in more than {NESTING_MAX} elements");
+            let problem = format!("<{name}> is nested more than {NESTING_MAX} levels deep");
             let error = ConfigError::new(&scan.at(node.range().start), name, problem);
             self.findings.error(error);
         } else if node.tag_name().namespace() == Some(XINCLUDE) {

@@ -38,7 +38,7 @@ def refuses_what_would_be_missed(program):
         said = ended.stdout + ended.stderr
         line = before + 1
         assert ended.returncode == 1, f"status {ended.returncode}: {said}"
-        assert re.search(rf"broker\.xml:{line}\b.*journal-retention-directory.*not built yet", said), f"line {line} is not named: {said}"
+        assert re.search(rf"broker\.xml:{line}\b.*journal-retention-directory.*not supported yet", said), f"line {line} is not named: {said}"
     print(f"ok  what is not built yet and would be missed keeps the broker from starting and is named (line {line})")
 
 

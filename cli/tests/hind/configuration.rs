@@ -93,7 +93,7 @@ fn all_errors_of_all_files_are_reported_with_their_lines() {
         "<journal-pool-files>?".to_owned(),
         format!("broker.xml:{usage}:"),
         format!("login.config:{}:", line(&login, "OIDCLoginModule")),
-        "is not built yet; refusing to start because logins would not be checked as written"
+        "is not supported yet; refusing to start because logins would not be checked as written"
             .to_owned(),
         format!("log4j2.properties:{}:", line(&log, "= often")),
         "i: 4 errors".to_owned(),

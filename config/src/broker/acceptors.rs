@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `<acceptors>`: the doors, with everything their URIs say.
+//! `<acceptors>`: the listening sockets and their URI parameters.
 
 use std::time::Duration;
 
@@ -12,10 +12,10 @@ use crate::vocabulary::{Side, Vocabulary};
 use crate::xml::Element;
 use crate::xml::check::shown;
 
-/// A protocol that an acceptor may speak.
+/// A protocol that an acceptor can serve.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Hash)]
 pub enum Protocol {
-    /// The Java broker's own.
+    /// Artemis's native protocol.
     Core,
     /// AMQP 1.0.
     Amqp,
@@ -30,7 +30,7 @@ pub enum Protocol {
 }
 
 impl Protocol {
-    /// All of them: what an acceptor speaks that names none.
+    /// All protocols: the default of an acceptor.
     pub const ALL: [Self; 6] = [
         Self::Core,
         Self::Amqp,
@@ -60,7 +60,7 @@ impl Protocol {
     }
 }
 
-/// A door for clients.
+/// A configured `<acceptor>`.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Acceptor {
     /// Its name, unique among acceptors.
@@ -69,7 +69,7 @@ pub struct Acceptor {
     pub hosts: Vec<String>,
     /// 0: the system chooses.
     pub port: u16,
-    /// What it speaks, in the order written; never empty.
+    /// The protocols served, in the order written; never empty.
     pub protocols: Vec<Protocol>,
     /// Stripped from addresses, which are then anycast.
     pub anycast_prefixes: Vec<String>,
@@ -79,7 +79,7 @@ pub struct Acceptor {
     pub connections_allowed: Option<u64>,
     /// How long a connection may stay silent before its first bytes; `None`: without end.
     pub handshake_timeout: Option<Duration>,
-    /// How TLS is spoken here, if it is (`sslEnabled`): then nothing else is.
+    /// The TLS options if `sslEnabled` is set; the acceptor then serves only TLS.
     pub tls: Option<hind_tls::Options>,
     /// Every connection begins with a header of the PROXY protocol (`proxyProtocolEnabled`); else none may.
     pub proxy_protocol: bool,
@@ -89,19 +89,19 @@ pub struct Acceptor {
     pub auto_start: bool,
     /// Small packets leave at once.
     pub tcp_no_delay: bool,
-    /// Bytes; `None`: as the system has it.
+    /// Bytes; `None`: the system's default.
     pub tcp_send_buffer_size: Option<u32>,
-    /// Bytes; `None`: as the system has it.
+    /// Bytes; `None`: the system's default.
     pub tcp_receive_buffer_size: Option<u32>,
-    /// Connections waiting to be accepted; `None`: as the system has it.
+    /// Connections waiting to be accepted; `None`: the system's default.
     pub backlog: Option<u32>,
     /// A connection that is silent for so long is dead; `None`: as the protocol and the broker have it.
     pub connection_ttl: Option<Duration>,
     /// The parameters that apply, in order, for the protocols' own `options`. Names and values have been checked.
     pub parameters: Vec<Parameter>,
-    /// It is open while this lock coordinator holds its lock; where that stands.
+    /// The lock coordinator that must hold its lock for the acceptor to be open, and the position of that attribute.
     pub lock_coordinator: Option<(String, Position)>,
-    /// Where it stands.
+    /// The element's position.
     pub position: Position,
 }
 
@@ -112,13 +112,13 @@ impl Acceptor {
         self.protocols.contains(&Protocol::Amqp) && mechanisms.contains("SCRAM")
     }
 
-    /// The realm of login.config that knows those (`saslLoginConfigScope`); `None`: the one that judges everybody else here.
+    /// The realm of login.config for SCRAM logins (`saslLoginConfigScope`); `None`: the acceptor's usual realm.
     pub fn scram_domain(&self) -> Option<&str> {
         self.text("saslLoginConfigScope")
             .filter(|_| self.offers_scram())
     }
 
-    /// The realm that judges logins here (`securityDomain`); `None`: the broker's.
+    /// The realm for logins (`securityDomain`); `None`: the broker's.
     pub fn security_domain(&self) -> Option<&str> {
         self.text("securityDomain")
     }
@@ -128,7 +128,7 @@ impl Acceptor {
         last.map(|it| it.value.as_str())
     }
 
-    /// Whether the other one is written alike, wherever that stands.
+    /// Whether `other` has the same configuration, apart from its position.
     pub fn is_alike(&self, other: &Self) -> bool {
         let parameters = |it: &Self| -> Vec<(String, String)> {
             let all = it.parameters.iter();
@@ -162,7 +162,7 @@ pub(crate) fn read(
             continue;
         }
         for other in &acceptors {
-            clash(other, &acceptor, findings);
+            report_conflicts(other, &acceptor, findings);
         }
         acceptors.push(acceptor);
     }
@@ -246,7 +246,10 @@ fn keep_supported_mechanisms(uri: &mut Uri, findings: &mut Findings) {
     let Err(bad) = parse(&parameter.value) else {
         return;
     };
-    let problem = format!("{} is no value of {NAME}", shown(&parameter.value));
+    let problem = format!(
+        "{} is not a valid value for {NAME}",
+        shown(&parameter.value)
+    );
     let fault = ConfigError::new(&parameter.position, NAME, problem).expected(bad.expected);
     let mut supported = list(&parameter.value);
     supported.retain(|mechanism| parse(mechanism).is_ok());
@@ -266,26 +269,32 @@ pub(crate) fn tls(
     if uri.value("sslEnabled") != Some("true") {
         return None;
     }
-    let in_the_clear = |it: &Parameter| match it.name.ends_with("Password") {
+    let unmasked = |it: &Parameter| match it.name.ends_with("Password") {
         true => uri.codec.plain(&it.value).unwrap_or_default(),
         false => it.value.clone(),
     };
     let pairs: Vec<(&str, String)> = uri
         .parameters
         .iter()
-        .map(|it| (it.name.as_str(), in_the_clear(it)))
+        .map(|it| (it.name.as_str(), unmasked(it)))
         .collect();
     match side.parse(pairs.iter().map(|(name, value)| (*name, value.as_str()))) {
         Ok(options) => Some(options),
         Err(bad) => {
-            no_value(uri, &bad.key, &bad.value, bad.expected, findings);
+            report_invalid_value(uri, &bad.key, &bad.value, bad.expected, findings);
             None
         }
     }
 }
 
 /// Reports a value that TLS cannot use.
-fn no_value(uri: &Uri, key: &str, value: &str, expected: &str, findings: &mut Findings) {
+fn report_invalid_value(
+    uri: &Uri,
+    key: &str,
+    value: &str,
+    expected: &str,
+    findings: &mut Findings,
+) {
     let position = uri
         .parameter(key)
         .map_or(&uri.position, |parameter| &parameter.position);
@@ -296,7 +305,7 @@ fn no_value(uri: &Uri, key: &str, value: &str, expected: &str, findings: &mut Fi
     {
         return;
     }
-    let problem = format!("{} is no value of {key}", shown(value));
+    let problem = format!("{} is not a valid value for {key}", shown(value));
     findings.error(ConfigError::new(position, key, problem).expected(expected));
 }
 
@@ -403,15 +412,15 @@ pub(crate) fn effective(
     }
 }
 
-/// Two doors with one name or on one port.
-fn clash(first: &Acceptor, second: &Acceptor, findings: &mut Findings) {
+/// Reports two acceptors with the same name or port.
+fn report_conflicts(first: &Acceptor, second: &Acceptor, findings: &mut Findings) {
     if first.name == second.name {
         let problem = format!(
-            "a second acceptor {}; the first stands in line {}",
+            "duplicate acceptor {}; the first is in line {}",
             first.name, first.position.line
         );
         findings.error(
-            ConfigError::new(&second.position, "acceptor", problem).expected("a name of its own"),
+            ConfigError::new(&second.position, "acceptor", problem).expected("a unique name"),
         );
     }
     let any = |hosts: &[String]| {
@@ -425,11 +434,12 @@ fn clash(first: &Acceptor, second: &Acceptor, findings: &mut Findings) {
     let both_start = first.auto_start && second.auto_start;
     if shared && both_start && first.port == second.port && first.port != 0 {
         let problem = format!(
-            "acceptor {} wants port {} that acceptor {} has",
+            "acceptor {} uses port {}, which acceptor {} already uses",
             second.name, second.port, first.name
         );
         findings.error(
-            ConfigError::new(&second.position, "acceptor", problem).expected("a port of its own"),
+            ConfigError::new(&second.position, "acceptor", problem)
+                .expected("a different port for each acceptor"),
         );
     }
 }

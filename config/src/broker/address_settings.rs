@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `<address-settings>`: what each `<address-setting match="…">` wrote.
+//! `<address-settings>`: the values of each `<address-setting match="…">`.
 
 use std::time::Duration;
 
@@ -51,8 +51,7 @@ pub(crate) fn read(
     settings
 }
 
-/// A page limit acts only together with `page-full-policy`: the one without the other is said to be ignored, unless
-/// another match may complete it.
+/// Warns of a page limit without `page-full-policy` and the reverse, unless another match may supply the missing one.
 fn page_limits(
     core: &Element,
     settings: &[(String, AddressSettingsOverrides)],
@@ -78,7 +77,7 @@ fn page_limits(
     }
 }
 
-/// The element of a setting that is ignored for want of another, and what is to be said of it.
+/// The element that is ignored because its counterpart is missing, and the warning.
 fn ignored_page_limit(
     setting: &Element,
     any_limit: bool,
@@ -109,7 +108,7 @@ fn ignored_page_limit(
     (!any_policy).then_some((element, text))
 }
 
-/// One type of the settings, and how it is written.
+/// Parses the type of a setting from its XML text.
 trait FromXml: Sized {
     fn from_xml(text: &str) -> Option<Self>;
 }

@@ -24,7 +24,7 @@ pub struct Address {
     pub queues: Vec<Queue>,
 }
 
-/// A queue to deploy at start. `None` everywhere means: as the address settings say.
+/// A queue to deploy at start. A field that is `None` takes its value from the address settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Queue {
     /// Its name, unique in the broker.
@@ -59,7 +59,7 @@ pub struct Queue {
     pub group_first_key: Option<String>,
     /// Consumers needed before delivery starts.
     pub consumers_before_dispatch: Option<u32>,
-    /// Longest wait for them; `Some(None)`: without end.
+    /// The longest wait for those consumers; `Some(None)`: no limit.
     pub delay_before_dispatch: Option<Option<Duration>>,
     /// Messages kept, the oldest dropped; `None`: no ring. Not written means none, whatever the address settings say.
     pub ring_size: Option<u64>,
@@ -369,7 +369,7 @@ pub(crate) fn filter(
         return Ok(None);
     };
     if let Err(reason) = Selector::parse(&filter.value) {
-        let problem = format!("{} is no selector: {reason}", shown(&filter.value));
+        let problem = format!("{} is not a valid filter: {reason}", shown(&filter.value));
         return Err(ConfigError::new(&filter.position, "string", problem));
     }
     findings.effective.push(Effective {

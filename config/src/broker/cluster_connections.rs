@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `<cluster-connections>` and what belongs to them: who else is there, and how a member proves that it belongs here.
+//! `<cluster-connections>`, and the credentials of cluster members.
 
 use hind_model::address::settings::Factor;
 use hind_model::ha::cluster::{
@@ -16,10 +16,10 @@ use crate::xml::Element;
 use crate::xml::check::shown;
 use crate::xml::reader::Reader;
 
-/// What the Java broker takes when nothing is written, and everybody knows. Since 2.54 it lets nobody in by them.
-const KNOWN_TO_ALL: [&str; 2] = ["ACTIVEMQ.CLUSTER.ADMIN.USER", "CHANGE ME!!"];
+/// Artemis's published default credentials. Since 2.54 Artemis refuses them too.
+const DEFAULT_CREDENTIALS: [&str; 2] = ["ACTIVEMQ.CLUSTER.ADMIN.USER", "CHANGE ME!!"];
 
-/// Reads everything about other brokers but the policy.
+/// Reads the cluster settings.
 pub(crate) fn read(
     core: &Element,
     connectors: &Connectors,
@@ -39,14 +39,18 @@ pub(crate) fn read(
     }
 }
 
-/// Says that messages stay where they were sent. Of a pair nobody expects anything else.
-pub(crate) fn without_balancing(core: &Element, cluster: &Cluster, findings: &mut Findings) {
+/// Warns that messages are not load-balanced. A pair is not expected to balance them, so it gets no warning.
+pub(crate) fn warn_of_no_load_balancing(
+    core: &Element,
+    cluster: &Cluster,
+    findings: &mut Findings,
+) {
     let balances = |it: &ClusterConnection| it.message_load_balancing != MessageLoadBalancing::Off;
     if let Some(element) = core.child("cluster-connections")
         && cluster.connections.iter().any(balances)
     {
-        let text = "the nodes of a cluster know each other, but <message-load-balancing> is not built yet: messages stay \
-            where they were sent, and clients are told of their own node only";
+        let text = "<message-load-balancing> is not supported yet: the nodes of a cluster discover each other, but messages stay on \
+         the node that received them, and clients see only that node in the topology";
         let position = &element.position;
         findings.note(Level::Warn, position, &element.name, text.to_owned());
     }
@@ -54,18 +58,18 @@ pub(crate) fn without_balancing(core: &Element, cluster: &Cluster, findings: &mu
 
 fn user(core: &Element, codec: &Codec, findings: &mut Findings) -> Option<ClusterUser> {
     let mut reader = Reader::new(Some(core), "", findings);
-    let name = reader.text("cluster-user", KNOWN_TO_ALL[0]);
+    let name = reader.text("cluster-user", DEFAULT_CREDENTIALS[0]);
     let parse = |text: &str| codec.plain(text);
     let password = reader.value(
         "cluster-password",
-        KNOWN_TO_ALL[1].to_owned(),
+        DEFAULT_CREDENTIALS[1].to_owned(),
         parse,
         |_| "****".to_owned(),
     );
-    // Without security everybody is let in, whatever he says.
+    // Without security any credentials are accepted.
     let open = core.child("security-enabled");
     let open = open.is_some_and(|enabled| enabled.text == "false");
-    if open || [name.as_str(), &password] != KNOWN_TO_ALL {
+    if open || [name.as_str(), &password] != DEFAULT_CREDENTIALS {
         return Some(ClusterUser { name, password });
     }
     if let Some(connections) = core.child("cluster-connections") {
@@ -95,7 +99,7 @@ fn connection(
     let default = ClusterConnection::new(name.to_owned(), own);
     let peers = peers(element, &prefix, connectors, groups, findings);
     let mut reader = Reader::new(Some(element), prefix, findings);
-    let timed = patience(&mut reader, default);
+    let timed = timeouts(&mut reader, default);
     let default = sizes(&mut reader, timed);
     Some(ClusterConnection {
         peers,
@@ -109,8 +113,8 @@ fn connection(
     })
 }
 
-/// Times and attempts.
-fn patience(reader: &mut Reader<'_>, default: ClusterConnection) -> ClusterConnection {
+/// Reads the timeouts, intervals and attempts.
+fn timeouts(reader: &mut Reader<'_>, default: ClusterConnection) -> ClusterConnection {
     ClusterConnection {
         check_period: reader.millis("check-period", default.check_period),
         connection_ttl: reader.millis("connection-ttl", default.connection_ttl),
@@ -209,7 +213,7 @@ fn discovered(
     if let Some(name) = name.filter(|_| !lost) {
         let known = groups.iter().map(|(known, _)| *known);
         let near = nearest(&wanted, known).map(str::to_owned);
-        let problem = format!("{} is no discovery group", shown(&wanted));
+        let problem = format!("unknown discovery group {}", shown(&wanted));
         let error = ConfigError::new(&name.position, &name.name, problem);
         let expected = "the name of a <discovery-group>";
         findings.error(error.expected(expected).nearest(near));

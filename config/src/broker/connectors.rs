@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `<connectors>`: how brokers are reached, and who refers to them by name.
+//! `<connectors>`: the addresses of brokers, and references to them by name.
 
 use hind_model::ha::connector::Connector;
 use hind_model::topology;
@@ -13,14 +13,14 @@ use crate::vocabulary::{Side, Vocabulary};
 use crate::xml::Element;
 use crate::xml::check::shown;
 
-/// How a connector is spoken to.
+/// The transport settings of a connector.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Link {
-    /// Whom it reaches (`host:port`).
+    /// The target (`host:port`).
     pub address: String,
-    /// How TLS is spoken, if it is (`sslEnabled`).
+    /// The TLS options if `sslEnabled` is set.
     pub tls: Option<hind_tls::Options>,
-    /// Where it stands.
+    /// The element's position.
     pub position: Position,
 }
 
@@ -95,7 +95,7 @@ impl Connectors {
         connectors
     }
 
-    /// How each of them is spoken to.
+    /// The transport settings of all usable connectors.
     pub fn into_links(self) -> Vec<Link> {
         self.links
     }
@@ -131,7 +131,7 @@ impl Connectors {
         let lost = findings.concern(&["connectors", "connector", "name"]);
         if found.is_none() && !self.knows(name) && !lost {
             let what = &reference.name;
-            let problem = format!("<{what}> names {}, which is no connector", shown(name));
+            let problem = format!("<{what}> names the unknown connector {}", shown(name));
             let near = nearest(name, self.names()).map(str::to_owned);
             let error = ConfigError::new(&reference.text_position, what, problem);
             findings.error(error.expected("the name of a <connector>").nearest(near));

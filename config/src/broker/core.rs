@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The elements of `<core>` that stand for themselves: periods, time-outs, names, the analyser of stuck threads.
+//! The simple elements of `<core>`: periods, timeouts, management addresses and the critical analyzer.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -29,23 +29,23 @@ pub struct Periods {
     pub configuration_file_refresh: Option<Duration>,
 }
 
-/// How the broker stops.
+/// The `graceful-shutdown-*` settings.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct GracefulShutdown {
     /// Waits for clients to disconnect.
     pub enabled: bool,
-    /// How long; `None`: without end.
+    /// The longest wait; `None`: no limit.
     pub timeout: Option<Duration>,
 }
 
-/// What to do about a part of the broker that is stuck.
+/// What the critical analyzer does when a component is unresponsive.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum CriticalAnalyzerPolicy {
-    /// Say so.
+    /// Logs it.
     Log,
-    /// Leave at once, so that a backup can take over.
+    /// Exits at once, so that a backup can take over.
     Halt,
-    /// Stop in order.
+    /// Shuts down in order.
     Shutdown,
 }
 
@@ -67,20 +67,20 @@ impl CriticalAnalyzerPolicy {
     }
 }
 
-/// The watch over stuck parts.
+/// The settings of the critical analyzer, which detects unresponsive components.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct CriticalAnalyzer {
-    /// Whether it watches at all.
+    /// Whether it runs.
     pub enabled: bool,
-    /// Stuck for so long is stuck.
+    /// A component counts as unresponsive after this time.
     pub timeout: Duration,
-    /// How often it looks; by default half the time-out.
+    /// How often it checks; by default half the timeout.
     pub check_period: Duration,
-    /// What it does then.
+    /// The reaction to an unresponsive component.
     pub policy: CriticalAnalyzerPolicy,
 }
 
-/// Addresses that management listens on and speaks to.
+/// The addresses for management requests and notifications.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ManagementAddresses {
     /// Requests go here.
@@ -144,7 +144,7 @@ pub(crate) fn management(core: &Element, findings: &mut Findings) -> ManagementA
     }
 }
 
-/// Leave for each method of management; a pattern that says more than how names begin is refused.
+/// Reads per-method authorization for management. Only a pattern that lists prefixes of method names is supported.
 pub(crate) fn message_rbac(core: &Element, findings: &mut Findings) -> Option<MessageRbac> {
     const PATTERN: &str = "view-permission-method-match-pattern";
     let mut reader = Reader::new(Some(core), "", findings);
@@ -155,10 +155,12 @@ pub(crate) fn message_rbac(core: &Element, findings: &mut Findings) -> Option<Me
     if !wanted {
         return None;
     }
-    let Some(view) = beginnings(&pattern) else {
+    let Some(view) = method_prefixes(&pattern) else {
         let written = reader.written(PATTERN);
         let position = written.map_or(&core.position, |(_, position)| position);
-        let problem = format!("{pattern} says more than how the names of methods begin");
+        let problem = format!(
+            "the pattern {pattern} is not supported: it may only list prefixes of method names"
+        );
         let error = ConfigError::new(position, PATTERN, problem);
         findings.error(error.expected(&default));
         return None;
@@ -170,7 +172,7 @@ pub(crate) fn message_rbac(core: &Element, findings: &mut Findings) -> Option<Me
 }
 
 /// The words of `^(get|is).*$`.
-fn beginnings(pattern: &str) -> Option<Vec<Arc<str>>> {
+fn method_prefixes(pattern: &str) -> Option<Vec<Arc<str>>> {
     let words = pattern.strip_prefix('^').unwrap_or(pattern);
     let words = words
         .strip_suffix('$')
@@ -189,8 +191,8 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_pattern_may_say_how_names_begin_and_no_more() {
-        let words = |pattern| beginnings(pattern).map(|words| words.join(" "));
+    fn view_pattern_may_only_list_method_prefixes() {
+        let words = |pattern| method_prefixes(pattern).map(|words| words.join(" "));
         assert_eq!(words("^(get|is).*$").as_deref(), Some("get is"));
         assert_eq!(words("list.*").as_deref(), Some("list"));
         assert_eq!(words("^(get|is)$"), None);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `<diverts>`: what is sent to one address goes to others as well, or instead.
+//! `<diverts>`: rules that copy or redirect the messages of an address to other addresses.
 
 use std::sync::Arc;
 
@@ -31,7 +31,7 @@ pub(crate) fn read(
             continue;
         };
         if diverts.iter().any(|other| *other.name == *name.value) {
-            let problem = format!("a second divert {}", name.value);
+            let problem = format!("duplicate divert {}; rename or remove one", name.value);
             findings.error(ConfigError::new(&name.position, "divert", problem));
             continue;
         }

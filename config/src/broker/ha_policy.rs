@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `<ha-policy>`: how this broker stands to the other one of its pair, in today's words and in the older ones.
+//! `<ha-policy>`: this broker's role in a pair, under the current and the deprecated element names.
 
 use hind_model::ha::NodeId;
 use hind_model::ha::cluster::Cluster;
@@ -9,14 +9,14 @@ use hind_model::ha::policy::{
 };
 
 use crate::broker::connectors::Connectors;
-use crate::broker::lock_service::{self, Surroundings};
+use crate::broker::lock_service::{self, LockContext};
 use crate::error::{ConfigError, Findings, Level};
 use crate::nearest::nearest;
 use crate::xml::Element;
 use crate::xml::check::shown;
 use crate::xml::reader::Reader;
 
-/// Older words and those that took their places.
+/// Deprecated names and their replacements.
 const RENAMED: [(&str, &str); 3] = [
     ("master", "primary"),
     ("slave", "backup"),
@@ -27,12 +27,12 @@ const RENAMED: [(&str, &str); 3] = [
 const CLUSTER_CREDENTIALS: &str = "these two lines in <core> of both brokers, with a secret of your own:\n    \
     <cluster-user>pair</cluster-user>\n    <cluster-password>YOUR-SECRET</cluster-password>";
 
-/// Reads the policy; one that this version does not serve is an error, so that nobody counts on it.
+/// Reads the policy. An unsupported one is an error, so that an operator does not rely on it.
 pub(crate) fn read(
     core: &Element,
     cluster: &Cluster,
     connectors: &Connectors,
-    around: Surroundings<'_>,
+    context: LockContext<'_>,
     findings: &mut Findings,
 ) -> HaPolicy {
     let Some(kind) = core
@@ -42,14 +42,14 @@ pub(crate) fn read(
         return HaPolicy::PrimaryOnly;
     };
     let policy = match kind.name.as_str() {
-        "replication" => replication(kind, cluster, connectors, around, findings),
+        "replication" => replication(kind, cluster, connectors, context, findings),
         "shared-store" => shared_store(kind, findings),
         _ => None,
     };
     policy.unwrap_or_default()
 }
 
-/// A pair keeps two copies of the journal: without one there would be two brokers that know nothing of each other.
+/// Reports that replication needs persistence: without a journal the two brokers would share nothing.
 pub(crate) fn needs_persistence(core: &Element, findings: &mut Findings) {
     if let Some(element) = core.child("persistence-enabled") {
         let problem = "a replicated pair has nothing to replicate without a journal".to_owned();
@@ -62,11 +62,11 @@ pub(crate) fn needs_persistence(core: &Element, findings: &mut Findings) {
 fn choice<'a>(element: &'a Element, findings: &mut Findings) -> Option<&'a Element> {
     if let Some(second) = element.children.get(1) {
         let problem = format!(
-            "<{}> beside another choice in <{}>",
+            "<{}> conflicts with the element before it in <{}>",
             second.name, element.name
         );
         let error = ConfigError::new(&second.position, &second.name, problem);
-        findings.error(error.expected("one choice"));
+        findings.error(error.expected("only one of them"));
     }
     element.children.first()
 }
@@ -75,10 +75,7 @@ fn choice<'a>(element: &'a Element, findings: &mut Findings) -> Option<&'a Eleme
 /// or one that is refused by its name.
 fn role<'a>(kind: &'a Element, findings: &mut Findings) -> Option<(&'a Element, bool)> {
     let Some(role) = choice(kind, findings) else {
-        let problem = format!(
-            "<{}> does not say which of the pair this broker is",
-            kind.name
-        );
+        let problem = format!("<{}> does not name this broker's role", kind.name);
         let error = ConfigError::new(&kind.position, &kind.name, problem);
         findings.error(error.expected("<primary/> or <backup/>"));
         return None;
@@ -91,10 +88,10 @@ fn role<'a>(kind: &'a Element, findings: &mut Findings) -> Option<(&'a Element, 
     }
 }
 
-/// Says that a word is an older one.
+/// Notes a deprecated element name.
 fn renamed(element: &Element, findings: &mut Findings) {
     if let Some((older, newer)) = RENAMED.iter().find(|(older, _)| *older == element.name) {
-        let text = format!("AMQ221038: '{older}' is the older word for '{newer}'; write that");
+        let text = format!("AMQ221038: '{older}' is deprecated; use '{newer}'");
         findings.note(Level::Info, &element.position, older, text);
     }
 }
@@ -103,11 +100,11 @@ fn replication(
     kind: &Element,
     cluster: &Cluster,
     connectors: &Connectors,
-    around: Surroundings<'_>,
+    context: LockContext<'_>,
     findings: &mut Findings,
 ) -> Option<HaPolicy> {
     let (element, primary) = role(kind, findings)?;
-    let arbiter = arbiter(element, connectors, around, findings);
+    let arbiter = arbiter(element, connectors, context, findings);
     let mut reader = reader(kind, element, findings);
     let role = if primary {
         ReplicationRole::Primary {
@@ -147,8 +144,8 @@ fn replication(
         ),
         ..default
     };
-    can_meet(element, &policy, cluster, findings);
-    can_compete(element, &policy, findings);
+    check_cluster_connection(element, &policy, cluster, findings);
+    check_coordination_id(element, &policy, findings);
     Some(HaPolicy::Replication(Box::new(policy)))
 }
 
@@ -192,22 +189,22 @@ fn check_for_active_server(primary: &Element, reader: &mut Reader<'_>) -> bool {
     }
 }
 
-/// Who is asked when the two do not see each other. The Java broker ignores `<manager>` under the older words; whoever
-/// wrote it did not mean that.
+/// Reads the arbiter. Artemis ignores `<manager>` under the deprecated role names, which the operator cannot have
+/// intended.
 fn arbiter(
     role: &Element,
     connectors: &Connectors,
-    around: Surroundings<'_>,
+    context: LockContext<'_>,
     findings: &mut Findings,
 ) -> Arbiter {
     let manager = role.child("manager");
     if let (Some(_), Some(witness)) = (manager, role.child("witness")) {
-        let problem = "<witness> beside <manager>: a pair asks one of them";
+        let problem = "<witness> conflicts with <manager>: a pair has one arbiter";
         let error = ConfigError::new(&witness.position, "witness", problem);
-        findings.error(error.expected("one choice"));
+        findings.error(error.expected("only one of them"));
     }
     let lock = manager.and_then(|manager| {
-        lock_service::read(manager, "ha-policy/replication/manager/", around, findings)
+        lock_service::read(manager, "ha-policy/replication/manager/", context, findings)
     });
     let prefix = format!("ha-policy/replication/{}/", role.name);
     let mut witnesses = Vec::new();
@@ -216,7 +213,10 @@ fn arbiter(
             continue;
         };
         if witnesses.contains(&connector) {
-            let problem = format!("{} is named twice: it has one vote", shown(&connector.name));
+            let problem = format!(
+                "witness {} is listed twice but has only one vote",
+                shown(&connector.name)
+            );
             let error = ConfigError::new(&witness.text_position, "witness", problem);
             findings.error(error.expected("another <connector>"));
         }
@@ -226,7 +226,8 @@ fn arbiter(
         && let Some(element) = role.all("witness").nth(1)
     {
         let text = format!(
-            "of two witnesses both have to be there: without {} the other one is no help",
+            "with two witnesses a majority needs both, so the pair has no arbiter while {} or the other one is down; \
+             use one or three",
             shown(&second.name)
         );
         findings.note(Level::Warn, &element.position, "witness", text);
@@ -265,8 +266,8 @@ fn vote(role: &Element, findings: &mut Findings) -> Vote {
     }
 }
 
-/// Two primaries with one node id need somebody who says which of them serves.
-fn can_compete(role: &Element, policy: &Replication, findings: &mut Findings) {
+/// Checks `coordination-id`: two primaries with one node id need an arbiter to choose the active one.
+fn check_coordination_id(role: &Element, policy: &Replication, findings: &mut Findings) {
     let Some(element) = role.child("coordination-id") else {
         return;
     };
@@ -277,14 +278,20 @@ fn can_compete(role: &Element, policy: &Replication, findings: &mut Findings) {
         findings.error(error.expected("a UUID, or up to 16 bytes"));
     }
     if matches!(policy.arbiter, Arbiter::Members(_)) {
-        let problem = "two primaries that nobody decides between would both serve";
+        let problem =
+            "<coordination-id> needs an arbiter: without one both primaries would become active";
         let error = ConfigError::new(position, "coordination-id", problem);
         findings.error(error.expected("<manager> or <witness> beside it"));
     }
 }
 
-/// A replicated pair meets by a cluster connection, and lets only those in that share its user.
-fn can_meet(role: &Element, policy: &Replication, cluster: &Cluster, findings: &mut Findings) {
+/// Checks that a replicated pair has a cluster connection and its own cluster credentials.
+fn check_cluster_connection(
+    role: &Element,
+    policy: &Replication,
+    cluster: &Cluster,
+    findings: &mut Findings,
+) {
     let wanted = policy.cluster_name.as_deref();
     if cluster.connection(wanted).is_some() {
         if cluster.user.is_none() {
@@ -310,12 +317,11 @@ fn can_meet(role: &Element, policy: &Replication, cluster: &Cluster, findings: &
         Some((written, wanted)) => {
             let known = cluster.connections.iter().map(|known| known.name.as_str());
             let near = nearest(wanted, known).map(str::to_owned);
-            let problem = format!("{} is no cluster connection", shown(wanted));
+            let problem = format!("unknown cluster connection {}", shown(wanted));
             ConfigError::new(&written.text_position, &written.name, problem).nearest(near)
         }
         None => {
-            let problem =
-                "a replicated pair finds itself by a cluster connection, and there is none";
+            let problem = "a replicated broker needs a cluster connection to find its peer, and none is configured";
             ConfigError::new(&role.position, &role.name, problem)
         }
     };

@@ -74,7 +74,10 @@ fn queue_settings(
             settings.push(setting);
         }
         Some(durable) => {
-            let problem = format!("{} is no value of <durable>", shown(&durable.text));
+            let problem = format!(
+                "{} is not a valid value for <durable>",
+                shown(&durable.text)
+            );
             let fault = ConfigError::new(&durable.text_position, "durable", problem);
             findings.tolerate(&fault.expected("true or false"), "the queue is durable");
         }

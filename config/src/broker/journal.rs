@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The journal and where data lives: `journal-*`, the four directories, `store`, and what is remembered by id.
+//! The `journal-*` elements, the data directories, and the duplicate id cache.
 
 use std::time::Duration;
 
@@ -9,7 +9,7 @@ use crate::xml::reader::Reader;
 
 const KIBIBYTE: u64 = 1024;
 
-/// The folders of the data, as written: relative ones are seen from the instance's folder.
+/// The data directories as written. Relative paths start at the instance directory.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Paths {
     /// Addresses, queues, settings that management made.
@@ -28,7 +28,7 @@ pub struct Paths {
     pub create_journal: bool,
 }
 
-/// How the operator asked for the journal to be written. Hind writes all three the same way and says so.
+/// The configured `journal-type`. Hind writes all three the same way and notes that.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum JournalType {
     /// Linux asynchronous I/O.
@@ -57,10 +57,10 @@ impl JournalType {
     }
 }
 
-/// Sizes, limits and promises of the journal.
+/// The `journal-*` settings as configured.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct JournalSettings {
-    /// What was asked for.
+    /// `journal-type`.
     pub kind: JournalType,
     /// Bytes of one file.
     pub file_size: u64,
@@ -88,7 +88,7 @@ pub struct JournalSettings {
     pub compact_min_files: u32,
 }
 
-/// What is kept about ids and deliveries.
+/// The settings of the duplicate id cache and of recorded delivery counts.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct RememberedIds {
     /// Duplicate ids remembered for each address unless its settings say otherwise.

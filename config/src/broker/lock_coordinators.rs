@@ -6,25 +6,25 @@ use std::time::Duration;
 use hind_model::ha::policy::LockService;
 
 use crate::broker::acceptors::{Acceptor, named};
-use crate::broker::lock_service::{self, Surroundings};
+use crate::broker::lock_service::{self, LockContext};
 use crate::error::{ConfigError, Findings};
 use crate::nearest::nearest;
 use crate::xml::Element;
 use crate::xml::check::shown;
 use crate::xml::reader::Reader;
 
-/// A lock that several brokers ask for, of which one at a time opens the acceptors bound to it.
+/// A lock for which several brokers compete; the holder opens the acceptors that are bound to it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct LockCoordinator {
     /// Its name here.
     pub name: String,
-    /// The lock's, the same for all that ask for it.
+    /// The lock's id, the same on all competing brokers.
     pub lock_id: String,
-    /// Who keeps it.
+    /// The lock manager.
     pub service: LockService,
-    /// How often it is asked for. Default 5 s.
+    /// How often the lock is requested. Default 5 s.
     pub check_period: Duration,
-    /// False: only when an operator says so. Default true.
+    /// False: it is started only through management. Default true.
     pub auto_start: bool,
 }
 
@@ -32,13 +32,13 @@ pub struct LockCoordinator {
 pub(crate) fn read(
     core: &Element,
     acceptors: &[Acceptor],
-    around: Surroundings<'_>,
+    context: LockContext<'_>,
     findings: &mut Findings,
 ) -> Vec<LockCoordinator> {
     let elements = core.all("lock-coordinators");
     let elements = elements.flat_map(|all| all.all("lock-coordinator"));
     let locks: Vec<_> = elements
-        .filter_map(|it| one(it, around, findings))
+        .filter_map(|it| coordinator(it, context, findings))
         .collect();
     let names = || locks.iter().map(|lock| lock.name.as_str());
     for acceptor in acceptors {
@@ -55,14 +55,14 @@ pub(crate) fn read(
     locks
 }
 
-fn one(
+fn coordinator(
     element: &Element,
-    around: Surroundings<'_>,
+    context: LockContext<'_>,
     findings: &mut Findings,
 ) -> Option<LockCoordinator> {
     let name = named(element, None, findings)?;
     let prefix = format!("lock-coordinators/{name}/");
-    let service = lock_service::read(element, &prefix, around, findings);
+    let service = lock_service::read(element, &prefix, context, findings);
     let mut reader = Reader::new(Some(element), prefix, findings);
     let lock_id = reader.text("lock-id", &name);
     let check_period = reader.millis("check-period", Duration::from_secs(5));
@@ -71,7 +71,7 @@ fn one(
         let position = element
             .child("lock-id")
             .map_or(&element.position, |it| &it.text_position);
-        let problem = format!("{} cannot be the name of a lock", shown(&lock_id));
+        let problem = format!("{} is not a valid lock id", shown(&lock_id));
         let error = ConfigError::new(position, "lock-id", problem);
         findings.error(error.expected("a name without / that does not begin with a dot"));
         return None;

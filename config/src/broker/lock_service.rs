@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `<manager>` and what else says who keeps a lock outside the cluster.
+//! The lock manager of `<manager>` and `<lock-coordinator>`: file locks, ZooKeeper or etcd.
 
 use std::time::Duration;
 
@@ -27,7 +27,7 @@ const ZOOKEEPER: [&str; 2] = [
 /// Artemis has no class for etcd: this name is ours.
 const ETCD: &str = "etcd";
 
-/// What connectors say of TLS, and the system property by which ZooKeeper's Java client is told the same.
+/// The TLS parameters of connectors, each with the equivalent system property of ZooKeeper's Java client.
 const TLS: [(&str, &str); 7] = [
     ("sslEnabled", "zookeeper.client.secure"),
     ("keyStorePath", "zookeeper.ssl.keyStore.location"),
@@ -38,19 +38,19 @@ const TLS: [(&str, &str); 7] = [
     ("trustStoreType", "zookeeper.ssl.trustStore.type"),
 ];
 
-/// What a lock service is told beside its element.
+/// What reading a lock manager needs besides its element.
 #[derive(Clone, Copy)]
-pub(crate) struct Surroundings<'a> {
+pub(crate) struct LockContext<'a> {
     pub codec: &'a Codec,
     /// System properties.
     pub variables: &'a dyn Fn(&str) -> Option<String>,
 }
 
-/// Reads `<class-name>` and `<properties>`; names in force begin with `prefix`. `None` when it is wrong, which has then been said.
+/// Reads `<class-name>` and `<properties>`, listing effective values under `prefix`. `None` after reporting an error.
 pub(crate) fn read(
     manager: &Element,
     prefix: &str,
-    around: Surroundings<'_>,
+    context: LockContext<'_>,
     findings: &mut Findings,
 ) -> Option<LockService> {
     let class = manager.child("class-name");
@@ -58,14 +58,14 @@ pub(crate) fn read(
     let mut properties = Properties {
         manager,
         prefix,
-        around,
+        context,
         known: &[],
         findings,
     };
     if FILE.contains(&name) {
         properties.known = &["locks-folder"];
-        properties.only_known();
-        let locks_folder = properties.needed("locks-folder")?;
+        properties.reject_unknown();
+        let locks_folder = properties.required("locks-folder")?;
         return Some(LockService::File { locks_folder });
     }
     if ZOOKEEPER.contains(&name) {
@@ -98,9 +98,9 @@ fn zookeeper(properties: &mut Properties<'_>) -> Option<ZooKeeper> {
         "trustStorePassword",
         "trustStoreType",
     ];
-    properties.only_known();
-    let default = ZooKeeper::new(properties.needed("connect-string")?);
-    let tls = properties.tls(properties.around.variables);
+    properties.reject_unknown();
+    let default = ZooKeeper::new(properties.required("connect-string")?);
+    let tls = properties.tls(properties.context.variables);
     let is_secure = tls.0.first().filter(|(name, _)| name == "sslEnabled");
     let is_secure = is_secure.is_some_and(|(_, value)| value.eq_ignore_ascii_case("true"));
     for key in ["retries", "retries-ms"] {
@@ -146,8 +146,8 @@ fn etcd(properties: &mut Properties<'_>) -> Option<Etcd> {
         "trustStorePassword",
         "trustStoreType",
     ];
-    properties.only_known();
-    let endpoints = properties.needed("endpoints")?;
+    properties.reject_unknown();
+    let endpoints = properties.required("endpoints")?;
     let endpoints = endpoints.split(',').map(|endpoint| {
         let endpoint = endpoint.trim().trim_end_matches('/');
         match endpoint.contains("://") {
@@ -170,7 +170,7 @@ fn etcd(properties: &mut Properties<'_>) -> Option<Etcd> {
 struct Properties<'a> {
     manager: &'a Element,
     prefix: &'a str,
-    around: Surroundings<'a>,
+    context: LockContext<'a>,
     known: &'static [&'static str],
     findings: &'a mut Findings,
 }
@@ -184,7 +184,7 @@ impl<'a> Properties<'a> {
     }
 
     /// Lists what is written as in force. The Java broker, too, refuses to start with a property it does not know.
-    fn only_known(&mut self) {
+    fn reject_unknown(&mut self) {
         let pair = |it: &'a Element| Some((it.attribute("key")?, it.attribute("value")?));
         for (key, value) in self.all().filter_map(pair) {
             self.findings.effective.push(Effective {
@@ -218,7 +218,7 @@ impl<'a> Properties<'a> {
     /// A password in the clear; one that cannot be unmasked is an error.
     fn secret(&mut self, key: &str) -> Option<String> {
         let written = self.written(key)?;
-        let codec = self.around.codec;
+        let codec = self.context.codec;
         codec.check(&written.value, &written.position, key, self.findings);
         codec.plain(&written.value)
     }
@@ -238,7 +238,7 @@ impl<'a> Properties<'a> {
         TlsParameters(found)
     }
 
-    fn needed(&mut self, key: &str) -> Option<String> {
+    fn required(&mut self, key: &str) -> Option<String> {
         let text = self.text(key);
         if text.is_none() {
             let problem = format!("<manager> has no property {key}");
@@ -255,7 +255,7 @@ impl<'a> Properties<'a> {
         };
         let number = value::integer(&written.value).filter(|number| range.contains(number));
         number.unwrap_or_else(|| {
-            let problem = format!("{} is no value of {key}", shown(&written.value));
+            let problem = format!("{} is not a valid value for {key}", shown(&written.value));
             let expected = format!("a whole number from {} to {}", range.start(), range.end());
             let error = ConfigError::new(&written.position, "property", problem);
             self.findings.error(error.expected(expected));

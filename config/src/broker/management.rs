@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What management shows of the configuration, under the names of Artemis's getters.
+//! The configuration as management reports it, under the names of Artemis's getters.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -13,7 +13,7 @@ use crate::broker::lock_coordinators::LockCoordinator;
 use crate::settings::Settings;
 
 impl Settings {
-    /// What management is told. The version that clients see is the host's to say.
+    /// The configuration for management. The host fills in the version.
     pub(crate) fn facts(&self) -> BrokerFacts {
         BrokerFacts {
             address: self.management.requests.as_str().into(),

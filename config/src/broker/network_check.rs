@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How a broker finds out that it is cut off from the network (`network-check-*`).
+//! The `network-check-*` elements, by which a broker detects that it is isolated.
 
 use std::net::IpAddr;
 use std::time::Duration;
@@ -10,10 +10,10 @@ use crate::error::{Findings, Level};
 use crate::xml::Element;
 use crate::xml::reader::Reader;
 
-/// What a broker asks to know whether the network is there: one answer is enough.
+/// The targets and timing of the network check. One answer is enough for it to pass.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct NetworkCheck {
-    /// How often.
+    /// The interval between checks.
     pub period: Duration,
     /// How long an answer may take.
     pub timeout: Duration,
@@ -23,9 +23,9 @@ pub struct NetworkCheck {
     pub urls: Vec<String>,
     /// The network card that pings go through; `None`: any.
     pub interface: Option<String>,
-    /// How an IPv4 address is pinged; `None`: as the broker does it by itself.
+    /// The command that pings an IPv4 address; `None`: the broker's built-in ping.
     pub ping: Option<PingCommand>,
-    /// The same for an IPv6 address.
+    /// The command that pings an IPv6 address; `None`: the broker's built-in ping.
     pub ping6: Option<PingCommand>,
 }
 
@@ -41,12 +41,12 @@ impl NetworkCheck {
     }
 }
 
-/// A command that succeeds if an address answers, with the places of the time-out and of the address in its words.
+/// A command that succeeds if an address answers, with placeholders for the timeout and the address.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct PingCommand(Vec<String>);
 
 impl PingCommand {
-    /// How ping is asked on this system.
+    /// The system's ping command.
     #[must_use]
     pub fn of_system(is_v6: bool) -> Self {
         let command = if is_v6 {
@@ -73,9 +73,9 @@ impl PingCommand {
         self.0.iter().map(put_in).collect()
     }
 
-    /// Artemis's own command line writes `-t` for the time-out, which it is on other systems; here `-t` is how many routers
-    /// a packet may pass. Whether there was something to mend.
-    fn mend(&mut self) -> bool {
+    /// Replaces `-t`, which Artemis's default command uses for the timeout but which sets the TTL on Linux. Returns
+    /// whether it changed anything.
+    fn fix_timeout_flag(&mut self) -> bool {
         let is_timeout = |word: &String| word == "%d" || word == "%1$d";
         let mut pairs = self.0.windows(2);
         let wrong = pairs.position(|two| two[0] == "-t" && is_timeout(&two[1]));
@@ -86,7 +86,7 @@ impl PingCommand {
     }
 }
 
-/// What is to be asked; `None`: nothing, and the network counts as there.
+/// Reads the check; `None` if it has no targets.
 pub(crate) fn read(
     core: &Element,
     policy: &HaPolicy,
@@ -148,8 +148,8 @@ fn list(reader: &mut Reader<'_>, name: &str) -> Vec<String> {
 fn command(reader: &mut Reader<'_>, name: &str) -> Option<PingCommand> {
     let text = reader.optional_text(name)?;
     let mut command = PingCommand::new(&text);
-    if cfg!(target_os = "linux") && command.mend() {
-        let text = "the ping of Linux takes -t for the number of routers, not for a time-out: -w is used in its place";
+    if cfg!(target_os = "linux") && command.fix_timeout_flag() {
+        let text = "on Linux, ping -t sets the TTL and not the timeout; -w is used instead";
         note(reader, Level::Info, &[name], text);
     }
     Some(command)
@@ -171,7 +171,7 @@ mod tests {
 
     fn words(text: &str) -> String {
         let mut command = PingCommand::new(text);
-        command.mend();
+        command.fix_timeout_flag();
         command
             .words(Duration::from_millis(2_500), "10.0.0.1")
             .join(" ")

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What of the settings the node is told: the engine's, the journal's and the policy's part.
+//! Conversion of [`Settings`] to the settings of the node, its engine and its journal.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -16,9 +16,8 @@ use crate::broker::paging::GlobalMaxSize;
 use crate::settings::Settings;
 
 impl Settings {
-    /// The part of the node, with its engine, journal and policy. What a client may make the engine remember
-    /// (`Limits`) is not written in broker.xml and stays at its defaults; a `global-max-size` that is a share of the
-    /// memory is not limited here: who knows the memory sets it.
+    /// The settings of the node. The engine's `Limits` are not configurable and keep their defaults. A
+    /// `global-max-size` that is a percentage is left unlimited here: the host knows the memory and sets it.
     #[must_use]
     pub fn node(&self) -> NodeSettings {
         NodeSettings {
@@ -114,20 +113,20 @@ fn deployment(
     address: &Address,
     settings: &Matches<AddressSettingsOverrides>,
 ) -> AddressDeployment {
-    let ruling = AddressSettings::merged(settings.all(&address.name));
+    let merged = AddressSettings::merged(settings.all(&address.name));
     AddressDeployment {
         name: address.name.as_str().into(),
         routing: address.routing_types.iter().copied().collect(),
         queues: address
             .queues
             .iter()
-            .map(|queue| queue_deployment(queue, &ruling))
+            .map(|queue| queue_deployment(queue, &merged))
             .collect(),
     }
 }
 
 /// What is written of a queue, and where nothing is, what its address settings say.
-fn options(queue: &Queue, ruling: &AddressSettings) -> QueueOptions {
+fn options(queue: &Queue, merged: &AddressSettings) -> QueueOptions {
     let text = |text: &Option<String>| text.as_deref().map(|text| Some(text.into()));
     let overrides = QueueOptionsOverrides {
         max_consumers: queue.max_consumers,
@@ -146,16 +145,16 @@ fn options(queue: &Queue, ruling: &AddressSettings) -> QueueOptions {
         ring_size: Some(queue.ring_size),
         ..QueueOptionsOverrides::default()
     };
-    overrides.resolve(ruling)
+    overrides.resolve(merged)
 }
 
-fn queue_deployment(queue: &Queue, ruling: &AddressSettings) -> QueueDeployment {
+fn queue_deployment(queue: &Queue, merged: &AddressSettings) -> QueueDeployment {
     QueueDeployment {
         name: queue.name.as_str().into(),
         routing: queue.routing_type,
         filter: queue.filter.clone().unwrap_or_default(),
         durable: queue.durable,
         user: queue.user.clone().unwrap_or_default(),
-        options: options(queue, ruling),
+        options: options(queue, merged),
     }
 }

@@ -7,16 +7,16 @@ use crate::error::{Effective, Findings, Level, Origin};
 use crate::xml::Element;
 use crate::xml::reader::Reader;
 
-/// The value in force that says what `global-max-size` comes to where nobody wrote it. Who knows the memory puts the
-/// number in the place of the percentage.
+/// The name of the effective value for `global-max-size` when it is not configured. The host replaces the percentage by
+/// bytes.
 pub const COMPUTED_GLOBAL_MAX_SIZE: &str = "global-max-size (computed)";
 
 /// How much memory messages may take altogether.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum GlobalMaxSize {
-    /// So many bytes.
+    /// A number of bytes.
     Bytes(u64),
-    /// So many percent of the memory that the host grants the broker (there being no JVM maximum).
+    /// A percentage of the memory available to the process, which stands in for the JVM's maximum heap.
     PercentOfMemory(u8),
 }
 

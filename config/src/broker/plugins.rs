@@ -7,25 +7,25 @@ use crate::xml::check::shown;
 
 const PACKAGE: &str = "org.apache.activemq.artemis.core.server.plugin.impl.";
 
-/// Shipped with the Java broker; they only tell.
-const TELLING: [&str; 2] = [
+/// Plugins of Artemis that only log or notify.
+const INFORMATIONAL: [&str; 2] = [
     "LoggingActiveMQServerPlugin",
     "NotificationActiveMQServerPlugin",
 ];
 
-/// Shipped with the Java broker; they enforce something.
+/// Plugins of Artemis that enforce something, with what would be lost.
 const ENFORCING: [(&str, &str); 2] = [
     (
         "BrokerMessageAuthorizationPlugin",
-        "consumers would see messages that it keeps from them",
+        "consumers would receive messages that they are not authorized to see",
     ),
     (
         "ConnectionPeriodicExpiryPlugin",
-        "connections would outlive the authentication that it renews",
+        "connections would never expire and authenticate again",
     ),
 ];
 
-/// Notes the plugins that only tell, refuses those that enforce something or that nobody here knows.
+/// Warns of plugins that only log or notify, and refuses all others.
 pub(crate) fn check(core: &Element, findings: &mut Findings) {
     for plugin in core
         .all("broker-plugins")
@@ -35,15 +35,17 @@ pub(crate) fn check(core: &Element, findings: &mut Findings) {
             continue;
         };
         let short = class.value.strip_prefix(PACKAGE).unwrap_or(&class.value);
-        if TELLING.contains(&short) {
-            let text = format!("the plugin {short} is not built yet and has no effect");
+        if INFORMATIONAL.contains(&short) {
+            let text = format!("the plugin {short} is not supported yet and has no effect");
             findings.note(Level::Warn, &class.position, "broker-plugin", text);
             continue;
         }
         let enforced = ENFORCING.iter().find(|(name, _)| *name == short);
         let problem = match enforced {
             Some((name, loss)) => {
-                format!("the plugin {name} is not built yet, and without it {loss}")
+                format!(
+                    "the plugin {name} is not supported yet; refusing to start because otherwise {loss}"
+                )
             }
             None => format!(
                 "the plugin {} is a Java class, which Hind cannot load; what it enforces would be missing",

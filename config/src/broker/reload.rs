@@ -1,31 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a changed configuration means for a broker that runs (manual, chapter Configuration Reload).
+//! Configuration reload: which changes apply at once and which need a restart (manual, chapter Configuration Reload).
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::error::Effective;
 use crate::settings::Settings;
 
-/// The elements that count at once, whatever broker it is.
-const AT_ONCE: [&str; 4] = [
+/// The elements that always apply without a restart.
+const RELOADABLE: [&str; 4] = [
     "address-settings",
     "addresses",
     "diverts",
     "security-settings",
 ];
 
-/// What a broker that runs is to do about a changed configuration.
+/// The outcome of a configuration reload.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct Reload {
-    /// What counts from now on.
+    /// The settings in force from now on.
     pub settings: Settings,
-    /// Elements that have changed, too, and count after a restart.
+    /// The changed elements that need a restart.
     pub waiting: Vec<String>,
 }
 
 impl Settings {
-    /// What becomes of a broker with these settings when the files say `anew`. Whether acceptors may change, too, is for the
-    /// host to say.
+    /// Compares these settings with the newly read `anew`. `with_acceptors` is whether the host can reload acceptors.
     #[must_use]
     pub fn reload(&self, anew: &Self, with_acceptors: bool) -> Reload {
         let mut waiting = changed(self.effective(), anew.effective());
@@ -36,10 +35,10 @@ impl Settings {
             let settings = self.clone();
             return Reload { settings, waiting };
         }
-        let is_at_once = |element: &str| {
-            AT_ONCE.contains(&element) || (with_acceptors && element == "acceptors")
+        let is_reloadable = |element: &str| {
+            RELOADABLE.contains(&element) || (with_acceptors && element == "acceptors")
         };
-        waiting.retain(|element| !is_at_once(element));
+        waiting.retain(|element| !is_reloadable(element));
         let mut settings = self.clone();
         settings.addresses.clone_from(&anew.addresses);
         settings.diverts.clone_from(&anew.diverts);
@@ -51,8 +50,11 @@ impl Settings {
         let stays = self
             .effective()
             .iter()
-            .filter(|it| !is_at_once(element(it)));
-        let comes = anew.effective().iter().filter(|it| is_at_once(element(it)));
+            .filter(|it| !is_reloadable(element(it)));
+        let comes = anew
+            .effective()
+            .iter()
+            .filter(|it| is_reloadable(element(it)));
         let effective = stays.chain(comes).cloned().collect();
         Reload {
             settings: settings.with_effective(effective),
@@ -115,7 +117,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_the_same_changes_nothing() {
+    fn reloading_an_unchanged_file_changes_nothing() {
         let same = settings(ADDRESS);
         let reload = same.reload(&same, true);
         assert!(reload.waiting.is_empty());
@@ -123,7 +125,7 @@ mod tests {
     }
 
     #[test]
-    fn matches_that_are_read_by_other_wildcards_wait() {
+    fn changed_wildcards_defer_all_changes_to_a_restart() {
         let before = settings("");
         let after = settings(&format!(
             "<wildcard-addresses><delimiter>/</delimiter></wildcard-addresses>{ADDRESS}"
@@ -134,11 +136,14 @@ mod tests {
     }
 
     #[test]
-    fn acceptors_count_at_once_where_they_may() {
-        let door = |port: u16| {
+    fn acceptors_are_reloaded_only_if_the_host_allows_it() {
+        let acceptor = |port: u16| {
             format!("<acceptors><acceptor name=\"a\">tcp://localhost:{port}</acceptor></acceptors>")
         };
-        let (before, after) = (settings(&door(1)), settings(&format!("\n{}", door(2))));
+        let (before, after) = (
+            settings(&acceptor(1)),
+            settings(&format!("\n{}", acceptor(2))),
+        );
         let reload = before.reload(&after, true);
         assert_eq!(
             (reload.waiting, reload.settings.acceptors),
@@ -147,7 +152,7 @@ mod tests {
         let reload = before.reload(&after, false);
         assert_eq!(reload.waiting, ["acceptors"]);
         assert_eq!(reload.settings.acceptors, before.acceptors);
-        let moved = settings(&format!("\n{}", door(1)));
+        let moved = settings(&format!("\n{}", acceptor(1)));
         assert!(moved.acceptors[0].is_alike(&before.acceptors[0]));
         assert!(!after.acceptors[0].is_alike(&before.acceptors[0]));
     }

@@ -7,12 +7,12 @@ use crate::error::Findings;
 use crate::xml::Element;
 use crate::xml::reader::Reader;
 
-/// What one user may have at a time; `None`: any number.
+/// The limits of one user; `None`: unlimited.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct ResourceLimits {
     /// Sessions, on all connections together.
     pub max_sessions: Option<u32>,
-    /// Queues that he has made.
+    /// Existing queues that the user has created.
     pub max_queues: Option<u32>,
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `<security-settings>` and the elements about users beside it.
+//! `<security-settings>` and the other security elements of `<core>`.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
@@ -13,10 +13,10 @@ use crate::xml::check::shown;
 use crate::xml::reader::Reader;
 use crate::xml::{Attribute, Element};
 
-/// Who may do what, and how long answers about it are remembered.
+/// The permissions, security caches and per-user limits.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct SecuritySettings {
-    /// False: everybody may do everything (`security-enabled`).
+    /// `security-enabled`; if false, nothing is authenticated or authorized.
     pub enabled: bool,
     /// What each match grants, in the order of the file; role mappings are already applied.
     pub matches: Vec<(String, Permissions)>,
@@ -28,11 +28,11 @@ pub struct SecuritySettings {
     pub authorization_cache_size: u64,
     /// How long they are remembered; zero: not at all.
     pub invalidation_interval: Duration,
-    /// Messages are stamped with the user who sent them.
+    /// The sender's user name is added to each message.
     pub populate_validated_user: bool,
-    /// Messages that say of no validated user are refused.
+    /// Messages without a validated user are refused.
     pub reject_empty_validated_user: bool,
-    /// What single users may have.
+    /// The resource limits by user.
     pub limits: BTreeMap<String, ResourceLimits>,
 }
 
@@ -147,7 +147,7 @@ fn kind_of(attribute: &Attribute, findings: &mut Findings) -> Option<Permission>
     if kind.is_none() {
         let known = || Permission::ALL.iter().map(|permission| permission.xml());
         let near = nearest(&attribute.value, known()).map(str::to_owned);
-        let problem = format!("{} is no permission", shown(&attribute.value));
+        let problem = format!("unknown permission type {}", shown(&attribute.value));
         let fault = ConfigError::new(&attribute.position, "type", problem).nearest(near);
         let expected = format!("one of {}", known().collect::<Vec<_>>().join(", "));
         findings.tolerate(&fault.expected(expected), "it grants nothing");

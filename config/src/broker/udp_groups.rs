@@ -76,9 +76,9 @@ pub(crate) fn named<'a>(
             continue;
         };
         if found.iter().any(|(other, _)| *other == name.value) {
-            let problem = format!("a second <{one}> {}", name.value);
+            let problem = format!("duplicate <{one}> {}", name.value);
             let error = ConfigError::new(&name.position, one, problem);
-            findings.error(error.expected("a name of its own"));
+            findings.error(error.expected("a unique name"));
             continue;
         }
         found.push((&name.value, element));
@@ -102,13 +102,13 @@ fn udp(element: &Element, prefix: &str, findings: &mut Findings) -> Option<UdpGr
     let address = element.child("group-address")?;
     let multicast = |text: &str| text.parse::<IpAddr>().ok().filter(IpAddr::is_multicast);
     if multicast(&address.text).is_none() {
-        let problem = format!("{} is no group of hosts", shown(&address.text));
+        let problem = format!("{} is not a valid group address", shown(&address.text));
         let error = ConfigError::new(&address.text_position, &address.name, problem);
         findings.error(error.expected("a multicast address such as 231.7.7.7"));
     }
     let port = element.child("group-port")?;
     if value::integer(&port.text).is_some_and(|port| u16::try_from(port).is_err()) {
-        let problem = format!("{} is no port", shown(&port.text));
+        let problem = format!("{} is not a valid port", shown(&port.text));
         let error = ConfigError::new(&port.text_position, &port.name, problem);
         findings.error(error.expected("a number from 1 to 65535"));
         return None;

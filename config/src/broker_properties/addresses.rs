@@ -4,12 +4,15 @@
 use crate::error::Position;
 use crate::xml::Element;
 
-use super::place::{Misfit, Places, Setting};
+use super::place::{Places, PropertyError, Setting};
 
 const ROUTING_TYPES: [&str; 2] = ["anycast", "multicast"];
 
 /// `routingTypes`: those that the address has. One that has queues stays.
-pub(super) fn routing_types(address: &mut Element, setting: Setting<'_>) -> Result<(), Misfit> {
+pub(super) fn routing_types(
+    address: &mut Element,
+    setting: Setting<'_>,
+) -> Result<(), PropertyError> {
     let types: Vec<String> = setting.list().map(str::to_ascii_lowercase).collect();
     for name in &types {
         address.make(known(name)?, setting.position);
@@ -19,18 +22,23 @@ pub(super) fn routing_types(address: &mut Element, setting: Setting<'_>) -> Resu
     Ok(())
 }
 
-fn known(name: &str) -> Result<&'static str, Misfit> {
+fn known(name: &str) -> Result<&'static str, PropertyError> {
     let known = ROUTING_TYPES.into_iter().find(|known| *known == name);
     known.ok_or_else(|| {
-        let problem = format!("{name:?} is no routing type");
-        Misfit::wrong(problem, "ANYCAST or MULTICAST")
+        let problem = format!("unknown routing type {name:?}");
+        PropertyError::wrong(problem, "ANYCAST or MULTICAST")
     })
 }
 
 /// The name of the queue that a key goes on with, and what is left after it.
-fn named(setting: Setting<'_>) -> Result<(&str, Setting<'_>), Misfit> {
+fn named(setting: Setting<'_>) -> Result<(&str, Setting<'_>), PropertyError> {
     let next = setting.next();
-    next.ok_or_else(|| Misfit::wrong("it names no queue", "the name of one after it"))
+    next.ok_or_else(|| {
+        PropertyError::wrong(
+            "the key names no queue",
+            "a queue name at the end of the key",
+        )
+    })
 }
 
 /// `queueConfigs.NAME.…`
@@ -38,7 +46,7 @@ pub(super) fn queue(
     places: &Places<'_>,
     address: &mut Element,
     setting: Setting<'_>,
-) -> Result<(), Misfit> {
+) -> Result<(), PropertyError> {
     let (name, inner) = named(setting)?;
     let position = setting.position;
     if inner.rest.is_empty() && setting.removes {
@@ -77,29 +85,35 @@ pub(super) fn free_queue(
     places: &Places<'_>,
     core: &mut Element,
     setting: Setting<'_>,
-) -> Result<(), Misfit> {
+) -> Result<(), PropertyError> {
     let position = setting.position;
     let (name, inner) = named(setting)?;
     let addresses = core.make("addresses", position);
     let mut all = addresses.children.iter();
-    let home = all.position(|address| find(address, name).is_some());
+    let owner = all.position(|address| find(address, name).is_some());
     let wanted = inner.next().filter(|(property, _)| *property == "address");
     let wanted = wanted.map(|_| setting.value);
-    let address = match (home, wanted) {
+    let address = match (owner, wanted) {
         (None, _) if setting.removes => return Ok(()),
         (None, _) => addresses.make_item("address", ("name", wanted.unwrap_or(name)), position),
-        (Some(home), Some(wanted)) if !addresses.children[home].is_called(("name", wanted)) => {
-            move_away(addresses, home, name, wanted, position);
+        (Some(owner), Some(wanted)) if !addresses.children[owner].is_called(("name", wanted)) => {
+            move_to_address(addresses, owner, name, wanted, position);
             return Ok(());
         }
-        (Some(home), _) => &mut addresses.children[home],
+        (Some(owner), _) => &mut addresses.children[owner],
     };
     queue(places, address, setting)
 }
 
 /// Puts a queue on another address. The one that was made for it goes.
-fn move_away(addresses: &mut Element, home: usize, name: &str, to: &str, position: &Position) {
-    let old = &mut addresses.children[home];
+fn move_to_address(
+    addresses: &mut Element,
+    owner: usize,
+    name: &str,
+    to: &str,
+    position: &Position,
+) {
+    let old = &mut addresses.children[owner];
     let Some((group, place)) = find(old, name) else {
         return;
     };
@@ -107,7 +121,7 @@ fn move_away(addresses: &mut Element, home: usize, name: &str, to: &str, positio
     let queue = old.children[group].children.remove(place);
     let has_queues = old.children.iter().any(|group| !group.children.is_empty());
     if !has_queues && old.position == queue.position {
-        addresses.children.remove(home);
+        addresses.children.remove(owner);
     }
     let address = addresses.make_item("address", ("name", to), position);
     address.make(&routing, position).children.push(queue);

@@ -6,7 +6,7 @@
 //! those properties do. Each static member becomes a `<connector>`.
 
 use crate::error::{ConfigError, Findings, Position};
-use crate::security::bootstrap::decode_percent;
+use crate::percent;
 use crate::vocabulary::ROOT;
 use crate::xml::Element;
 
@@ -99,7 +99,7 @@ fn parse(address: &str) -> Option<ClusterUri<'_>> {
     };
     let query = tail.rsplit('?').next().unwrap_or_default();
     for (name, value) in query.split(['&', ';']).filter_map(|it| it.split_once('=')) {
-        properties.push((name, decode_percent(&value.replace('+', " "))?));
+        properties.push((name, percent::decode(&value.replace('+', " "))?));
     }
     let members = members.split(',').filter(|it| !it.is_empty()).collect();
     Some(ClusterUri {

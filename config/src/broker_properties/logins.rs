@@ -92,14 +92,16 @@ fn take(domains: &mut Vec<Domain>, line: &Line) -> Result<(), ConfigError> {
                 _ => {
                     let expected = "loginModuleClass, controlFlag or params.NAME";
                     return Err(
-                        wrong("it is no part of a login module".to_owned()).expected(expected)
+                        wrong("unknown property of a login module".to_owned()).expected(expected)
                     );
                 }
             }
         }
         _ => {
             let expected = "jaasConfigs.DOMAIN.modules.MODULE.…";
-            return Err(wrong("it is no part of a security domain".to_owned()).expected(expected));
+            return Err(
+                wrong("unknown property of a security domain".to_owned()).expected(expected)
+            );
         }
     }
     Ok(())

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The names of properties that are not just those of broker.xml in another spelling.
+//! The property names that differ from broker.xml in more than letter case and hyphens.
 
 use crate::vocabulary::{Vocabulary, Word, rows};
 

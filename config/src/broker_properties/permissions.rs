@@ -1,16 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Permissions: a property gives one to one role, an element of broker.xml to all that have it.
+//! Permissions in broker properties. A property grants one permission to one role, while a `<permission>` lists all its
+//! roles.
 
 use crate::xml::Element;
 
-use super::place::{Misfit, Setting};
+use super::place::{PropertyError, Setting};
 
 /// `securityRoles.MATCH.ROLE.PERMISSION`, from the role on.
-pub(super) fn put(match_: &mut Element, setting: Setting<'_>) -> Result<(), Misfit> {
+pub(super) fn put(match_: &mut Element, setting: Setting<'_>) -> Result<(), PropertyError> {
     let Some((role, inner)) = setting.next() else {
-        return Err(Misfit::wrong(
-            "it names no role",
-            "the name of one after it",
+        return Err(PropertyError::wrong(
+            "the key names no role",
+            "a role at the end of the key",
         ));
     };
     match inner.next() {
@@ -19,11 +20,13 @@ pub(super) fn put(match_: &mut Element, setting: Setting<'_>) -> Result<(), Misf
                 .children
                 .iter_mut()
                 .for_each(|it| change(it, role, false, setting));
-            match_.children.retain(|permission| !is_idle(permission));
+            match_
+                .children
+                .retain(|permission| !has_no_roles(permission));
             Ok(())
         }
-        None => Err(Misfit::wrong(
-            "it names no permission",
+        None => Err(PropertyError::wrong(
+            "the key names no permission",
             "a permission such as send after the role",
         )),
         Some(("name", _)) => Ok(()),
@@ -31,7 +34,9 @@ pub(super) fn put(match_: &mut Element, setting: Setting<'_>) -> Result<(), Misf
             let gives = setting.is_on()?;
             let permission = match_.make_item("permission", ("type", name), setting.position);
             change(permission, role, gives, setting);
-            match_.children.retain(|permission| !is_idle(permission));
+            match_
+                .children
+                .retain(|permission| !has_no_roles(permission));
             Ok(())
         }
     }
@@ -49,7 +54,7 @@ fn change(permission: &mut Element, role: &str, gives: bool, setting: Setting<'_
     permission.set_attribute("roles", &roles.join(","), setting.position);
 }
 
-/// Nobody has it.
-fn is_idle(permission: &Element) -> bool {
+/// Whether no role has the permission.
+fn has_no_roles(permission: &Element) -> bool {
     permission.is_called(("roles", ""))
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! From a key to the element or attribute that says the same in broker.xml.
+//! Maps a property key to the equivalent element or attribute of broker.xml.
 
 use crate::error::Position;
 use crate::nearest::nearest;
@@ -12,10 +12,10 @@ use crate::xml::check::shown;
 use super::names::{self, Names};
 use super::{addresses, permissions, policies};
 
-/// What tells the items of a list from each other.
+/// The attributes that identify an item of a list.
 const KEYS: [&str; 4] = ["name", "match", "key", "class-name"];
 
-/// What is left of a line on the way into the tree.
+/// A property, with the part of its key that is not resolved yet.
 #[derive(Clone, Copy)]
 pub(super) struct Setting<'a> {
     /// The parts of the key that lead on from here.
@@ -28,8 +28,8 @@ pub(super) struct Setting<'a> {
     pub position: &'a Position,
 }
 
-/// Why a line cannot be put into the tree.
-pub(super) enum Misfit {
+/// Why a property cannot be applied.
+pub(super) enum PropertyError {
     Unknown {
         name: String,
         nearest: Option<String>,
@@ -37,7 +37,7 @@ pub(super) enum Misfit {
     Wrong(Fault),
     /// It needs a Java class that Hind cannot do without.
     Refused(Fault),
-    /// It says something of this element, which does not act yet.
+    /// The property belongs to this element, which Hind does not support yet.
     NotBuilt(Box<Word>),
 }
 
@@ -56,13 +56,13 @@ impl Fault {
     }
 }
 
-impl From<Fault> for Misfit {
+impl From<Fault> for PropertyError {
     fn from(fault: Fault) -> Self {
         Self::Wrong(fault)
     }
 }
 
-impl Misfit {
+impl PropertyError {
     pub fn wrong(problem: impl Into<String>, expected: impl Into<String>) -> Self {
         Fault::new(problem, expected).into()
     }
@@ -76,17 +76,17 @@ impl<'a> Setting<'a> {
     }
 
     /// Nothing may follow: the value belongs here.
-    fn end(self) -> Result<(), Misfit> {
+    fn end(self) -> Result<(), PropertyError> {
         match self.rest.first() {
-            None if self.removes => Err(Misfit::wrong(
+            None if self.removes => Err(PropertyError::wrong(
                 format!(
-                    "{:?} takes items of lists away, and this is none",
+                    "{:?} removes an item from a list, but the key names no list item",
                     self.value
                 ),
                 "a value, or another remove.value",
             )),
             None => Ok(()),
-            Some(more) => Err(Misfit::Unknown {
+            Some(more) => Err(PropertyError::Unknown {
                 name: more.clone(),
                 nearest: None,
             }),
@@ -100,10 +100,10 @@ impl<'a> Setting<'a> {
     }
 
     /// Whether it is switched on.
-    pub fn is_on(self) -> Result<bool, Misfit> {
+    pub fn is_on(self) -> Result<bool, PropertyError> {
         let invalid = || {
-            Misfit::wrong(
-                format!("{:?} is no value of it", self.value),
+            PropertyError::wrong(
+                format!("{:?} is not a valid value", self.value),
                 "true or false",
             )
         };
@@ -111,7 +111,7 @@ impl<'a> Setting<'a> {
     }
 
     /// The value as broker.xml writes it. An invalid one that is critical is left for the check to report.
-    fn value_of(self, word: &Word) -> Result<String, Misfit> {
+    fn value_of(self, word: &Word) -> Result<String, PropertyError> {
         let converted = match word.value.kind {
             Kind::Bool { .. } => bean_boolean(self.value).map(|value| value.to_string()),
             // Artemis takes a unit, as in `25K`, for every `long`.
@@ -120,8 +120,8 @@ impl<'a> Setting<'a> {
         };
         let value = converted.unwrap_or_else(|| self.value.to_owned());
         match word.value.refuse(&value).filter(|_| !self.is_critical) {
-            Some(expected) => Err(Misfit::wrong(
-                format!("{} is no value of it", shown(&value)),
+            Some(expected) => Err(PropertyError::wrong(
+                format!("{} is not a valid value", shown(&value)),
                 expected,
             )),
             None => Ok(value),
@@ -129,7 +129,7 @@ impl<'a> Setting<'a> {
     }
 }
 
-/// What a list has many of.
+/// The item type of a list.
 #[derive(Clone, Copy)]
 struct Item<'a> {
     name: &'a str,
@@ -138,7 +138,7 @@ struct Item<'a> {
     key: &'static str,
 }
 
-/// The ways from properties into the tree.
+/// Applies properties to the tree of broker.xml.
 pub(super) struct Places<'a> {
     pub vocabulary: &'a Vocabulary,
     pub names: &'a Names,
@@ -146,7 +146,12 @@ pub(super) struct Places<'a> {
 
 impl Places<'_> {
     /// Puts a setting into `element`, whose type is `of`.
-    pub fn put(&self, element: &mut Element, of: &str, setting: Setting<'_>) -> Result<(), Misfit> {
+    pub fn put(
+        &self,
+        element: &mut Element,
+        of: &str,
+        setting: Setting<'_>,
+    ) -> Result<(), PropertyError> {
         match of {
             "ha-policy" => return policies::put(self, element, setting),
             "storeType" => return policies::store(element, setting),
@@ -154,7 +159,10 @@ impl Places<'_> {
             _ => {}
         }
         let Some((name, inner)) = setting.next() else {
-            return Err(Misfit::wrong("it names no single value", "a longer key"));
+            return Err(PropertyError::wrong(
+                "the key is incomplete",
+                "a property name at the end of the key",
+            ));
         };
         match (of, name) {
             ("transportType", "params" | "extraParams") => return parameter(element, inner),
@@ -186,10 +194,10 @@ impl Places<'_> {
         self.put_word(element, word, inner)
     }
 
-    fn unknown(&self, of: &str, name: &str) -> Misfit {
+    fn unknown(&self, of: &str, name: &str) -> PropertyError {
         let known = self.names.all(of, self.vocabulary);
         let near = nearest(name, known.iter().map(String::as_str));
-        Misfit::Unknown {
+        PropertyError::Unknown {
             name: name.to_owned(),
             nearest: near.map(str::to_owned),
         }
@@ -202,7 +210,7 @@ impl Places<'_> {
         of: &str,
         target: &str,
         setting: Setting<'_>,
-    ) -> Result<(), Misfit> {
+    ) -> Result<(), PropertyError> {
         match target {
             "-" => return Ok(()),
             // The object beside it has a class of its own, which says nothing here.
@@ -238,7 +246,7 @@ impl Places<'_> {
         element: &mut Element,
         word: &Word,
         setting: Setting<'_>,
-    ) -> Result<(), Misfit> {
+    ) -> Result<(), PropertyError> {
         let position = setting.position;
         if word.place == Place::Attribute {
             setting.end()?;
@@ -265,7 +273,7 @@ impl Places<'_> {
         }
         if !matches!(word.status, Status::Supported | Status::Inherited) {
             // Whatever stands in it, nothing comes of it.
-            return Err(Misfit::NotBuilt(Box::new(word.clone())));
+            return Err(PropertyError::NotBuilt(Box::new(word.clone())));
         }
         let child = element.make(word.name, position);
         let has_text = self.vocabulary.word(inner, Place::Text, "-").is_some();
@@ -305,7 +313,7 @@ impl Places<'_> {
         list: &mut Element,
         item: Item<'_>,
         setting: Setting<'_>,
-    ) -> Result<(), Misfit> {
+    ) -> Result<(), PropertyError> {
         let Item { of, key, .. } = item;
         let position = setting.position;
         let has_value = self
@@ -317,9 +325,9 @@ impl Places<'_> {
                 return pairs(list, item.name, key, setting);
             }
             if !setting.removes {
-                return Err(Misfit::wrong(
-                    "it names a list",
-                    "the name of an item after it",
+                return Err(PropertyError::wrong(
+                    "the key names a list",
+                    "the name of an item at the end of the key",
                 ));
             }
             list.children.retain(|child| child.name != item.name);
@@ -356,11 +364,16 @@ fn is_of_journal(core: &Element, kind: &str) -> bool {
 }
 
 /// `a=1,b=2`, each an element with a key and a value.
-fn pairs(list: &mut Element, item: &str, key: &str, setting: Setting<'_>) -> Result<(), Misfit> {
+fn pairs(
+    list: &mut Element,
+    item: &str,
+    key: &str,
+    setting: Setting<'_>,
+) -> Result<(), PropertyError> {
     for pair in setting.list() {
         let Some((name, value)) = pair.split_once('=') else {
             let problem = format!("{pair:?} has no value");
-            return Err(Misfit::wrong(problem, "NAME=VALUE,…"));
+            return Err(PropertyError::wrong(problem, "NAME=VALUE,…"));
         };
         list.make_item(item, (key, name), setting.position)
             .set_attribute("value", value, setting.position);
@@ -369,11 +382,11 @@ fn pairs(list: &mut Element, item: &str, key: &str, setting: Setting<'_>) -> Res
 }
 
 /// A parameter of the URI of an acceptor or connector.
-fn parameter(element: &mut Element, setting: Setting<'_>) -> Result<(), Misfit> {
+fn parameter(element: &mut Element, setting: Setting<'_>) -> Result<(), PropertyError> {
     let Some((name, inner)) = setting.next() else {
-        return Err(Misfit::wrong(
-            "it names no parameter",
-            "the name of one after it",
+        return Err(PropertyError::wrong(
+            "the key names no parameter",
+            "a parameter name at the end of the key",
         ));
     };
     // A name with dots but without quotes: the check of the URI's parameters reports it if it is unknown.
@@ -389,7 +402,7 @@ fn parameter(element: &mut Element, setting: Setting<'_>) -> Result<(), Misfit> 
 }
 
 /// The class that Artemis makes an acceptor or connector with: that of `tcp://` or that of `vm://`.
-fn factory(element: &mut Element, setting: Setting<'_>) -> Result<(), Misfit> {
+fn factory(element: &mut Element, setting: Setting<'_>) -> Result<(), PropertyError> {
     const PACKAGE: &str = "org.apache.activemq.artemis.core.remoting.impl.";
     match setting.value.strip_prefix(PACKAGE) {
         Some("netty.NettyAcceptorFactory" | "netty.NettyConnectorFactory") => Ok(()),
@@ -397,8 +410,11 @@ fn factory(element: &mut Element, setting: Setting<'_>) -> Result<(), Misfit> {
             element.set_text("vm://0", setting.position);
             Ok(())
         }
-        _ => Err(Misfit::Refused(Fault::new(
-            format!("Hind cannot load {:?}", setting.value),
+        _ => Err(PropertyError::Refused(Fault::new(
+            format!(
+                "{:?} is a Java class, which Hind cannot load",
+                setting.value
+            ),
             format!("{PACKAGE}netty.NettyAcceptorFactory or {PACKAGE}netty.NettyConnectorFactory"),
         ))),
     }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Policies that are chosen by one word: how the broker stands to the other one of its pair, and where it stores.
+//! Properties that select a policy by one word: `HAPolicyConfiguration` and `storeConfiguration`.
 
 use crate::value::Kind;
 use crate::vocabulary::Place;
 use crate::xml::Element;
 
-use super::place::{Misfit, Places, Setting};
+use super::place::{Places, PropertyError, Setting};
 
 /// The words of `HAPolicyConfiguration`, and the elements that they stand for.
 const POLICIES: [(&str, &[&str]); 8] = [
@@ -36,15 +36,15 @@ pub(super) fn put(
     places: &Places<'_>,
     policy: &mut Element,
     setting: Setting<'_>,
-) -> Result<(), Misfit> {
+) -> Result<(), PropertyError> {
     if !setting.rest.is_empty() {
         return inside(places, policy, setting);
     }
     let chosen = POLICIES.iter().find(|(word, _)| *word == setting.value);
     let Some((_, elements)) = chosen else {
-        let problem = format!("{:?} is no policy", setting.value);
+        let problem = format!("unknown HA policy {:?}", setting.value);
         let words: Vec<&str> = POLICIES.iter().map(|(word, _)| *word).collect();
-        return Err(Misfit::wrong(
+        return Err(PropertyError::wrong(
             problem,
             format!("one of {}", words.join(", ")),
         ));
@@ -58,11 +58,15 @@ pub(super) fn put(
 }
 
 /// Finds the element of the policy that is in force: `<primary>` in `<replication>`, or `<primary-only>` itself.
-fn inside(places: &Places<'_>, policy: &mut Element, setting: Setting<'_>) -> Result<(), Misfit> {
+fn inside(
+    places: &Places<'_>,
+    policy: &mut Element,
+    setting: Setting<'_>,
+) -> Result<(), PropertyError> {
     let none = || {
-        Misfit::wrong(
-            "there is no policy that it belongs to",
-            "HAPolicyConfiguration before it",
+        PropertyError::wrong(
+            "no HA policy is set",
+            "a line that sets HAPolicyConfiguration before this one",
         )
     };
     let (mut element, mut of) = (policy, "ha-policy");
@@ -78,7 +82,7 @@ fn inside(places: &Places<'_>, policy: &mut Element, setting: Setting<'_>) -> Re
 }
 
 /// `storeConfiguration`. Whatever follows it is about tables of a database.
-pub(super) fn store(store: &mut Element, setting: Setting<'_>) -> Result<(), Misfit> {
+pub(super) fn store(store: &mut Element, setting: Setting<'_>) -> Result<(), PropertyError> {
     if setting.rest.is_empty() {
         store.children.clear();
         let name = match setting.value {

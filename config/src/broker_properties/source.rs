@@ -45,7 +45,7 @@ impl BrokerProperties {
         })
     }
 
-    /// What `-Dname=value` words say of the broker; `origin` is how messages name the place where they stand.
+    /// The broker properties among `-Dname=value` options. `origin` names their source in messages.
     pub fn system<'a>(origin: &str, pairs: impl IntoIterator<Item = (&'a str, &'a str)>) -> Self {
         let entry = |(key, value): (&str, &str)| Entry {
             key: key.to_owned(),
@@ -115,7 +115,11 @@ fn json(file: &str, text: &str) -> Result<Vec<Entry>, ConfigError> {
     })?;
     let mut entries = Vec::new();
     if !value.is_object() {
-        return Err(wrong(file, (1, 1), "no JSON object".to_owned()));
+        return Err(wrong(
+            file,
+            (1, 1),
+            "the top level of the file is not a JSON object".to_owned(),
+        ));
     }
     flatten("", &value, &mut entries);
     Ok(entries)

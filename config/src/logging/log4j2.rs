@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `log4j2.properties`: levels of loggers, and the appenders they write to, as far as they mean something without Log4j.
+//! `log4j2.properties`: the levels of loggers and their appenders, as far as Hind supports them.
 
 mod file_pattern;
 mod lookups;
@@ -63,7 +63,7 @@ impl FromStr for Level {
     }
 }
 
-/// A whole `log4j2.properties`, understood.
+/// A parsed `log4j2.properties`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LogSettings {
     /// The logger whose name is empty.
@@ -78,6 +78,7 @@ pub struct LogSettings {
     pub notes: Vec<FileError>,
 }
 
+/// A logger's level and appenders.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Logger {
     pub name: String,
@@ -89,6 +90,7 @@ pub struct Logger {
     pub additive: bool,
 }
 
+/// A destination of log lines, with its layout.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Appender {
     pub name: String,
@@ -99,6 +101,7 @@ pub struct Appender {
     pub rollover: Option<Rollover>,
 }
 
+/// The output of an [`Appender`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Target {
     Stdout,
@@ -154,16 +157,16 @@ impl LogSettings {
             .unwrap_or(Level::Error)
     }
 
-    /// What the audit log is told. Its loggers speak at INFO.
+    /// The enabled audit loggers. They log at INFO.
     pub fn audit(&self) -> Audit {
-        let speaks = |logger| {
+        let is_enabled = |logger| {
             let name = format!("org.apache.activemq.audit.{logger}");
             self.level_of(&name) >= Level::Info
         };
         Audit {
-            base: speaks("base"),
-            resource: speaks("resource"),
-            message: speaks("message"),
+            base: is_enabled("base"),
+            resource: is_enabled("resource"),
+            message: is_enabled("message"),
         }
     }
 
@@ -398,11 +401,11 @@ impl Reader<'_> {
                 }
             }
             kind => {
-                let kind = kind.unwrap_or("without a type").to_owned();
+                let kind = kind.unwrap_or("missing").to_owned();
                 self.notes.push(FileError::at(
                     line,
                     1,
-                    format!("appender.{id}: an appender {kind} has no effect here"),
+                    format!("appender.{id} has no effect: its type ({kind}) is not supported; use Console, File or RollingFile"),
                 ));
                 return None;
             }
@@ -411,7 +414,7 @@ impl Reader<'_> {
             get("layout.type").filter(|layout| !layout.eq_ignore_ascii_case("PatternLayout"))
         {
             let message = format!(
-                "appender.{id}.layout.type: {layout} has no effect here; lines are written by a pattern"
+                "appender.{id}.layout.type: {layout} has no effect; only PatternLayout is supported"
             );
             self.notes.push(FileError::at(line, 1, message));
         }
@@ -482,8 +485,11 @@ impl Reader<'_> {
     }
 
     fn no_effect(&mut self, key: &str, line: u32) {
-        self.notes
-            .push(FileError::at(line, 1, format!("{key} has no effect here")));
+        self.notes.push(FileError::at(
+            line,
+            1,
+            format!("{key} has no effect in Hind"),
+        ));
     }
 
     fn warn(&mut self, line: u32, message: String) {
@@ -537,7 +543,7 @@ mod tests {
     }
 
     #[test]
-    fn what_create_writes_is_understood_without_a_note() {
+    fn the_file_that_create_writes_is_read_without_a_note() {
         let settings = read(CREATED).expect("valid");
         assert_eq!(settings.notes, []);
         assert_eq!(settings.monitor_interval, Some(Duration::from_secs(5)));

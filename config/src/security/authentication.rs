@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Who a client is: its credentials against a security domain, by the rules of JAAS.
+//! Authentication of a client's credentials against a security domain, by the rules of JAAS.
 
 use crate::security::login_config::{
     ControlFlag, ExternalCertificateLogin, GuestLogin, LoginModule, PropertiesLogin, Realm,
@@ -8,7 +8,7 @@ use crate::security::users::{UserTable, Verdict};
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt;
 
-/// The user tables that a realm's modules ask, by the files they were read from.
+/// The user tables of a realm's login modules, keyed by the files they were read from.
 #[derive(Debug, Clone, Default)]
 pub struct Tables {
     by_files: BTreeMap<(Option<String>, String, String), UserTable>,
@@ -33,21 +33,21 @@ fn key(module: &PropertiesLogin) -> (Option<String>, String, String) {
     )
 }
 
-/// What a client sent; `None` where it sent nothing, which is not the same as an empty text.
+/// The credentials of a client. `None` means not sent, which differs from an empty string.
 #[derive(Clone, Copy, Default)]
 pub struct Credentials<'a> {
     pub user: Option<&'a str>,
     pub password: Option<&'a str>,
-    /// The certificate that it has shown.
+    /// The client's TLS certificate.
     pub certificate: Option<Subject<'a>>,
 }
 
-/// Whom a certificate names.
+/// The subject of a certificate.
 #[derive(Clone, Copy, Debug)]
 pub struct Subject<'a> {
     /// As Java writes it: `CN=ann, OU=sales, O=Example`.
     pub name: &'a str,
-    /// The URIs beside it.
+    /// The URIs among the subject alternative names.
     pub uris: &'a [String],
 }
 
@@ -61,64 +61,65 @@ impl fmt::Debug for Credentials<'_> {
     }
 }
 
+/// The result of [`authenticate`].
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Outcome {
     Accepted(Identity),
-    /// For the log; the client is told no more than that it was refused.
+    /// The reason is for the log; the client learns only that it was refused.
     Refused(Reason),
 }
 
-/// Who a client is from now on.
+/// An authenticated user with its roles.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Identity {
     pub user: String,
     pub roles: BTreeSet<String>,
-    /// Let in by the guest module although it named a user: a mistyped password looks like a login that lacks rights.
-    /// Worth one warning per user.
+    /// Set if the client named a user but was admitted by the guest module. A mistyped password then looks like missing
+    /// permissions, so this is worth one warning per user.
     pub guest_despite: Option<Reason>,
 }
 
-/// Why credentials did not pass.
+/// Why authentication failed.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Reason {
     NoUser,
     UnknownUser,
     WrongPassword,
-    /// The client has shown no certificate.
+    /// The client presented no certificate.
     NoCertificate,
-    /// Nobody is known by the name in its certificate.
+    /// No user has the certificate's subject.
     UnknownCertificate,
-    /// He has sent a password where it is to be proved by SCRAM.
+    /// The client sent a password, but the realm requires SCRAM.
     NoProof,
-    /// The directory could not be asked.
+    /// The LDAP directory is unavailable.
     NoDirectory,
-    /// Every module declined to judge, as a guest module does with `credentialsInvalidate` and a password.
+    /// Every module ignored the login, as a guest module does with `credentialsInvalidate` and a password.
     NoModule,
 }
 
 impl fmt::Display for Reason {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         f.write_str(match self {
-            Self::NoUser => "no user was named",
+            Self::NoUser => "the client sent no user name",
             Self::UnknownUser => "the user does not exist",
             Self::WrongPassword => "the password does not match",
-            Self::NoCertificate => "no certificate was shown",
-            Self::UnknownCertificate => "nobody is known by the name in the certificate",
-            Self::NoProof => "the password has to be proved by SCRAM, not sent",
-            Self::NoDirectory => "the directory could not be asked",
-            Self::NoModule => "no login module judged the credentials",
+            Self::NoCertificate => "the client presented no certificate",
+            Self::UnknownCertificate => "no user has the subject of the client's certificate",
+            Self::NoProof => "the security domain requires SCRAM, but the client sent a password",
+            Self::NoDirectory => "the LDAP directory is unavailable",
+            Self::NoModule => "no login module applies to these credentials",
         })
     }
 }
 
-/// A module's answer.
+/// The result of one login module.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Answer {
-    /// It is this user, with these roles.
+    /// The module authenticated this user, with these roles.
     Yes {
         user: String,
         roles: Vec<String>,
-        /// Whoever it may be.
+        /// The user is the guest module's.
         guest: bool,
     },
     No(Reason),
@@ -126,10 +127,10 @@ pub enum Answer {
     Ignored,
 }
 
-/// What a module is asked.
+/// A request to a login module.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Asked<'a> {
-    /// Who it is.
+    /// Authenticate the client.
     Who,
     /// Which further roles it gives this user, whom another module has authenticated.
     Roles(&'a str),
@@ -222,8 +223,8 @@ pub fn roles(module: &LoginModule, tables: &Tables, user: &str) -> Answer {
         })
 }
 
-/// What a module says that needs nothing but its files. One without a table in `tables` (they could not be read) knows no user.
-/// Directories are the host's to ask: here they do not take part.
+/// Runs a login module that needs only its files. A module whose table is missing from `tables`, because its files were
+/// unreadable, has no users. LDAP modules are run by the host and are ignored here.
 pub fn ask(module: &LoginModule, tables: &Tables, credentials: &Credentials<'_>) -> Answer {
     match module {
         LoginModule::Properties(module) => ask_properties(tables.get(module), credentials),
@@ -476,13 +477,13 @@ mod tests {
     }
 
     #[test]
-    fn the_guest_of_the_configuration_is_who_gets_in() {
+    fn a_guest_gets_the_configured_user_and_roles() {
         let guest = "guest required org.apache.activemq.jaas.guest.user=\"visitor\" org.apache.activemq.jaas.guest.role=\"a, b\"";
         assert_eq!(short(&login(&[guest], None, None)), "ok visitor[a,b]");
     }
 
     #[test]
-    fn without_its_table_a_module_knows_nobody() {
+    fn a_module_without_its_table_has_no_users() {
         let realm = realm(&["properties required"]);
         let credentials = Credentials {
             user: Some("ann"),

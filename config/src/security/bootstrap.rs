@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `bootstrap.xml`: which security domain judges logins, and where broker.xml is.
+//! `bootstrap.xml`: the security domain, and the location of broker.xml.
 
 use crate::file_error::FileError;
+use crate::percent;
 use crate::security::login_grammar::hint;
 use crate::xml::doctype;
 use crate::xml::encoding::with_line_feeds;
@@ -13,7 +14,7 @@ const NAMESPACES: [&str; 2] = [
     "http://activemq.org/schema",
 ];
 
-/// What `bootstrap.xml` says that this broker acts on.
+/// The settings of `bootstrap.xml` that Hind uses.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Bootstrap {
     pub security: Security,
@@ -23,14 +24,14 @@ pub struct Bootstrap {
     pub notes: Vec<FileError>,
 }
 
-/// Who judges logins.
+/// The security manager that authenticates clients.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Security {
     /// `<jaas-security>`: domains of `login.config`.
     Domains {
-        /// The one that judges.
+        /// The domain for logins.
         domain: String,
-        /// The one that judges clients with a certificate instead (`certificate-domain`).
+        /// The domain for clients with a certificate (`certificate-domain`).
         certificate_domain: Option<String>,
     },
     /// `<security-manager>` of the class ActiveMQBasicSecurityManager: users that the broker keeps itself, among them these.
@@ -38,7 +39,7 @@ pub enum Security {
 }
 
 impl Security {
-    /// The users whom the broker is to know from its start; `None` where it keeps none itself.
+    /// The bootstrap users; `None` unless the basic security manager is used.
     #[must_use]
     pub fn users(&self) -> Option<BootstrapUsers> {
         match self {
@@ -48,7 +49,7 @@ impl Security {
     }
 }
 
-/// Users that the basic security manager is to know, whatever was changed about them since the last start.
+/// The users that the basic security manager restores at every start.
 #[derive(Clone, PartialEq, Eq)]
 pub enum BootstrapUsers {
     None,
@@ -134,7 +135,7 @@ impl Bootstrap {
                     "server" => configuration = reader.server(element),
                     "web" => reader.note(
                         element,
-                        "the web server is not built yet; <web> has no effect",
+                        "the web server is not supported yet; <web> has no effect",
                     ),
                     "component" => reader.warn(
                         element,
@@ -175,7 +176,7 @@ impl Reader<'_> {
     fn jaas_security(&mut self, element: Node<'_, '_>) -> Option<Security> {
         self.only_attributes(element, &["domain", "certificate-domain", "http-domain"]);
         if element.has_attribute("http-domain") {
-            let text = "http-domain is not built yet; it has no effect";
+            let text = "http-domain is not supported yet; it has no effect";
             self.note(element, text);
         }
         let has_certificates = element.has_attribute("certificate-domain");
@@ -201,8 +202,8 @@ impl Reader<'_> {
         let class = element.attribute("class-name").unwrap_or_default();
         if class != BASIC {
             let text = format!(
-                "security-manager {class} is not known here, only {BASIC}; refusing to start because logins would not be \
-                 checked as written"
+                "security-manager {class} is not supported, only {BASIC} is; refusing to start because logins would \
+                 not be checked as written"
             );
             self.fault(element, text);
             return None;
@@ -245,19 +246,17 @@ impl Reader<'_> {
         let Some(path) = written.strip_prefix("file:") else {
             self.fault(
                 element,
-                format!(
-                    "configuration=\"{written}\": an address that begins with file: is expected"
-                ),
+                format!("configuration=\"{written}\": expected a URL that begins with file:"),
             );
             return None;
         };
         let path = path.strip_prefix("//").unwrap_or(path);
-        match decode_percent(path) {
+        match percent::decode(path) {
             Some(path) if !path.is_empty() => Some(path),
             _ => {
                 self.fault(
                     element,
-                    format!("configuration=\"{written}\" is not a file's address"),
+                    format!("configuration=\"{written}\" is not a valid file URL: its path is empty or has a malformed % escape"),
                 );
                 None
             }
@@ -354,23 +353,6 @@ impl Reader<'_> {
     }
 }
 
-pub(crate) fn decode_percent(path: &str) -> Option<String> {
-    let mut bytes = Vec::with_capacity(path.len());
-    let mut rest = path.bytes();
-    while let Some(byte) = rest.next() {
-        if byte != b'%' {
-            bytes.push(byte);
-            continue;
-        }
-        let digits = [rest.next()?, rest.next()?];
-        let digits = std::str::from_utf8(&digits)
-            .ok()
-            .filter(|text| text.bytes().all(|digit| digit.is_ascii_hexdigit()))?;
-        bytes.push(u8::from_str_radix(digits, 16).ok()?);
-    }
-    String::from_utf8(bytes).ok()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
@@ -445,7 +427,7 @@ mod tests {
         let rows: [(String, &[&str]); 8] = [
             (
                 format!("{SECURITY}<server configuration=\"http://b.xml\"/>"),
-                &["4:1: configuration=\"http://b.xml\": an address"],
+                &["4:1: configuration=\"http://b.xml\": expected a URL"],
             ),
             (
                 format!("{SECURITY}<server configuration=\"file:${{nope}}\"/>"),
@@ -476,7 +458,7 @@ mod tests {
             ),
             (
                 format!("<security-manager class-name=\"x.Y\"/>\n{server}"),
-                &["3:1: security-manager x.Y is not known here"],
+                &["3:1: security-manager x.Y is not supported"],
             ),
         ];
         for (inside, expected) in rows {

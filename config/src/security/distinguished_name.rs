@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The names in certificates, as operators write them into their files: compared by what they mean.
+//! Matching of certificate subjects against the distinguished names in a users file.
 
 use regex::Regex;
 

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The `connectionURL` of an `LDAPLoginModule`: one or more URLs, separated by spaces.
 
-use crate::security::bootstrap::decode_percent;
+use crate::percent;
 
 /// One URL of `connectionURL`.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -49,7 +49,7 @@ impl LdapServer {
         let (host, root) = place.split_once('/').unwrap_or((place, ""));
         Self {
             url: format!("{}://{host}", scheme.to_ascii_lowercase()),
-            root: decode_percent(root).unwrap_or_else(|| root.to_owned()),
+            root: percent::decode(root).unwrap_or_else(|| root.to_owned()),
         }
     }
 

@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `login.config`: which login modules a security domain asks, in which order, and what each answer decides.
+//! `login.config`: the login modules of each security domain, their order and their control flags.
 //!
-//! The grammar is that of `javax.security.auth.login.Configuration`; the modules are those of Artemis's security chapter.
+//! The grammar is that of `javax.security.auth.login.Configuration`; the modules are those of Artemis's security
+//! chapter.
 
 use std::sync::Arc;
 
@@ -14,25 +15,27 @@ use crate::security::login_grammar::{self, WrittenModule, WrittenRealm};
 pub use crate::security::login_modules::{
     ExternalCertificateLogin, GuestLogin, LdapLogin, LoginModule, PropertiesLogin,
 };
-use crate::security::login_modules::{Unusable, understand};
+use crate::security::login_modules::{Unusable, resolve};
 use crate::security::login_notes;
 
 /// The domain that JAAS uses in the place of one that is not defined.
 const FALLBACK: &str = "other";
 
-/// A whole `login.config`, read but not yet understood: a domain nobody names may use modules this broker lacks.
+/// A parsed `login.config`. Modules are resolved only in [`Self::realm`], so an unused domain may name modules that
+/// Hind lacks.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct LoginConfig {
     written: Vec<WrittenRealm>,
 }
 
-/// One security domain, understood: its modules in the order they are asked. Never empty.
+/// A resolved security domain: its login modules in order. Never empty.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Realm {
     pub name: String,
     pub entries: Vec<RealmEntry>,
 }
 
+/// A login module of a [`Realm`], with its control flag.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct RealmEntry {
     pub module: LoginModule,
@@ -105,7 +108,7 @@ impl LoginConfig {
         let is_usable = self.realm(name).is_ok();
         for written in &domain.modules {
             let fault = |message| FileError::at(written.line, written.column, message);
-            match understand(written, &mut warnings) {
+            match resolve(written, &mut warnings) {
                 Ok(module) => notes.extend(login_notes::notes(written, &module)),
                 Err(Unusable::Inert) => warnings.push(fault(
                     "AuditLoginModule has no effect: the audit log records logins without it"
@@ -141,9 +144,9 @@ impl LoginConfig {
         };
         let (mut entries, mut errors, mut skipped) = (Vec::new(), Vec::new(), Vec::new());
         for module in &written.modules {
-            match understand(module, &mut Vec::new()) {
-                Ok(understood) => entries.push(RealmEntry {
-                    module: understood,
+            match resolve(module, &mut Vec::new()) {
+                Ok(resolved) => entries.push(RealmEntry {
+                    module: resolved,
                     flag: module.flag,
                     line: module.line,
                 }),
@@ -312,7 +315,7 @@ activemq {
         assert!(
             errors[0]
                 .message
-                .contains("OIDCLoginModule is not built yet; refusing to start")
+                .contains("OIDCLoginModule is not supported yet; refusing to start")
         );
     }
 
@@ -347,7 +350,7 @@ activemq {
             ),
             (
                 ";@Krb5LoginModule optional;",
-                "3:2: login module Krb5LoginModule is not built yet; it is skipped",
+                "3:2: login module Krb5LoginModule is not supported yet; it is skipped",
             ),
             (
                 ";org.example.Sso sufficient a=b;",
@@ -475,7 +478,7 @@ activemq {
             ),
             (
                 "activemq { /* x.Y required; };",
-                "1:12: a comment without its end",
+                "1:12: unterminated comment",
             ),
             (
                 "activemq { x.Y required a=${b}; };",
@@ -508,8 +511,8 @@ activemq {
         let text = CREATED
             .replace("\"artemis-users", "\"${artemis.instance}${/}artemis-users")
             .replace("sufficient", "REQUIRED");
-        let home = |name: &str| (name == "artemis.instance").then(|| "/i".to_owned());
-        let realm = LoginConfig::parse(&text, &home)
+        let variables = |name: &str| (name == "artemis.instance").then(|| "/i".to_owned());
+        let realm = LoginConfig::parse(&text, &variables)
             .and_then(|config| config.realm("activemq"))
             .expect("valid");
         let users = &realm.properties_logins().next().expect("one").users_file;

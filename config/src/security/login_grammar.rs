@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `login.config` as it is written: names, flags and options with their places, by the grammar of
-//! `javax.security.auth.login.Configuration`.
+//! The parser of `login.config`, by the grammar of `javax.security.auth.login.Configuration`.
 
 use crate::file_error::FileError;
 use crate::nearest::nearest;

@@ -15,7 +15,7 @@ use crate::value;
 const PACKAGE: &str = "org.apache.activemq.artemis.spi.core.security.jaas.";
 
 /// Login modules that Artemis ships and this broker does not have yet.
-const NOT_BUILT: [&str; 7] = [
+const UNSUPPORTED: [&str; 7] = [
     "AbstractPrincipalLoginModule",
     "CertificateLoginModule",
     "InVMLoginModule",
@@ -26,7 +26,7 @@ const NOT_BUILT: [&str; 7] = [
 ];
 
 /// Those that it has.
-const BUILT: [&str; 8] = [
+const SUPPORTED: [&str; 8] = [
     "AuditLoginModule",
     "PropertiesLoginModule",
     "GuestLoginModule",
@@ -61,26 +61,27 @@ const SECURITY: [&str; 7] = [
 /// How the names begin that Artemis passes to JNDI and that secure the connection to a directory.
 const JNDI_SECURITY: [&str; 2] = ["java.naming.security.", "java.naming.ldap.factory.socket"];
 
-/// What judges a login.
+/// A JAAS login module with its options.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum LoginModule {
     /// `PropertiesLoginModule`: users with passwords in one file, roles with their users in another.
     Properties(PropertiesLogin),
-    /// `GuestLoginModule`: lets in whoever reaches it.
+    /// `GuestLoginModule`: admits every client that reaches it.
     Guest(GuestLogin),
     /// `TextFileCertificateLoginModule`: users with the names in their certificates in one file, roles in another.
     TextFileCertificate(PropertiesLogin),
-    /// `ExternalCertificateLoginModule`: whoever has a certificate is who that says.
+    /// `ExternalCertificateLoginModule`: the subject of the client's certificate is the user.
     ExternalCertificate(ExternalCertificateLogin),
-    /// `SCRAMPropertiesLoginModule`: whoever proves in a SCRAM exchange that he knows his password; nobody who sends it.
+    /// `SCRAMPropertiesLoginModule`: authenticates by SCRAM only, and refuses clients that send a password.
     Scram(PropertiesLogin),
-    /// `SCRAMLoginModule`: whoever has proved that to another realm, with the roles that he has there; of others it says nothing.
+    /// `SCRAMLoginModule`: admits a user that another realm authenticated by SCRAM, with that realm's roles; ignores
+    /// all others.
     ScramProven,
     /// `LDAPLoginModule`: asks a directory.
     Ldap(Box<LdapLogin>),
 }
 
-/// Two files that a module reads.
+/// The users file and roles file of a login module.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PropertiesLogin {
     /// As written; relative to `base_dir`, or without it to the folder of `login.config`.
@@ -92,23 +93,25 @@ pub struct PropertiesLogin {
     pub debug: bool,
 }
 
+/// The options of a `GuestLoginModule`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct GuestLogin {
     pub user: String,
     /// Written as one value; a comma separates roles here as it does in `security-setting`.
     pub roles: Vec<String>,
-    /// Whether a client that sent a password is none of this module's guests.
+    /// Whether a client that sent a password is excluded.
     pub credentials_invalidate: bool,
     pub debug: bool,
 }
 
+/// The options of an `ExternalCertificateLoginModule`.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct ExternalCertificateLogin {
     /// What stands in front of a role among the URIs of a certificate; `None`: no role is taken from there.
     pub role_prefix: Option<String>,
 }
 
-/// How a directory is asked. Filters are as written: `{0}` stands for a name.
+/// The options of an `LDAPLoginModule`. Filters are as written, with `{0}` for a name.
 #[derive(Clone, PartialEq, Eq)]
 pub struct LdapLogin {
     /// The first URL of `connectionURL`: see [`LdapServer::url`].
@@ -117,17 +120,17 @@ pub struct LdapLogin {
     pub root: String,
     /// The other URLs, which are tried in this order when the first does not answer.
     pub fallbacks: Vec<LdapServer>,
-    /// Who asks; `None`: nobody in particular (`authentication` is `none`).
+    /// The user to bind as; `None`: anonymous (`authentication` is `none`).
     pub user: Option<String>,
     /// In the clear.
     pub password: String,
     pub connection_timeout: Option<Duration>,
     pub read_timeout: Option<Duration>,
     pub user_base: String,
-    /// `None`: a user's name is that of his entry.
+    /// `None`: the user name is the name of the entry.
     pub user_filter: Option<String>,
     pub user_subtree: bool,
-    /// The attribute of a user's entry that holds his roles.
+    /// The attribute of a user's entry that holds the user's roles.
     pub user_role_name: Option<String>,
     pub role_base: String,
     /// The attribute of a role's entry that is its name; `None`: the name of the entry is.
@@ -137,7 +140,7 @@ pub struct LdapLogin {
     pub role_subtree: bool,
     /// How the roles are found that a role belongs to; `None`: they do not count.
     pub expand_filter: Option<String>,
-    /// Whether passwords are checked here; else it only adds roles to whom others let in.
+    /// Whether this module checks passwords; otherwise it only adds roles to users that other modules authenticated.
     pub authenticates: bool,
     /// Whether a search that ends in a referral counts as complete (`ignorePartialResultException`).
     pub ignores_referral_result: bool,
@@ -162,7 +165,7 @@ pub(crate) enum Unusable {
 }
 
 /// Reads one module and its options. What is ignored of them is appended to `warnings`.
-pub(crate) fn understand(
+pub(crate) fn resolve(
     written: &WrittenModule,
     warnings: &mut Vec<FileError>,
 ) -> Result<LoginModule, Unusable> {
@@ -192,16 +195,16 @@ pub(crate) fn understand(
         }
         Some("LDAPLoginModule") => options.ldap().map(|ldap| LoginModule::Ldap(Box::new(ldap))),
         Some("AuditLoginModule") => return Err(Unusable::Inert),
-        Some(known) if NOT_BUILT.contains(&known) => {
+        Some(known) if UNSUPPORTED.contains(&known) => {
             return Err(Unusable::Missing(format!(
-                "login module {known} is not built yet"
+                "login module {known} is not supported yet"
             )));
         }
         _ => {
             let class = &written.class;
-            let known = || NOT_BUILT.into_iter().chain(BUILT);
+            let known = || UNSUPPORTED.into_iter().chain(SUPPORTED);
             let simple = class.rsplit('.').next().unwrap_or(class);
-            let meant = near_miss(simple, BUILT).or_else(|| nearest(short?, known()));
+            let meant = near_miss(simple, SUPPORTED).or_else(|| nearest(short?, known()));
             return Err(match meant {
                 Some(name) => Unusable::Faults(vec![fault(format!(
                     "unknown login module {class}; did you mean {PACKAGE}{name}?"
@@ -235,7 +238,7 @@ impl Options<'_> {
         self.written.flag_option(name)
     }
 
-    fn needed(&mut self, name: &str) -> Option<String> {
+    fn required(&mut self, name: &str) -> Option<String> {
         let value = self.text(name);
         if value.is_none() {
             let short = self.written.class.trim_start_matches(PACKAGE);
@@ -355,8 +358,8 @@ impl Options<'_> {
             "baseDir",
             "normalise",
         ]);
-        self.needed(NAMES_FILE);
-        self.needed(NAMES_ROLES_FILE);
+        self.required(NAMES_FILE);
+        self.required(NAMES_ROLES_FILE);
         self.files(NAMES_FILE, NAMES_ROLES_FILE, [""; 2])
     }
 
@@ -389,7 +392,7 @@ impl Options<'_> {
                 .map(Duration::from_millis),
             Err(_) => {
                 let message = format!(
-                    "{name}: '{}' is no number of milliseconds; it is ignored",
+                    "{name}: '{}' is not a number of milliseconds; it is ignored",
                     found.value
                 );
                 self.warnings
@@ -411,7 +414,7 @@ impl Options<'_> {
         {
             let known = possible.join("', '");
             let message = format!(
-                "{name}: '{}' is not built yet; there is '{known}'",
+                "{name}: '{}' is not supported yet; use '{known}'",
                 found.value
             );
             self.errors
@@ -456,15 +459,15 @@ impl Options<'_> {
         let anonymous = self
             .text("authentication")
             .is_some_and(|it| it.eq_ignore_ascii_case("none"));
-        let urls = self.needed("connectionURL")?;
+        let urls = self.required("connectionURL")?;
         let protocol = self.text("connectionProtocol").unwrap_or_default();
         let user = match anonymous {
             true => None,
-            false => Some(self.needed("connectionUsername")?),
+            false => Some(self.required("connectionUsername")?),
         };
         let password = match anonymous {
             true => String::new(),
-            false => self.needed("connectionPassword")?,
+            false => self.required("connectionPassword")?,
         };
         let key = self.text("passwordCodec").and_then(|codec| key_of(&codec));
         let key = key.as_deref().unwrap_or(masked::DEFAULT_KEY);

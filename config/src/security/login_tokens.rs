@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The words and signs of `login.config`, with their places.
+//! The tokenizer of `login.config`.
 
 use crate::file_error::FileError;
 
@@ -92,7 +92,7 @@ impl<'a> Tokens<'a> {
                     return Err(FileError::at(
                         self.line,
                         self.column,
-                        "a comment without its end",
+                        "unterminated comment",
                     ));
                 };
                 self.advance(end + 4);

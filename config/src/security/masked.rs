@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Passwords that do not stand in the clear: `ENC(…)`, in the two forms that instance folders hold.
+//! Masked passwords, `ENC(…)`, in both of Artemis's forms.
 //!
-//! *Two-way* (broker.xml, acceptor URIs, login.config): Blowfish in ECB mode with PKCS#5 padding; the ciphertext is
-//! printed as the hexadecimal form of a signed big-endian integer, so it may start with `-` and loses leading zeros.
-//! It hides a password from a glance, not from a reader: the default key is known to everybody.
+//! *Two-way* (broker.xml, acceptor URIs, login.config): Blowfish in ECB mode with PKCS#5 padding. The ciphertext is
+//! printed as a signed big-endian hexadecimal integer, so it may start with `-` and loses leading zeros. It only
+//! obfuscates: the default key is public.
 //!
 //! *One-way* (artemis-users.properties): `iterations:SALT:HASH`, PBKDF2 with HMAC-SHA-1.
 
@@ -39,12 +39,12 @@ impl fmt::Display for MaskError {
         match self {
             Self::KeyLength(length) => write!(
                 formatter,
-                "the key has {length} bytes; 4 to 56 are possible"
+                "the codec's key has {length} bytes; it must have 4 to 56"
             ),
             Self::NotHexadecimal => {
                 formatter.write_str("not a masked password: expected a signed hexadecimal number")
             }
-            Self::WrongKey => formatter.write_str("the masked password was made with another key"),
+            Self::WrongKey => formatter.write_str("the password was masked with a different key"),
         }
     }
 }

@@ -16,10 +16,10 @@ use crate::security::users::UserFiles;
 
 /// How often a password is hashed with its salt.
 pub const ITERATIONS: u32 = 4096;
-/// More are not believed: whoever may write the users' file could keep the broker busy.
+/// The most iterations accepted, so that an entry in the users file cannot keep the broker busy.
 const ITERATIONS_MAX: u32 = 10_000_000;
 
-/// Which hash a mechanism is built on.
+/// The hash function of a SCRAM mechanism.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Hash {
     Sha256,
@@ -47,7 +47,7 @@ impl Hash {
     }
 
     fn mac(self, key: &[u8], text: &[u8]) -> Vec<u8> {
-        const ANY: &str = "a key of any length will do";
+        const ANY: &str = "HMAC accepts keys of any length";
         match self {
             Self::Sha256 => {
                 let mut mac = Hmac::<Sha256>::new_from_slice(key).expect(ANY);
@@ -85,7 +85,7 @@ impl Hash {
     }
 }
 
-/// What is kept of a password: enough to recognise it, not to log in with it.
+/// The stored SCRAM keys of a password: enough to verify a login, not to perform one.
 #[derive(Clone, PartialEq, Eq)]
 pub struct Keys {
     salt: Vec<u8>,
@@ -104,7 +104,7 @@ impl fmt::Debug for Keys {
 }
 
 impl Keys {
-    /// Those of a password.
+    /// Derives the keys of a password.
     #[must_use]
     pub fn of(hash: Hash, password: &str, salt: &[u8], iterations: u32) -> Self {
         let salted = hash.salted(password, salt, iterations);
@@ -116,9 +116,9 @@ impl Keys {
         }
     }
 
-    /// Those of nobody: nothing that a client says will match them. `secret` and the name give the salt, so that a stranger
-    /// who asks twice is told the same.
-    fn of_nobody(hash: Hash, name: &str, secret: &[u8]) -> Self {
+    /// Keys for an unknown user, which no proof matches. The salt derives from `secret` and the name, so repeated
+    /// attempts get the same one.
+    fn decoy(hash: Hash, name: &str, secret: &[u8]) -> Self {
         let salt = hash.mac(secret, name.as_bytes());
         Self {
             stored: hash.mac(&salt, secret),
@@ -187,7 +187,8 @@ impl ScramUsers {
         }
     }
 
-    /// The user's keys for that hash, or somebody's whom nobody can be. A clear password costs some milliseconds.
+    /// The user's keys for `hash`, or decoy keys for an unknown user. Deriving them from a plain password takes some
+    /// milliseconds.
     fn keys(&self, hash: Hash, name: &str, secret: &[u8]) -> Keys {
         let own = self.users.get(&format!("{name}|{}", hash.suffix()));
         let found = own.or_else(|| self.users.get(name));
@@ -200,7 +201,7 @@ impl ScramUsers {
                 Some(Keys::of(hash, text, &salt[..32], ITERATIONS))
             }
         });
-        keys.unwrap_or_else(|| Keys::of_nobody(hash, name, secret))
+        keys.unwrap_or_else(|| Keys::decoy(hash, name, secret))
     }
 
     pub fn roles(&self, name: &str) -> &[String] {
@@ -208,22 +209,23 @@ impl ScramUsers {
     }
 }
 
-/// What the broker has answered to a client's first message, and waits to hear the proof of.
+/// The server's state after its first SCRAM message, awaiting the client's proof.
 #[derive(Debug)]
 pub struct Challenge {
     hash: Hash,
     keys: Keys,
-    /// Who it says it is.
+    /// The user name that the client claims.
     pub user: String,
-    /// Without its GS2 header, which the client repeats in its last message.
-    said: String,
+    /// The start of the `AuthMessage`: the client's first message without its GS2 header, and the server's first
+    /// message.
+    auth_message: String,
     header: String,
     nonce: String,
 }
 
 impl Challenge {
-    /// Reads the first message and writes the answer. `secret` belongs to this process, `nonce` to this exchange alone.
-    /// `None`: it is none, or wants what is not served here: channel binding, or to act for somebody else.
+    /// Reads the client's first message and returns the reply. `secret` is per process, `nonce` per exchange. `None` if
+    /// the message is malformed or requests channel binding or an authorization identity.
     #[must_use]
     pub fn begin(
         hash: Hash,
@@ -253,7 +255,7 @@ impl Challenge {
             hash,
             keys,
             user,
-            said: format!("{bare},{answer}"),
+            auth_message: format!("{bare},{answer}"),
             header: format!("{binding},,"),
             nonce,
         };
@@ -271,15 +273,15 @@ impl Challenge {
         if header != self.header.as_bytes() || nonce != self.nonce {
             return None;
         }
-        let said = format!("{},{without_proof}", self.said);
-        let signature = self.hash.mac(&self.keys.stored, said.as_bytes());
+        let auth_message = format!("{},{without_proof}", self.auth_message);
+        let signature = self.hash.mac(&self.keys.stored, auth_message.as_bytes());
         let proof = STANDARD.decode(proof).ok()?;
         if proof.len() != signature.len() {
             return None;
         }
         let key: Vec<u8> = proof.iter().zip(&signature).map(|(a, b)| a ^ b).collect();
         let is_right = self.hash.digest(&key).ct_eq(&self.keys.stored);
-        let own = self.hash.mac(&self.keys.server, said.as_bytes());
+        let own = self.hash.mac(&self.keys.server, auth_message.as_bytes());
         bool::from(is_right).then(|| format!("v={}", STANDARD.encode(own)))
     }
 }
@@ -303,8 +305,8 @@ mod tests {
         let nonce = "%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
         let begun = Challenge::begin(Hash::Sha256, first, &users, b"s", nonce);
         let (challenge, answer) = begun.expect("a first message");
-        let told = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
-        assert_eq!(answer, told);
+        let expected = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096";
+        assert_eq!(answer, expected);
         let last = "c=biws,r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0,\
                     p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=";
         let proof = "v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=";
@@ -313,7 +315,7 @@ mod tests {
         assert_eq!(challenge.prove(wrong.as_bytes()), None);
     }
 
-    /// As Artemis's tests have them, and nobody who is not there.
+    /// The entry for ann is from Artemis's tests.
     #[test]
     fn passwords_are_found_by_hash_and_in_the_clear() {
         let line = "ann|SHA256 = ENC(yNekJSAvbunYIIHKni32oXgg7uCSUZSzvgNq3pLL3so=:4096:45p4iB+tgMB2b2FM6MmuzyTF63QOfQroQLwNXxhCZ48=:PXUabvM/90DWQsl/p9Cp7wYlavCTPJZnzdU9PFUuiXc=)\nuser = pencil\n";
@@ -326,13 +328,13 @@ mod tests {
             clear,
             Keys::of(Hash::Sha256, "pencil", &clear.salt, ITERATIONS)
         );
-        // Whoever asks about nobody learns nothing from it, however often.
+        // Repeated attempts do not reveal that a user is unknown.
         assert_eq!(stored("eve"), stored("eve"));
         assert_ne!(stored("eve").salt, stored("eva").salt);
     }
 
     #[test]
-    fn messages_that_are_none_are_refused() {
+    fn malformed_scram_messages_are_refused() {
         let users = users("user = pencil\n");
         for message in [
             "",

@@ -28,7 +28,7 @@ pub(crate) struct Codec {
 }
 
 impl Codec {
-    /// Reads the two elements; a codec class of somebody's own is an error.
+    /// Reads the two elements; a custom codec class is an error.
     pub fn read(
         core: &Element,
         variables: &dyn Fn(&str) -> Option<String>,

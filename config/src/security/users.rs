@@ -75,7 +75,7 @@ impl UserFiles {
             return Err(UserError::Exists(name.to_owned()));
         }
         check_roles(roles)?;
-        // Leftovers of a user whom somebody took out of the users file by hand must not come back as rights.
+        // Roles left over from a user that was removed by hand must not be inherited.
         self.leave_all_roles(name);
         self.users.set(name, stored);
         self.join_roles(name, roles);
@@ -182,7 +182,7 @@ struct Stored {
     password: String,
 }
 
-/// What a users file says about a name and a password.
+/// The result of checking a name and password against a users file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Verdict<'a> {
     Right { roles: &'a [String] },
@@ -228,7 +228,8 @@ impl UserTable {
         }
     }
 
-    /// Whose certificate names this subject, and his roles: here a name in a certificate stands in the place of a password.
+    /// The user with this certificate subject, and its roles. In such a users file the subject takes the place of the
+    /// password.
     pub fn owner(&self, subject: &str) -> Option<(&str, &[String])> {
         let mut users = self.users.iter();
         let found =
@@ -236,7 +237,7 @@ impl UserTable {
         found.map(|(name, _)| (name.as_str(), self.roles_of(name)))
     }
 
-    /// Users whose password is `ENC(…)` but not a hash: nobody can log in as them, which is worth a warning.
+    /// Users whose password is `ENC(…)` but not a hash. They cannot log in, which is worth a warning.
     pub fn unusable(&self) -> impl Iterator<Item = &str> {
         self.users.iter().filter_map(|(name, stored)| {
             let inside = masked::enclosed(&stored.password)?;
@@ -325,7 +326,7 @@ mod tests {
     }
 
     #[test]
-    fn a_second_add_and_edits_of_nobody_say_so() {
+    fn duplicate_and_unknown_users_are_refused() {
         let mut files = files();
         let exists = files.add("ann", "z", &roles(&["amq"])).expect_err("exists");
         assert_eq!(exists.to_string(), "AMQ229223: User ann already exists");

@@ -122,7 +122,7 @@ impl Check<'_> {
     }
 
     /// Refuses a security parameter that stands in `text`, where it is not read as a parameter.
-    pub fn swallowed(&mut self, text: &str, at: &Position) {
+    pub fn reject_unseparated(&mut self, text: &str, at: &Position) {
         let is_lost =
             |name: &&str| text.contains(&format!("{name}=")) && self.value(name).is_none();
         if let Some(name) = SECURITY.into_iter().find(is_lost) {
@@ -142,7 +142,7 @@ impl Check<'_> {
     fn parameter(&mut self, given: &Given) -> Option<Parameter> {
         let mut words = self.vocabulary.parameters(self.side);
         let word = words.find(|word| word.name == given.name);
-        self.swallowed(given.value.as_deref().unwrap_or_default(), &given.position);
+        self.reject_unseparated(given.value.as_deref().unwrap_or_default(), &given.position);
         let Some(word) = word else {
             self.unknown(given);
             return None;
@@ -366,7 +366,7 @@ fn fault(given: &Given, problem: String) -> ConfigError {
 fn invalid(given: &Given, written: &str) -> ConfigError {
     fault(
         given,
-        format!("{} is no value of {}", shown(written), given.name),
+        format!("{} is not a valid value for {}", shown(written), given.name),
     )
 }
 

@@ -11,6 +11,8 @@
 use std::net::Ipv6Addr;
 use std::ops::Range;
 
+use crate::percent::{decode_lossy, malformed_escape};
+
 /// Punctuation that each part of a URI may hold, beside `-_.!~*'()` (RFC 2396 and RFC 2732).
 const AUTHORITY: &str = "$,;:@&=+";
 const USER: &str = "$,;:&=+";
@@ -160,7 +162,7 @@ pub(super) fn parse(written: &str) -> Result<Parts, Fault> {
     if parts.scheme == "tcp" && !parts.fragment.split(',').all(is_uri) {
         return Err(fault(
             parts.fragment_offset,
-            "a further member is not a URI",
+            "a later member of the list is not a valid URI",
         ));
     }
     Ok(parts)
@@ -212,7 +214,7 @@ fn reference(text: &str) -> Result<Parts, Fault> {
         address_offset,
         path: path.to_owned(),
         parameters,
-        fragment: decoded(fragment),
+        fragment: decode_lossy(fragment),
         fragment_offset: at,
     })
 }
@@ -269,11 +271,11 @@ fn is_literal(piece: &str) -> bool {
 fn parameters_of(piece: &str, offset: usize) -> Result<Vec<Written>, Fault> {
     let name = piece.split('=').next().unwrap_or_default();
     escaped(name, offset, QUERY)?;
-    if let Some(at) = broken_escape(piece) {
+    if let Some(at) = malformed_escape(piece) {
         return Err(fault(offset + at, BROKEN_ESCAPE));
     }
     let unescaped = escaped(piece, offset, QUERY).is_err();
-    let once = decoded(piece);
+    let once = decode_lossy(piece);
     if is_literal(piece) && !is_encoded_twice(&once) {
         let value = form_decoded(&piece[name.len() + 1..]);
         let differs = piece.contains(['#', ' ']) || value.contains(['&', '+', '%']);
@@ -287,7 +289,7 @@ fn parameters_of(piece: &str, offset: usize) -> Result<Vec<Written>, Fault> {
     }
     let written = |text: &str| {
         let pair = text.split_once('=');
-        let is_refused = unescaped || (pair.is_some() && broken_escape(text).is_some());
+        let is_refused = unescaped || (pair.is_some() && malformed_escape(text).is_some());
         Written {
             name: pair.map_or(text.to_owned(), |(name, _)| form_decoded(name)),
             value: pair.map(|(_, value)| form_decoded(value)),
@@ -301,7 +303,7 @@ fn parameters_of(piece: &str, offset: usize) -> Result<Vec<Written>, Fault> {
 
 /// Whether a text that has been decoded once holds escapes again.
 fn is_encoded_twice(once: &str) -> bool {
-    once.contains('%') && broken_escape(once).is_none()
+    once.contains('%') && malformed_escape(once).is_none()
 }
 
 const BROKEN_ESCAPE: &str = "% is not followed by two hexadecimal digits";
@@ -315,38 +317,12 @@ fn escaped(text: &str, offset: usize, allowed: &str) -> Result<(), Fault> {
     if let Some(at) = text.find(|c| !is_legal(c)) {
         return Err(fault(offset + at, "this character must be percent-encoded"));
     }
-    broken_escape(text).map_or(Ok(()), |at| Err(fault(offset + at, BROKEN_ESCAPE)))
+    malformed_escape(text).map_or(Ok(()), |at| Err(fault(offset + at, BROKEN_ESCAPE)))
 }
 
-fn broken_escape(text: &str) -> Option<usize> {
-    let mut percents = text.match_indices('%').map(|(at, _)| at);
-    percents.find(|at| escape(&text.as_bytes()[*at..]).is_none())
-}
-
-/// The byte that `%XX` at the start of `bytes` stands for.
-fn escape(bytes: &[u8]) -> Option<u8> {
-    let [b'%', high, low, ..] = *bytes else {
-        return None;
-    };
-    let digit = |digit| char::from(digit).to_digit(16);
-    u8::try_from(digit(high)? * 16 + digit(low)?).ok()
-}
-
-/// `text` with its escapes decoded as UTF-8. A `%` that starts no escape stays.
-fn decoded(text: &str) -> String {
-    let mut bytes = Vec::with_capacity(text.len());
-    let mut rest = text.as_bytes();
-    while let Some(first) = rest.first() {
-        let (byte, length) = escape(rest).map_or((*first, 1), |byte| (byte, 3));
-        bytes.push(byte);
-        rest = &rest[length..];
-    }
-    String::from_utf8_lossy(&bytes).into_owned()
-}
-
-/// As [`decoded`], with `+` for a space (`java.net.URLDecoder`).
+/// As [`decode_lossy`], with `+` for a space (`java.net.URLDecoder`).
 fn form_decoded(text: &str) -> String {
-    decoded(&text.replace('+', " "))
+    decode_lossy(&text.replace('+', " "))
 }
 
 const fn fault(offset: usize, problem: &'static str) -> Fault {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A tree against the vocabulary: everything unknown, misplaced, missing or wrongly valued, all at once.
+//! Validates the tree against the vocabulary, and reports every unknown, misplaced, missing or invalid item.
 
 use std::collections::BTreeMap;
 
@@ -17,13 +17,13 @@ pub(crate) fn core(core: &Element, vocabulary: &Vocabulary, findings: &mut Findi
         vocabulary,
         findings,
     }
-    .element(core, ROOT, Fate::Acts, None);
+    .element(core, ROOT, Treatment::Applied, None);
 }
 
-/// What becomes of the element that a word stands in.
+/// How the enclosing element is treated.
 #[derive(Clone, Copy, PartialEq, Eq)]
-enum Fate {
-    Acts,
+enum Treatment {
+    Applied,
     /// Known, but without effect so far: what stands inside is checked, not noted again.
     Noted,
     /// The start is refused anyway.
@@ -36,9 +36,15 @@ struct Check<'a> {
 }
 
 impl Check<'_> {
-    fn element(&mut self, element: &Element, of: &str, fate: Fate, parent_namespace: Option<&str>) {
+    fn element(
+        &mut self,
+        element: &Element,
+        of: &str,
+        treatment: Treatment,
+        parent_namespace: Option<&str>,
+    ) {
         self.namespace(element, parent_namespace);
-        self.attributes(element, of, fate);
+        self.attributes(element, of, treatment);
         self.missing(element, of);
         let mut seen: BTreeMap<&str, &Position> = BTreeMap::new();
         for child in &element.children {
@@ -48,7 +54,7 @@ impl Check<'_> {
             };
             if let Some(first) = seen.get(child.name.as_str()).filter(|_| !word.many) {
                 let problem = format!(
-                    "a second <{}>; the first stands in line {}",
+                    "duplicate <{}>; the first is in line {}",
                     child.name, first.line
                 );
                 self.findings.error(
@@ -56,7 +62,7 @@ impl Check<'_> {
                 );
             }
             seen.entry(&child.name).or_insert(&child.position);
-            self.known(child, word, fate, element.namespace.as_deref());
+            self.known(child, word, treatment, element.namespace.as_deref());
         }
         if !element.text.is_empty() && self.vocabulary.word(of, Place::Text, "-").is_none() {
             let problem = format!("text {} inside <{}>", shown(&element.text), element.name);
@@ -65,17 +71,23 @@ impl Check<'_> {
         }
     }
 
-    fn known(&mut self, child: &Element, word: &Word, fate: Fate, namespace: Option<&str>) {
-        let fate = self.fate(
+    fn known(
+        &mut self,
+        child: &Element,
+        word: &Word,
+        treatment: Treatment,
+        namespace: Option<&str>,
+    ) {
+        let treatment = self.treatment(
             word,
             &child.name,
             &format!("<{}>", child.name),
             &child.text,
             &child.position,
-            fate,
+            treatment,
         );
         if let Kind::Elements(inner) = word.value.kind {
-            self.element(child, inner, fate, namespace);
+            self.element(child, inner, treatment, namespace);
             if let Some(text) = self.vocabulary.word(inner, Place::Text, "-") {
                 self.value(&text.value, child);
             }
@@ -101,14 +113,18 @@ impl Check<'_> {
 
     fn value(&mut self, value: &crate::value::Value, element: &Element) {
         if let Some(expected) = value.refuse(&element.text) {
-            let problem = format!("{} is no value of <{}>", shown(&element.text), element.name);
+            let problem = format!(
+                "{} is not a valid value for <{}>",
+                shown(&element.text),
+                element.name
+            );
             let near = nearest(&element.text, value.words().iter().copied()).map(str::to_owned);
             let error = ConfigError::new(&element.text_position, &element.name, problem);
             self.findings.error(error.expected(expected).nearest(near));
         }
     }
 
-    fn attributes(&mut self, element: &Element, of: &str, fate: Fate) {
+    fn attributes(&mut self, element: &Element, of: &str, treatment: Treatment) {
         for attribute in &element.attributes {
             let Some(word) = self.vocabulary.word(of, Place::Attribute, &attribute.name) else {
                 let known = self.names(of, Place::Attribute);
@@ -120,16 +136,19 @@ impl Check<'_> {
                 continue;
             };
             let shown_name = format!("{} of <{}>", attribute.name, element.name);
-            self.fate(
+            self.treatment(
                 word,
                 &attribute.name,
                 &shown_name,
                 &attribute.value,
                 &attribute.position,
-                fate,
+                treatment,
             );
             if let Some(expected) = word.value.refuse(&attribute.value) {
-                let problem = format!("{} is no value of {shown_name}", shown(&attribute.value));
+                let problem = format!(
+                    "{} is not a valid value for {shown_name}",
+                    shown(&attribute.value)
+                );
                 let near = nearest(&attribute.value, word.value.words().iter().copied())
                     .map(str::to_owned);
                 let error = ConfigError::new(&attribute.position, &attribute.name, problem);
@@ -191,32 +210,32 @@ impl Check<'_> {
     }
 
     /// Notes or refuses a word by its status, unless what it stands in was noted or refused already.
-    fn fate(
+    fn treatment(
         &mut self,
         word: &Word,
         name: &str,
         shown_name: &str,
         value: &str,
         position: &Position,
-        outer: Fate,
-    ) -> Fate {
-        if outer == Fate::Refused || word.harmless(value) {
+        outer: Treatment,
+    ) -> Treatment {
+        if outer == Treatment::Refused || word.harmless(value) {
             return outer;
         }
         if word.status == Status::Refused {
             self.findings
                 .error(refusal(position, name, shown_name, word.reason));
-            return Fate::Refused;
+            return Treatment::Refused;
         }
-        if outer == Fate::Noted {
+        if outer == Treatment::Noted {
             return outer;
         }
         match note(word, shown_name) {
             Some((level, text)) => {
                 self.findings.note(level, position, name, text);
-                Fate::Noted
+                Treatment::Noted
             }
-            None => Fate::Acts,
+            None => Treatment::Applied,
         }
     }
 
@@ -244,11 +263,11 @@ pub(crate) fn refusal(
     ConfigError::new(
         position,
         name,
-        format!("{shown_name} is not built yet, and without it {reason}"),
+        format!("{shown_name} is not supported yet; refusing to start because otherwise {reason}"),
     )
 }
 
-/// What is to be said about a word that is written, by its status.
+/// The note for a configured item, by its status.
 pub(crate) fn note(word: &Word, shown_name: &str) -> Option<(Level, String)> {
     let why = if word.reason == "-" {
         String::new()
@@ -258,7 +277,7 @@ pub(crate) fn note(word: &Word, shown_name: &str) -> Option<(Level, String)> {
     match word.status {
         Status::Later => Some((
             Level::Warn,
-            format!("{shown_name} is not built yet and has no effect{why}"),
+            format!("{shown_name} is not supported yet and has no effect{why}"),
         )),
         Status::Jvm => Some((
             Level::Info,

@@ -6,7 +6,7 @@ use roxmltree::Node;
 use super::{Element, Scan, Tree, XML};
 use crate::error::{ConfigError, Level, Position};
 use crate::nearest::nearest;
-use crate::security::bootstrap::decode_percent;
+use crate::percent;
 use crate::xml::check::shown;
 
 pub(super) const XINCLUDE: &str = "http://www.w3.org/2001/XInclude";
@@ -97,7 +97,10 @@ impl Tree<'_, '_> {
         };
         let parse = node.attribute("parse").unwrap_or("xml");
         if !["xml", "text"].contains(&parse) {
-            let problem = format!("{} is no value of parse of <xi:include>", shown(parse));
+            let problem = format!(
+                "{} is not a valid value for parse of <xi:include>",
+                shown(parse)
+            );
             return Err(fatal(position, &problem, "xml or text"));
         }
         let href = self.replaced(href, position).trim().to_owned();
@@ -112,7 +115,7 @@ impl Tree<'_, '_> {
         }
         let is_open = |open: &String| normalized(open) == normalized(&file);
         if self.open.len() >= DEPTH_MAX || self.open.iter().any(is_open) {
-            let problem = format!("{file} includes itself or is included too deep");
+            let problem = format!("{file} includes itself, or the includes are nested too deeply");
             return Err(Failure::Fatal(ConfigError::new(
                 position, "include", problem,
             )));
@@ -135,7 +138,7 @@ impl Tree<'_, '_> {
                 "at most {INCLUDES_MAX} includes with {} MiB",
                 INCLUDED_BYTES_MAX >> 20
             );
-            return Err(fatal(position, "too much is included", &expected));
+            return Err(fatal(position, "the includes exceed the limit", &expected));
         }
         let (mut found, mut reasons) = (Vec::new(), Vec::new());
         for file in self.candidates(path, position) {
@@ -192,7 +195,7 @@ fn fallback<'a, 'input>(
 ) -> Result<Option<Node<'a, 'input>>, ConfigError> {
     let name = node.tag_name().name();
     if name != "include" {
-        let error = ConfigError::new(position, name, format!("<xi:{name}> cannot stand here"));
+        let error = ConfigError::new(position, name, format!("<xi:{name}> is not allowed here"));
         return Err(error.expected("<xi:include>"));
     }
     let mut children = node
@@ -239,7 +242,7 @@ fn local_path(href: &str, position: &Position) -> Result<String, Failure> {
             "a local file",
         ));
     }
-    Ok(decode_percent(path).unwrap_or_else(|| path.to_owned()))
+    Ok(percent::decode(path).unwrap_or_else(|| path.to_owned()))
 }
 
 fn scheme(href: &str) -> Option<&str> {

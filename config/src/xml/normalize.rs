@@ -110,7 +110,7 @@ pub(crate) fn values(core: &mut Element, vocabulary: &Vocabulary, findings: &mut
 }
 
 fn fault(word: &Word, text: &str, position: &Position) -> ConfigError {
-    let problem = format!("{} is no value of {}", shown(text), word.name);
+    let problem = format!("{} is not a valid value for {}", shown(text), word.name);
     ConfigError::new(position, word.name, problem).expected(word.value.expected())
 }
 

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Typed values out of an element that has been checked.
+//! Reads typed values from a validated element.
 //!
-//! Every value that is asked for is also listed as in force, with its origin. A wrong value has been reported by the
-//! check already, so that here the default may stand in for it: with an error there are no settings.
+//! Every value that is read is also listed as effective, with its origin. Validation has already reported an invalid
+//! value, so the default may stand in for it: a configuration with errors yields no settings.
 
 use std::time::Duration;
 
@@ -10,7 +10,7 @@ use crate::error::{Effective, Findings, Origin, Position};
 use crate::value;
 use crate::xml::Element;
 
-/// Reads the children and attributes of one element, or of one that nobody wrote.
+/// Reads the children and attributes of one element, which may be absent.
 pub(crate) struct Reader<'a> {
     element: Option<&'a Element>,
     /// What the names of values in force start with.

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Where and why a text is no XML, said so that the mistake is found: a parser stumbles later than it was made.
+//! Errors for malformed XML. They point to the likely mistake, which often precedes the position where the parser
+//! fails.
 
 use std::sync::Arc;
 
@@ -19,8 +20,8 @@ pub(crate) fn error(file: &Arc<str>, text: &str, reason: &Error) -> ConfigError 
     };
     if let Error::UnexpectedCloseTag(open, close, _) = reason {
         let opened = opened_at(text, open, place.row)
-            .map_or(String::new(), |line| format!(" opened in line {line}"));
-        let problem = format!("</{close}> closes nothing: <{open}>{opened} is still open");
+            .map_or(String::new(), |line| format!(" from line {line}"));
+        let problem = format!("</{close}> does not match the open element <{open}>{opened}");
         return ConfigError::new(&position, open, problem).expected(format!("</{open}>"));
     }
     if let Some((start, what)) = unended(text, place) {

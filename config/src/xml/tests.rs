@@ -84,14 +84,14 @@ fn includes_are_read_beside_the_including_file() {
 }
 
 #[test]
-fn includes_that_cannot_be_are_errors() {
+fn cyclic_missing_and_remote_includes_are_errors() {
     let include = |href: &str| {
         format!("<a xmlns:xi='http://www.w3.org/2001/XInclude'>\n<xi:include {href}/></a>")
     };
     let table = [
         (
             "href='f.xml'",
-            "f.xml:2:1: f.xml includes itself or is included too deep",
+            "f.xml:2:1: f.xml includes itself, or the includes are nested too deeply",
         ),
         ("href='g.xml'", "f.xml:2:1: cannot read g.xml: no such file"),
         (
@@ -123,12 +123,12 @@ fn a_tag_left_open_is_reported_with_the_line_that_opened_it() {
     let error = findings.errors[0].to_string();
     assert_eq!(
         error,
-        "f.xml:4:1: </a> closes nothing: <b> opened in line 2 is still open; expected </b>"
+        "f.xml:4:1: </a> does not match the open element <b> from line 2; expected </b>"
     );
 }
 
 #[test]
-fn elements_in_elements_without_end_are_refused() {
+fn too_deep_nesting_is_refused() {
     let deep = format!("{}{}", "<a>".repeat(100_000), "</a>".repeat(100_000));
     let (_, findings) = load(&[("f.xml", &deep)], &[]);
     assert_eq!(findings.errors.len(), 1, "{:?}", findings.errors);

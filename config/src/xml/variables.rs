@@ -26,7 +26,7 @@ pub(crate) fn replaced(
     }
     replaced.unwrap_or_else(|| {
         let problem =
-            "the variables in this text name each other in a circle, or expand to more than 16 MiB";
+            "the variables in this text refer to each other in a cycle, or expand to more than 16 MiB";
         findings.error(ConfigError::new(position, "", problem));
         text.to_owned()
     })

@@ -191,7 +191,7 @@ fn what_is_not_known_or_not_built_has_no_effect_and_is_said() {
              did you mean securityEnabled?",
             "broker.properties:2: unknown property maxSizeByte in addressSettings.#.maxSizeByte has no effect: \
              did you mean maxSizeBytes?",
-            "broker.properties:3: <broker-connections> is not built yet and has no effect"
+            "broker.properties:3: <broker-connections> is not supported yet and has no effect"
         ]
     );
 }
@@ -201,22 +201,21 @@ fn an_invalid_value_is_an_error_where_security_or_storage_depends_on_it() {
     let table = [
         (
             "\nsecurityEnabled=ture",
-            "broker.properties:2:1: \"ture\" is no value of <security-enabled>; expected true or false: did you mean true?",
+            "broker.properties:2:1: \"ture\" is not a valid value for <security-enabled>; expected true or false: did you mean true?",
         ),
         (
             "acceptorConfigurations.a.factoryClassName=invm.InVMAcceptorFactory",
-            "broker.properties:1:1: acceptorConfigurations.a.factoryClassName: Hind cannot load \"invm.InVMAcceptorFactory\"; \
+            "broker.properties:1:1: acceptorConfigurations.a.factoryClassName: \"invm.InVMAcceptorFactory\" is a Java class, which Hind cannot load; \
              expected org.apache.activemq.artemis.core.remoting.impl.netty.NettyAcceptorFactory or \
              org.apache.activemq.artemis.core.remoting.impl.netty.NettyConnectorFactory",
         ),
         (
             "HAPolicyConfiguration.groupName=g",
-            "broker.properties:1:1: HAPolicyConfiguration.groupName: there is no policy that it belongs to; \
-             expected HAPolicyConfiguration before it",
+            "broker.properties:1:1: HAPolicyConfiguration.groupName: no HA policy is set; expected a line that sets HAPolicyConfiguration before this one",
         ),
         (
             "securityRoles.#.a.send=si",
-            "broker.properties:1:1: securityRoles.#.a.send: \"si\" is no value of it; expected true or false",
+            "broker.properties:1:1: securityRoles.#.a.send: \"si\" is not a valid value for it; expected true or false",
         ),
     ];
     for (properties, expected) in table {
@@ -320,7 +319,7 @@ fn security_domains_are_those_of_login_config() {
     assert!(
         errors[0]
             .to_string()
-            .starts_with("a.properties:1:1: jaasConfigs.r.modules.g.flag: it is no part")
+            .starts_with("a.properties:1:1: jaasConfigs.r.modules.g.flag: unknown property")
     );
     assert!(
         errors[1]

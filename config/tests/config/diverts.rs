@@ -64,7 +64,7 @@ fn a_transformer_of_the_operators_own_is_refused_by_name() {
 fn two_diverts_of_one_name_and_a_filter_that_is_none_are_errors() {
     let one = r#"<divert name="d"><address>a</address><forwarding-address>b</forwarding-address></divert>"#;
     let twice = read(&format!("{one}{one}")).expect_err("twice");
-    assert!(twice[0].contains("a second divert d"), "{twice:?}");
+    assert!(twice[0].contains("duplicate divert d"), "{twice:?}");
     let filter = one.replace("<address>", "<filter string=\"1 +\"/><address>");
     assert!(read(&filter).is_err());
 }

@@ -48,10 +48,7 @@ fn what_would_leave_an_acceptor_without_its_lock_is_an_error() {
             one("client", "id"),
             "no <lock-coordinator> has the name \"clients\"",
         ),
-        (
-            one("clients", "../id"),
-            "\"../id\" cannot be the name of a lock",
-        ),
+        (one("clients", "../id"), "\"../id\" is not a valid lock id"),
         (one("clients", "id").replace(FOLDER, ""), "locks-folder"),
     ] {
         let errors = read(&lock).expect_err(expected);

@@ -139,7 +139,7 @@ fn limits_of_memory_are_read_and_act() {
         .find(|note| note.element == "purge-page-folders");
     assert_eq!(
         note.expect("an INFO").text,
-        "<purge-page-folders> has no effect: a page file is deleted as soon as nobody needs a message in it"
+        "<purge-page-folders> has no effect: a page file is deleted as soon as no queue needs a message in it"
     );
 }
 

@@ -361,11 +361,11 @@ fn all_errors_come_at_once_and_read_as_one_line_each() {
         errors(inside),
         [
             "broker.xml:3:1: unknown element <journal-typ>: did you mean <journal-type>?",
-            "broker.xml:4:20: \"two\" is no value of <journal-min-files>; expected a whole number of 32 bits not below 1",
-            "broker.xml:6:1: a second <name>; the first stands in line 5; expected at most one",
-            "broker.xml:7:47: \"ture\" is no value of sslEnabled; expected true or false: did you mean true?",
-            "broker.xml:8:15: \"nio\" is no value of <journal-type>; expected one of ASYNCIO, NIO, MAPPED: did you mean NIO?",
-            "broker.xml:9:17: \"101\" is no value of <max-disk-usage>; expected a whole number of 32 bits from 0 to 100, or -1",
+            "broker.xml:4:20: \"two\" is not a valid value for <journal-min-files>; expected a whole number of 32 bits not below 1",
+            "broker.xml:6:1: duplicate <name>; the first is in line 5; expected at most one",
+            "broker.xml:7:47: \"ture\" is not a valid value for sslEnabled; expected true or false: did you mean true?",
+            "broker.xml:8:15: \"nio\" is not a valid value for <journal-type>; expected one of ASYNCIO, NIO, MAPPED: did you mean NIO?",
+            "broker.xml:9:17: \"101\" is not a valid value for <max-disk-usage>; expected a whole number of 32 bits from 0 to 100, or -1",
         ]
     );
 }
@@ -428,7 +428,7 @@ fn what_has_no_effect_is_said_with_its_line() {
             "<bridges><bridge name=\"b\"><queue-name>q</queue-name></bridge></bridges>\n<jmx-domain>d</jmx-domain>"
         ),
         [
-            "Warn broker.xml:3: <bridges> is not built yet and has no effect",
+            "Warn broker.xml:3: <bridges> is not supported yet and has no effect",
             "Info broker.xml:4: <jmx-domain> has no meaning without a JVM",
         ]
     );
@@ -445,8 +445,8 @@ fn what_is_not_built_is_checked_all_the_same() {
         format!("<ha-policy><replication><primary>{primary}</primary></replication></ha-policy>");
     let errors = errors(&policy);
     for expected in [
-        "a replicated pair finds itself by a cluster connection, and there is none",
-        "\"x\" is no value of <vote-retries>",
+        "a replicated broker needs a cluster connection to find its peer, and none is configured",
+        "\"x\" is not a valid value for <vote-retries>",
         "expected one of safe, safe-standby, available: did you mean safe?",
     ] {
         let found = errors.iter().any(|error| error.contains(expected));
@@ -474,7 +474,7 @@ fn masked_passwords_must_unmask() {
     assert_eq!(
         errors,
         [
-            "broker.xml:4:41: the value of keyStorePassword cannot be unmasked: the masked password was made with another key"
+            "broker.xml:4:41: the value of keyStorePassword cannot be unmasked: the password was masked with a different key"
         ]
     );
 }
@@ -484,11 +484,11 @@ fn clashes_are_found() {
     let table = [
         (
             "<acceptors><acceptor name=\"a\">tcp://0.0.0.0:1</acceptor><acceptor name=\"a\">tcp://h:2</acceptor></acceptors>",
-            "a second acceptor a",
+            "duplicate acceptor a",
         ),
         (
             "<acceptors><acceptor name=\"a\">tcp://0.0.0.0:1</acceptor><acceptor name=\"b\">tcp://h:1</acceptor></acceptors>",
-            "acceptor b wants port 1 that acceptor a has",
+            "acceptor b uses port 1, which acceptor a already uses",
         ),
         (
             "<addresses><address name=\"a\"/></addresses>",

@@ -93,8 +93,16 @@ fn what_artemis_starts_on_is_a_warning_with_its_line() {
         ("useKQueue", "", "useKQueue has no value"),
         ("a%1Bb=1", "", "unknown parameter \"a b\""),
         ("backlog=1;backlog=2", "backlog=2", "the last one applies"),
-        ("backlog=many", "", "\"many\" is no value of backlog"),
-        ("amqpCredits=0", "", "\"0\" is no value of amqpCredits"),
+        (
+            "backlog=many",
+            "",
+            "\"many\" is not a valid value for backlog",
+        ),
+        (
+            "amqpCredits=0",
+            "",
+            "\"0\" is not a valid value for amqpCredits",
+        ),
         (
             "amqpCredits=2000000",
             "amqpCredits=1000000",
@@ -159,7 +167,10 @@ fn a_mistake_that_would_switch_security_off_is_refused() {
         ("??sslEnabled=true", "did you mean sslEnabled?"),
         ("?securityDomian=d", "did you mean securityDomain?"),
         ("?sslEnabled", "sslEnabled has no value"),
-        ("?sslEnabled=yes", "\"yes\" is no value of sslEnabled"),
+        (
+            "?sslEnabled=yes",
+            "\"yes\" is not a valid value for sslEnabled",
+        ),
         (
             "?useEpoll=true,sslEnabled=true",
             "sslEnabled is not separated",
@@ -173,7 +184,10 @@ fn a_mistake_that_would_switch_security_off_is_refused() {
             "sslEnabled is not separated",
         ),
         ("/;sslEnabled=true", "sslEnabled is not separated"),
-        ("?saslMechanisms=GSSAPI", "is no value of saslMechanisms"),
+        (
+            "?saslMechanisms=GSSAPI",
+            "is not a valid value for saslMechanisms",
+        ),
     ];
     for (query, expected) in table {
         let errors = with_acceptor(&format!("tcp://h:1{query}")).expect_err(query);
@@ -195,9 +209,9 @@ fn what_artemis_refuses_is_refused_at_its_column() {
             "ssl://h:1",
             "2:31: invalid URI of <acceptor>: the scheme ssl",
         ),
-        ("tcp://:1", "2:37: \"\" is no host"),
-        ("tcp://h:1:2", "2:37: \"h:1\" is no host"),
-        ("tcp://h:65536", "2:37: \"65536\" is no port"),
+        ("tcp://:1", "2:37: \"\" is not a valid host"),
+        ("tcp://h:1:2", "2:37: \"h:1\" is not a valid host"),
+        ("tcp://h:65536", "2:37: \"65536\" is not a valid port"),
         (
             "tcp://h:1?a=%4",
             "2:43: invalid URI of <acceptor>: % is not",

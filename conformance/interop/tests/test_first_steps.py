@@ -69,7 +69,7 @@ def default_instance(hind, tmp_path):
 
 def assert_no_notes(log):
     assert ACTIVE in log
-    assert not re.search(r"no effect|no meaning|not built|WARN|ERROR", log), log
+    assert not re.search(r"no effect|no meaning|not built|not supported|WARN|ERROR", log), log
 
 
 def test_the_default_instance_starts_without_notes(default_instance):

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Pairs and clusters as operators write them, in today's words and in the older ones, and what is wrong with others.
+//! Valid and invalid configurations of pairs and clusters, under the current and the deprecated element names.
 
 use std::time::Duration;
 
@@ -32,7 +32,8 @@ fn file(text: &str) -> (Settings, Findings) {
         crate::settings_and_findings("f.xml", &[], &mut |_| Ok(text.to_owned()), &|_| None);
     let refused = ["replication", "shared-store"];
     findings.errors.retain(|error| {
-        !(refused.contains(&error.element.as_str()) && error.problem.contains("is not built yet"))
+        !(refused.contains(&error.element.as_str())
+            && error.problem.contains("is not supported yet"))
     });
     (settings.expect("XML"), findings)
 }
@@ -264,7 +265,7 @@ fn a_pair_over_one_disk_is_read_in_both_vocabularies() {
 }
 
 #[test]
-fn files_that_artemis_created_say_what_was_asked_for() {
+fn files_created_by_artemis_give_the_requested_policy() {
     let voting = |it: &mut Replication| {
         it.arbiter = Arbiter::Members(Vote {
             vote_on_replication_failure: true,
@@ -393,17 +394,17 @@ fn members_find_each_other_by_multicast() {
         (group.refresh_timeout, group.initial_wait_timeout),
         (Duration::from_secs(60), Duration::from_secs(10))
     );
-    let said = &settings.cluster.broadcast_groups[0];
+    let broadcast = &settings.cluster.broadcast_groups[0];
     assert_eq!(
-        (&said.udp.address, said.udp.port),
+        (&broadcast.udp.address, broadcast.udp.port),
         (&group.udp.address, 9876)
     );
-    assert_eq!(said.broadcast_period, Duration::from_secs(2));
-    assert_eq!(said.connectors[0].name, "own");
+    assert_eq!(broadcast.broadcast_period, Duration::from_secs(2));
+    assert_eq!(broadcast.connectors[0].name, "own");
 }
 
 #[test]
-fn nobody_is_let_in_by_the_password_that_everybody_knows() {
+fn default_cluster_credentials_are_refused() {
     let known = CLUSTER
         .replace("member", "ACTIVEMQ.CLUSTER.ADMIN.USER")
         .replace("ENC(-41e444c3ed07d6dd)", "CHANGE ME!!");
@@ -432,7 +433,7 @@ fn nobody_is_let_in_by_the_password_that_everybody_knows() {
 }
 
 #[test]
-fn what_cannot_be_is_said_with_a_way_out() {
+fn invalid_ha_policies_are_refused_with_the_expected_value() {
     let in_pair = |inside: &str| {
         let role = format!(
             "<ha-policy><replication><primary>{inside}</primary></replication></ha-policy>"
@@ -443,27 +444,29 @@ fn what_cannot_be_is_said_with_a_way_out() {
     let rows = [
         (
             kind("<replication/>"),
-            "<replication> does not say which of the pair this broker is; expected <primary/> or <backup/>",
+            "<replication> does not name this broker's role; expected <primary/> or <backup/>",
         ),
         (
             kind("<shared-store><master/><backup/></shared-store>"),
-            "<backup> beside another choice in <shared-store>; expected one choice",
+            "<backup> conflicts with the element before it in <shared-store>; expected only one of them",
         ),
         (
             kind("<replication><colocated/></replication>"),
-            "<colocated> is not built yet, and without it others would count on a backup here that does not exist",
+            "<colocated> is not supported yet; refusing to start because otherwise other brokers would rely on a backup that does not exist",
         ),
         (
             "<ha-policy><replication><slave/></replication></ha-policy>".to_owned(),
-            "a replicated pair finds itself by a cluster connection, and there is none; expected a <cluster-connection>",
+            "a replicated broker needs a cluster connection to find its peer, and none is configured; expected a \
+             <cluster-connection>",
         ),
         (
             in_pair("<cluster-name>pear</cluster-name>"),
-            "\"pear\" is no cluster connection; expected a <cluster-connection>: did you mean pair?",
+            "unknown cluster connection \"pear\"; expected a <cluster-connection>: did you mean pair?",
         ),
         (
             in_pair("<coordination-id>orders</coordination-id>"),
-            "two primaries that nobody decides between would both serve; expected <manager> or <witness> beside it",
+            "<coordination-id> needs an arbiter: without one both primaries would become active; expected <manager> \
+             or <witness> beside it",
         ),
         (
             in_pair(
@@ -473,7 +476,7 @@ fn what_cannot_be_is_said_with_a_way_out() {
         ),
         (
             in_pair("<witness>othr</witness>"),
-            "<witness> names \"othr\", which is no connector; expected the name of a <connector>: did you mean other?",
+            "<witness> names the unknown connector \"othr\"; expected the name of a <connector>: did you mean other?",
         ),
         (
             in_pair(
@@ -496,7 +499,7 @@ fn what_cannot_be_is_said_with_a_way_out() {
         ),
         (
             format!("{CLUSTER}<ha-policy><replication><primary/></replication></ha-policy>"),
-            "<connector-ref> names \"own\", which is no connector; expected the name of a <connector>",
+            "<connector-ref> names the unknown connector \"own\"; expected the name of a <connector>",
         ),
         (
             in_pair("").replace(
@@ -509,7 +512,7 @@ fn what_cannot_be_is_said_with_a_way_out() {
             in_pair("")
                 + "<discovery-groups><discovery-group name=\"d\"><group-address>10.0.0.1</group-address>\
                 <group-port>1</group-port></discovery-group></discovery-groups>",
-            "\"10.0.0.1\" is no group of hosts; expected a multicast address such as 231.7.7.7",
+            "\"10.0.0.1\" is not a valid group address; expected a multicast address such as 231.7.7.7",
         ),
     ];
     for (inside, expected) in rows {

@@ -202,7 +202,7 @@ impl<'s, 'a> Unread<'s, 'a> {
         if parsed.is_none() {
             self.note(
                 setting,
-                &format!("'{value}' has no effect here; expected {expected}"),
+                &format!("'{value}' has no effect; expected {expected}"),
             );
         }
         parsed

@@ -17,10 +17,12 @@ pub const LISTED: &[Rule] = &[
         ["1", ""].contains(&it.inserted.as_str()) && hind_refuses(it, "expected true or false")
     }),
     ("A `<replication>` without a role", |it| {
-        let is_unknown_connector = hind_refuses(it, "which is no connector") && it.file == "pair";
+        let is_unknown_connector =
+            hind_refuses(it, "names the unknown connector") && it.file == "pair";
         is_unknown_connector
-            || hind_refuses(it, "<replication> does not say")
+            || hind_refuses(it, "<replication> does not name")
             || hind_refuses(it, "a replicated pair")
+            || hind_refuses(it, "a replicated broker needs")
     }),
     (
         "Five settings are read as the manual describes",
@@ -37,7 +39,7 @@ pub const LISTED: &[Rule] = &[
         |it| matches!(&it.outcome, Value { group, hind: None, warnings, .. } if group == "address " && warnings.contains("without a name")),
     ),
     ("An unsupported feature that protects", |it| {
-        hind_refuses(it, "<journal-retention-directory> is not built")
+        hind_refuses(it, "<journal-retention-directory> is not supported yet")
     }),
     ("Faults in `<jms>` are warnings", |it| {
         let is_jms = it.is_in_jms || it.subject.starts_with("jms with");
