@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The command line: names, flags and the texts of mistakes are those of the `artemis` command.
+//! The command line. Command names, flags and usage errors are those of the `artemis` command.
 
 use crate::commands::{
     activation, address, browser, check, completion, consumer, create, data, kill, lock, man, mask,
@@ -10,7 +10,7 @@ use clap::error::{ContextKind, ContextValue, ErrorKind};
 use clap::{Args, CommandFactory, Parser, Subcommand};
 use std::ffi::OsString;
 
-/// The message broker that takes over from Apache ActiveMQ Artemis where it stands.
+/// Hind: a message broker that replaces Apache ActiveMQ Artemis in place.
 #[derive(Debug, Parser)]
 #[command(
     name = "hind",
@@ -35,10 +35,10 @@ pub enum Command {
     Stop(stop::Arguments),
     /// Kill a broker started with --allow-kill.
     Kill(kill::Arguments),
-    /// The state of one half of a pair, and how to make it serve without the other one.
+    /// Show the activation state of a broker in a replicated pair, or force it to activate without its peer.
     #[command(subcommand)]
     Activation(activation::Command),
-    /// Remember for pairs of brokers which of the two may serve: the third party that they ask.
+    /// Run a witness: an arbiter that decides which broker of a replicated pair may be active.
     Witness(witness::Arguments),
     /// File-based user management.
     #[command(subcommand)]
@@ -61,28 +61,28 @@ pub enum Command {
     Consumer(Box<consumer::Arguments>),
     /// Browse messages on a queue.
     Browser(Box<browser::Arguments>),
-    /// Move or copy messages from one place to another.
+    /// Move or copy messages from one destination to another.
     Transfer(Box<transfer::Arguments>),
     /// Read commands line by line, from a terminal or a script.
     Shell(shell::Arguments),
-    /// Connect to a broker that the other commands of a shell then use.
+    /// Connect to a broker, which the shell's later commands then use by default.
     #[command(hide = true)]
     Connect(Box<shell::ConnectArguments>),
     /// Mask a password and print it out.
     Mask(mask::Arguments),
-    /// Data of a broker: import and recovery.
+    /// Import messages, or recover a damaged journal.
     #[command(subcommand)]
     Data(data::Command),
-    /// Put a load on a broker and measure it.
+    /// Generate load on a broker and measure throughput and latency.
     #[command(subcommand)]
     Perf(perf::Command),
-    /// Measure how fast this disk makes journal writes durable.
+    /// Measure how fast this disk syncs journal writes.
     PerfJournal(perf_journal::Arguments),
     /// Print version information.
     Version(Plain),
-    /// Print the current folder and instance.
+    /// Print the current directory and instance.
     Pwd(Plain),
-    /// Print the script that completes commands in a shell.
+    /// Print a shell completion script.
     #[command(alias = "auto-complete")]
     Completion(completion::Arguments),
     /// Print the manual page.
@@ -98,14 +98,14 @@ pub struct Plain {
     verbose: bool,
 }
 
-/// What a command line asks for.
+/// A parsed command line.
 #[derive(Debug)]
 pub enum Request {
     Run(Option<Box<Command>>),
     /// To be printed, with status 0.
     Help(String),
-    /// To be printed as an error, with status 1.
-    Mistake(String),
+    /// A usage error, to be printed with status 1.
+    UsageError(String),
 }
 
 /// Reads the words of a command line, the program's own name first.
@@ -121,7 +121,7 @@ pub fn parse(words: &[OsString]) -> Request {
             ErrorKind::InvalidSubcommand if words.get(1).is_some_and(|word| word == "help") => {
                 Request::Help(top_help())
             }
-            _ => Request::Mistake(mistake(&error, words)),
+            _ => Request::UsageError(usage_error(&error, words)),
         },
     }
 }
@@ -135,8 +135,8 @@ pub fn top_help() -> String {
     definition().render_long_help().to_string()
 }
 
-/// The `artemis` command's words for a mistake, and where help is.
-fn mistake(error: &clap::Error, words: &[OsString]) -> String {
+/// The `artemis` command's text for a usage error, with a pointer to the help.
+fn usage_error(error: &clap::Error, words: &[OsString]) -> String {
     let text = |kind| match error.get(kind) {
         Some(ContextValue::String(text)) => text.clone(),
         Some(ContextValue::Strings(texts)) => texts.join(", "),
@@ -215,10 +215,10 @@ pub fn long(text: &str) -> Result<i64, String> {
 mod tests {
     use super::*;
 
-    fn mistake_of(line: &str) -> String {
+    fn usage_error_of(line: &str) -> String {
         let words: Vec<OsString> = line.split(' ').map(OsString::from).collect();
         match parse(&words) {
-            Request::Mistake(text) => text.lines().next().unwrap_or_default().to_owned(),
+            Request::UsageError(text) => text.lines().next().unwrap_or_default().to_owned(),
             other => panic!("{line}: {other:?}"),
         }
     }
@@ -229,7 +229,7 @@ mod tests {
     }
 
     #[test]
-    fn mistakes_have_the_texts_that_scripts_know() {
+    fn usage_errors_have_the_texts_of_artemis() {
         let rows = [
             ("hind nosuch", "Unmatched argument at index 0: 'nosuch'"),
             (
@@ -257,7 +257,7 @@ mod tests {
             ),
         ];
         for (line, expected) in rows {
-            assert_eq!(mistake_of(line), expected, "{line}");
+            assert_eq!(usage_error_of(line), expected, "{line}");
         }
     }
 

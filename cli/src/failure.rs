@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Why a command did not do what it was asked.
+//! The error type of commands.
 
 use crate::client;
 use crate::instance::configuration::Remark;
@@ -19,7 +19,7 @@ impl Failure {
         Self(text.into())
     }
 
-    /// Everything has been said already.
+    /// A failure that has already been reported.
     pub fn silent() -> Self {
         Self(String::new())
     }

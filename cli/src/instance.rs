@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The folder of one broker: where it is and where its files are.
+//! A broker instance: its directory and the locations of its files.
 
 pub(crate) mod broker_properties;
 pub(crate) mod configuration;
@@ -16,7 +16,7 @@ use clap::Args;
 use hind_config::security::bootstrap::Bootstrap;
 use std::path::{Path, PathBuf};
 
-/// How a command is told which instance it is for.
+/// The option that selects an instance.
 #[derive(Debug, Args)]
 pub struct InstanceArgument {
     /// The instance's directory. Default: the one whose bin/artemis was started (ARTEMIS_INSTANCE).
@@ -45,7 +45,7 @@ impl Instance {
         let named = argument.instance.clone().or_else(from_environment);
         let directory = named.ok_or_else(|| {
             Failure::new(
-                "This command works on an instance: start it as DIRECTORY/bin/artemis, or give --instance DIRECTORY",
+                "This command needs an instance: start it as DIRECTORY/bin/artemis, or give --instance DIRECTORY",
             )
         })?;
         Self::at(&directory)
@@ -98,13 +98,13 @@ impl Instance {
 
     /// A path of a configuration file: relative ones are relative to the instance.
     pub fn resolve(&self, path: &str) -> PathBuf {
-        // `etc//broker.xml`, as the Java tool writes it, is shown as everybody else writes it.
+        // Normalizes `etc//broker.xml`, which Artemis's `create` writes.
         self.directory.join(path).components().collect()
     }
 }
 
 /// Where the program is installed.
-pub fn home() -> PathBuf {
+pub fn installation_directory() -> PathBuf {
     if let Some(home) = std::env::var_os("ARTEMIS_HOME").filter(|text| !text.is_empty()) {
         return PathBuf::from(home);
     }

@@ -26,7 +26,7 @@ fn main() -> ExitCode {
             terminal::print(text.as_bytes());
             Ok(())
         }
-        Request::Mistake(text) => Err(failure::Failure::new(text)),
+        Request::UsageError(text) => Err(failure::Failure::new(text)),
     };
     match outcome {
         Ok(()) => ExitCode::SUCCESS,
@@ -69,8 +69,8 @@ fn perform(command: Command) -> Outcome {
     }
 }
 
-/// Inside an instance: a shell, or the help where nobody types. Anywhere else: the default instance, created if need be,
-/// runs.
+/// Without a command: in an instance a shell, or the help if standard input is no terminal. Elsewhere the default
+/// instance runs.
 fn without_command() -> Outcome {
     if instance::from_environment().is_some() {
         if std::io::stdin().is_terminal() {

@@ -39,15 +39,15 @@ impl Table {
     }
 
     fn pad(&self, column: usize, text: &str, out: &mut String) {
-        let room = self.widths[column].saturating_sub(text.chars().count());
+        let space = self.widths[column].saturating_sub(text.chars().count());
         let before = if self.centred[column] && !text.is_empty() {
-            room / 2
+            space / 2
         } else {
             0
         };
         out.extend(std::iter::repeat_n(' ', before));
         out.push_str(text);
-        out.extend(std::iter::repeat_n(' ', room - before));
+        out.extend(std::iter::repeat_n(' ', space - before));
     }
 }
 
@@ -57,8 +57,8 @@ fn fold(text: &str, width: usize) -> Vec<String> {
     let mut rest = characters.as_slice();
     while !rest.is_empty() {
         let indent = if lines.is_empty() { 0 } else { INDENT };
-        let room = width.saturating_sub(indent).clamp(1, rest.len());
-        let (line, behind) = rest.split_at(room);
+        let space = width.saturating_sub(indent).clamp(1, rest.len());
+        let (line, behind) = rest.split_at(space);
         lines.push(" ".repeat(indent) + &line.iter().collect::<String>());
         rest = behind;
     }
@@ -70,7 +70,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_long_text_goes_on_below_moved_in() {
+    fn a_long_cell_wraps_with_an_indent() {
         let table = Table {
             widths: vec![6, 5],
             centred: vec![false, true],

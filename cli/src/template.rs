@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Texts with places to be filled: `@{name}`.
+//! Templates with `@{name}` placeholders.
 
 /// Replaces every `@{name}` by its value. A line that holds nothing but places filled with empty text disappears.
 ///

@@ -10,7 +10,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 /// Prints a line on standard output, formatted as by `format!`. Unless the format itself has a line break, the output is
 /// one line whatever the arguments hold.
 #[macro_export]
-macro_rules! say {
+macro_rules! print_line {
     ($format:literal $($arguments:tt)*) => {
         match $format.contains('\n') {
             true => $crate::terminal::lines(format_args!($format $($arguments)*)),
@@ -50,46 +50,46 @@ pub fn print(text: &[u8]) {
     let _ = out.write_all(text).and_then(|()| out.flush());
 }
 
-static NOBODY: AtomicBool = AtomicBool::new(false);
+static PROMPTS_DISABLED: AtomicBool = AtomicBool::new(false);
 
-/// From now on standard input holds no answers: it is a script.
-pub fn ask_nothing() {
-    NOBODY.store(true, Ordering::Relaxed);
+/// Disables prompts, because standard input is a script.
+pub fn disable_prompts() {
+    PROMPTS_DISABLED.store(true, Ordering::Relaxed);
 }
 
-/// Whether questions may be asked.
-pub fn answers() -> bool {
-    !NOBODY.load(Ordering::Relaxed)
+/// Whether prompts are allowed.
+pub fn may_prompt() -> bool {
+    !PROMPTS_DISABLED.load(Ordering::Relaxed)
 }
 
 /// Asks for a text, again and again while the answer is empty.
 pub fn ask(option: &str, question: &str) -> Result<String, Failure> {
-    say!("");
+    print_line!("");
     loop {
-        say!("{option}:\n{question}");
+        print_line!("{option}:\n{question}");
         let answer = answer(option)?;
         if !answer.is_empty() {
             return Ok(answer);
         }
-        say!("Invalid Entry!");
+        print_line!("Invalid Entry!");
     }
 }
 
 /// Asks for a password; a terminal does not show it.
 pub fn ask_password(option: &str, question: &str) -> Result<String, Failure> {
-    say!("");
+    print_line!("");
     loop {
-        say!("{option}: is mandatory with this configuration:\n{question}");
+        print_line!("{option}: is mandatory with this configuration:\n{question}");
         let answer = if std::io::stdin().is_terminal() {
             flush();
-            rpassword::read_password().map_err(|_| no_answer(option))?
+            rpassword::read_password().map_err(|error| unreadable(option, &error))?
         } else {
             answer(option)?
         };
         if !answer.is_empty() {
             return Ok(answer);
         }
-        say!("Invalid Entry!");
+        print_line!("Invalid Entry!");
     }
 }
 
@@ -110,8 +110,9 @@ fn answer(option: &str) -> Result<String, Failure> {
     let mut answer = String::new();
     let read = std::io::stdin().lock().read_line(&mut answer);
     match read {
-        Ok(length) if length > 0 => Ok(answer.trim().to_owned()),
-        _ => Err(no_answer(option)),
+        Ok(0) => Err(no_answer(option)),
+        Ok(_) => Ok(answer.trim().to_owned()),
+        Err(error) => Err(unreadable(option, &error)),
     }
 }
 
@@ -120,8 +121,15 @@ fn flush() {
     let _ = std::io::stdout().flush();
 }
 
+fn unreadable(option: &str, error: &std::io::Error) -> Failure {
+    Failure::new(format!(
+        "Cannot read the answer: {error}; give {option} on the command line, or --silent"
+    ))
+}
+
 fn no_answer(option: &str) -> Failure {
     Failure::new(format!(
-        "No line found: nobody answers; give {option} on the command line, or --silent"
+        "No line found: standard input ended before the prompt was answered; give {option} on the command line, or \
+         --silent"
     ))
 }

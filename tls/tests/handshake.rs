@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Handshakes between an acceptor and a connector, in memory: who believes whom.
+//! Handshakes between an acceptor and a connector, in memory: which certificates each side accepts.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -73,7 +73,7 @@ const OLD_SERVER: &str =
 const TRUST: &str = "trustStorePath=trust-JKS.jks trustStorePassword=store-secret";
 
 #[test]
-fn a_client_believes_whom_its_trust_store_names_under_the_names_of_the_certificate() {
+fn a_client_accepts_a_trusted_server_only_under_the_names_of_its_certificate() {
     let server = acceptor(SERVER);
     for host in ["localhost", "127.0.0.1"] {
         assert_eq!(meet(&server, TRUST, host), Ok(None), "{host}");
@@ -173,7 +173,7 @@ fn files_that_change_are_read_again_and_bad_ones_change_nothing() {
 }
 
 #[test]
-fn files_that_another_names_are_read_again_too() {
+fn files_named_by_a_pemcfg_are_reloaded() {
     let folder = tempfile::tempdir().expect("a folder");
     let put = |name: &str, to: &str| {
         std::fs::copy(samples().join(name), folder.path().join(to)).expect("copied")
@@ -249,7 +249,7 @@ fn client_certificates_that_java_accepts_are_accepted() {
 }
 
 #[test]
-fn such_a_certificate_still_has_to_pass_every_other_check() {
+fn a_relaxed_certificate_still_has_to_pass_every_other_check() {
     let trust = format!(
         "{} crlPath={} crcOptions=SOFT_FAIL",
         trusting("authority"),

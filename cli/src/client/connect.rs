@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How a command finds its broker, and who it says it is.
+//! The connection options of client commands: broker URL and credentials.
 
 use crate::client::{BrokerUrl, Error, Login, Mode, Session, without_passwords};
 use crate::failure::Failure;
 use crate::instance::configuration;
 use crate::instance::{self, Instance};
-use crate::{say, terminal};
+use crate::{print_line, terminal};
 use std::io::IsTerminal;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Mutex, PoisonError};
@@ -14,7 +14,7 @@ const DEFAULT_URL: &str = "tcp://localhost:61616";
 /// The acceptor that leads to an instance's own broker.
 const DEFAULT_ACCEPTOR: &str = "artemis";
 
-/// What a client may speak. Only Core is built.
+/// The values of `--protocol`. Only Core is supported.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, clap::ValueEnum)]
 pub enum Protocol {
     #[value(name = "CORE")]
@@ -29,26 +29,26 @@ pub enum Protocol {
 #[derive(Debug, Clone, clap::Args)]
 #[group(skip)]
 pub struct Arguments {
-    /// Where the broker is: tcp://HOST:PORT?OPTIONS, or (tcp://A:PORT,tcp://B:PORT)?ha=true&OPTIONS. Default: the
+    /// The broker's URL: tcp://HOST:PORT?OPTIONS, or (tcp://A:PORT,tcp://B:PORT)?ha=true&OPTIONS. Default: the
     /// instance's acceptor 'artemis', else tcp://localhost:61616.
     #[arg(long)]
     url: Option<String>,
-    /// The acceptor of the instance's broker.xml that the default URL is made of. Default: artemis.
+    /// The acceptor in the instance's broker.xml from which the default URL is built. Default: artemis.
     #[arg(long)]
     acceptor: Option<String>,
     /// The user to connect as.
     #[arg(long, allow_hyphen_values = true)]
     user: Option<String>,
-    /// The password. It is asked for on a terminal if the broker wants one.
+    /// The user's password. If the broker requires one and none is given, a terminal prompts for it.
     #[arg(long, allow_hyphen_values = true)]
     password: Option<String>,
     /// The client ID of the connection.
     #[arg(long = "clientID", allow_hyphen_values = true)]
     client_id: Option<String>,
-    /// The protocol to speak.
+    /// The protocol to use. Only CORE is supported.
     #[arg(long, ignore_case = true, default_value = "CORE")]
     protocol: Protocol,
-    /// Ask nothing; guess what is missing, or fail.
+    /// Never prompt: use defaults for missing values, or fail.
     #[arg(long)]
     pub silent: bool,
     /// Print additional information.
@@ -56,7 +56,7 @@ pub struct Arguments {
     pub verbose: bool,
 }
 
-/// What a shell is connected to: the default of its commands.
+/// The broker that a shell is connected to: the default for its commands.
 #[derive(Debug, Clone)]
 pub struct Remembered {
     pub url: String,
@@ -76,7 +76,7 @@ pub fn remember(remembered: Option<Remembered>) {
     *REMEMBERED.lock().unwrap_or_else(PoisonError::into_inner) = remembered;
 }
 
-/// What [`remember`] was told last.
+/// The value last passed to [`remember`].
 pub fn remembered() -> Option<Remembered> {
     REMEMBERED
         .lock()
@@ -84,7 +84,7 @@ pub fn remembered() -> Option<Remembered> {
         .clone()
 }
 
-/// A broker that a command may connect to, as often as it needs.
+/// A broker's URL with credentials, from which a command opens its connections.
 #[derive(Debug, Clone)]
 pub struct Broker {
     /// As it was written.
@@ -97,14 +97,14 @@ pub struct Broker {
 }
 
 impl Arguments {
-    /// The broker they mean, said on standard output as the `artemis` command says it; with `quiet` it is not said.
+    /// The broker that the options name. Prints its URL as the `artemis` command does, unless `quiet`.
     ///
     /// # Errors
-    /// The URL is not one, or the protocol is not spoken.
+    /// The URL is invalid, or the protocol is not supported.
     pub fn broker(&self, quiet: bool) -> Result<Broker, Failure> {
         if self.protocol != Protocol::Core {
             return Err(Failure::new(format!(
-                "--protocol {:?} is not spoken by this command yet; without it the command speaks CORE",
+                "--protocol {:?} is not supported by this command yet; omit the option to use CORE",
                 self.protocol
             )));
         }
@@ -124,13 +124,13 @@ impl Arguments {
                 password: self.password.clone().or(known.password),
             },
             client_id: self.client_id.clone(),
-            interactive: !self.silent && terminal::answers() && std::io::stdin().is_terminal(),
+            interactive: !self.silent && terminal::may_prompt() && std::io::stdin().is_terminal(),
             text,
         };
         if !quiet {
-            say!("Connection brokerURL = {}", without_passwords(&broker.text));
+            print_line!("Connection brokerURL = {}", without_passwords(&broker.text));
             if let Some(client_id) = &broker.client_id {
-                say!("Consumer:: clientID = {client_id}");
+                print_line!("Consumer:: clientID = {client_id}");
             }
         }
         Ok(broker)
@@ -138,10 +138,10 @@ impl Arguments {
 }
 
 impl Broker {
-    /// A broker that the command line describes by other options than [`Arguments`].
+    /// A broker that options other than [`Arguments`] describe.
     ///
     /// # Errors
-    /// The URL is not one.
+    /// The URL is invalid.
     pub fn new(text: &str, login: Login, silent: bool) -> Result<Self, Failure> {
         Ok(Self {
             text: text.to_owned(),
@@ -152,10 +152,10 @@ impl Broker {
         })
     }
 
-    /// Connects. A user on a terminal is asked who they are if the broker wants to know; the answers are kept.
+    /// Connects. If the broker refuses the login, a terminal prompts for the missing credentials, which are kept.
     ///
     /// # Errors
-    /// Nobody answers, or the broker refuses.
+    /// The broker is unreachable or refuses the connection.
     pub fn open(&mut self, mode: Mode) -> Result<Session, Failure> {
         let opened = match Session::open(&self.url, &self.login, mode) {
             Err(error) if error.is_about_login() && self.may_ask() => {
@@ -178,10 +178,10 @@ impl Broker {
         Ok(session)
     }
 
-    /// Another broker, for the same user.
+    /// Another broker with the same credentials.
     ///
     /// # Errors
-    /// The URL is not one.
+    /// The URL is invalid.
     pub fn at(&self, text: &str) -> Result<Self, Failure> {
         Ok(Self {
             text: text.to_owned(),
@@ -191,7 +191,7 @@ impl Broker {
         })
     }
 
-    /// Connects once more as somebody who is connected already.
+    /// Opens a further connection for a client that is already connected.
     ///
     /// # Errors
     /// As [`Broker::open`].
@@ -203,7 +203,7 @@ impl Broker {
         Ok(session)
     }
 
-    /// So many connections of the same client.
+    /// Opens `count` connections for the same client.
     ///
     /// # Errors
     /// As [`Broker::open`].

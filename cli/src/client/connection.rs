@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A connection to the one broker that serves, wherever it is.
+//! A connection to the active broker, with retries and redirects.
 
-use super::heart::{Heart, ping};
+use super::heartbeat::{Heartbeat, ping};
 use super::topology::{Topology, endpoint};
 use super::url::Endpoint;
 use super::wire::{Incoming, Outgoing, VERSION, split};
@@ -17,14 +17,14 @@ use std::net::{TcpStream, ToSocketAddrs};
 use std::path::Path;
 use std::time::{Duration, Instant};
 
-/// How long one place may take to answer the telephone.
-const DIAL: Duration = Duration::from_secs(10);
-/// A broker that is starting asks its clients to come again; they do, after this time.
-const COME_AGAIN: Duration = Duration::from_millis(50);
-/// How often one is sent on from broker to broker.
-const HOPS_MAX: usize = 8;
+/// The timeout for a TCP connection to one endpoint.
+const CONNECT_TIMEOUT: Duration = Duration::from_secs(10);
+/// The pause before a retry when a starting broker rejects the session.
+const STARTING_RETRY_INTERVAL: Duration = Duration::from_millis(50);
+/// The most redirects that are followed.
+const REDIRECTS_MAX: usize = 8;
 
-/// Who somebody is.
+/// A user name and password.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct Login {
     pub user: Option<String>,
@@ -48,34 +48,35 @@ pub struct Connection {
     /// Where it leads.
     endpoint: Endpoint,
     topology: Topology,
-    _heart: Heart,
+    _heartbeat: Heartbeat,
 }
 
-/// Why one place does not serve.
-enum Elsewhere {
-    /// Somebody else does.
-    There(Endpoint),
-    /// It is too early.
-    Later,
-    No(Error),
+/// Why an endpoint did not open a session.
+enum NoSession {
+    /// It redirects to this endpoint.
+    Redirect(Endpoint),
+    /// The broker is still starting.
+    Starting,
+    Failed(Error),
 }
 
-impl From<Error> for Elsewhere {
+impl From<Error> for NoSession {
     fn from(error: Error) -> Self {
-        Self::No(error)
+        Self::Failed(error)
     }
 }
 
 impl Connection {
-    /// Dials the places of a URL in turn, as often as it says, and opens a session; its channel is returned.
+    /// Tries the URL's endpoints in turn, as often as the URL allows, and opens a session. Returns the session's
+    /// channel too.
     ///
     /// # Errors
-    /// Nobody answered, or the one who did refuses.
+    /// No endpoint is reachable, or the broker refuses the session.
     pub fn open(url: &BrokerUrl, login: &Login, flags: SessionFlags) -> Result<(Self, i64), Error> {
         Self::dial(url, login, flags, &url.endpoints, url.initial_attempts)
     }
 
-    /// Finds the broker, or its successor, again.
+    /// Reconnects to the broker or its backup.
     ///
     /// # Errors
     /// As [`Connection::open`], after as many rounds as the URL allows.
@@ -105,7 +106,7 @@ impl Connection {
             for place in places {
                 match Self::follow(url, login, flags, place) {
                     Ok(open) => return Ok(open),
-                    Err(error @ (Error::Refused { .. } | Error::Misunderstood(_))) => {
+                    Err(error @ (Error::Refused { .. } | Error::UnexpectedResponse(_))) => {
                         return Err(error);
                     }
                     Err(error) => reasons.push(format!("{place}: {error}")),
@@ -122,28 +123,30 @@ impl Connection {
         }
     }
 
-    /// Goes where the broker at a place sends one.
+    /// Connects to `place` and follows its redirects.
     fn follow(
         url: &BrokerUrl,
         login: &Login,
         flags: SessionFlags,
         place: &Endpoint,
     ) -> Result<(Self, i64), Error> {
-        let patient_until = Instant::now() + url.call_timeout;
+        let deadline = Instant::now() + url.call_timeout;
         let mut place = place.clone();
         let mut hops = 0;
         loop {
             match Self::at(url, login, flags, &place) {
                 Ok(open) => return Ok(open),
-                Err(Elsewhere::No(error)) => return Err(error),
-                Err(Elsewhere::Later) if Instant::now() < patient_until => {
-                    std::thread::sleep(COME_AGAIN);
+                Err(NoSession::Failed(error)) => return Err(error),
+                Err(NoSession::Starting) if Instant::now() < deadline => {
+                    std::thread::sleep(STARTING_RETRY_INTERVAL);
                 }
-                Err(Elsewhere::Later) => return Err(Error::Silent(url.call_timeout)),
-                Err(Elsewhere::There(_)) if hops == HOPS_MAX => {
-                    return Err(Error::Lost("the brokers send one in a circle".to_owned()));
+                Err(NoSession::Starting) => return Err(Error::TimedOut(url.call_timeout)),
+                Err(NoSession::Redirect(_)) if hops == REDIRECTS_MAX => {
+                    return Err(Error::Lost(
+                        "too many redirects between brokers; check their connectors".to_owned(),
+                    ));
                 }
-                Err(Elsewhere::There(next)) => {
+                Err(NoSession::Redirect(next)) => {
                     hops += 1;
                     place = next;
                 }
@@ -156,7 +159,7 @@ impl Connection {
         login: &Login,
         flags: SessionFlags,
         place: &Endpoint,
-    ) -> Result<(Self, i64), Elsewhere> {
+    ) -> Result<(Self, i64), NoSession> {
         let tls = url.tls.as_ref().map(|tls| session(tls, &place.host));
         let (incoming, outgoing) = split(dial(place)?, tls.transpose()?)?;
         // Everything at once: nothing in it depends on an answer.
@@ -169,7 +172,7 @@ impl Connection {
         subscribe.encode(channel::CONTROL, VERSION, &mut first);
         let mut connection = Self {
             incoming,
-            _heart: Heart::start(outgoing.clone(), url.connection_ttl),
+            _heartbeat: Heartbeat::start(outgoing.clone(), url.connection_ttl),
             outgoing,
             url: url.clone(),
             login: login.clone(),
@@ -185,7 +188,7 @@ impl Connection {
         &mut self,
         flags: SessionFlags,
         mut first: BytesMut,
-    ) -> Result<i64, Elsewhere> {
+    ) -> Result<i64, NoSession> {
         let session = channel::FIRST_OF_SESSIONS;
         let request = CreateSession {
             name: Ids::new().next().to_string(),
@@ -211,13 +214,13 @@ impl Connection {
         let until = Instant::now() + self.url.call_timeout;
         loop {
             let Some((on, packet, _)) = self.read(Some(until))? else {
-                return Err(Error::Silent(self.url.call_timeout).into());
+                return Err(Error::TimedOut(self.url.call_timeout).into());
             };
             match packet {
                 Packet::CreateSessionResponse(_) => return Ok(session),
-                Packet::DisconnectV3(farewell) => return Err(sent_on(&farewell)),
+                Packet::DisconnectV3(disconnect) => return Err(redirect(&disconnect)),
                 Packet::Exception(no) if no.code == code::SESSION_CREATION_REJECTED => {
-                    return Err(Elsewhere::Later);
+                    return Err(NoSession::Starting);
                 }
                 Packet::Exception(no) if on == channel::SESSION => {
                     return Err(Error::refused(no).into());
@@ -227,18 +230,18 @@ impl Connection {
         }
     }
 
-    /// The next packet with its channel and what it costs in credit; `None`: it did not come until then. News of the
-    /// cluster are taken in.
+    /// The next packet with its channel and its cost in credit; `None` if none arrived by `until`. Topology updates are
+    /// applied.
     ///
     /// # Errors
-    /// The connection is gone, or what came is no packet.
+    /// The connection is lost, or the frame is malformed.
     pub fn read(&mut self, until: Option<Instant>) -> Result<Option<(i64, Packet, usize)>, Error> {
         let Some(frame) = self.incoming.next(until)? else {
             return Ok(None);
         };
         let packet = Packet::decode(&frame, VERSION)?;
-        if let Packet::ClusterTopology(news) = &packet {
-            self.topology.hear(news);
+        if let Packet::ClusterTopology(update) = &packet {
+            self.topology.apply(update);
         }
         Ok(Some((frame.channel, packet, frame.size())))
     }
@@ -259,28 +262,28 @@ impl Connection {
     }
 }
 
-fn sent_on(farewell: &DisconnectV3) -> Elsewhere {
-    let target = farewell.target_connector.as_ref().and_then(endpoint);
+fn redirect(disconnect: &DisconnectV3) -> NoSession {
+    let target = disconnect.target_connector.as_ref().and_then(endpoint);
     target.map_or_else(
-        || Error::Lost("the broker there does not serve".to_owned()).into(),
-        Elsewhere::There,
+        || Error::Lost("the broker is not active and named no other broker".to_owned()).into(),
+        NoSession::Redirect,
     )
 }
 
 /// What begins TLS with a broker at this host.
 fn session(tls: &hind_tls::Options, host: &str) -> Result<ClientConnection, Error> {
-    let problem = |error: &dyn Display| Error::Url(format!("TLS cannot be spoken: {error}"));
+    let problem = |error: &dyn Display| Error::Url(format!("Cannot set up TLS: {error}"));
     let client = hind_tls::Client::open(tls, Path::new("")).map_err(|error| problem(&error))?;
     let name = client.server_name(host).map_err(|error| problem(&error))?;
     ClientConnection::new(client.config(), name).map_err(|error| problem(&error))
 }
 
 fn dial(place: &Endpoint) -> Result<TcpStream, Error> {
-    let mut reason = "no address of that name".to_owned();
+    let mut reason = "the host name resolves to no address".to_owned();
     let addresses = (place.host.as_str(), place.port).to_socket_addrs();
     let addresses = addresses.map_err(|error| Error::Lost(error.to_string()))?;
     for address in addresses {
-        match TcpStream::connect_timeout(&address, DIAL) {
+        match TcpStream::connect_timeout(&address, CONNECT_TIMEOUT) {
             Ok(socket) => {
                 // Without it small packets wait for each other; a system that refuses is only slower.
                 let _ = socket.set_nodelay(true);

@@ -16,7 +16,7 @@ use std::time::{Duration, Instant};
 /// What marks the end of what there is at the moment.
 const MARK: &str = "_hornetq.forced.delivery.seq";
 
-/// What is wanted of a queue.
+/// The queue, filter and mode of a consumer.
 #[derive(Debug, Clone)]
 pub struct ConsumerOptions {
     /// Its name, or `address::queue`.
@@ -26,7 +26,7 @@ pub struct ConsumerOptions {
     pub browse: bool,
 }
 
-/// A message that came.
+/// A received message.
 #[derive(Debug, Clone)]
 pub struct Delivery {
     /// The broker's number for it.
@@ -63,7 +63,7 @@ impl Delivery {
 pub struct Consumer {
     id: i64,
     options: ConsumerOptions,
-    life: u32,
+    generation: u32,
     /// Credit to be given back, in bytes.
     spent: usize,
     /// Parts of the last message are still to come.
@@ -72,15 +72,15 @@ pub struct Consumer {
 }
 
 impl Consumer {
-    /// Opens a consumer; messages come when the session is started.
+    /// Opens a consumer; messages arrive once the session is started.
     ///
     /// # Errors
-    /// The queue is not there, the filter is not valid, or the user may not.
+    /// The queue does not exist, the filter is invalid, or the user lacks permission.
     pub fn open(session: &mut Session, options: ConsumerOptions) -> Result<Self, Error> {
         let mut consumer = Self {
             id: i64::from(session.next_id()),
             options,
-            life: 0,
+            generation: 0,
             spent: 0,
             parts: false,
             marks: 0,
@@ -99,7 +99,7 @@ impl Consumer {
             requires_response: true,
             priority: Since(Some(0)),
         }))?;
-        self.life = session.life();
+        self.generation = session.generation();
         self.spent = 0;
         self.parts = false;
         // A window of 0 means one message at a time; here it is a small one.
@@ -107,22 +107,22 @@ impl Consumer {
     }
 
     fn grant(&self, session: &mut Session, credits: i32) -> Result<(), Error> {
-        session.tell(&Packet::ConsumerCredits(ConsumerCredits {
+        session.send(&Packet::ConsumerCredits(ConsumerCredits {
             consumer_id: self.id,
             credits,
         }))
     }
 
-    /// The next message; `None`: none came in that time. No time is for ever.
+    /// The next message; `None` if none arrived in time. Without a timeout it waits indefinitely.
     ///
     /// # Errors
-    /// The connection is gone, and no broker is found again.
+    /// The connection is lost and reconnecting failed.
     pub fn receive(
         &mut self,
         session: &mut Session,
-        patience: Option<Duration>,
+        timeout: Option<Duration>,
     ) -> Result<Option<Delivery>, Error> {
-        let until = patience.map(|patience| Instant::now() + patience);
+        let until = timeout.map(|timeout| Instant::now() + timeout);
         loop {
             match self.receive_until(session, until, false) {
                 Err(failure) => self.recover(session, failure)?,
@@ -141,7 +141,7 @@ impl Consumer {
             return Ok(Some(delivery));
         }
         self.marks += 1;
-        session.tell(&Packet::ForceDelivery(ForceDelivery {
+        session.send(&Packet::ForceDelivery(ForceDelivery {
             consumer_id: self.id,
             sequence: self.marks,
         }))?;
@@ -229,9 +229,9 @@ impl Consumer {
                     return Ok(Some(part.body));
                 }
             }
-            let patience = session.url().call_timeout;
-            if !session.wait(Some(Instant::now() + patience))? {
-                return Err(Error::Silent(patience));
+            let timeout = session.url().call_timeout;
+            if !session.wait(Some(Instant::now() + timeout))? {
+                return Err(Error::TimedOut(timeout));
             }
         }
     }
@@ -257,7 +257,7 @@ impl Consumer {
         Ok(())
     }
 
-    /// That message and all before it are done with.
+    /// Acknowledges `delivery` and all earlier messages.
     pub fn acknowledge(&self, session: &mut Session, delivery: &Delivery) {
         session.acknowledge(self.id, delivery.id);
     }

@@ -15,7 +15,7 @@ use std::fmt;
 const MULTICAST: i8 = 0;
 const ANYCAST: i8 = 1;
 
-/// Where messages go to or come from.
+/// A JMS queue or topic.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Destination {
     /// The address, or `address::queue`.
@@ -24,10 +24,10 @@ pub struct Destination {
     pub topic: bool,
 }
 
-/// Who a subscriber of a topic is.
+/// The kind of a topic subscription.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum Subscription {
-    /// Nobody in particular; gone with the connection.
+    /// Non-durable; it ends with the connection.
     Plain,
     /// It stays, and has one subscriber at a time.
     Durable(String),
@@ -68,11 +68,12 @@ impl Destination {
         }
     }
 
-    /// Sees to it that there is somewhere to send to, as a JMS client does; its address. Artemis's client sends what is
-    /// for a queue to the address of the same name, even if the queue is bound to another: there the messages vanish.
+    /// Creates the address and queue if needed, as a JMS client does, and returns the address to send to. Artemis's
+    /// client sends to the address with the queue's name even if the queue is bound to another, where the messages
+    /// vanish; this returns the FQQN instead.
     ///
     /// # Errors
-    /// There is not, and the address settings do not create it.
+    /// The destination does not exist and is not auto-created.
     pub fn prepare(&self, session: &mut Session) -> Result<String, Error> {
         let (address, queue) = self.parts();
         if self.topic {
@@ -92,7 +93,7 @@ impl Destination {
             return Err(self.missing());
         }
         let name = queue.unwrap_or(address);
-        create_queue(session, address, name, None, &Made::automatically())?;
+        create_queue(session, address, name, None, &QueueKind::automatically())?;
         Ok(self.name.clone())
     }
 
@@ -105,8 +106,8 @@ impl Destination {
             address: address.into(),
         });
         let Packet::BindingQueryResponse(bindings) = session.ask(&query)? else {
-            return Err(Error::Misunderstood(
-                "no answer about an address".to_owned(),
+            return Err(Error::UnexpectedResponse(
+                "expected the response to a binding query".to_owned(),
             ));
         };
         if !bindings.exists {
@@ -125,12 +126,12 @@ impl Destination {
 
     fn missing(&self) -> Error {
         Error::Url(format!(
-            "Destination {} does not exist, and the address settings do not create it",
+            "Destination {} does not exist, and the address settings do not allow auto-creation",
             self.name
         ))
     }
 
-    /// Sees to it that there is a queue of that name on this address.
+    /// Creates a queue of that name on this address unless it exists.
     ///
     /// # Errors
     /// The user may not create it.
@@ -144,11 +145,11 @@ impl Destination {
         if address_of_queue(session, name)?.is_some() {
             return Ok(());
         }
-        let made = Made {
+        let kind = QueueKind {
             routing_type: self.routing_type(),
-            ..Made::for_subscriber()
+            ..QueueKind::for_subscriber()
         };
-        create_queue(session, &self.name, name, filter, &made)
+        create_queue(session, &self.name, name, filter, &kind)
     }
 
     /// Ends a subscription that would stay. That there is none is fine.
@@ -182,11 +183,23 @@ impl Destination {
         let name = subscription.queue_name(client_id);
         match subscription {
             Subscription::Plain => {
-                create_queue(session, address, &name, filter, &Made::for_connection())?;
+                create_queue(
+                    session,
+                    address,
+                    &name,
+                    filter,
+                    &QueueKind::for_connection(),
+                )?;
             }
             Subscription::Durable(_) => {
                 if address_of_queue(session, &name)?.is_none() {
-                    create_queue(session, address, &name, filter, &Made::for_subscriber())?;
+                    create_queue(
+                        session,
+                        address,
+                        &name,
+                        filter,
+                        &QueueKind::for_subscriber(),
+                    )?;
                 }
             }
             Subscription::Shared(_) | Subscription::SharedDurable(_) => {
@@ -219,15 +232,15 @@ impl Subscription {
     }
 }
 
-/// How a queue is made.
-struct Made {
+/// The attributes of a queue to create.
+struct QueueKind {
     durable: bool,
     temporary: bool,
     automatically: bool,
     routing_type: i8,
 }
 
-impl Made {
+impl QueueKind {
     const fn automatically() -> Self {
         Self {
             durable: true,
@@ -256,7 +269,7 @@ impl Made {
     }
 }
 
-/// Sees to it that there is an address of that name; whether it may have multicast and anycast queues.
+/// Creates an address with the given routing types unless it exists.
 ///
 /// # Errors
 /// The user may not create it.
@@ -283,7 +296,9 @@ fn address_of_queue(session: &mut Session, name: &str) -> Result<Option<String>,
             let address = queue.address.map(|address| address.0);
             Ok(queue.exists.then(|| address.unwrap_or_default()))
         }
-        _ => Err(Error::Misunderstood("no answer about a queue".to_owned())),
+        _ => Err(Error::UnexpectedResponse(
+            "expected the response to a queue query".to_owned(),
+        )),
     }
 }
 
@@ -292,11 +307,11 @@ fn create_queue(
     address: &str,
     name: &str,
     filter: Option<&str>,
-    made: &Made,
+    kind: &QueueKind,
 ) -> Result<(), Error> {
     let details = QueueDetails {
-        auto_created: made.automatically,
-        routing_type: made.routing_type,
+        auto_created: kind.automatically,
+        routing_type: kind.routing_type,
         consumers_max: -1,
         purge_on_no_consumers: false,
         options: QueueOptions::default(),
@@ -305,25 +320,25 @@ fn create_queue(
         address: address.into(),
         name: name.into(),
         filter: filter.map(Into::into),
-        durable: made.durable,
-        temporary: made.temporary,
+        durable: kind.durable,
+        temporary: kind.temporary,
         requires_response: true,
         details: Form(Some(Box::new(details))),
     };
     match session.ask(&Packet::CreateQueue(Box::new(create))) {
-        // Somebody else needed it at the same moment.
-        Err(error) if made.automatically && error.is_about_existing_queue() => Ok(()),
+        // Another client created it at the same moment.
+        Err(error) if kind.automatically && error.is_about_existing_queue() => Ok(()),
         answer => answer.map(drop),
     }
 }
 
 /// A queue for this connection alone, on an address of its own name: for answers.
 pub(super) fn create_reply_queue(session: &mut Session, name: &str) -> Result<(), Error> {
-    let made = Made {
+    let kind = QueueKind {
         routing_type: ANYCAST,
-        ..Made::for_connection()
+        ..QueueKind::for_connection()
     };
-    create_queue(session, name, name, None, &made)
+    create_queue(session, name, name, None, &kind)
 }
 
 fn create_shared_queue(

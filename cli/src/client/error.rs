@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What can go wrong between a command and its broker.
+//! The errors of the Core client.
 
 use hind_core::codec::Malformed;
 use hind_core::codec::packet::connection::{Exception, code};
 use std::fmt;
 use std::time::Duration;
 
-/// Why something was not done; shown as one line.
+/// Why a client operation failed; displayed as one line.
 #[derive(Debug, Clone)]
 pub enum Error {
-    /// The URL is not one, or asks for what this client does not speak.
+    /// The URL is invalid or unsupported.
     Url(String),
-    /// Nobody answered at any of the places, each with its reason.
+    /// No endpoint was reachable; the text lists each with its reason.
     Unreachable(String),
-    /// The broker has said no.
+    /// The broker refused the request.
     Refused {
         /// One of [`code`].
         code: i32,
@@ -22,10 +22,10 @@ pub enum Error {
     },
     /// The connection is gone.
     Lost(String),
-    /// The broker is silent.
-    Silent(Duration),
-    /// The broker says what makes no sense here.
-    Misunderstood(String),
+    /// The broker did not respond within this time.
+    TimedOut(Duration),
+    /// The broker's response is malformed or unexpected.
+    UnexpectedResponse(String),
 }
 
 impl Error {
@@ -49,32 +49,36 @@ impl Error {
 
     /// Another connection may help.
     pub const fn is_about_connection(&self) -> bool {
-        matches!(self, Self::Lost(_) | Self::Silent(_))
+        matches!(self, Self::Lost(_) | Self::TimedOut(_))
     }
 }
 
 impl From<Malformed> for Error {
     fn from(malformed: Malformed) -> Self {
-        Self::Misunderstood(malformed.to_string())
+        Self::UnexpectedResponse(malformed.to_string())
     }
 }
 
-/// What a refusal is called where the broker has no words for it.
+/// The text for a refusal that came without a message.
 fn name(number: i32) -> &'static str {
     match number {
-        code::QUEUE_DOES_NOT_EXIST => "there is no such queue",
-        code::QUEUE_EXISTS => "there is such a queue already",
+        code::QUEUE_DOES_NOT_EXIST => "the queue does not exist",
+        code::QUEUE_EXISTS => "the queue already exists",
         code::INVALID_FILTER_EXPRESSION => "the filter is not valid",
-        code::SECURITY_EXCEPTION => "not allowed",
-        code::ADDRESS_DOES_NOT_EXIST => "there is no such address",
-        code::ADDRESS_EXISTS => "there is such an address already",
-        code::INCOMPATIBLE_CLIENT_SERVER_VERSIONS => "the broker does not speak this version",
+        code::SECURITY_EXCEPTION => "the user is not authorized",
+        code::ADDRESS_DOES_NOT_EXIST => "the address does not exist",
+        code::ADDRESS_EXISTS => "the address already exists",
+        code::INCOMPATIBLE_CLIENT_SERVER_VERSIONS => {
+            "the broker does not support this client's protocol version"
+        }
         code::TRANSACTION_ROLLED_BACK => "the transaction was rolled back",
         code::DUPLICATE_METADATA => "the client ID is in use",
         code::ADDRESS_FULL => "the address is full",
-        code::MAX_CONSUMER_LIMIT_EXCEEDED => "the queue has all the consumers it may have",
-        code::UNEXPECTED_ROUTING_TYPE_FOR_ADDRESS => "the address has another routing type",
-        _ => "the broker refuses",
+        code::MAX_CONSUMER_LIMIT_EXCEEDED => "the queue has reached max-consumers",
+        code::UNEXPECTED_ROUTING_TYPE_FOR_ADDRESS => {
+            "the address does not support this routing type"
+        }
+        _ => "the broker refused the request",
     }
 }
 
@@ -93,12 +97,14 @@ impl fmt::Display for Error {
             Self::Refused { message, .. } => {
                 f.write_str(&hind_acceptors::logging::escape::line(message))
             }
-            Self::Silent(time) => write!(
+            Self::TimedOut(time) => write!(
                 f,
                 "AMQ219014: Timed out after waiting {} ms for response",
                 time.as_millis()
             ),
-            Self::Misunderstood(text) => write!(f, "the broker's answer is not understood: {text}"),
+            Self::UnexpectedResponse(text) => {
+                write!(f, "Unexpected response from the broker: {text}")
+            }
         }
     }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! JMS selectors as the broker has them: it knows the fields of a message by names of its own.
+//! Translation of JMS selectors to Core filters, which name the message headers differently.
 
 /// The fields of a JMS message, and what the broker calls them.
 const FIELDS: [(&str, &str); 5] = [

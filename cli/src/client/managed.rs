@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the commands that ask a broker's management have in common.
+//! Options and steps that the management commands share.
+
+use serde_json::json;
 
 use crate::client::connect;
-use crate::client::messages::say_json;
 use crate::client::{Error, Management, Mode, Session};
 use crate::failure::{Failure, Outcome};
 use crate::{json, terminal};
 
-/// The options of a command that asks the management.
+/// The options of a command that calls a management operation.
 #[derive(Debug, Clone, clap::Args)]
 #[group(skip)]
 pub struct Arguments {
@@ -19,15 +20,15 @@ pub struct Arguments {
 }
 
 impl Arguments {
-    /// Connects, asks, and says what came of it: `said` makes the line from the answer. `attempt` names what was tried:
-    /// "delete queue nope".
+    /// Connects, runs `ask`, and prints the line that `describe` builds from the result. `attempt` names the operation
+    /// in errors, such as "delete queue orders".
     pub fn perform<T>(
         &self,
         attempt: &str,
         ask: impl FnOnce(&mut Management<'_>) -> Result<T, Error>,
-        said: impl FnOnce(T) -> String,
+        describe: impl FnOnce(T) -> String,
     ) -> Outcome {
-        self.perform_printing(terminal::line, attempt, ask, said)
+        self.perform_printing(terminal::line, attempt, ask, describe)
     }
 
     /// The same with `print` for the text, which may have several lines.
@@ -36,18 +37,19 @@ impl Arguments {
         print: fn(std::fmt::Arguments<'_>),
         attempt: &str,
         ask: impl FnOnce(&mut Management<'_>) -> Result<T, Error>,
-        said: impl FnOnce(T) -> String,
+        describe: impl FnOnce(T) -> String,
     ) -> Outcome {
         let mut session = self.open()?;
         let result = ask(&mut Management::open(&mut session)?);
         let result = result
             .map_err(|error| Failure::new(format!("Failed to {attempt}. Reason: {error}")))?;
         session.close()?;
-        let line = said(result);
+        let line = describe(result);
         if self.json {
-            return say_json(&[("result", json::string(&line))]);
+            json::print(&json!({"result": line}));
+        } else {
+            print(format_args!("{line}"));
         }
-        print(format_args!("{line}"));
         Ok(())
     }
 
@@ -87,6 +89,6 @@ impl Arguments {
     }
 
     fn asks(&self) -> bool {
-        !self.connect.silent && terminal::answers()
+        !self.connect.silent && terminal::may_prompt()
     }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Questions to the broker's management, as messages.
+//! Management operations, sent as messages.
 
 use super::destination::create_reply_queue;
 use super::{Consumer, ConsumerOptions, Error, Ids, OutgoingMessage, Producer, Session};
@@ -13,7 +13,7 @@ const ADDRESS: &str = "activemq.management";
 /// The longest answer that is read, in bytes.
 const ANSWER_MAX: i64 = 1 << 30;
 
-/// Asks over a session, which it borrows; answers come to a queue of their own.
+/// A management client on a borrowed session, with its own reply queue.
 #[derive(Debug)]
 pub struct Management<'a> {
     session: &'a mut Session,
@@ -23,7 +23,7 @@ pub struct Management<'a> {
 }
 
 impl<'a> Management<'a> {
-    /// Prepares the way back.
+    /// Creates the reply queue.
     ///
     /// # Errors
     /// The user may not create a temporary queue.
@@ -99,21 +99,25 @@ impl<'a> Management<'a> {
     }
 
     fn answer<T: DeserializeOwned>(&mut self) -> Result<T, Error> {
-        let patience = self.session.url().call_timeout;
-        let answer = self.consumer.receive(self.session, Some(patience))?;
-        let mut answer = answer.ok_or(Error::Silent(patience))?;
+        let timeout = self.session.url().call_timeout;
+        let answer = self.consumer.receive(self.session, Some(timeout))?;
+        let mut answer = answer.ok_or(Error::TimedOut(timeout))?;
         self.consumer
             .complete(self.session, &mut answer, ANSWER_MAX)?;
         self.consumer.acknowledge(self.session, &answer);
         let text = match Body::of(answer.head.kind(), &answer.body) {
             Body::Text(text) => text.map(|text| text.to_text_lossy()),
-            _ => return Err(Error::Misunderstood("no text".to_owned())),
+            _ => {
+                return Err(Error::UnexpectedResponse(
+                    "the management reply has no text body".to_owned(),
+                ));
+            }
         };
         let succeeded = answer.head.properties().get("_AMQ_OperationSucceeded");
         let result = only_element(text.as_deref())?;
         if succeeded == Some(Property::Boolean(true)) {
             return serde_json::from_value(result)
-                .map_err(|error| Error::Misunderstood(error.to_string()));
+                .map_err(|error| Error::UnexpectedResponse(error.to_string()));
         }
         Err(Error::Refused {
             code: code::GENERIC_EXCEPTION,
@@ -128,6 +132,6 @@ fn only_element(text: Option<&str>) -> Result<Value, Error> {
         return Ok(Value::Null);
     };
     let list: Vec<Value> =
-        serde_json::from_str(text).map_err(|error| Error::Misunderstood(error.to_string()))?;
+        serde_json::from_str(text).map_err(|error| Error::UnexpectedResponse(error.to_string()))?;
     Ok(list.into_iter().next().unwrap_or_default())
 }

@@ -6,16 +6,16 @@ use serde::Deserialize;
 
 /// A pair of brokers.
 #[derive(Clone, PartialEq, Eq, Debug, Deserialize)]
-#[serde(from = "Told")]
+#[serde(from = "WirePair")]
 pub struct Pair {
     pub id: String,
     pub primary: Option<String>,
     pub backup: Option<String>,
 }
 
-/// As brokers tell it: older ones have only the older word, newer ones both.
+/// The wire form: older brokers send only `live`, newer ones `primary` too.
 #[derive(Deserialize)]
-struct Told {
+struct WirePair {
     #[serde(rename = "nodeID")]
     id: String,
     live: Option<String>,
@@ -23,12 +23,12 @@ struct Told {
     backup: Option<String>,
 }
 
-impl From<Told> for Pair {
-    fn from(told: Told) -> Self {
+impl From<WirePair> for Pair {
+    fn from(wire: WirePair) -> Self {
         Self {
-            id: told.id,
-            primary: told.primary.or(told.live),
-            backup: told.backup,
+            id: wire.id,
+            primary: wire.primary.or(wire.live),
+            backup: wire.backup,
         }
     }
 }
@@ -39,7 +39,7 @@ impl From<Told> for Pair {
 /// The operation fails, or its result is not such a list.
 pub fn pairs(management: &mut Management<'_>) -> Result<Vec<Pair>, Error> {
     let text: String = management.call("broker", "listNetworkTopology", &[])?;
-    serde_json::from_str(&text).map_err(|error| Error::Misunderstood(error.to_string()))
+    serde_json::from_str(&text).map_err(|error| Error::UnexpectedResponse(error.to_string()))
 }
 
 #[cfg(test)]

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Messages as commands make and show them.
+//! Building outgoing messages and reading the text of received ones.
 
 use super::{Delivery, Destination};
 use bytes::Bytes;
@@ -9,7 +9,7 @@ use hind_core::codec::{
 use std::borrow::Cow;
 use std::time::{SystemTime, UNIX_EPOCH};
 
-/// Names that nobody else gives.
+/// A generator of unique ids.
 #[derive(Debug, Clone)]
 pub struct Ids {
     start: u128,
@@ -32,7 +32,7 @@ impl Ids {
     }
 }
 
-/// What is to be sent.
+/// A message to send.
 #[derive(Debug)]
 pub struct OutgoingMessage {
     pub head: Head,
@@ -85,7 +85,7 @@ impl OutgoingMessage {
     }
 }
 
-/// For how long a message is kept.
+/// The durability and time to live of a message.
 #[derive(Debug, Clone, Copy)]
 pub struct Persistence {
     /// It survives a restart.

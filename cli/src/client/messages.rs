@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What `producer`, `consumer` and `browser` have in common.
 
+use serde_json::{Value as Json, json};
+
 use crate::client::connect;
 use crate::client::{Delivery, Destination, Mode, text_of};
-use crate::failure::{Failure, Outcome};
-use crate::{json, say};
+use crate::failure::Failure;
+use crate::{json, print_line};
 use hind_core::codec::{Body, Uuid, Value, message_kind};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
@@ -12,7 +14,7 @@ use std::time::{Duration, Instant};
 /// Bodies up to this size, in bytes, are shown; longer ones are named.
 pub const SHOWN_MAX: i64 = 1 << 20;
 
-/// Which messages, how many, how fast.
+/// The options that `producer`, `consumer` and `browser` share.
 #[derive(Debug, Clone, clap::Args)]
 #[group(skip)]
 pub struct Arguments {
@@ -21,16 +23,16 @@ pub struct Arguments {
     /// The destination: queue://NAME, topic://NAME or NAME, which is a queue; NAME may be ADDRESS::QUEUE.
     #[arg(long, default_value = "queue://TEST")]
     pub destination: String,
-    /// How many messages.
+    /// The number of messages for each thread.
     #[arg(long, default_value_t = 1000)]
     pub message_count: u64,
     /// The pause between two messages, in milliseconds.
     #[arg(long, default_value_t = 0)]
     sleep: u64,
-    /// How many messages make a transaction. Default: no transactions.
+    /// The number of messages per transaction. Default: no transactions.
     #[arg(long, alias = "txt-size")]
     commit_interval: Option<u64>,
-    /// How many do it at the same time, each for so many messages.
+    /// The number of threads, each with its own connection.
     #[arg(long, default_value_t = 1)]
     pub threads: usize,
 }
@@ -58,11 +60,11 @@ impl Arguments {
     }
 }
 
-/// The lines that tell how long it took.
-pub fn say_elapsed(name: &str, start: Instant) {
+/// Prints the elapsed time as the `artemis` command does.
+pub fn print_elapsed(name: &str, start: Instant) {
     let elapsed = start.elapsed();
-    say!("{name} Elapsed time in second : {} s", elapsed.as_secs());
-    say!(
+    print_line!("{name} Elapsed time in second : {} s", elapsed.as_secs());
+    print_line!(
         "{name} Elapsed time in milli second : {} milli seconds",
         elapsed.as_millis()
     );
@@ -76,7 +78,7 @@ pub fn join(threads: Vec<(String, JoinHandle<Result<u64, Failure>>)>) -> Result<
         match thread.join() {
             Ok(Ok(count)) => sum += count,
             Ok(Err(failure)) => failures.push(format!("{name} failed. Reason: {failure}")),
-            Err(_) => failures.push(format!("{name} failed. Reason: it panicked")),
+            Err(_) => failures.push(format!("{name} failed. Reason: its thread panicked")),
         }
     }
     if failures.is_empty() {
@@ -100,46 +102,34 @@ pub fn id(delivery: &Delivery) -> String {
 /// A message as one line of JSON. A body that is no text is given in hexadecimal.
 pub fn json_line(delivery: &Delivery) -> String {
     let head = &delivery.head;
-    let properties: Vec<(String, String)> = head
-        .properties()
+    let properties = head.properties();
+    let properties = properties
         .iter()
-        .map(|(name, value)| (name.to_text_lossy(), json_value(&value)))
-        .collect();
-    let properties: Vec<(&str, String)> = properties
-        .iter()
-        .map(|(name, value)| (name.as_str(), value.clone()))
-        .collect();
+        .map(|(name, value)| (name.to_text_lossy(), json_value(&value)));
     let body = match Body::of(head.kind(), &delivery.body) {
-        Body::Text(Some(text)) => json::string(&text.to_text_lossy()),
-        Body::Text(None) => "null".to_owned(),
-        Body::Map(map) => json::list(map.iter().map(|(name, value)| {
-            json::list([json::string(&name.to_text_lossy()), json_value(&value)])
-        })),
-        _ => json::string(&hexadecimal(&delivery.body)),
+        Body::Text(text) => json!(text.map(|text| text.to_text_lossy())),
+        Body::Map(map) => map
+            .iter()
+            .map(|(name, value)| json!([name.to_text_lossy(), json_value(&value)]))
+            .collect(),
+        _ => json!(hexadecimal(&delivery.body)),
     };
-    let mut fields = vec![
-        ("messageID", delivery.id.to_string()),
-        ("userID", json::string(&id(delivery))),
-        (
-            "address",
-            json::string(
-                &head
-                    .address()
-                    .map_or_else(String::new, |text| text.to_text_lossy()),
-            ),
-        ),
-        ("type", json::string(kind(head.kind()))),
-        ("durable", head.is_durable().to_string()),
-        ("priority", head.priority().to_string()),
-        ("timestamp", head.timestamp().to_string()),
-        ("expiration", head.expiration().to_string()),
-        ("properties", json::object(&properties)),
-        ("body", body),
-    ];
+    let mut message = json!({
+        "messageID": delivery.id,
+        "userID": id(delivery),
+        "address": head.address().map_or_else(String::new, |text| text.to_text_lossy()),
+        "type": kind(head.kind()),
+        "durable": head.is_durable(),
+        "priority": head.priority(),
+        "timestamp": head.timestamp(),
+        "expiration": head.expiration(),
+        "properties": properties.collect::<Json>(),
+        "body": body,
+    });
     if let Some(size) = delivery.large {
-        fields.push(("largeSize", size.to_string()));
+        message["largeSize"] = json!(size);
     }
-    json::object(&fields)
+    json::to_line(&message)
 }
 
 /// What Artemis calls a type of message where it exports them.
@@ -154,22 +144,23 @@ pub const fn kind(kind: i8) -> &'static str {
     }
 }
 
-fn json_value(value: &Value<'_>) -> String {
+fn json_value(value: &Value<'_>) -> Json {
     match value {
-        Value::Null => "null".to_owned(),
-        Value::Boolean(value) => value.to_string(),
-        Value::Byte(value) => value.to_string(),
-        Value::Short(value) => value.to_string(),
-        Value::Int(value) => value.to_string(),
-        Value::Long(value) => value.to_string(),
-        // JSON knows neither infinity nor "no number".
-        Value::Float(value) if value.is_finite() => value.to_string(),
-        Value::Double(value) if value.is_finite() => value.to_string(),
-        Value::Float(value) => json::string(&value.to_string()),
-        Value::Double(value) => json::string(&value.to_string()),
-        Value::Char(unit) => json::string(&String::from_utf16_lossy(&[*unit])),
-        Value::Text(text) => json::string(&text.to_text_lossy()),
-        Value::Bytes(bytes) => json::string(&hexadecimal(bytes)),
+        Value::Null => Json::Null,
+        Value::Boolean(value) => json!(value),
+        Value::Byte(value) => json!(value),
+        Value::Short(value) => json!(value),
+        Value::Int(value) => json!(value),
+        Value::Long(value) => json!(value),
+        // Through its text, because widening 0.1 to `f64` would print 0.10000000149011612.
+        Value::Float(value) if value.is_finite() => json!(value.to_string().parse::<f64>().ok()),
+        Value::Double(value) if value.is_finite() => json!(value),
+        // JSON has neither infinity nor NaN.
+        Value::Float(value) => json!(value.to_string()),
+        Value::Double(value) => json!(value.to_string()),
+        Value::Char(unit) => json!(String::from_utf16_lossy(&[*unit])),
+        Value::Text(text) => json!(text.to_text_lossy()),
+        Value::Bytes(bytes) => json!(hexadecimal(bytes)),
     }
 }
 
@@ -182,8 +173,13 @@ fn hexadecimal(bytes: &[u8]) -> String {
     })
 }
 
-/// One summary for scripts instead of lines for people.
-pub fn say_json(fields: &[(&str, String)]) -> Outcome {
-    say!("{}", json::object(fields));
-    Ok(())
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_float_property_is_printed_with_its_shortest_digits() {
+        let printed = |value| json::to_line(&json_value(&Value::Float(value)));
+        assert_eq!([0.1, 2.0, f32::NAN].map(printed), ["0.1", "2", "\"NaN\""]);
+    }
 }

@@ -1,16 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A client of the Core protocol for commands: blocking sockets, one thread, nothing that outlives a command but a life
-//! sign now and then.
+//! A blocking client of the Core protocol for commands. Its only background activity is the heartbeat.
 //!
 //! ```text
-//! BrokerUrl ─▶ Connection ─▶ Session ─┬─▶ Producer    credit, answers outstanding, bodies in parts
-//!  where to      a socket,    a channel├─▶ Consumer    window, messages, bodies in parts, acknowledgements
-//!  dial, and     found among  and what │
-//!  how often     the members  came on it└─▶ Management  questions to the broker, typed answers
+//! BrokerUrl ─▶ Connection ─▶ Session ─┬─▶ Producer    credit, outstanding responses, large messages
+//!                                     ├─▶ Consumer    window, deliveries, large messages, acknowledgements
+//!                                     └─▶ Management  operations with typed results
 //! ```
 //!
-//! Whoever has a [`Session`] lends it to a producer or consumer for each call. Waiting for an answer files everything else
-//! that arrives meanwhile, and memory is bounded by the consumers' windows.
+//! The owner of a [`Session`] passes it to a producer or consumer for each call. While a call waits for its response,
+//! other packets are buffered; the consumers' windows bound that memory.
 
 pub(crate) mod connect;
 mod connection;
@@ -18,7 +16,7 @@ mod consumer;
 mod destination;
 mod error;
 mod filter;
-mod heart;
+mod heartbeat;
 pub(crate) mod managed;
 mod management;
 mod members;
@@ -40,7 +38,7 @@ pub use filter::filter;
 pub use management::Management;
 pub use members::{Pair, pairs};
 pub use message::{Ids, OutgoingMessage, Persistence, now_millis, text_of};
-pub use pipeline::{Answers, Sending};
+pub use pipeline::{Responses, Sending};
 pub use producer::Producer;
 pub use session::{Mode, Session};
 pub use url::{BrokerUrl, without_passwords};

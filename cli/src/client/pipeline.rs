@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A session in two halves: one thread sends, another sees the answers the moment they come. For measuring.
+//! A session split in two for measurements: one thread sends, another receives each response as soon as it arrives.
 
 use super::connection::Connection;
 use super::session::{Credit, Session};
@@ -16,7 +16,7 @@ use std::sync::{Arc, Condvar, Mutex, MutexGuard, PoisonError};
 /// Frames are sent when so much has come together, in bytes, or when [`Sending::flush`] says so.
 const WRITE_FROM: usize = 32 << 10;
 
-/// What the addresses still take; both halves know it.
+/// The producer credit of each address, shared by both threads.
 #[derive(Debug, Default)]
 struct Credits {
     addresses: Mutex<BTreeMap<String, Credit>>,
@@ -47,7 +47,9 @@ impl Credits {
             if credit.refused {
                 return Err(Error::Refused {
                     code: code::ADDRESS_FULL,
-                    message: format!("The address {address} is full, or its broker is gone"),
+                    message: format!(
+                        "The address {address} is full, or the connection to the broker is lost"
+                    ),
                 });
             }
             if credit.granted >= size {
@@ -63,7 +65,7 @@ impl Credits {
     }
 }
 
-/// The half that sends.
+/// The sending side of a split session.
 #[derive(Debug)]
 pub struct Sending {
     outgoing: Outgoing,
@@ -74,9 +76,10 @@ pub struct Sending {
     window: i64,
 }
 
-/// The half that hears: one answer for each [`Sending::send`], [`Sending::commit`] and [`Sending::close`], in order.
+/// The receiving side of a split session: one response for each [`Sending::send`], [`Sending::commit`] and
+/// [`Sending::close`], in order.
 #[derive(Debug)]
-pub struct Answers {
+pub struct Responses {
     connection: Connection,
     credits: Arc<Credits>,
 }
@@ -86,7 +89,7 @@ impl Session {
     ///
     /// # Errors
     /// What was still to be sent cannot be.
-    pub fn split(mut self) -> Result<(Sending, Answers), Error> {
+    pub fn split(mut self) -> Result<(Sending, Responses), Error> {
         self.flush()?;
         let window = i64::from(self.url().producer_window);
         let (connection, channel) = self.into_connection();
@@ -102,7 +105,7 @@ impl Session {
         };
         Ok((
             sending,
-            Answers {
+            Responses {
                 connection,
                 credits,
             },
@@ -140,10 +143,10 @@ impl Sending {
         self.put(&Packet::Commit(Commit { correlation }))
     }
 
-    /// The last thing that is said.
+    /// Closes the session.
     ///
     /// # Errors
-    /// The connection is gone.
+    /// The connection is lost.
     pub fn close(&mut self) -> Result<(), Error> {
         self.put(&Packet::CloseSession(()))?;
         self.flush()
@@ -193,7 +196,7 @@ impl Sending {
     }
 }
 
-impl Answers {
+impl Responses {
     /// Waits for the next answer.
     ///
     /// # Errors
@@ -201,7 +204,7 @@ impl Answers {
     pub fn next(&mut self) -> Result<(), Error> {
         let answer = self.answer();
         if answer.is_err() {
-            // Who waits for credit is told, too.
+            // Wake a sender that waits for credit.
             let mut addresses = self.credits.lock();
             addresses
                 .values_mut()

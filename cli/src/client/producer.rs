@@ -14,7 +14,7 @@ use std::time::{Duration, Instant};
 
 /// How long the parts of a body are, in bytes.
 const PART: usize = 100 << 10;
-/// After how long without credit the user is told.
+/// How long a producer waits for credit before it warns.
 const BLOCKED: Duration = Duration::from_secs(10);
 
 /// Sends to one address.
@@ -22,7 +22,7 @@ const BLOCKED: Duration = Duration::from_secs(10);
 pub struct Producer {
     id: i32,
     address: String,
-    life: u32,
+    generation: u32,
 }
 
 impl Producer {
@@ -31,25 +31,25 @@ impl Producer {
         let mut producer = Self {
             id: session.next_id(),
             address: address.to_owned(),
-            life: 0,
+            generation: 0,
         };
         producer.announce(session)?;
         Ok(producer)
     }
 
     fn announce(&mut self, session: &mut Session) -> Result<(), Error> {
-        self.life = session.life();
-        session.tell(&Packet::CreateProducer(CreateProducer {
+        self.generation = session.generation();
+        session.send(&Packet::CreateProducer(CreateProducer {
             id: self.id,
             address: Some(self.address.as_str().into()),
         }))
     }
 
-    /// Sends a message; a long one in parts. With `confirmed` the broker answers each, and up to so many answers are
-    /// outstanding when this returns; without it nobody says whether it was taken.
+    /// Sends a message, a large one in chunks. With `confirmed` the broker confirms each message, and at most that many
+    /// confirmations are outstanding on return; without it none is requested.
     ///
     /// # Errors
-    /// This message or one before it was refused, or no broker is found again.
+    /// This or an earlier message was refused, or reconnecting failed.
     pub fn send(
         &mut self,
         session: &mut Session,
@@ -74,11 +74,11 @@ impl Producer {
             correlation: Since(Some(correlation.unwrap_or(0))),
             sender: Since(Some(self.id)),
         });
-        let told = match correlation {
-            Some(correlation) => session.tell_confirmed(&packet, correlation),
-            None => session.tell(&packet),
+        let sent = match correlation {
+            Some(correlation) => session.send_confirmed(&packet, correlation),
+            None => session.send(&packet),
         };
-        if let Err(failure) = told {
+        if let Err(failure) = sent {
             session.recover(failure)?;
         }
         self.confirm(session, confirmed)
@@ -111,7 +111,7 @@ impl Producer {
         body: &mut dyn Read,
         confirmed: Option<usize>,
     ) -> Result<(), Error> {
-        session.tell(&Packet::SendLarge(SendLarge { head: head.clone() }))?;
+        session.send(&Packet::SendLarge(SendLarge { head: head.clone() }))?;
         let mut total = 0;
         let mut part = read_part(body)?;
         loop {
@@ -129,20 +129,20 @@ impl Producer {
                 sender: Since(Some(self.id)),
             });
             if !last {
-                session.tell(&packet)?;
+                session.send(&packet)?;
                 part = next;
             } else if answered {
-                session.tell_confirmed(&packet, correlation)?;
+                session.send_confirmed(&packet, correlation)?;
                 return session.confirm(0);
             } else {
-                return session.tell(&packet);
+                return session.send(&packet);
             }
         }
     }
 
     /// Waits until the address takes so many bytes, and asks ahead.
     fn obtain_credit(&mut self, session: &mut Session, size: usize) -> Result<(), Error> {
-        if self.life != session.life() {
+        if self.generation != session.generation() {
             self.announce(session)?;
         }
         let window = i64::from(session.url().producer_window);
@@ -152,19 +152,19 @@ impl Producer {
         let size = i64::try_from(size).unwrap_or(i64::MAX);
         let credit = session.credit(&self.address);
         if let Some(wanted) = credit.wanted(size, window) {
-            session.tell(&Packet::RequestProducerCredits(ProducerCredits {
+            session.send(&Packet::RequestProducerCredits(ProducerCredits {
                 credits: wanted,
                 address: self.address.as_str().into(),
             }))?;
         }
-        let mut told = false;
+        let mut warned = false;
         while session.credit(&self.address).granted < size {
             if session.credit(&self.address).refused {
                 return Err(self.full());
             }
-            let until = (!told).then(|| Instant::now() + BLOCKED);
+            let until = (!warned).then(|| Instant::now() + BLOCKED);
             if !session.wait(until)? {
-                told = true;
+                warned = true;
                 eprintln!(
                     "AMQ212054: Destination address={} is blocked. If the system is configured to block make sure you consume messages on this configuration.",
                     hind_acceptors::logging::escape::line(&self.address)
@@ -184,7 +184,7 @@ impl Producer {
 
     /// Takes the announcement back.
     pub fn close(self, session: &mut Session) -> Result<(), Error> {
-        session.tell(&Packet::RemoveProducer(RemoveProducer { id: self.id }))
+        session.send(&Packet::RemoveProducer(RemoveProducer { id: self.id }))
     }
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A session: requests and their answers, and a place for everything else that arrives meanwhile.
+//! A Core session: requests and responses, with a buffer for other packets that arrive meanwhile.
 
 use super::connection::{Connection, Login, SessionFlags};
 use super::wire::VERSION;
@@ -17,12 +17,12 @@ use std::time::Instant;
 /// Packets are sent when so much has come together, in bytes, or when an answer is waited for.
 const WRITE_FROM: usize = 64 << 10;
 
-/// When what is sent and acknowledged counts.
+/// When sends and acknowledgements take effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
     /// At once.
     AutoCommit,
-    /// When [`Session::commit`] says so.
+    /// At [`Session::commit`].
     Transacted,
 }
 
@@ -36,7 +36,7 @@ impl Mode {
     }
 }
 
-/// What a producer may still send to an address.
+/// The producer credit for one address.
 #[derive(Debug, Default, Clone, Copy)]
 pub(super) struct Credit {
     /// In bytes.
@@ -80,10 +80,10 @@ struct Unconfirmed {
     frame: Bytes,
 }
 
-/// One thing that arrived.
+/// The outcome of one read.
 enum Arrival {
     Answer(Packet),
-    Filed,
+    Buffered,
     /// Nothing came in time.
     None,
 }
@@ -97,8 +97,8 @@ pub struct Session {
     channel: i64,
     mode: Mode,
     client_id: Option<String>,
-    /// Counts the connections it has had: what belongs to an older one has to be made again.
-    life: u32,
+    /// Counts reconnects. Producers and consumers of an earlier generation must be created again.
+    generation: u32,
     deliveries: VecDeque<(Packet, usize)>,
     credits: BTreeMap<String, Credit>,
     unconfirmed: VecDeque<Unconfirmed>,
@@ -115,7 +115,7 @@ impl Session {
     /// Opens a connection and a session on it.
     ///
     /// # Errors
-    /// Nobody serves at the URL, or the broker refuses.
+    /// No broker is reachable at the URL, or it refuses the session.
     pub fn open(url: &BrokerUrl, login: &Login, mode: Mode) -> Result<Self, Error> {
         let (connection, channel) = Connection::open(url, login, mode.flags())?;
         Ok(Self {
@@ -123,7 +123,7 @@ impl Session {
             channel,
             mode,
             client_id: None,
-            life: 0,
+            generation: 0,
             deliveries: VecDeque::new(),
             credits: BTreeMap::new(),
             unconfirmed: VecDeque::new(),
@@ -136,10 +136,11 @@ impl Session {
         })
     }
 
-    /// Says who this is. Only the first session of a client may be `unique`: nobody else has the name then.
+    /// Sets the client ID. Only a client's first session may be `unique`, which requires that no other connection has
+    /// the ID.
     ///
     /// # Errors
-    /// Somebody has it.
+    /// The ID is in use.
     pub fn identify(&mut self, client_id: &str, unique: bool) -> Result<(), Error> {
         let metadata = AddMetadataConfirmed {
             key: "jms-client-id".to_owned(),
@@ -155,19 +156,19 @@ impl Session {
         Ok(())
     }
 
-    /// Messages may come.
+    /// Starts delivery.
     pub fn start(&mut self) -> Result<(), Error> {
-        self.tell(&Packet::StartSession(()))
+        self.send(&Packet::StartSession(()))
     }
 
-    /// Everything since the last time happens.
+    /// Commits the transaction.
     pub fn commit(&mut self) -> Result<(), Error> {
         self.write_acknowledgements();
         let correlation = Since(Some(self.next_correlation()));
         self.ask(&Packet::Commit(Commit { correlation })).map(drop)
     }
 
-    /// The broker has dealt with everything, and lets go.
+    /// Closes the session after the broker has processed everything.
     pub fn close(mut self) -> Result<(), Error> {
         self.write_acknowledgements();
         self.ask(&Packet::CloseSession(())).map(drop)
@@ -178,21 +179,21 @@ impl Session {
     /// # Errors
     /// The broker refuses, is silent or gone.
     pub fn ask(&mut self, request: &Packet) -> Result<Packet, Error> {
-        self.tell(request)?;
-        let patience = self.url().call_timeout;
-        let until = Instant::now() + patience;
+        self.send(request)?;
+        let timeout = self.url().call_timeout;
+        let until = Instant::now() + timeout;
         loop {
             match self.step(Some(until))? {
                 Arrival::Answer(Packet::Exception(no)) => return Err(Error::refused(no)),
                 Arrival::Answer(answer) => return Ok(answer),
-                Arrival::Filed => {}
-                Arrival::None => return Err(Error::Silent(patience)),
+                Arrival::Buffered => {}
+                Arrival::None => return Err(Error::TimedOut(timeout)),
             }
         }
     }
 
-    /// Sends a packet that nobody answers; soon, or with the next request.
-    pub fn tell(&mut self, packet: &Packet) -> Result<(), Error> {
+    /// Buffers a packet that has no response; it is written when the buffer fills or with the next request.
+    pub fn send(&mut self, packet: &Packet) -> Result<(), Error> {
         packet.encode(self.channel, VERSION, &mut self.out);
         if self.out.len() >= WRITE_FROM {
             self.write_out()?;
@@ -213,7 +214,7 @@ impl Session {
     pub fn wait(&mut self, until: Option<Instant>) -> Result<bool, Error> {
         match self.step(until)? {
             Arrival::Answer(Packet::Exception(no)) => Err(Error::refused(no)),
-            Arrival::Answer(_) | Arrival::Filed => Ok(true),
+            Arrival::Answer(_) | Arrival::Buffered => Ok(true),
             Arrival::None => Ok(false),
         }
     }
@@ -234,20 +235,20 @@ impl Session {
             Packet::DisconnectConsumer(_) | Packet::DisconnectConsumerKill(_) => {
                 return Err(Error::Lost("The broker has closed the consumer".to_owned()));
             }
-            _ if channel != self.channel => Arrival::Filed,
+            _ if channel != self.channel => Arrival::Buffered,
             Packet::Receive(_) | Packet::ReceiveLarge(_) | Packet::ReceiveContinuation(_) => {
                 self.deliveries.push_back((packet, size));
-                Arrival::Filed
+                Arrival::Buffered
             }
             Packet::ProducerCredits(credits) => self.grant(&credits, false),
             Packet::ProducerFailCredits(credits) => self.grant(&credits, true),
             Packet::NullResponse(NullResponse { correlation }) if self.settle(correlation.0) => {
                 self.confirmed += 1;
-                Arrival::Filed
+                Arrival::Buffered
             }
             Packet::Exception(no) if self.settle(no.correlation.0) => {
                 self.refuse(no);
-                Arrival::Filed
+                Arrival::Buffered
             }
             answer => Arrival::Answer(answer),
         })
@@ -269,7 +270,7 @@ impl Session {
     fn grant(&mut self, credits: &ProducerCredits, refused: bool) -> Arrival {
         let credit = self.credits.entry(credits.address.0.clone());
         credit.or_default().take(credits, refused);
-        Arrival::Filed
+        Arrival::Buffered
     }
 
     pub(super) fn credit(&mut self, address: &str) -> &mut Credit {
@@ -288,7 +289,7 @@ impl Session {
     }
 
     /// Sends a packet whose answer carries that correlation, and goes on.
-    pub(super) fn tell_confirmed(
+    pub(super) fn send_confirmed(
         &mut self,
         packet: &Packet,
         correlation: i64,
@@ -303,7 +304,7 @@ impl Session {
         // Noted first: if it cannot be sent now, it is sent over the next connection.
         self.unconfirmed
             .push_back(Unconfirmed { correlation, frame });
-        self.tell(packet)
+        self.send(packet)
     }
 
     /// Waits until no more than so many messages are without an answer.
@@ -312,15 +313,15 @@ impl Session {
     /// One of them was refused; those behind it may have been taken.
     pub(super) fn confirm(&mut self, unconfirmed_max: usize) -> Result<(), Error> {
         while self.unconfirmed.len() > unconfirmed_max {
-            let patience = self.url().call_timeout;
-            if !self.wait(Some(Instant::now() + patience))? {
-                return Err(Error::Silent(patience));
+            let timeout = self.url().call_timeout;
+            if !self.wait(Some(Instant::now() + timeout))? {
+                return Err(Error::TimedOut(timeout));
             }
         }
         self.refusal.take().map_or(Ok(()), Err)
     }
 
-    /// How many messages the broker has taken and said so.
+    /// How many messages the broker has confirmed.
     pub const fn confirmed(&self) -> u64 {
         self.confirmed
     }
@@ -345,7 +346,7 @@ impl Session {
         })
     }
 
-    /// That message and all before it are done with; said with the next thing that is sent.
+    /// Acknowledges `message` and all earlier ones with the next write.
     pub(super) fn acknowledge(&mut self, consumer: i64, message: i64) {
         self.acknowledged.insert(consumer, message);
     }
@@ -381,9 +382,9 @@ impl Session {
         (self.connection, self.channel)
     }
 
-    /// Which connection it lives on.
-    pub(super) const fn life(&self) -> u32 {
-        self.life
+    /// The generation of the current connection.
+    pub(super) const fn generation(&self) -> u32 {
+        self.generation
     }
 
     /// Where it was asked to go, and how.
@@ -407,7 +408,7 @@ impl Session {
         let (connection, channel) = self.connection.again(self.mode.flags())?;
         self.connection = connection;
         self.channel = channel;
-        self.life += 1;
+        self.generation += 1;
         // What was delivered and not acknowledged comes again.
         self.deliveries.clear();
         self.acknowledged.clear();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Who else could serve, as the broker tells it.
+//! The cluster topology as the broker announces it, for failover.
 
 use super::url::Endpoint;
 use hind_core::codec::packet::topology::ClusterTopology;
@@ -19,22 +19,22 @@ struct Member {
 pub struct Topology(Vec<Member>);
 
 impl Topology {
-    /// News; what is older than what is known is no news.
-    pub fn hear(&mut self, news: &ClusterTopology) {
-        let event = news.unique_event_id.0.unwrap_or(i64::MAX);
+    /// Applies a topology update, unless it is older than what is known.
+    pub fn apply(&mut self, update: &ClusterTopology) {
+        let event = update.unique_event_id.0.unwrap_or(i64::MAX);
         let known = self
             .0
             .iter()
-            .position(|known| known.node_id == news.node_id);
+            .position(|known| known.node_id == update.node_id);
         if known.is_some_and(|at| self.0[at].event > event) {
             return;
         }
-        let Some(member) = &news.member else {
-            self.0.retain(|known| known.node_id != news.node_id);
+        let Some(member) = &update.member else {
+            self.0.retain(|known| known.node_id != update.node_id);
             return;
         };
         let member = Member {
-            node_id: news.node_id.clone(),
+            node_id: update.node_id.clone(),
             event,
             primary: member.primary.as_ref().and_then(endpoint),
             backup: member.backup.as_ref().and_then(endpoint),
@@ -45,7 +45,7 @@ impl Topology {
         }
     }
 
-    /// Everywhere that somebody might be.
+    /// The endpoints of all known primaries and backups.
     pub fn endpoints(&self) -> impl Iterator<Item = &Endpoint> {
         let places = self
             .0

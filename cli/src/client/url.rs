@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Where a broker is, as Artemis's clients are told it.
+//! Broker URLs in the form that Artemis's clients use.
 
 use super::Error;
 use hind_config::security::masked;
+use percent_encoding::percent_decode_str;
 use std::fmt;
 use std::time::Duration;
 
 /// The port of a place that names none.
 const PORT: u16 = 61616;
 
-/// One place to dial.
+/// A host and port to connect to.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Endpoint {
     /// A name or an address.
@@ -96,7 +97,7 @@ impl BrokerUrl {
     /// # Errors
     /// It is not one of the forms above, or names a transport that is not spoken here.
     pub fn parse(text: &str) -> Result<Self, Error> {
-        let wrong = |why: &str| Error::Url(format!("The URL '{text}' {why}"));
+        let wrong = |why: &str| Error::Url(format!("The URL '{}' {why}", without_passwords(text)));
         let (first, others) = text.trim().split_once('#').unwrap_or((text.trim(), ""));
         let (places, options) = if let Some(list) = first.strip_prefix('(') {
             let (places, options) = list
@@ -119,14 +120,14 @@ impl BrokerUrl {
         }
         url.take_options(options, &mut tls)
             .map_err(|why| wrong(&why))?;
-        url.tls = secured(&tls).map_err(|why| wrong(&why))?;
+        url.tls = tls_options(&tls).map_err(|why| wrong(&why))?;
         if url.endpoints.is_empty() {
             return Err(wrong("names no host"));
         }
         Ok(url)
     }
 
-    /// What is said of TLS goes to `tls`.
+    /// Applies the options, and appends them to `tls` for the TLS parser.
     fn take_options(
         &mut self,
         options: &str,
@@ -137,9 +138,9 @@ impl BrokerUrl {
             .filter(|option| !option.is_empty())
         {
             let (name, value) = option.split_once('=').unwrap_or((option, ""));
-            let value = unescape(value);
+            let value = percent_decode_str(value).decode_utf8_lossy().into_owned();
             self.take(name, &value)
-                .ok_or_else(|| format!("gives {name} a value that it cannot have: '{value}'"))?;
+                .ok_or_else(|| format!("has an invalid value for {name}: '{value}'"))?;
             tls.push((name.to_owned(), value));
         }
         Ok(())
@@ -149,7 +150,7 @@ impl BrokerUrl {
     fn take(&mut self, name: &str, value: &str) -> Option<()> {
         let millis = || value.parse().ok().map(Duration::from_millis);
         // Negative times are "without end".
-        let patience = || match value.parse::<i64>().ok()? {
+        let timeout = || match value.parse::<i64>().ok()? {
             time @ 0.. => Some(Duration::from_millis(time.unsigned_abs())),
             _ => Some(Duration::from_secs(u64::from(u32::MAX))),
         };
@@ -160,8 +161,8 @@ impl BrokerUrl {
             "retryInterval" => self.retry_interval = millis()?,
             "retryIntervalMultiplier" => self.retry_multiplier = value.parse().ok()?,
             "maxRetryInterval" => self.retry_interval_max = millis()?,
-            "callTimeout" => self.call_timeout = patience()?,
-            "connectionTTL" | "connectionTtl" => self.connection_ttl = patience()?,
+            "callTimeout" => self.call_timeout = timeout()?,
+            "connectionTTL" | "connectionTtl" => self.connection_ttl = timeout()?,
             "consumerWindowSize" => self.consumer_window = value.parse().ok()?,
             "producerWindowSize" => self.producer_window = value.parse().ok()?,
             "minLargeMessageSize" => self.large_from = value.parse().ok()?,
@@ -173,7 +174,7 @@ impl BrokerUrl {
     }
 }
 
-/// The URL as it may be shown: whoever looks at a screen or a log is not to read the passwords in it.
+/// The URL with its passwords hidden, for display.
 #[must_use]
 pub fn without_passwords(url: &str) -> String {
     let mut shown = String::new();
@@ -191,7 +192,7 @@ pub fn without_passwords(url: &str) -> String {
 }
 
 /// How TLS is spoken, if these parameters ask for it.
-fn secured(parameters: &[(String, String)]) -> Result<Option<hind_tls::Options>, String> {
+fn tls_options(parameters: &[(String, String)]) -> Result<Option<hind_tls::Options>, String> {
     let asks = |(name, value): &(String, String)| {
         name == "sslEnabled" && value.eq_ignore_ascii_case("true")
     };
@@ -201,8 +202,9 @@ fn secured(parameters: &[(String, String)]) -> Result<Option<hind_tls::Options>,
     let mut clear = Vec::new();
     for (name, value) in parameters {
         let value = match masked::enclosed(value) {
-            Some(text) => masked::unmask(text, masked::DEFAULT_KEY)
-                .map_err(|error| format!("gives {name} a value that cannot be read: {error}"))?,
+            Some(text) => masked::unmask(text, masked::DEFAULT_KEY).map_err(|error| {
+                format!("has a value for {name} that cannot be unmasked: {error}")
+            })?,
             None => value.clone(),
         };
         clear.push((name.as_str(), value));
@@ -211,7 +213,7 @@ fn secured(parameters: &[(String, String)]) -> Result<Option<hind_tls::Options>,
     let options = hind_tls::Options::connector().parse(pairs);
     options.map(Some).map_err(|bad| {
         format!(
-            "gives {} a value that it cannot have: expected {}",
+            "has an invalid value for {}: expected {}",
             bad.key, bad.expected
         )
     })
@@ -222,12 +224,14 @@ fn endpoint(text: &str) -> Result<Endpoint, &'static str> {
     let place = match text.split_once("://") {
         Some(("tcp" | "amqp", place)) => place,
         Some(("vm", _)) => {
-            return Err("leads into a Java process; give tcp://HOST:PORT");
+            return Err("uses vm://, which works only inside a Java process; give tcp://HOST:PORT");
         }
         Some(("udp" | "jgroups", _)) => {
-            return Err("asks for discovery; give tcp://HOST:PORT, or several in parentheses");
+            return Err(
+                "uses discovery, which is not supported; give tcp://HOST:PORT, or several in parentheses",
+            );
         }
-        Some(_) => return Err("has a scheme that is not spoken here; give tcp://HOST:PORT"),
+        Some(_) => return Err("has an unsupported scheme; give tcp://HOST:PORT"),
         None => return Err("lacks a scheme; give tcp://HOST:PORT"),
     };
     let place = place.trim_end_matches('/');
@@ -236,7 +240,9 @@ fn endpoint(text: &str) -> Result<Endpoint, &'static str> {
         None => place.split_at(place.rfind(':').unwrap_or(place.len())),
     };
     let port = match port.strip_prefix(':') {
-        Some(port) => port.parse().map_err(|_| "has a port that is none")?,
+        Some(port) => port
+            .parse()
+            .map_err(|_| "has an invalid port; give a number up to 65535")?,
         None => PORT,
     };
     if host.is_empty() {
@@ -246,22 +252,6 @@ fn endpoint(text: &str) -> Result<Endpoint, &'static str> {
         host: host.to_owned(),
         port,
     })
-}
-
-/// `%41` for `A`; what is no such thing stays.
-fn unescape(text: &str) -> String {
-    let bytes = text.as_bytes();
-    let mut out = Vec::with_capacity(bytes.len());
-    let mut at = 0;
-    while at < bytes.len() {
-        let escaped = text
-            .get(at + 1..at + 3)
-            .filter(|_| bytes[at] == b'%')
-            .and_then(|digits| u8::from_str_radix(digits, 16).ok());
-        out.push(escaped.unwrap_or(bytes[at]));
-        at += if escaped.is_some() { 3 } else { 1 };
-    }
-    String::from_utf8_lossy(&out).into_owned()
 }
 
 #[cfg(test)]
@@ -287,7 +277,7 @@ mod tests {
     }
 
     #[test]
-    fn every_form_of_artemis_leads_to_its_places() {
+    fn every_url_form_of_artemis_gives_its_endpoints() {
         for (text, expected) in [
             ("tcp://localhost:61616", vec!["localhost:61616"]),
             ("tcp://localhost", vec!["localhost:61616"]),
@@ -306,7 +296,7 @@ mod tests {
     }
 
     #[test]
-    fn options_are_read_and_strangers_left_alone() {
+    fn known_options_are_read_and_unknown_ones_ignored() {
         let url = BrokerUrl::parse(
             "(tcp://a:1,tcp://b:2)?ha=true&reconnectAttempts=-1&callTimeout=5&user=me&password=a%26b&useX=7",
         )
@@ -318,21 +308,25 @@ mod tests {
     }
 
     #[test]
-    fn what_cannot_be_dialled_is_said_in_one_line() {
+    fn an_invalid_url_gives_a_one_line_error() {
         for (text, expected) in [
             (
                 "localhost:61616",
                 "The URL 'localhost:61616' lacks a scheme; give tcp://HOST:PORT",
             ),
-            ("tcp://h:x", "The URL 'tcp://h:x' has a port that is none"),
+            (
+                "tcp://h:x",
+                "The URL 'tcp://h:x' has an invalid port; give a number up to 65535",
+            ),
             ("tcp://:1", "The URL 'tcp://:1' names no host"),
             (
                 "tcp://h?callTimeout=soon",
-                "The URL 'tcp://h?callTimeout=soon' gives callTimeout a value that it cannot have: 'soon'",
+                "The URL 'tcp://h?callTimeout=soon' has an invalid value for callTimeout: 'soon'",
             ),
             (
                 "tcp://h?sslEnabled=true&trustAll=perhaps",
-                "The URL 'tcp://h?sslEnabled=true&trustAll=perhaps' gives trustAll a value that it cannot have: expected true or false",
+                "The URL 'tcp://h?sslEnabled=true&trustAll=perhaps' has an invalid value for trustAll: expected true \
+                 or false",
             ),
         ] {
             let error = BrokerUrl::parse(text).expect_err(text);

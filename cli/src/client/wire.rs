@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A socket that gives frames and takes them.
+//! Reading and writing Core frames on a socket, with or without TLS.
 
 use super::Error;
 use bytes::BytesMut;
@@ -23,7 +23,7 @@ pub const VERSION: Version = Version::NEWEST;
 /// for.
 type Session = Arc<Mutex<ClientConnection>>;
 
-/// The end that is written to; shared with whoever sends life signs. Whole frames only.
+/// The writing end, shared with the heartbeat thread. It writes only whole frames.
 #[derive(Debug, Clone)]
 pub struct Outgoing {
     socket: Arc<Mutex<TcpStream>>,
@@ -37,7 +37,9 @@ impl Outgoing {
         let written = match &self.tls {
             None => socket.write_all(frames),
             // Records leave in the order in which they were made: the socket is locked already.
-            Some(session) => sealed(session, frames).and_then(|sealed| socket.write_all(&sealed)),
+            Some(session) => {
+                encrypt(session, frames).and_then(|ciphertext| socket.write_all(&ciphertext))
+            }
         };
         written.map_err(|error| lost(&error))
     }
@@ -50,33 +52,33 @@ impl Outgoing {
     }
 }
 
-/// The end that is read from.
+/// The reading end.
 #[derive(Debug)]
 pub struct Incoming {
     socket: TcpStream,
     tls: Option<Session>,
     input: BytesMut,
     chunk: Vec<u8>,
-    /// What the socket was last told.
-    patience: Option<Duration>,
+    /// The socket's current read timeout.
+    timeout: Option<Duration>,
 }
 
 /// What goes over the wire for these bytes.
-fn sealed(session: &Session, bytes: &[u8]) -> io::Result<Vec<u8>> {
+fn encrypt(session: &Session, bytes: &[u8]) -> io::Result<Vec<u8>> {
     let mut session = session.lock().unwrap_or_else(PoisonError::into_inner);
     session.writer().write_all(bytes)?;
-    let mut sealed = Vec::with_capacity(bytes.len() + bytes.len() / 64 + 64);
+    let mut ciphertext = Vec::with_capacity(bytes.len() + bytes.len() / 64 + 64);
     while session.wants_write() {
-        session.write_tls(&mut sealed)?;
+        session.write_tls(&mut ciphertext)?;
     }
-    Ok(sealed)
+    Ok(ciphertext)
 }
 
 /// What has come over the wire, in the clear.
-fn opened(session: &Session, mut sealed: &[u8], out: &mut BytesMut) -> io::Result<()> {
+fn decrypt(session: &Session, mut ciphertext: &[u8], out: &mut BytesMut) -> io::Result<()> {
     let mut session = session.lock().unwrap_or_else(PoisonError::into_inner);
-    while !sealed.is_empty() {
-        session.read_tls(&mut sealed)?;
+    while !ciphertext.is_empty() {
+        session.read_tls(&mut ciphertext)?;
         let state = session.process_new_packets().map_err(io::Error::other)?;
         let length = out.len();
         out.resize(length + state.plaintext_bytes_to_read(), 0);
@@ -101,14 +103,15 @@ pub fn split(
         Ok(Arc::new(Mutex::new(session)))
     };
     let tls = tls.map(&mut shake).transpose();
-    let tls = tls.map_err(|error: io::Error| Error::Lost(format!("no TLS: {error}")))?;
+    let tls =
+        tls.map_err(|error: io::Error| Error::Lost(format!("TLS handshake failed: {error}")))?;
     let writing = socket.try_clone().map_err(|error| lost(&error))?;
     let incoming = Incoming {
         socket,
         tls: tls.clone(),
         input: BytesMut::new(),
         chunk: vec![0; CHUNK],
-        patience: None,
+        timeout: None,
     };
     let socket = Arc::new(Mutex::new(writing));
     Ok((incoming, Outgoing { socket, tls }))
@@ -143,10 +146,10 @@ impl Incoming {
         }
         // Whole milliseconds, so that the socket is told rarely while messages keep coming.
         let left = left.map(|left| Duration::from_millis(left.as_millis() as u64 + 1));
-        if self.patience != left {
+        if self.timeout != left {
             let told = self.socket.set_read_timeout(left);
             told.map_err(|error| lost(&error))?;
-            self.patience = left;
+            self.timeout = left;
         }
         match self.socket.read(&mut self.chunk) {
             Ok(0) => Err(Error::Lost(
@@ -157,7 +160,7 @@ impl Incoming {
                 match &self.tls {
                     None => self.input.extend_from_slice(chunk),
                     Some(session) => {
-                        opened(session, chunk, &mut self.input).map_err(|error| lost(&error))?;
+                        decrypt(session, chunk, &mut self.input).map_err(|error| lost(&error))?;
                     }
                 }
                 Ok(true)
@@ -173,7 +176,7 @@ impl Incoming {
 
 impl Drop for Incoming {
     fn drop(&mut self) {
-        // The other end may be held by a life sign that is still to come.
+        // The heartbeat thread may still hold the writing end.
         let _ = self.socket.shutdown(Shutdown::Both);
     }
 }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `activation`: what one half of a pair knows of itself, and how an operator makes it serve when the other one is gone
-//! for good.
+//! `activation`: shows the HA state of a broker in a replicated pair, and forces activation when its peer is lost for
+//! good.
 
 use crate::commands::stop;
 use crate::failure::{Failure, Outcome};
 use crate::instance::Instance;
 use crate::instance::configuration::{Configuration, Overrides};
-use crate::say;
+use crate::print_line;
 use hind_acceptors::arbiter::{self, Answer, ArbiterOptions};
 use hind_acceptors::identity::{BrokerId, Mark, NodeState, TailState};
 use hind_acceptors::startup::pairing;
@@ -14,21 +14,21 @@ use std::path::{Path, PathBuf};
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Show which epoch this broker has entered, whether its peer may hold newer messages, and who may serve.
+    /// Show this broker's epoch, whether its peer may have newer messages, and the arbiter's record.
     List(ListArguments),
-    /// Make a waiting broker serve without its peer.
+    /// Force a waiting broker to activate without its peer.
     Force(ForceArguments),
-    /// Not needed: see `activation force`.
+    /// Not supported; use `activation force`.
     #[command(hide = true)]
     Set(SetArguments),
 }
 
 #[derive(Debug, clap::Args)]
 pub struct ListArguments {
-    /// Only what this broker knows.
+    /// Show only this broker's own state.
     #[arg(long)]
     local: bool,
-    /// Only what its third party knows: those who vote, a witness or a lock manager.
+    /// Show only the record of the arbiter: the voters, a witness or a lock manager.
     #[arg(long)]
     remote: bool,
     #[command(flatten)]
@@ -37,14 +37,14 @@ pub struct ListArguments {
 
 #[derive(Debug, clap::Args)]
 pub struct ForceArguments {
-    /// The node id that `activation list` shows: whoever types it knows which pair it is.
+    /// The node id that `activation list` shows, to confirm that this is the intended pair.
     #[arg(long, value_name = "id")]
     node_id: String,
     #[command(flatten)]
     broker: stop::Arguments,
 }
 
-/// Those of Artemis, whose scripts are to be told what to do instead.
+/// Accepts Artemis's arguments, so that the error can name the replacement.
 #[derive(Debug, clap::Args)]
 pub struct SetArguments {
     #[arg(trailing_var_arg = true, allow_hyphen_values = true)]
@@ -56,13 +56,13 @@ pub fn activation(command: &Command) -> Outcome {
         Command::List(arguments) => list(arguments),
         Command::Force(arguments) => force(arguments),
         Command::Set(_) => Err(Failure::new(
-            "the activation sequence needs no repair here: a broker that waits for one that is gone for good is told so by \
-             `activation force`",
+            "`activation set` is not supported: Hind has no activation sequence to repair. To activate a broker \
+             whose peer is lost for good, use `activation force`",
         )),
     }
 }
 
-/// What the broker has written down of itself, whether it runs or not; and what it is told by its instance.
+/// Reads the instance's configuration and `node.state`, whether the broker runs or not.
 fn state(arguments: &stop::Arguments) -> Result<(NodeState, Instance, Configuration), Failure> {
     let instance = Instance::find(&arguments.instance)?;
     let overrides = Overrides {
@@ -91,12 +91,14 @@ fn list(arguments: &ListArguments) -> Outcome {
         _ if arguments.local && !arguments.remote => Ok(()),
         Some(ArbiterOptions::Cluster(_)) if state.electorate.seats.is_empty() => Ok(()),
         Some(arbiter) => list_remote(&state, arbiter, &configuration),
-        None if arguments.remote => Err(Failure::new("this broker asks no third party")),
+        None if arguments.remote => Err(Failure::new(
+            "--remote: this broker has no arbiter (witness, lock manager or voters)",
+        )),
         None => Ok(()),
     }
 }
 
-/// What the third party says of this node id.
+/// Prints the arbiter's record for this node id.
 fn list_remote(
     state: &NodeState,
     mut arbiter: ArbiterOptions,
@@ -109,12 +111,14 @@ fn list_remote(
     let dialer = pairing::dialer(&configuration.loaded.settings, folder)
         .map_err(|error| Failure::new(error.to_string()))?;
     let answer = arbiter::look(&arbiter, &dialer, state.node_id, state.electorate.clone())
-        .map_err(|error| Failure::new(format!("The third party cannot be asked: {error}")))?;
+        .map_err(|error| Failure::new(format!("Cannot query the arbiter: {error}")))?;
     let Some(Answer::Stands { register, leased }) = answer else {
-        return Err(Failure::new("the third party does not answer"));
+        return Err(Failure::new(
+            "The arbiter did not answer; check that it is running and reachable",
+        ));
     };
     let Some(register) = register else {
-        say!("remote    nothing is known of this node id");
+        print_line!("remote    the arbiter has no record of this node id");
         return Ok(());
     };
     let name = |broker: &BrokerId| match *broker == state.broker_id {
@@ -126,33 +130,35 @@ fn list_remote(
         None => "served last",
     };
     let in_sync: Vec<_> = register.in_sync.iter().map(name).collect();
-    say!(
+    print_line!(
         "remote    epoch {}: {} {serves}",
         register.epoch,
         name(&register.holder)
     );
-    say!("          everything is held by {}", in_sync.join(" and "));
+    print_line!("          everything is held by {}", in_sync.join(" and "));
     Ok(())
 }
 
 fn list_local(state: &NodeState) {
     let holds = match state.mark {
-        Mark::Sole => "everything: nobody else can hold newer messages",
+        Mark::Sole => "everything: no other broker can hold newer messages",
         Mark::In => "everything, and so may its peer",
         Mark::Out => "no more than its peer, which may hold newer messages",
     };
-    say!("node id   {}", state.node_id);
-    say!("broker id {}", state.broker_id);
-    say!("epoch     {}", state.epoch);
-    say!("holds     {holds}");
+    print_line!("node id   {}", state.node_id);
+    print_line!("broker id {}", state.broker_id);
+    print_line!("epoch     {}", state.epoch);
+    print_line!("holds     {holds}");
     for tail in &state.set_aside {
         let what = match tail.state {
-            TailState::Parked => "never acknowledged to anybody",
+            TailState::Parked => "never acknowledged to a client",
             TailState::Merged => "merged",
-            TailState::Cut | TailState::MergingFrom(_) => "accepted alone, not merged",
+            TailState::Cut | TailState::MergingFrom(_) => {
+                "accepted by this broker alone, not merged"
+            }
         };
         let records = tail.last.0 + 1 - tail.first.0;
-        say!(
+        print_line!(
             "set aside {}: {records} records of epoch {}, {what}",
             tail.directory,
             tail.branch.epoch
@@ -164,14 +170,14 @@ fn force(arguments: &ForceArguments) -> Outcome {
     let (state, ..) = state(&arguments.broker)?;
     if state.node_id.to_string() != arguments.node_id {
         return Err(Failure::new(format!(
-            "this broker has the node id {}, not {}",
+            "--node-id does not match: this broker has the node id {}, not {}",
             state.node_id, arguments.node_id
         )));
     }
     arguments.broker.mark("ACTIVATE_ME")?;
-    say!(
-        "asked the broker to serve without its peer. What the peer has acknowledged since epoch {} is not served until it \
-         returns.",
+    print_line!(
+        "Requested activation without the peer. Messages that the peer acknowledged since epoch {} are unavailable \
+         until it returns.",
         state.epoch
     );
     Ok(())

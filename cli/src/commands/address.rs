@@ -13,7 +13,7 @@ pub enum Command {
     Update(Box<AddressArguments>),
     /// Delete an address.
     Delete(Box<DeleteArguments>),
-    /// Show an address, or the names of all.
+    /// Show an address, or list all addresses.
     Show(Box<ShowArguments>),
 }
 
@@ -41,7 +41,7 @@ pub struct AddressArguments {
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct DeleteArguments {
-    /// Delete the address even if it has queues; their messages go with them.
+    /// Delete the address even if it has queues, together with their messages.
     #[arg(long)]
     force: bool,
     #[command(flatten)]

@@ -4,7 +4,7 @@
 use crate::client::messages::{self, SHOWN_MAX, join, json_line, title};
 use crate::client::{Consumer, ConsumerOptions, Destination, Session, filter};
 use crate::failure::{Failure, Outcome};
-use crate::{say, terminal};
+use crate::{print_line, terminal};
 use std::thread;
 
 #[derive(Debug, Clone, clap::Args)]
@@ -24,13 +24,13 @@ pub fn browser(arguments: &Arguments) -> Outcome {
     let destination = messages.destination();
     if destination.topic {
         return Err(Failure::new(format!(
-            "{destination} cannot be browsed: a topic keeps nothing; browse a queue that is bound to it"
+            "{destination} cannot be browsed: a topic stores no messages; browse a queue that is bound to it"
         )));
     }
     let mut broker = messages.connect.broker(arguments.json)?;
     if !arguments.json {
         let filter = arguments.filter.as_deref().unwrap_or("null");
-        say!("Consumer:: filter = {filter}");
+        print_line!("Consumer:: filter = {filter}");
     }
     let sessions = broker.open_all(messages.mode(), messages.threads)?;
     let mut threads = Vec::new();
@@ -56,7 +56,7 @@ struct Worker {
 impl Worker {
     fn run(&self, mut session: Session) -> Result<u64, Failure> {
         let count = self.arguments.messages.message_count;
-        self.say(format_args!("trying to browse {count} messages"));
+        self.print(format_args!("trying to browse {count} messages"));
         self.destination.prepare(&mut session)?;
         let options = ConsumerOptions {
             queue: self.destination.name.clone(),
@@ -68,8 +68,8 @@ impl Worker {
         let browsed = self.browse_all(&mut session, &mut consumer)?;
         consumer.close(&mut session)?;
         session.close()?;
-        self.say(format_args!("browsed: {browsed} messages"));
-        self.say(format_args!("Browser thread finished"));
+        self.print(format_args!("browsed: {browsed} messages"));
+        self.print(format_args!("Browser thread finished"));
         Ok(browsed)
     }
 
@@ -91,7 +91,7 @@ impl Worker {
             }
             browsed += 1;
             if self.arguments.messages.connect.verbose && !self.arguments.json {
-                say!("...{}", json_line(&delivery));
+                print_line!("...{}", json_line(&delivery));
             }
             if let Some(pause) = self.arguments.messages.pause() {
                 session.flush()?;
@@ -108,9 +108,9 @@ impl Worker {
         Ok(browsed)
     }
 
-    fn say(&self, text: std::fmt::Arguments<'_>) {
+    fn print(&self, text: std::fmt::Arguments<'_>) {
         if !self.arguments.json {
-            say!("{} {text}", self.name);
+            print_line!("{} {text}", self.name);
         }
     }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `check config|node|queue|cluster`: whether something is as it should be, as an exit status.
+//! `check config|node|queue|cluster`: health checks that report through their exit status.
 
 mod cluster;
 mod config;
@@ -11,13 +11,14 @@ use crate::failure::Outcome;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
-    /// Check an instance's configuration without starting it. Exit status 0 if it may start, 1 if not.
+    /// Check an instance's configuration without starting it. Exit status 0 if it is valid, 1 if not.
     Config(config::Arguments),
-    /// Check a running broker. Exit status 0 if all is well, 1 if not.
+    /// Check a running broker. Exit status 0 if all checks pass, 1 if not.
     Node(Box<node::Arguments>),
-    /// Check a queue of a running broker. Exit status 0 if all is well, 1 if not.
+    /// Check a queue of a running broker. Exit status 0 if all checks pass, 1 if not.
     Queue(Box<queue::Arguments>),
-    /// Check that all brokers of a cluster know the same brokers, and that their clocks agree. Exit status 0 if so, 1 if not.
+    /// Check that all brokers of a cluster have the same topology and that their clocks agree. Exit status 0 if so, 1
+    /// if not.
     Cluster(Box<cluster::Arguments>),
 }
 

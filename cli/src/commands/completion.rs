@@ -8,7 +8,7 @@ use std::path::Path;
 
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// The shell; the one of the environment variable SHELL, or bash, if none is given.
+    /// The shell. Default: that of the environment variable SHELL, else bash.
     #[arg(value_name = "shell")]
     shell: Option<Shell>,
     /// The script or program whose name is completed.

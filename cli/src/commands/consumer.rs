@@ -2,12 +2,12 @@
 //! `consumer`: receives messages.
 
 use crate::client::message_file::Export;
-use crate::client::messages::{self, SHOWN_MAX, id, join, json_line, say_elapsed, title};
+use crate::client::messages::{self, SHOWN_MAX, id, join, json_line, print_elapsed, title};
 use crate::client::{
     Consumer, ConsumerOptions, Delivery, Destination, Session, Subscription, filter,
 };
 use crate::failure::{Failure, Outcome};
-use crate::{say, terminal};
+use crate::{print_line, terminal};
 use hind_core::codec::{Body, message_kind};
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -18,13 +18,13 @@ use std::time::{Duration, Instant};
 pub struct Arguments {
     #[command(flatten)]
     messages: messages::Arguments,
-    /// Keep the subscription of a topic when the command ends.
+    /// Use a durable subscription for a topic.
     #[arg(long)]
     durable: bool,
-    /// Stop when no message has come for the time of --receive-timeout.
+    /// Stop when no message arrives within --receive-timeout.
     #[arg(long)]
     break_on_null: bool,
-    /// How long to wait for a message, in milliseconds; -1: for ever.
+    /// How long to wait for a message, in milliseconds; -1: indefinitely.
     #[arg(long, default_value_t = 3000, allow_negative_numbers = true)]
     receive_timeout: i64,
     /// Only messages that this selector matches.
@@ -43,7 +43,7 @@ pub fn consumer(arguments: &Arguments) -> Outcome {
     let mut broker = messages.connect.broker(arguments.json)?;
     if !arguments.json {
         let filter = arguments.filter.as_deref().unwrap_or("null");
-        say!("Consumer:: filter = {filter}");
+        print_line!("Consumer:: filter = {filter}");
     }
     let data = arguments.data.as_deref().map(Export::create).transpose()?;
     let data = data.map(|data| Arc::new(Mutex::new(data)));
@@ -82,12 +82,12 @@ struct Worker {
 impl Worker {
     fn run(mut self, mut session: Session) -> Result<u64, Failure> {
         let count = self.arguments.messages.message_count;
-        let patience = match self.arguments.receive_timeout {
+        let timeout = match self.arguments.receive_timeout {
             -1 => "forever".to_owned(),
             time => format!("{time}ms"),
         };
-        self.say(format_args!(
-            "wait {patience} until {count} messages are consumed"
+        self.print(format_args!(
+            "wait {timeout} until {count} messages are consumed"
         ));
         let mut consumer = self.subscribe(&mut session)?;
         session.start()?;
@@ -99,12 +99,12 @@ impl Worker {
         consumer.close(&mut session)?;
         session.close()?;
         let received = self.received;
-        self.say(format_args!("Consumed: {received} messages"));
+        self.print(format_args!("Consumed: {received} messages"));
         if !self.arguments.json {
-            say_elapsed(&self.name, start);
+            print_elapsed(&self.name, start);
         }
-        self.say(format_args!("Consumed: {received} messages"));
-        self.say(format_args!("Consumer thread finished"));
+        self.print(format_args!("Consumed: {received} messages"));
+        self.print(format_args!("Consumer thread finished"));
         Ok(received)
     }
 
@@ -131,11 +131,11 @@ impl Worker {
     }
 
     fn receive_all(&mut self, session: &mut Session, consumer: &mut Consumer) -> Outcome {
-        let patience = u64::try_from(self.arguments.receive_timeout);
-        let patience = patience.ok().map(Duration::from_millis);
+        let timeout = u64::try_from(self.arguments.receive_timeout);
+        let timeout = timeout.ok().map(Duration::from_millis);
         let mut transactions = 0;
         while self.received < self.arguments.messages.message_count {
-            let Some(mut delivery) = consumer.receive(session, patience)? else {
+            let Some(mut delivery) = consumer.receive(session, timeout)? else {
                 if self.arguments.break_on_null {
                     break;
                 }
@@ -148,7 +148,7 @@ impl Worker {
                 self.show(&delivery)
             };
             if !is_shown {
-                // Nobody reads any more: this message and those behind it stay on the queue.
+                // Standard output is closed: this and all later messages stay on the queue.
                 return Err(Failure::silent());
             }
             if let Some(data) = &self.data {
@@ -159,7 +159,7 @@ impl Worker {
             self.received += 1;
             let batch = self.arguments.messages.batch();
             if batch.is_some_and(|batch| self.received.is_multiple_of(batch)) {
-                self.say(format_args!("Committing transaction: {transactions}"));
+                self.print(format_args!("Committing transaction: {transactions}"));
                 transactions += 1;
                 session.commit()?;
             }
@@ -193,9 +193,9 @@ impl Worker {
         terminal::try_lines(format_args!("{text}"))
     }
 
-    fn say(&self, text: std::fmt::Arguments<'_>) {
+    fn print(&self, text: std::fmt::Arguments<'_>) {
         if !self.arguments.json {
-            say!("{} {text}", self.name);
+            print_line!("{} {text}", self.name);
         }
     }
 }

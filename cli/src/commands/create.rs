@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `create`: writes an instance that an Artemis operator recognises.
+//! `create`: writes a broker instance with Artemis's layout.
 
 mod acceptors;
 mod answers;
@@ -14,7 +14,7 @@ mod write;
 use crate::commands::perf_journal::{self, Measurement};
 use crate::failure::{Failure, Outcome};
 use crate::instance::configuration;
-use crate::say;
+use crate::print_line;
 pub use arguments::{Arguments, LoginCheck};
 use hind_config::Level;
 use hind_config::broker::lone_pair;
@@ -29,10 +29,10 @@ const TUNING_WRITES: usize = 250;
 const TUNING_TIME: Duration = Duration::from_secs(1);
 
 pub fn create(arguments: &Arguments) -> Outcome {
-    refuse_what_is_not_built(arguments)?;
+    refuse_unsupported(arguments)?;
     let directory = std::path::absolute(&arguments.directory)
         .map_err(|error| Failure::io("find", &arguments.directory, &error))?;
-    say!(
+    print_line!(
         "Creating ActiveMQ Artemis instance at: {}",
         directory.display()
     );
@@ -40,18 +40,18 @@ pub fn create(arguments: &Arguments) -> Outcome {
     notes(&plan);
     warn_of_lone_pair(&plan);
     let bin = plan.directory.join("bin");
-    say!(
+    print_line!(
         "\nYou can now start the broker by executing:  \n\n   \"{}\" run\n",
         bin.join("artemis").display()
     );
-    say!(
+    print_line!(
         "Or you can run the broker in the background using:\n\n   \"{}\" start\n",
         bin.join("artemis-service").display()
     );
     Ok(())
 }
 
-/// Writes the instance and says nothing about it, but asks what it must know.
+/// Writes the instance without printing a summary, and prompts for missing values.
 pub fn write_instance(arguments: &Arguments, directory: PathBuf) -> Result<Plan<'_>, Failure> {
     let mut plan = Plan::new(arguments, directory)?;
     let files = files::files(&plan)?;
@@ -66,7 +66,7 @@ pub fn write_instance(arguments: &Arguments, directory: PathBuf) -> Result<Plan<
 }
 
 /// Flags whose meaning would be lost if they were accepted.
-fn refuse_what_is_not_built(arguments: &Arguments) -> Outcome {
+fn refuse_unsupported(arguments: &Arguments) -> Outcome {
     let jdbc = &arguments.jdbc;
     let with_value = [
         ("--jdbc-bindings-table-name", &jdbc.jdbc_bindings_table_name),
@@ -96,12 +96,12 @@ fn refuse_what_is_not_built(arguments: &Arguments) -> Outcome {
     let refused = jdbc.jdbc.then_some("--jdbc").or(with_value);
     if let Some(option) = refused {
         return Err(Failure::new(format!(
-            "{option}: messages in a database are not built; they are kept in files"
+            "{option}: JDBC persistence is not supported; Hind stores messages in files"
         )));
     }
     if arguments.place.windows {
         return Err(Failure::new(
-            "--windows: scripts for Windows are not built yet",
+            "--windows: scripts for Windows are not supported yet",
         ));
     }
     if !arguments.place.encoding.eq_ignore_ascii_case("UTF-8") {
@@ -113,7 +113,7 @@ fn refuse_what_is_not_built(arguments: &Arguments) -> Outcome {
     Ok(())
 }
 
-/// What was written as asked but does not act yet; `run` names the line.
+/// Prints notes on options that were written but have no effect yet.
 fn notes(plan: &Plan<'_>) {
     let arguments = plan.arguments;
     let retention = arguments
@@ -132,12 +132,13 @@ fn notes(plan: &Plan<'_>) {
     ];
     for (_, what) in later.iter().filter(|(asked, _)| *asked) {
         eprintln!(
-            "Note: {what} is written as asked; this version does not act on it yet, and `run` names its line."
+            "Note: {what} is written to the configuration, but this version does not support it yet; `check config` \
+             shows the details."
         );
     }
     if plan.default_password {
         eprintln!(
-            "Note: the user {} has the default password; change it by `user reset`.",
+            "Note: the user {} has the default password; change it with `user reset`.",
             plan.user
         );
     }
@@ -160,9 +161,9 @@ fn warn_of_lone_pair(plan: &Plan<'_>) {
 }
 
 fn tune(plan: &Plan<'_>) -> Result<Option<JournalTuning>, Failure> {
-    say!("\nAuto tuning journal ...");
+    print_line!("\nAuto tuning journal ...");
     if plan.arguments.journal.no_fsync {
-        say!(
+        print_line!(
             "...Since you disabled sync and are using MAPPED journal, we are disabling buffer times"
         );
         return Ok(Some(JournalTuning {
@@ -174,7 +175,7 @@ fn tune(plan: &Plan<'_>) -> Result<Option<JournalTuning>, Failure> {
     let total = fastest(&file, plan).map_err(|error| Failure::io("measure", &file, &error))?;
     let rate = perf_journal::writes_per_millisecond(TUNING_WRITES, total);
     let timeout = perf_journal::buffer_timeout(TUNING_WRITES, total);
-    say!(
+    print_line!(
         "done! Your system can make {rate} writes per millisecond, your journal-buffer-timeout will be {timeout}"
     );
     Ok(Some(JournalTuning { rate, timeout }))
@@ -220,14 +221,14 @@ pub mod tests {
     }
 
     #[test]
-    fn what_is_not_built_is_refused_by_name() {
+    fn unsupported_options_are_refused_by_name() {
         for (flags, option) in [
             ("--jdbc", "--jdbc:"),
             ("--jdbc-connection-url x", "--jdbc-connection-url:"),
             ("--windows", "--windows:"),
             ("--encoding UTF-16", "--encoding UTF-16:"),
         ] {
-            let failure = refuse_what_is_not_built(&arguments(flags)).expect_err(flags);
+            let failure = refuse_unsupported(&arguments(flags)).expect_err(flags);
             assert!(failure.to_string().starts_with(option), "{failure}");
         }
     }

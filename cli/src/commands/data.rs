@@ -3,12 +3,14 @@
 
 mod recover;
 
+use serde_json::json;
+
 use crate::client::connect;
 use crate::client::message_file::{Import, Item, StoredMessage};
-use crate::client::messages::say_json;
 use crate::client::{Destination, Ids, Mode, OutgoingMessage, Producer, Session, create_address};
 use crate::failure::{Failure, Outcome};
-use crate::say;
+use crate::json;
+use crate::print_line;
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
@@ -43,7 +45,7 @@ pub struct ImportArguments {
     connect: connect::Arguments,
 }
 
-/// An import under way.
+/// The state of a running import.
 struct Importer {
     session: Session,
     ids: Ids,
@@ -99,9 +101,10 @@ fn import(arguments: &ImportArguments) -> Outcome {
     importer.session.commit()?;
     importer.session.close()?;
     if arguments.json {
-        return say_json(&[("imported", importer.sent.to_string())]);
+        json::print(&json!({"imported": importer.sent}));
+    } else {
+        print_line!("Imported {} messages", importer.sent);
     }
-    say!("Imported {} messages", importer.sent);
     Ok(())
 }
 
@@ -161,7 +164,9 @@ impl Importer {
             self.producers.insert(address.to_owned(), producer);
         }
         let producer = self.producers.get_mut(address);
-        let producer = producer.ok_or_else(|| Failure::new("a producer is missing"))?;
+        let producer = producer.ok_or_else(|| {
+            Failure::new("internal error: the producer for an address was not created")
+        })?;
         Ok(producer.send(&mut self.session, message, None)?)
     }
 

@@ -4,7 +4,7 @@
 use crate::commands::stop;
 use crate::failure::Outcome;
 
-/// Where the broker is, is said as for `stop`.
+/// The same options as `stop`.
 pub type Arguments = stop::Arguments;
 
 pub fn kill(arguments: &Arguments) -> Outcome {

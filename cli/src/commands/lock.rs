@@ -10,24 +10,24 @@ use serde_json::{Value, json};
 
 use crate::client::Management;
 use crate::client::managed;
-use crate::failure::Outcome;
+use crate::failure::{Failure, Outcome};
 use crate::instance;
-use crate::say;
+use crate::print_line;
 use crate::table::Table;
 
 #[derive(Debug, clap::Subcommand)]
 pub enum Command {
     /// List the lock coordinators and their status on the server.
     List(ListArguments),
-    /// Have a lock coordinator ask for its lock.
+    /// Start a lock coordinator, so that it tries to acquire its lock.
     Start(NameArguments),
-    /// Have a lock coordinator let go of its lock, and ask no more.
+    /// Stop a lock coordinator, so that it releases its lock.
     Stop(NameArguments),
 }
 
 #[derive(Debug, clap::Args)]
 pub struct ListArguments {
-    /// List them again and again, with so many milliseconds between. -1: once.
+    /// Repeat the listing at this interval, in milliseconds; -1: list once.
     #[arg(long, default_value_t = -1, allow_negative_numbers = true)]
     sleep: i64,
     #[command(flatten)]
@@ -43,7 +43,7 @@ pub struct NameArguments {
     managed: managed::Arguments,
 }
 
-/// What the broker says of one.
+/// A lock coordinator as the broker reports it.
 #[derive(Debug, Deserialize)]
 struct Lock {
     name: String,
@@ -65,7 +65,7 @@ fn perform(arguments: &NameArguments, verb: &str, operation: &str) -> Outcome {
     arguments.managed.perform(
         &format!("{verb} lock coordinator {name}"),
         |management| management.call::<Value>("broker", operation, &[json!(name)]),
-        |_| format!("Lock coordinator {name}: {verb} asked for."),
+        |_| format!("Lock coordinator {name}: {verb} requested."),
     )
 }
 
@@ -73,16 +73,21 @@ fn list(arguments: &ListArguments) -> Outcome {
     loop {
         let mut session = arguments.managed.open()?;
         let mut management = Management::open(&mut session)?;
-        let said: String = management.call("broker", "listLockCoordinatorsAsJSON", &[])?;
+        let listing: String = management.call("broker", "listLockCoordinatorsAsJSON", &[])?;
         session.close()?;
         if arguments.managed.json {
-            say!("{said}");
+            print_line!("{listing}");
         } else {
             let here = instance::from_environment().map(|it| it.display().to_string());
             let now = Zoned::now().strftime("%a %b %d %H:%M:%S %Z %Y").to_string();
             let here = here.unwrap_or_else(|| "null".to_owned());
-            say!("{now}>> Lock list results for {here}");
-            show(&serde_json::from_str::<Vec<Lock>>(&said).unwrap_or_default());
+            print_line!("{now}>> Lock list results for {here}");
+            let locks: Vec<Lock> = serde_json::from_str(&listing).map_err(|error| {
+                Failure::new(format!(
+                    "Cannot read the broker's list of lock coordinators: {error}"
+                ))
+            })?;
+            show(&locks);
         }
         let Some(pause) = u64::try_from(arguments.sleep).ok().filter(|it| *it > 0) else {
             return Ok(());
@@ -94,7 +99,7 @@ fn list(arguments: &ListArguments) -> Outcome {
 fn show(locks: &[Lock]) {
     const TITLES: [&str; 3] = ["NAME", "ID", "STATUS"];
     if locks.is_empty() {
-        say!("No Lock Coordinators configured\n");
+        print_line!("No Lock Coordinators configured\n");
         return;
     }
     let rows: Vec<[&str; 3]> = locks
@@ -108,6 +113,6 @@ fn show(locks: &[Lock]) {
         centred: vec![false; 3],
     };
     let lines = rows.clone().flat_map(|row| table.row(&row));
-    lines.for_each(|line| say!("{line}"));
-    say!("");
+    lines.for_each(|line| print_line!("{line}"));
+    print_line!("");
 }

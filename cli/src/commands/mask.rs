@@ -3,7 +3,7 @@
 
 use crate::failure::{Failure, Outcome};
 use crate::instance::{Instance, InstanceArgument};
-use crate::say;
+use crate::print_line;
 use hind_config::security::masked;
 use hind_config::security::scram::{Hash, ITERATIONS, Keys};
 
@@ -15,13 +15,13 @@ pub struct Arguments {
     /// Whether to use a hash (one-way), for the users file.
     #[arg(long)]
     hash: bool,
-    /// Print the lines by which this user of a SCRAMPropertiesLoginModule logs in, for its users file.
+    /// Print this user's entries for the users file of a SCRAMPropertiesLoginModule.
     #[arg(long, value_name = "user", conflicts_with = "hash")]
     scram: Option<String>,
     /// The key to be used for masking; the one that broker.xml's password-codec uses.
     #[arg(long)]
     key: Option<String>,
-    /// Use the password-codec of the instance's broker.xml. Not built yet.
+    /// Use the password-codec of the instance's broker.xml. Not supported yet.
     #[arg(long)]
     password_codec: bool,
     /// Print additional information.
@@ -36,14 +36,14 @@ pub fn mask(arguments: &Arguments) -> Outcome {
         // The instance is looked for first, so that a wrong place is told before a missing feature.
         let instance = Instance::find(&arguments.instance)?;
         return Err(Failure::new(format!(
-            "--password-codec: reading the codec's key from {} is not built yet; give the key by --key",
+            "--password-codec: reading the codec's key from {} is not supported yet; give the key with --key",
             instance.etc.join("broker.xml").display()
         )));
     }
     if let Some(user) = &arguments.scram {
         for hash in Hash::ALL {
             let keys = Keys::of(hash, &arguments.password, &random_salt()?, ITERATIONS);
-            say!("{}", keys.line(hash, user));
+            print_line!("{}", keys.line(hash, user));
         }
         return Ok(());
     }
@@ -54,7 +54,7 @@ pub fn mask(arguments: &Arguments) -> Outcome {
         masked::mask(&arguments.password, key)
             .map_err(|error| Failure::new(format!("--key: {error}")))?
     };
-    say!("result: {result}");
+    print_line!("result: {result}");
     Ok(())
 }
 
@@ -66,6 +66,6 @@ pub fn stored_hash(password: &str) -> Result<String, Failure> {
 fn random_salt() -> Result<[u8; 32], Failure> {
     let mut salt = [0; 32];
     getrandom::fill(&mut salt)
-        .map_err(|error| Failure::new(format!("the system gives no random bytes: {error}")))?;
+        .map_err(|error| Failure::new(format!("cannot get random bytes for the salt: {error}")))?;
     Ok(salt)
 }

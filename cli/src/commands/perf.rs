@@ -1,14 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `perf client|producer|consumer`: puts a load on a broker and measures it.
+//! `perf client|producer|consumer`: generates load on a broker and measures it.
 //!
-//! ```text
-//! load ──▶ a thread that sends ──▶ broker ──▶ listener: a thread that receives
-//!  │           and one that hears    │                 │
-//!  └───────────── statistics ◀───────┴─────────────────┘ ──▶ the terminal, a JSON report, an HDR histogram log
-//! ```
-//! A message counts as sent when the broker has said so, whether it is persistent or not. With `--rate` messages have
-//! times at which they are due; by how much they leave later is a latency of its own, "send delay time", so that a broker
-//! that stalls cannot hide it by slowing the load down.
+//! Each producer connection has one thread that sends and one that receives responses (`load`); each consumer
+//! connection has one thread (`listener`). `statistics` reports to the terminal, a JSON file and an HDR histogram log.
+//!
+//! A message counts as completed when the broker confirms it, persistent or not. With `--rate` each message has a
+//! scheduled time, and its lateness is reported as "send delay time", so that a stalling broker cannot hide its latency
+//! by slowing the load.
 
 mod clock;
 mod first_failure;
@@ -34,7 +32,7 @@ pub enum Command {
     Consumer(Box<ConsumerArguments>),
 }
 
-/// What all three know.
+/// The options that all `perf` commands share.
 #[derive(Debug, Clone, clap::Args)]
 #[group(skip)]
 pub struct Arguments {
@@ -43,19 +41,19 @@ pub struct Arguments {
     /// Destinations: queue://NAME, topic://NAME or NAME, which is a queue. Default: queue://TEST.
     #[arg(value_name = "destinations")]
     destinations: Vec<String>,
-    /// Make so many destinations of each name, with a number from 0 on behind it.
+    /// The number of destinations for each name; they get the suffixes 0, 1, 2 and so on.
     #[arg(long, default_value_t = 1)]
     num_destinations: u32,
-    /// How long, in seconds; 0: until Ctrl-C, or --message-count.
+    /// The duration in seconds; 0: until Ctrl-C or --message-count.
     #[arg(long, default_value_t = 0)]
     duration: u64,
-    /// How long latencies do not count yet, in seconds.
+    /// The warm-up time in seconds, during which latencies are not recorded.
     #[arg(long, default_value_t = 0)]
     warmup: u64,
-    /// How many messages in all; 0: any number.
+    /// The total number of messages; 0: unlimited.
     #[arg(long, default_value_t = 0)]
     message_count: u64,
-    /// How many messages make a transaction. Default: no transactions.
+    /// The number of messages per transaction. Default: no transactions.
     #[arg(long, alias = "tx-size", default_value_t = 0)]
     commit_interval: u64,
     /// Show latencies every second.
@@ -73,16 +71,16 @@ pub struct Arguments {
 #[derive(Debug, Clone, clap::Args)]
 #[group(skip)]
 pub struct SendArguments {
-    /// Messages survive a restart of the broker.
+    /// Send persistent messages.
     #[arg(long)]
     persistent: bool,
     /// The size of each message, in bytes.
     #[arg(long, default_value_t = 1024)]
     message_size: usize,
-    /// How many messages a second in all. Default: as many as can be.
+    /// The total rate in messages per second. Default: unlimited.
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
     rate: Option<u64>,
-    /// After how many milliseconds a message expires. Default: never.
+    /// The time to live of each message, in milliseconds. Default: no expiry.
     #[arg(long, default_value_t = 0)]
     ttl: i64,
     /// The message group that the messages belong to.
@@ -94,7 +92,7 @@ pub struct SendArguments {
     /// How many connections the producers share with --shared-connections.
     #[arg(long, default_value_t = 1)]
     threads: usize,
-    /// How many messages of a producer may wait for the broker's answer; 0: any number.
+    /// The most unconfirmed messages per producer; 0: unlimited.
     #[arg(long, default_value_t = 1)]
     max_pending: usize,
     /// Producers share connections. Default: one for each.
@@ -118,7 +116,7 @@ pub struct ReceiveArguments {
     /// How many shared subscriptions each topic has; 0: every consumer has one of its own.
     #[arg(long, default_value_t = 0)]
     shared: usize,
-    /// Subscriptions are durable; they end with the command. Needs --clientID unless they are shared.
+    /// Use durable subscriptions, which are deleted when the command ends. Needs --clientID unless they are shared.
     #[arg(long)]
     durable: bool,
     /// Acknowledge each message by itself.
@@ -156,10 +154,10 @@ pub struct ClientArguments {
     /// How many connections the consumers share. Default: one for each.
     #[arg(long, default_value_t = 0)]
     consumer_connections: usize,
-    /// Where the consumers connect to. Default: as --url.
+    /// The broker URL for the consumers. Default: as --url.
     #[arg(long)]
     consumer_url: Option<String>,
-    /// The protocol the consumers speak. Default: as --protocol.
+    /// The protocol for the consumers. Only CORE is supported.
     #[arg(long, ignore_case = true)]
     consumer_protocol: Option<connect::Protocol>,
 }

@@ -1,10 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `perf-journal`: how fast this disk makes writes durable, with the two system calls the journal uses and no more.
 
+use serde_json::{Value, json};
+
 use crate::failure::{Failure, Outcome};
 use crate::instance::configuration;
 use crate::instance::{Instance, InstanceArgument};
-use crate::say;
+use crate::json;
+use crate::print_line;
 use std::fs::{self, File};
 use std::io;
 use std::os::unix::fs::FileExt;
@@ -28,19 +31,19 @@ pub struct Arguments {
     /// The file name to be used, in the journal's folder.
     #[arg(long, default_value = "test.tmp")]
     file: String,
-    /// Enable syncs; they are, unless --no-sync is given.
+    /// Enable syncs. This is the default.
     #[arg(long)]
     sync: bool,
     /// Disable syncs.
     #[arg(long)]
     no_sync: bool,
-    /// Accepted: every write is waited for anyway, as if there was a single producer.
+    /// No effect: every write is already synced before the next.
     #[arg(long)]
     sync_writes: bool,
     /// The folder of the journal. Default: read from broker.xml, or the current folder without an instance.
     #[arg(long)]
     journal: Option<PathBuf>,
-    /// Accepted: the calls measured are the same for every type.
+    /// No effect: the measured system calls are the same for every journal type.
     #[arg(long)]
     journal_type: Option<String>,
     #[arg(long, hide = true)]
@@ -86,8 +89,8 @@ pub fn perf_journal(arguments: &Arguments) -> Outcome {
         sync: !arguments.no_sync,
     };
     if !arguments.json {
-        say!("Auto tuning journal ...");
-        say!(
+        print_line!("Auto tuning journal ...");
+        print_line!(
             "Performing {} tests writing {} blocks of {} on each test, sync={} in {}",
             arguments.tries,
             arguments.writes,
@@ -102,7 +105,7 @@ pub fn perf_journal(arguments: &Arguments) -> Outcome {
         let latencies =
             measure(&file, measurement).map_err(|error| Failure::io("measure", &file, &error))?;
         if arguments.verbose && !arguments.json {
-            say!("Try {number}: {}", latencies.summary());
+            print_line!("Try {number}: {}", latencies.summary());
         }
         best.push(latencies.total());
         all.extend(latencies.0);
@@ -110,13 +113,13 @@ pub fn perf_journal(arguments: &Arguments) -> Outcome {
     let all = Latencies::new(all);
     let best = best.into_iter().min().unwrap_or_default();
     if arguments.json {
-        say!("{}", all.json(measurement, arguments.tries));
+        json::print(&all.json(measurement, arguments.tries));
         return Ok(());
     }
-    say!("{}", all.summary());
+    print_line!("{}", all.summary());
     let per_millisecond = writes_per_millisecond(measurement.writes, best);
-    say!("Your system can execute {per_millisecond} writes per millisecond");
-    say!(
+    print_line!("Your system can execute {per_millisecond} writes per millisecond");
+    print_line!(
         "Your journal-buffer-timeout should be:{}",
         buffer_timeout(measurement.writes, best)
     );
@@ -213,25 +216,19 @@ impl Latencies {
         )
     }
 
-    fn json(&self, measurement: Measurement, tries: u32) -> String {
-        let figures = [
-            ("p50", 500),
-            ("p90", 900),
-            ("p99", 990),
-            ("p999", 999),
-            ("max", 1000),
-        ];
-        let texts = figures.map(|(name, per_mille)| {
-            format!("\"{name}_ns\":{}", self.quantile(per_mille).as_nanos())
-        });
-        format!(
-            "{{\"block_size\":{},\"writes\":{},\"tries\":{tries},\"sync\":{},\"min_ns\":{},{}}}",
-            measurement.block_size,
-            measurement.writes,
-            measurement.sync,
-            self.0[0].as_nanos(),
-            texts.join(",")
-        )
+    fn json(&self, measurement: Measurement, tries: u32) -> Value {
+        json!({
+            "block_size": measurement.block_size,
+            "writes": measurement.writes,
+            "tries": tries,
+            "sync": measurement.sync,
+            "min_ns": self.0[0].as_nanos(),
+            "p50_ns": self.quantile(500).as_nanos(),
+            "p90_ns": self.quantile(900).as_nanos(),
+            "p99_ns": self.quantile(990).as_nanos(),
+            "p999_ns": self.quantile(999).as_nanos(),
+            "max_ns": self.quantile(1000).as_nanos(),
+        })
     }
 }
 

@@ -3,11 +3,14 @@
 
 mod content;
 
+use serde_json::json;
+
 use crate::client::message_file::{Import, Item};
-use crate::client::messages::{self, join, say_elapsed, say_json};
+use crate::client::messages::{self, join, print_elapsed};
 use crate::client::{Destination, Ids, Mode, Producer, Session};
 use crate::failure::{Failure, Outcome};
-use crate::say;
+use crate::json;
+use crate::print_line;
 use content::Content;
 use std::path::{Path, PathBuf};
 use std::thread;
@@ -22,10 +25,10 @@ pub struct Arguments {
     messages: messages::Arguments,
     #[command(flatten)]
     content: content::Arguments,
-    /// Messages need not survive a restart of the broker.
+    /// Send non-persistent messages.
     #[arg(long)]
     non_persistent: bool,
-    /// Send the messages of this file, which `consumer --data` has written; other options about messages do not count.
+    /// Send the messages of this file, which `consumer --data` has written. Other message options are ignored.
     #[arg(long, value_name = "file")]
     data: Option<PathBuf>,
     /// Print a summary as one JSON object, and nothing else.
@@ -56,10 +59,7 @@ pub fn producer(arguments: &Arguments) -> Outcome {
     }
     let produced = join(threads)?;
     if arguments.json {
-        return say_json(&[
-            ("produced", produced.to_string()),
-            ("elapsedMillis", start.elapsed().as_millis().to_string()),
-        ]);
+        json::print(&json!({"produced": produced, "elapsedMillis": start.elapsed().as_millis()}));
     }
     Ok(())
 }
@@ -85,9 +85,10 @@ fn send_file(arguments: &Arguments, file: &Path, mut session: Session) -> Outcom
     session.commit()?;
     session.close()?;
     if arguments.json {
-        return say_json(&[("produced", sent.to_string())]);
+        json::print(&json!({"produced": sent}));
+    } else {
+        print_line!("Sent {sent} Messages.");
     }
-    say!("Sent {sent} Messages.");
     Ok(())
 }
 
@@ -104,7 +105,7 @@ impl Worker {
         let address = self.destination.prepare(&mut session)?;
         let mut producer = Producer::open(&mut session, &address)?;
         if !self.arguments.json {
-            say!("{} Started to calculate elapsed time ...\n", self.name);
+            print_line!("{} Started to calculate elapsed time ...\n", self.name);
         }
         let start = Instant::now();
         let sent = self.send_all(&mut session, &mut producer, &address);
@@ -112,7 +113,7 @@ impl Worker {
         if let Err(failure) = sent {
             let taken = session.confirmed();
             return Err(Failure::new(format!(
-                "{failure} ({taken} messages were sent before)"
+                "{failure} (the broker confirmed {taken} messages before the failure)"
             )));
         }
         if self.arguments.messages.batch().is_some() {
@@ -121,9 +122,9 @@ impl Worker {
         let count = self.arguments.messages.message_count;
         producer.close(&mut session)?;
         session.close()?;
-        self.say(format_args!("Produced: {count} messages"));
+        self.print(format_args!("Produced: {count} messages"));
         if !self.arguments.json {
-            say_elapsed(&self.name, start);
+            print_elapsed(&self.name, start);
         }
         Ok(count)
     }
@@ -138,7 +139,7 @@ impl Worker {
         let mut ids = Ids::new();
         let mut transactions = 0;
         let durable = !self.arguments.non_persistent;
-        // Who looks at each message, or pauses between them, wants to know that it is there.
+        // With --verbose or --sleep each message is confirmed before the next.
         let careful = messages.connect.verbose || messages.pause().is_some();
         let unconfirmed = self.unconfirmed(if careful { 0 } else { UNCONFIRMED_MAX });
         for number in 0..messages.message_count {
@@ -157,14 +158,14 @@ impl Worker {
                     .content
                     .title(number)
                     .unwrap_or_else(|| format!("ID:{id}"));
-                self.say(format_args!("Sent: {title}"));
+                self.print(format_args!("Sent: {title}"));
             }
             // The first transaction has one more, as it always had.
             if messages
                 .batch()
                 .is_some_and(|batch| number > 0 && number % batch == 0)
             {
-                self.say(format_args!("Committing transaction: {transactions}"));
+                self.print(format_args!("Committing transaction: {transactions}"));
                 transactions += 1;
                 session.commit()?;
             }
@@ -183,9 +184,9 @@ impl Worker {
         one_by_one.then_some(max)
     }
 
-    fn say(&self, text: std::fmt::Arguments<'_>) {
+    fn print(&self, text: std::fmt::Arguments<'_>) {
         if !self.arguments.json {
-            say!("{} {text}", self.name);
+            print_line!("{} {text}", self.name);
         }
     }
 }

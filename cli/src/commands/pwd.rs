@@ -3,7 +3,7 @@
 
 use crate::failure::Outcome;
 use crate::instance::{self, Instance};
-use crate::say;
+use crate::print_line;
 
 pub fn pwd() -> Outcome {
     let current = std::env::current_dir().unwrap_or_default();
@@ -14,10 +14,16 @@ pub fn pwd() -> Outcome {
             "* Artemis instance:: {}",
             instance.directory.display()
         ));
-        lines.push(format!("* Home:: {}", instance::home().display()));
+        lines.push(format!(
+            "* Home:: {}",
+            instance::installation_directory().display()
+        ));
         lines.push(format!("* etc:: {}", instance.etc.display()));
     } else {
-        lines.push(format!("* Home:: {}", instance::home().display()));
+        lines.push(format!(
+            "* Home:: {}",
+            instance::installation_directory().display()
+        ));
     }
     lines.push(format!("* Current dir:{}", current.display()));
     let edge = "*".repeat(
@@ -28,6 +34,6 @@ pub fn pwd() -> Outcome {
             .unwrap_or(0)
             .max(80),
     );
-    say!("\n{edge}\n{}\n{edge}\n", lines.join("\n"));
+    print_line!("\n{edge}\n{}\n{edge}\n", lines.join("\n"));
     Ok(())
 }

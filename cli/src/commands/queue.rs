@@ -17,7 +17,7 @@ pub enum Command {
     Delete(Box<DeleteArguments>),
     /// Delete all messages of a queue.
     Purge(Box<PurgeArguments>),
-    /// Show what queues hold and how they are used.
+    /// Show the message and consumer counts of queues.
     Stat(Box<stat::Arguments>),
 }
 
@@ -29,7 +29,7 @@ pub struct QueueArguments {
     /// The address it is bound to. Default: the queue's name.
     #[arg(long)]
     address: Option<String>,
-    /// Only messages that this selector matches come to it.
+    /// The queue's filter: only matching messages are routed to it.
     #[arg(long)]
     filter: Option<String>,
     /// The queue survives a restart. Default: input.
@@ -38,22 +38,22 @@ pub struct QueueArguments {
     /// The queue does not survive a restart. Default: input.
     #[arg(long, conflicts_with = "durable")]
     no_durable: bool,
-    /// Its messages go with its last consumer. Default: input.
+    /// Delete its messages when the last consumer disconnects. Default: input.
     #[arg(long)]
     purge_on_no_consumers: bool,
-    /// Its messages stay when its last consumer goes. Default: input.
+    /// Keep its messages when the last consumer disconnects. Default: input.
     #[arg(long, conflicts_with = "purge_on_no_consumers")]
     preserve_on_no_consumers: bool,
-    /// How many consumers it may have at a time. Default: any number.
+    /// The most consumers at a time. Default: unlimited.
     #[arg(long, allow_negative_numbers = true)]
     max_consumers: Option<i32>,
     /// Create the address if there is none. Default: input.
     #[arg(long)]
     auto_create_address: bool,
-    /// The queue is an anycast one: each message goes to one queue. Default: input.
+    /// Use anycast routing: each message goes to one queue of the address. Default: input.
     #[arg(long)]
     anycast: bool,
-    /// The queue is a multicast one: each gets a copy. Default: input.
+    /// Use multicast routing: each queue of the address gets a copy. Default: input.
     #[arg(long, conflicts_with = "anycast")]
     multicast: bool,
     #[command(flatten)]

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `run`: reads an instance and serves it until it is told to stop.
+//! `run`: loads an instance's configuration and runs the broker until it stops.
 
 mod log;
 mod reload;
@@ -9,7 +9,7 @@ use crate::failure::{Failure, Outcome};
 use crate::instance::broker_properties;
 use crate::instance::configuration::{Configuration, Overrides, Remark};
 use crate::instance::{Instance, InstanceArgument};
-use crate::say;
+use crate::print_line;
 use clap::ValueEnum;
 use hind_acceptors::auth::login::Authenticator;
 use hind_acceptors::auth::login_modules::{self, Open, RealmAuthenticator};
@@ -20,7 +20,7 @@ use hind_acceptors::startup::assembly;
 use hind_acceptors::supervisor::network::wait_for_network;
 use hind_config::Level;
 use hind_config::security::login_config::Realm;
-use reload::{BrokerFiles, InForce, LogFiles};
+use reload::{BrokerFiles, LiveConfiguration, LogFiles};
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex};
 
@@ -29,19 +29,19 @@ pub struct Arguments {
     /// The bootstrap file. Default: etc/bootstrap.xml of the instance.
     #[arg(value_name = "configuration")]
     pub configuration: Option<PathBuf>,
-    /// Let `kill` end this broker at once.
+    /// Allow the `kill` command to halt this broker.
     #[arg(long)]
     pub allow_kill: bool,
     /// Check the configuration as `check config` does, and do not run.
     #[arg(long)]
     pub check: bool,
-    /// How log lines look.
+    /// The format of log lines.
     #[arg(long, value_name = "format", default_value = "text")]
     pub log_format: LogFormat,
     #[command(flatten)]
     pub folders: FolderArguments,
-    /// Files of broker properties, parted by commas; of a path that ends in / all .properties and .json files. Default:
-    /// etc/broker.properties of the instance, if it is there.
+    /// Comma-separated files of broker properties. A path that ends in / means all .properties and .json files of that
+    /// directory. Default: etc/broker.properties of the instance, if it exists.
     #[arg(long)]
     pub properties: Option<String>,
     /// Print additional information.
@@ -51,7 +51,7 @@ pub struct Arguments {
     pub instance: InstanceArgument,
 }
 
-/// What is used in the place of the values of bootstrap.xml and broker.xml.
+/// Options that override values of bootstrap.xml and broker.xml.
 #[derive(Debug, clap::Args)]
 pub struct FolderArguments {
     /// The broker configuration to use instead of the one that bootstrap.xml names.
@@ -71,12 +71,12 @@ pub struct FolderArguments {
     paging: Option<PathBuf>,
 }
 
-/// How log lines look.
+/// The format of log lines.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, ValueEnum)]
 pub enum LogFormat {
-    /// As log4j writes them.
+    /// The pattern layout of log4j2.properties.
     Text,
-    /// One JSON object a line.
+    /// One JSON object per line.
     Json,
 }
 
@@ -96,10 +96,10 @@ pub fn run(arguments: &Arguments) -> Outcome {
         let opened = configuration.try_key_stores();
         opened.map_err(|errors| refusal(&errors, &notes))?;
         warning_lines(&notes).for_each(crate::terminal::warn);
-        say!("{}: valid", configuration.broker_xml.display());
+        print_line!("{}: valid", configuration.broker_xml.display());
         return Ok(());
     }
-    arguments.folders.put_in(&mut configuration)?;
+    arguments.folders.apply_to(&mut configuration)?;
     let json = arguments.log_format == LogFormat::Json;
     log::install(&instance, &configuration.log, json)?;
     notes.iter().for_each(log_remark);
@@ -109,10 +109,13 @@ pub fn run(arguments: &Arguments) -> Outcome {
     }
     let mut options = broker_options(&instance, &configuration)?;
     options.kill_allowed = arguments.allow_kill;
-    let doors = std::mem::take(&mut options.acceptors);
-    let in_force = Arc::new(InForce::new(configuration.loaded.settings.clone(), doors));
-    options.watches = watches(&instance, configuration, json, &in_force);
-    serve(&options, &in_force)
+    let acceptors = std::mem::take(&mut options.acceptors);
+    let live = Arc::new(LiveConfiguration::new(
+        configuration.loaded.settings.clone(),
+        acceptors,
+    ));
+    options.watches = watches(&instance, configuration, json, &live);
+    serve(&options, &live)
 }
 
 /// The errors that refuse the start, followed by the warnings.
@@ -129,7 +132,7 @@ fn warning_lines(notes: &[Remark]) -> impl Iterator<Item = String> {
 
 impl FolderArguments {
     /// A relative folder is seen from where the command was given.
-    fn put_in(&self, configuration: &mut Configuration) -> Outcome {
+    fn apply_to(&self, configuration: &mut Configuration) -> Outcome {
         let paths = &mut configuration.loaded.settings.paths;
         let folders = [
             (&self.bindings, &mut paths.bindings),
@@ -167,7 +170,11 @@ fn broker_options(
             let lines: Vec<String> = errors.iter().map(ToString::to_string).collect();
             Failure::new(lines.join("\n"))
         })?;
-    for realm in configuration.realms.iter().flat_map(|realms| &realms.doors) {
+    for realm in configuration
+        .realms
+        .iter()
+        .flat_map(|realms| &realms.acceptors)
+    {
         let modules = modules(instance, configuration, realm)?;
         assembly::judge(&mut options, settings, &realm.name, modules);
     }
@@ -181,7 +188,7 @@ fn watches(
     instance: &Instance,
     configuration: Configuration,
     json: bool,
-    in_force: &Arc<InForce>,
+    live: &Arc<LiveConfiguration>,
 ) -> Vec<Arc<dyn Watch>> {
     let mut all: Vec<Arc<dyn Watch>> = Vec::new();
     let periods = &configuration.loaded.settings.periods;
@@ -190,7 +197,7 @@ fn watches(
             instance: instance.clone(),
             broker_xml: configuration.broker_xml,
             files: Mutex::new(configuration.broker_files),
-            in_force: Arc::clone(in_force),
+            live: Arc::clone(live),
             period,
         }));
     }
@@ -199,7 +206,7 @@ fn watches(
             instance: instance.clone(),
             json,
             files: Mutex::new(configuration.log_files),
-            in_force: Arc::clone(in_force),
+            live: Arc::clone(live),
             period,
         }));
     }
@@ -207,17 +214,24 @@ fn watches(
 }
 
 /// Serves an instance until it ends.
-fn serve(options: &BrokerOptions, in_force: &InForce) -> Outcome {
+fn serve(options: &BrokerOptions, live: &LiveConfiguration) -> Outcome {
     let mut cut_off = false;
     let ending = loop {
         let may_start = wait_for_network(options, cut_off);
-        if !may_start.map_err(|error| Failure::new(format!("no threads: {error}")))? {
+        if !may_start.map_err(|error| {
+            Failure::new(format!(
+                "Cannot start the threads for the network check: {error}"
+            ))
+        })? {
             break Ending::Stopped;
         }
-        let node = assembly::node(&in_force.settings())
-            .map_err(|error| Failure::new(format!("no randomness: {error}")))?;
+        let node = assembly::node(&live.settings()).map_err(|error| {
+            Failure::new(format!(
+                "Cannot get random bytes for the broker's ids: {error}"
+            ))
+        })?;
         let options = BrokerOptions {
-            acceptors: in_force.doors(),
+            acceptors: live.acceptors(),
             ..options.clone()
         };
         let broker =
@@ -231,11 +245,15 @@ fn serve(options: &BrokerOptions, in_force: &InForce) -> Outcome {
     match ending {
         Ending::Again | Ending::CutOff => unreachable!("the loop goes on"),
         Ending::Stopped => {
-            say!("Server stopped!");
+            print_line!("Server stopped!");
             Ok(())
         }
-        Ending::Killed => Err(Failure::new("killed by etc/KILL_ME")),
-        Ending::Failed => Err(Failure::new("the broker has failed; its log says why")),
+        Ending::Killed => Err(Failure::new(
+            "The broker was killed by the marker file etc/KILL_ME",
+        )),
+        Ending::Failed => Err(Failure::new(
+            "The broker has failed and stopped; see its log for the cause",
+        )),
     }
 }
 
@@ -248,7 +266,7 @@ fn authenticator(
         return Ok(Arc::new(Open));
     };
     if let Some(users) = &configuration.bootstrap_users {
-        user::know(instance, users)?;
+        user::add_bootstrap_users(instance, users)?;
     }
     let others = modules(instance, configuration, &realms.first)?;
     Ok(match &realms.certificates {

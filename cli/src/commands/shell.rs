@@ -8,7 +8,7 @@ use crate::arguments::{self, Request};
 use crate::client::connect::{self, Remembered};
 use crate::client::{Login, Mode};
 use crate::failure::{Failure, Outcome};
-use crate::{say, terminal};
+use crate::{print_line, terminal};
 use completer::Completer;
 use rustyline::error::ReadlineError;
 use rustyline::history::FileHistory;
@@ -19,14 +19,16 @@ use std::path::PathBuf;
 
 #[derive(Debug, Clone, Default, clap::Args)]
 pub struct Arguments {
-    /// Connect to this broker first; commands use it unless they name another.
+    /// Connect to this broker first; commands use it unless they give --url.
     #[arg(long)]
     url: Option<String>,
+    /// The user for that connection.
     #[arg(long, allow_hyphen_values = true)]
     user: Option<String>,
+    /// The user's password.
     #[arg(long, allow_hyphen_values = true)]
     password: Option<String>,
-    /// The file that keeps the lines typed. Default: .hind_history in the home folder.
+    /// The history file. Default: .hind_history in the home directory.
     #[arg(long, value_name = "file")]
     history: Option<PathBuf>,
 }
@@ -38,9 +40,9 @@ pub struct ConnectArguments {
     connect: connect::Arguments,
 }
 
-/// What a line led to.
+/// What the shell does after a line.
 enum Next {
-    GoOn(Outcome),
+    Continue(Outcome),
     End,
 }
 
@@ -48,7 +50,7 @@ pub fn shell(arguments: &Arguments) -> Outcome {
     let interactive = std::io::stdin().is_terminal();
     connect::enter_shell();
     if !interactive {
-        terminal::ask_nothing();
+        terminal::disable_prompts();
     }
     if arguments.url.is_some() || arguments.user.is_some() || arguments.password.is_some() {
         let mut words = vec!["connect".to_owned()];
@@ -66,19 +68,20 @@ pub fn shell(arguments: &Arguments) -> Outcome {
         report(&perform(&words)?);
     }
     if interactive {
-        converse(arguments)
+        run_interactive(arguments)
     } else {
-        follow_script()
+        run_script()
     }
 }
 
 /// Every line is carried out; the exit status tells whether one of them failed.
-fn follow_script() -> Outcome {
+fn run_script() -> Outcome {
     let mut failed = false;
     for line in std::io::stdin().lock().lines() {
-        let line = line.map_err(|error| Failure::new(format!("cannot read a line: {error}")))?;
-        match obey(&line) {
-            Next::GoOn(outcome) => failed |= !report(&outcome),
+        let line = line
+            .map_err(|error| Failure::new(format!("Cannot read from standard input: {error}")))?;
+        match run_line(&line) {
+            Next::Continue(outcome) => failed |= !report(&outcome),
             Next::End => break,
         }
     }
@@ -89,8 +92,8 @@ fn follow_script() -> Outcome {
     }
 }
 
-fn converse(arguments: &Arguments) -> Outcome {
-    let broken = |error: ReadlineError| Failure::new(format!("the terminal fails: {error}"));
+fn run_interactive(arguments: &Arguments) -> Outcome {
+    let broken = |error: ReadlineError| Failure::new(format!("Cannot use the terminal: {error}"));
     let mut editor: Editor<Completer, FileHistory> =
         Editor::with_config(Config::builder().auto_add_history(false).build()).map_err(broken)?;
     editor.set_helper(Some(Completer::new(arguments::definition())));
@@ -100,8 +103,8 @@ fn converse(arguments: &Arguments) -> Outcome {
         // There is none the first time.
         let _ = editor.load_history(history);
     }
-    say!("For a list of commands, type help or press <TAB>:");
-    say!("Type exit or press <CTRL-D> to leave the session:");
+    print_line!("For a list of commands, type help or press <TAB>:");
+    print_line!("Type exit or press <CTRL-D> to leave the session:");
     loop {
         let prompt = connect::remembered().map_or("hind > ".to_owned(), |at| prompt(&at));
         let line = match editor.readline(&prompt) {
@@ -118,8 +121,8 @@ fn converse(arguments: &Arguments) -> Outcome {
         if !line.trim().is_empty() && !holds_secret(&line) {
             let _ = editor.add_history_entry(&line);
         }
-        match obey(&line) {
-            Next::GoOn(outcome) => report(&outcome),
+        match run_line(&line) {
+            Next::Continue(outcome) => report(&outcome),
             Next::End => break,
         };
     }
@@ -142,24 +145,24 @@ fn prompt(at: &Remembered) -> String {
     }
 }
 
-fn obey(line: &str) -> Next {
+fn run_line(line: &str) -> Next {
     let words = match words::split(line) {
         Ok(words) => words,
-        Err(failure) => return Next::GoOn(Err(failure)),
+        Err(failure) => return Next::Continue(Err(failure)),
     };
     match words.first().map(String::as_str) {
-        None => Next::GoOn(Ok(())),
-        Some(word) if word.starts_with('#') => Next::GoOn(Ok(())),
+        None => Next::Continue(Ok(())),
+        Some(word) if word.starts_with('#') => Next::Continue(Ok(())),
         Some("exit" | "quit") => Next::End,
         Some("disconnect") => {
             connect::remember(None);
-            Next::GoOn(Ok(()))
+            Next::Continue(Ok(()))
         }
-        Some("shell" | "run") => Next::GoOn(Err(Failure::new(format!(
-            "'{}' is no command of a shell",
+        Some("shell" | "run") => Next::Continue(Err(Failure::new(format!(
+            "'{}' is not available in the shell",
             words[0]
         )))),
-        Some(_) => Next::GoOn(perform(&words).unwrap_or_else(Err)),
+        Some(_) => Next::Continue(perform(&words).unwrap_or_else(Err)),
     }
 }
 
@@ -178,11 +181,11 @@ fn perform(words: &[String]) -> Result<Outcome, Failure> {
             terminal::print(text.as_bytes());
             Ok(Ok(()))
         }
-        Request::Mistake(text) => Err(Failure::new(text)),
+        Request::UsageError(text) => Err(Failure::new(text)),
     }
 }
 
-/// False: it failed, and that was said.
+/// Prints a failure, and returns whether the command succeeded.
 fn report(outcome: &Outcome) -> bool {
     if let Err(failure) = outcome
         && !failure.is_silent()
@@ -202,7 +205,7 @@ pub fn connect(arguments: &ConnectArguments) -> Outcome {
         url: broker.text,
         login,
     }));
-    say!("Connection Successful!");
+    print_line!("Connection Successful!");
     Ok(())
 }
 

@@ -1,14 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
 //! `transfer`: moves or copies messages from a queue or subscription to another place, on this broker or another.
 
+use serde_json::json;
+
 use crate::client::connect::{self, Broker};
-use crate::client::messages::say_json;
 use crate::client::{
     Consumer, ConsumerOptions, Delivery, Destination, Error, Login, Mode, OutgoingMessage,
     Producer, Session, Subscription, filter, without_passwords,
 };
 use crate::failure::{Failure, Outcome};
-use crate::say;
+use crate::json;
+use crate::print_line;
 use bytes::{Buf, Bytes};
 use hind_core::codec::{Head, PropertiesBuilder, Value};
 use std::io::Read;
@@ -16,26 +18,28 @@ use std::time::Duration;
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Arguments {
-    /// Where the messages are. Default: the instance's acceptor, else tcp://localhost:61616.
+    /// The source broker's URL. Default: the instance's acceptor, else tcp://localhost:61616.
     #[arg(long)]
     source_url: Option<String>,
-    /// The acceptor of the instance's broker.xml that the default is made of.
+    /// The acceptor in the instance's broker.xml from which the default source URL is built.
     #[arg(long, default_value = "artemis")]
     source_acceptor: String,
+    /// The user for the source broker.
     #[arg(long, allow_hyphen_values = true)]
     source_user: Option<String>,
+    /// The password for the source broker.
     #[arg(long, allow_hyphen_values = true)]
     source_password: Option<String>,
-    /// The client ID there.
+    /// The client ID for the source connection.
     #[arg(long)]
     source_client_id: Option<String>,
-    /// Only core is spoken yet.
+    /// The protocol to use. Only core is supported.
     #[arg(long, default_value = "core")]
     source_protocol: String,
-    /// The queue to take from.
+    /// The source queue.
     #[arg(long, conflicts_with = "source_topic")]
     source_queue: Option<String>,
-    /// The topic to take from, by one of the three subscriptions.
+    /// The source topic. Needs --durable-consumer, --shared-durable-subscription or --shared-subscription.
     #[arg(long)]
     source_topic: Option<String>,
     /// Only messages that this selector matches.
@@ -50,17 +54,19 @@ pub struct Arguments {
     /// The name of a shared subscription.
     #[arg(long)]
     shared_subscription: Option<String>,
-    /// Accepted: nothing that this command sends comes back to it.
+    /// No effect: this command never receives its own messages.
     #[arg(long = "no-Local")]
     no_local: bool,
-    /// Where they go. Default: as for the source.
+    /// The target broker's URL. Default: the instance's acceptor 'artemis', else tcp://localhost:61616.
     #[arg(long)]
     target_url: Option<String>,
+    /// The user for the target broker.
     #[arg(long, allow_hyphen_values = true)]
     target_user: Option<String>,
+    /// The password for the target broker.
     #[arg(long, allow_hyphen_values = true)]
     target_password: Option<String>,
-    /// Only core is spoken yet.
+    /// The protocol to use. Only core is supported.
     #[arg(long, default_value = "core")]
     target_protocol: String,
     /// The queue to send to.
@@ -69,19 +75,19 @@ pub struct Arguments {
     /// The topic to send to.
     #[arg(long)]
     target_topic: Option<String>,
-    /// How many messages. Default: all.
+    /// The number of messages to transfer. Default: all.
     #[arg(long)]
     message_count: Option<u64>,
-    /// How many messages make a transaction.
+    /// The number of messages per transaction.
     #[arg(long, default_value_t = 1000)]
     commit_interval: u64,
-    /// Leave the messages where they are.
+    /// Copy the messages instead of moving them.
     #[arg(long)]
     copy: bool,
-    /// How long to wait for one more message, in milliseconds; -1: for ever.
+    /// How long to wait for another message, in milliseconds; -1: indefinitely.
     #[arg(long, default_value_t = 5000, allow_negative_numbers = true)]
     receive_timeout: i64,
-    /// Ask nothing; guess what is missing, or fail.
+    /// Never prompt: use defaults for missing values, or fail.
     #[arg(long)]
     silent: bool,
     /// Print additional information.
@@ -97,7 +103,7 @@ pub fn transfer(arguments: &Arguments) -> Outcome {
     for protocol in [&arguments.source_protocol, &arguments.target_protocol] {
         if !protocol.eq_ignore_ascii_case("core") {
             return Err(Failure::new(format!(
-                "protocol {protocol} is not spoken by this command yet"
+                "Protocol {protocol} is not supported by this command yet; use core"
             )));
         }
     }
@@ -115,11 +121,12 @@ pub fn transfer(arguments: &Arguments) -> Outcome {
     };
     if source_url == target_url && from == to {
         return Err(Failure::new(format!(
-            "You cannot transfer between {source_url}/{from} and {target_url}/{to}: the messages would come round for ever"
+            "You cannot transfer between {source_url}/{from} and {target_url}/{to}: source and target are the same, \
+             so the transfer would never end"
         )));
     }
     if !arguments.json {
-        say!("Connection brokerURL = {}", without_passwords(&source_url));
+        print_line!("Connection brokerURL = {}", without_passwords(&source_url));
     }
     let source_login = login(&arguments.source_user, &arguments.source_password);
     let target_login = login(&arguments.target_user, &arguments.target_password);
@@ -128,13 +135,14 @@ pub fn transfer(arguments: &Arguments) -> Outcome {
     let mut source = source.open(Mode::Transacted)?;
     let mut target =
         Broker::new(&target_url, target_login, arguments.silent)?.open(Mode::Transacted)?;
-    let total = arguments.carry(&mut source, &from, &mut target, &to)?;
+    let total = arguments.move_messages(&mut source, &from, &mut target, &to)?;
     source.close()?;
     target.close()?;
     if arguments.json {
-        return say_json(&[("transferred", total.to_string())]);
+        json::print(&json!({"transferred": total}));
+    } else {
+        print_line!("Transferred a total of {total} messages");
     }
-    say!("Transferred a total of {total} messages");
     Ok(())
 }
 
@@ -164,8 +172,8 @@ impl Arguments {
         }
     }
 
-    /// Every message is at the target for good before the source forgets it.
-    fn carry(
+    /// Transfers the messages. The target commits before the source does, so none is lost.
+    fn move_messages(
         &self,
         source: &mut Session,
         from: &Destination,
@@ -206,7 +214,7 @@ impl Arguments {
             if pending >= self.commit_interval {
                 self.commit(source, target)?;
                 if !self.json {
-                    say!("Transferred {pending} messages of {total}");
+                    print_line!("Transferred {pending} messages of {total}");
                 }
                 pending = 0;
             }

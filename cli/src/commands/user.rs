@@ -9,7 +9,7 @@ mod edit;
 use crate::commands::mask;
 use crate::failure::{Failure, Outcome};
 use crate::instance::{Instance, InstanceArgument};
-use crate::say;
+use crate::print_line;
 use crate::terminal;
 use edit::{UserFilesOnDisk, WriteFirst};
 use hind_config::security::bootstrap::BootstrapUsers;
@@ -45,7 +45,7 @@ pub struct NameArguments {
     /// The user chosen for the command. Default: input.
     #[arg(long, allow_hyphen_values = true)]
     user_command_user: Option<String>,
-    /// Accepted and not needed.
+    /// No effect; accepted for Artemis's scripts.
     #[arg(long)]
     role: Option<String>,
     #[command(flatten)]
@@ -63,14 +63,14 @@ pub struct PasswordArguments {
     /// The user's role(s), separated by comma.
     #[arg(long)]
     role: Option<String>,
-    /// Store the password in the clear instead of hashed.
+    /// Store the password as plain text instead of hashed.
     #[arg(long)]
     plaintext: bool,
     #[command(flatten)]
     connection: ConnectionArguments,
 }
 
-/// What the Java broker needs to reach itself. Only `silent` acts.
+/// Artemis's connection options, accepted for its scripts. Only `silent` has an effect.
 #[derive(Debug, clap::Args)]
 struct ConnectionArguments {
     #[arg(long, hide = true)]
@@ -123,11 +123,11 @@ fn list(arguments: &ListArguments) -> Outcome {
         .into_iter()
         .filter(|user| wanted(&user.name) && has_role(&user.roles))
         .collect();
-    say!("--- \"user\"(roles) ---");
+    print_line!("--- \"user\"(roles) ---");
     for user in &users {
-        say!("\"{}\"({})", user.name, user.roles.join(","));
+        print_line!("\"{}\"({})", user.name, user.roles.join(","));
     }
-    say!("\n Total: {}", users.len());
+    print_line!("\n Total: {}", users.len());
     Ok(())
 }
 
@@ -151,7 +151,7 @@ fn add(arguments: &PasswordArguments) -> Outcome {
                 .map_err(|error| failed("add", &name, &error))
         },
     )?;
-    say!("{name} added successfully.");
+    print_line!("{name} added successfully.");
     Ok(())
 }
 
@@ -171,7 +171,7 @@ fn reset(arguments: &PasswordArguments) -> Outcome {
                 .map_err(|error| failed("reset", &name, &error))
         },
     )?;
-    say!("{name} reset successfully.");
+    print_line!("{name} reset successfully.");
     Ok(())
 }
 
@@ -185,12 +185,12 @@ fn remove(arguments: &NameArguments) -> Outcome {
                 .map_err(|error| failed("remove", &name, &error))
         },
     )?;
-    say!("{name} removed successfully.");
+    print_line!("{name} removed successfully.");
     Ok(())
 }
 
-/// Has the basic security manager know these users, as they are written, and keep all others that it has.
-pub fn know(instance: &Instance, users: &BootstrapUsers) -> Outcome {
+/// Adds or resets the bootstrap users of the basic security manager, and keeps its other users.
+pub fn add_bootstrap_users(instance: &Instance, users: &BootstrapUsers) -> Outcome {
     let known = match users {
         BootstrapUsers::None => UserFiles::default(),
         BootstrapUsers::One {

@@ -3,15 +3,18 @@
 
 use crate::failure::Outcome;
 use crate::instance;
-use crate::say;
+use crate::print_line;
 use hind_acceptors::startup::assembly::COMPATIBLE_WITH;
 
 pub fn version() -> Outcome {
     let instance = instance::from_environment();
     let instance = instance.map_or("null".to_owned(), |path| path.display().to_string());
-    say!("{}", name());
-    say!("ActiveMQ Artemis home: {}", instance::home().display());
-    say!("ActiveMQ Artemis instance: {instance}");
+    print_line!("{}", name());
+    print_line!(
+        "ActiveMQ Artemis home: {}",
+        instance::installation_directory().display()
+    );
+    print_line!("ActiveMQ Artemis instance: {instance}");
     Ok(())
 }
 

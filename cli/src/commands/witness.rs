@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `witness`: remembers for pairs of brokers which of the two may serve.
+//! `witness`: runs an arbiter that decides which broker of a replicated pair may be active.
 
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
@@ -14,28 +14,28 @@ use crate::failure::{Failure, Outcome};
 
 #[derive(Debug, clap::Args)]
 pub struct Arguments {
-    /// Where brokers reach it.
+    /// The address to listen on for brokers.
     #[arg(long, value_name = "host:port")]
     listen: String,
-    /// The folder in which it remembers; created if it is missing.
+    /// The directory for the witness's state; created if it is missing.
     #[arg(long, value_name = "folder")]
     data: PathBuf,
-    /// The cluster-user of the brokers that may ask; anybody may if it is not given.
+    /// The cluster-user that brokers must present. Without it any client is accepted.
     #[arg(long, value_name = "user", requires = "cluster_password")]
     cluster_user: Option<String>,
-    /// Their cluster-password.
+    /// The cluster-password that brokers must present.
     #[arg(long, value_name = "password", requires = "cluster_user")]
     cluster_password: Option<String>,
-    /// Speak TLS with the key in this store (PKCS #12, JKS or PEM).
+    /// Use TLS with the key in this key store (PKCS #12, JKS or PEM).
     #[arg(long, value_name = "file")]
     ssl_key: Option<String>,
-    /// The password of that store.
+    /// The key store's password.
     #[arg(long, value_name = "password", requires = "ssl_key")]
     ssl_key_password: Option<String>,
-    /// Let only those in whose certificates this store trusts.
+    /// Require client certificates, and verify them against this trust store.
     #[arg(long, value_name = "file", requires = "ssl_key")]
     ssl_trust: Option<String>,
-    /// The password of that store.
+    /// The trust store's password.
     #[arg(long, value_name = "password", requires = "ssl_trust")]
     ssl_trust_password: Option<String>,
 }
@@ -72,7 +72,12 @@ fn tls(arguments: &Arguments) -> Result<Option<Arc<Server>>, Failure> {
     let needs_certificate = arguments.ssl_trust.is_some().to_string();
     let all = stores.chain([("needClientAuth", needs_certificate.as_str())]);
     let options = Options::acceptor().parse(all);
-    let options = options.map_err(|bad| Failure::new(format!("{}: {}", bad.key, bad.expected)))?;
+    let options = options.map_err(|bad| {
+        Failure::new(format!(
+            "Invalid value for {}: expected {}",
+            bad.key, bad.expected
+        ))
+    })?;
     let opened = Server::open(options, Path::new("."));
     let (server, warnings) = opened.map_err(|error| Failure::new(error.to_string()))?;
     let warnings = warnings.into_iter().map(Line::server_warn);

@@ -18,7 +18,7 @@ const USUAL: &str = r".*\.(json|properties)";
 
 /// Has the files of `run --properties` read, unless the system property names others.
 pub fn name(instance: &mut Instance, paths: &str) {
-    instance.definitions.define_at_last(NAMED, paths);
+    instance.definitions.define_if_absent(NAMED, paths);
 }
 
 /// All of them, in the order in which they count.
@@ -59,7 +59,7 @@ fn read_path(
     let fail = |error: &io::Error| vec![Remark::unreadable(folder, error)];
     let pattern = Regex::new(&format!("^(?:{})$", filter.unwrap_or(USUAL)));
     let pattern = pattern.map_err(|error| fail(&io::Error::other(error)))?;
-    // A folder that is not there has no files, as in Artemis: whoever mounts it may have nothing to say.
+    // A missing directory counts as empty, as in Artemis: its mount may be optional.
     let names = match files.names(folder) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => Vec::new(),
         names => names.map_err(|error| fail(&error))?,

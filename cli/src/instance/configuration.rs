@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! All of an instance's configuration, read at once, or everything that is wrong with it.
+//! Loads all configuration files of an instance, or reports all their errors.
 
 use crate::instance::Instance;
 use crate::instance::broker_properties;
@@ -21,12 +21,12 @@ use std::io;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
-/// An instance that may start.
+/// The valid configuration of an instance.
 #[derive(Debug)]
 pub struct Configuration {
     pub broker_xml: PathBuf,
     pub loaded: Loaded,
-    /// Who judges logins; `None` while security is off.
+    /// The security domains; `None` if security is disabled.
     pub realms: Option<Realms>,
     /// Users that the basic security manager is to know.
     pub bootstrap_users: Option<BootstrapUsers>,
@@ -69,7 +69,7 @@ impl Files {
     }
 }
 
-/// Something found in a file; a problem refuses the start, a remark does not.
+/// An error or a note about a configuration file.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Remark {
     pub file: String,
@@ -125,15 +125,15 @@ impl Configuration {
             &mut broker_files,
             notes,
         );
-        // Where nobody logs in nothing is asked of login.config.
+        // Without security, login.config is not read.
         let open = loaded
             .as_ref()
             .is_ok_and(|loaded| !loaded.settings.security.enabled);
         let login = if open {
             Ok(None)
         } else {
-            let doors = loaded.iter().flat_map(security_domains);
-            realms::load(instance, &properties, &bootstrap.security, doors, notes).map(Some)
+            let acceptors = loaded.iter().flat_map(security_domains);
+            realms::load(instance, &properties, &bootstrap.security, acceptors, notes).map(Some)
         };
         let log = log_settings(instance, &mut log_files, notes);
         let (mut loaded, realms, log) = match (loaded, login, log) {
@@ -353,7 +353,8 @@ impl Remark {
             column: 0,
             element: user.to_owned(),
             text: format!(
-                "the password of {user} is ENC(…) but no hash: nobody can log in with it; write it by `user reset`"
+                "the password of {user} is ENC(…) but not a one-way hash, so this user cannot log in; set it with \
+                 `user reset`"
             ),
             level: Level::Warn,
         }

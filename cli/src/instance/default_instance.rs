@@ -6,7 +6,7 @@ use crate::commands::create;
 use crate::failure::{Failure, Outcome};
 use crate::instance::Instance;
 use crate::instance::configuration::{Configuration, Overrides};
-use crate::say;
+use crate::print_line;
 use std::ffi::OsString;
 use std::net::IpAddr;
 use std::path::Path;
@@ -15,25 +15,25 @@ const FOLDER: &str = "hind-instance";
 /// Long enough to type a CONNECT frame by hand; the usual 10 seconds are not.
 const STOMP_HANDSHAKE_SECONDS: u32 = 300;
 
-/// Runs `./hind-instance`, which is created on the first start: reachable from this machine only, for everybody on it.
+/// Runs `./hind-instance`, which the first start creates with loopback acceptors and anonymous access.
 pub fn run() -> Outcome {
     let folder = Path::new(FOLDER);
     if folder.join("etc").join("bootstrap.xml").exists() {
-        say!("Starting the instance in ./{FOLDER}.");
+        print_line!("Starting the instance in ./{FOLDER}.");
     } else {
         create_instance()?;
-        say!("Created an instance in ./{FOLDER}.");
+        print_line!("Created an instance in ./{FOLDER}.");
     }
     let instance = Instance::at(folder)?;
     let configuration = Configuration::load(&instance, Overrides::default())
         .map_err(|problems| Failure::remarks(&problems))?;
-    say!("{}", reach(&configuration));
-    say!("{}", access(&configuration));
+    print_line!("{}", reach(&configuration));
+    print_line!("{}", access(&configuration));
     crate::perform(command(&["run", "--instance", FOLDER])?)
 }
 
 fn create_instance() -> Outcome {
-    // Nobody knows this password: guests need none, and `user reset` sets another.
+    // The password is never shown: guests need none, and `user reset` sets another.
     let password = random_password()?;
     let words = [
         "create",
@@ -63,11 +63,13 @@ fn command(words: &[&str]) -> Result<Command, Failure> {
     let words: Vec<OsString> = ["hind"].iter().chain(words).map(OsString::from).collect();
     match arguments::parse(&words) {
         Request::Run(Some(command)) => Ok(*command),
-        other => Err(Failure::new(format!("{words:?} is no command: {other:?}"))),
+        other => Err(Failure::new(format!(
+            "internal error: cannot parse {words:?}: {other:?}"
+        ))),
     }
 }
 
-/// Who can reach the broker, by what its configuration says now.
+/// Describes from where the broker can be reached.
 fn reach(configuration: &Configuration) -> String {
     let acceptors = &configuration.loaded.settings.acceptors;
     let mut hosts: Vec<&str> = acceptors
@@ -93,7 +95,7 @@ fn reach(configuration: &Configuration) -> String {
     }
 }
 
-/// Who is let in.
+/// Describes whether clients must log in.
 fn access(configuration: &Configuration) -> &'static str {
     match configuration.realms.as_ref().map(|realms| &realms.first) {
         None => "Security is off: every client may do everything, without a login.",
@@ -106,7 +108,8 @@ fn access(configuration: &Configuration) -> &'static str {
 
 fn random_password() -> Result<String, Failure> {
     let mut bytes = [0; 16];
-    getrandom::fill(&mut bytes)
-        .map_err(|error| Failure::new(format!("the system gives no random bytes: {error}")))?;
+    getrandom::fill(&mut bytes).map_err(|error| {
+        Failure::new(format!("cannot get random bytes for the password: {error}"))
+    })?;
     Ok(bytes.iter().map(|byte| format!("{byte:02x}")).collect())
 }

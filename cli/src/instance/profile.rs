@@ -65,7 +65,7 @@ impl Definitions {
     }
 
     /// Defines a name that nothing else defines.
-    pub fn define_at_last(&mut self, name: &str, value: &str) {
+    pub fn define_if_absent(&mut self, name: &str, value: &str) {
         if self.get(name).is_none() {
             self.0.push((name.to_owned(), value.to_owned()));
         }

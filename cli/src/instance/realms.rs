@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Who judges logins: the security domains that bootstrap.xml and the acceptors name, with their users' files.
+//! The security domains that bootstrap.xml and the acceptors name, with their users files.
 
 use crate::instance::Instance;
 use crate::instance::configuration::Remark;
@@ -21,22 +21,22 @@ use std::sync::Arc;
 /// The realms of an instance.
 #[derive(Debug)]
 pub struct Realms {
-    /// For everybody for whom there is no other.
+    /// The default realm.
     pub first: Realm,
-    /// For clients that have shown a certificate.
+    /// The realm for clients with a certificate.
     pub certificates: Option<Realm>,
-    /// For those who come through acceptors with a `securityDomain` or a `saslLoginConfigScope`.
-    pub doors: Vec<Realm>,
+    /// The realms of acceptors with a `securityDomain` or a `saslLoginConfigScope`.
+    pub acceptors: Vec<Realm>,
     /// The stores for `ldaps://` connections; `None`: the system's trust store.
     pub directory_tls: Option<hind_tls::Client>,
 }
 
-/// The realms that `security` and the acceptors (`doors`) name. Notes on their modules and users are appended to `remarks`.
+/// The realms that `security` and the acceptors (`acceptors`) name. Notes on their modules and users are appended to `remarks`.
 pub fn load<'a>(
     instance: &Instance,
     properties: &[BrokerProperties],
     security: &Security,
-    doors: impl Iterator<Item = &'a str>,
+    acceptors: impl Iterator<Item = &'a str>,
     remarks: &mut Vec<Remark>,
 ) -> Result<Realms, Vec<Remark>> {
     let Security::Domains {
@@ -44,11 +44,11 @@ pub fn load<'a>(
         certificate_domain,
     } = security
     else {
-        // It judges at every acceptor, whatever domain that names.
+        // The basic security manager applies to every acceptor, whatever domain that names.
         let realms = Realms {
             first: basic(),
             certificates: None,
-            doors: Vec::new(),
+            acceptors: Vec::new(),
             directory_tls: None,
         };
         return Ok(realms);
@@ -90,12 +90,12 @@ pub fn load<'a>(
     };
     let first = realm(domain);
     let certificates = certificate_domain.as_deref().and_then(&mut realm);
-    let doors: Vec<Realm> = doors.filter_map(&mut realm).collect();
+    let acceptors: Vec<Realm> = acceptors.filter_map(&mut realm).collect();
     let mut directory_tls = None;
     if first
         .iter()
         .chain(&certificates)
-        .chain(&doors)
+        .chain(&acceptors)
         .any(Realm::uses_ldaps)
     {
         match directory_tls::open(instance, remarks) {
@@ -107,7 +107,7 @@ pub fn load<'a>(
         Some(first) if problems.is_empty() => Ok(Realms {
             first,
             certificates,
-            doors,
+            acceptors,
             directory_tls,
         }),
         _ => Err(problems),

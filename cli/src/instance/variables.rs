@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What `${name}` stands for in an instance's files: the JVM's system properties, without a JVM.
 
+use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, utf8_percent_encode};
+
 use crate::instance::java_properties;
 use crate::instance::{self, Instance};
 use std::path::Path;
@@ -21,7 +23,11 @@ pub fn variable(instance: &Instance, name: &str) -> Option<String> {
             "artemis.instance" => Some(directory()),
             "artemis.instance.etc" => Some(instance.etc.to_string_lossy().into_owned()),
             "artemis.URI.instance" => Some(uri(&instance.directory)),
-            "artemis.home" => Some(instance::home().to_string_lossy().into_owned()),
+            "artemis.home" => Some(
+                instance::installation_directory()
+                    .to_string_lossy()
+                    .into_owned(),
+            ),
             "data.dir" => {
                 Some(std::env::var("ARTEMIS_DATA_DIR").unwrap_or_else(|_| directory() + "/data"))
             }
@@ -37,26 +43,19 @@ pub fn without_instance(name: &str) -> Option<String> {
 
 /// A path as a `file:` address.
 pub fn uri(path: &Path) -> String {
-    let mut out = String::from("file:");
-    for byte in path.to_string_lossy().bytes() {
-        match byte {
-            b'a'..=b'z'
-            | b'A'..=b'Z'
-            | b'0'..=b'9'
-            | b'/'
-            | b'-'
-            | b'_'
-            | b'.'
-            | b'~'
-            | b'+'
-            | b','
-            | b'@' => {
-                out.push(char::from(byte));
-            }
-            _ => out.push_str(&format!("%{byte:02X}")),
-        }
-    }
-    out
+    const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+        .remove(b'/')
+        .remove(b'-')
+        .remove(b'_')
+        .remove(b'.')
+        .remove(b'~')
+        .remove(b'+')
+        .remove(b',')
+        .remove(b'@');
+    format!(
+        "file:{}",
+        utf8_percent_encode(&path.to_string_lossy(), ESCAPED)
+    )
 }
 
 #[cfg(test)]

@@ -35,8 +35,8 @@ fn a_producer_prints_and_sends_what_artemis_does() {
         ]
     );
     assert!(lines[4].starts_with("Producer ActiveMQQueue[q1], thread=0 Elapsed time in second : "));
-    let heard = broker.heard();
-    let sent: Vec<_> = heard
+    let received = broker.received();
+    let sent: Vec<_> = received
         .iter()
         .filter_map(|packet| match packet {
             Packet::Send(send) => Some(send),
@@ -50,7 +50,7 @@ fn a_producer_prints_and_sends_what_artemis_does() {
         assert_eq!(properties.get("count"), Some(Value::Long(number as i64)));
         assert_eq!(properties.get("_AMQ_ROUTING_TYPE"), Some(Value::Byte(1)));
     }
-    assert!(heard.contains(&Packet::CloseSession(())));
+    assert!(received.contains(&Packet::CloseSession(())));
 }
 
 #[test]
@@ -82,8 +82,8 @@ fn a_consumer_prints_what_artemis_does_and_acknowledges_what_it_counted() {
         lines.last(),
         Some(&"Consumer ActiveMQQueue[q1], thread=0 Consumer thread finished")
     );
-    let heard = broker.heard();
-    let acknowledged = heard.iter().filter_map(|packet| match packet {
+    let received = broker.received();
+    let acknowledged = received.iter().filter_map(|packet| match packet {
         Packet::Acknowledge(done) => Some(done.message_id),
         _ => None,
     });
@@ -124,7 +124,7 @@ fn what_cannot_be_reached_is_one_line_and_a_failure() {
         let done = Place::new().hind(&["browser", "--protocol", protocol]);
         assert_eq!(done.status, 1);
         assert!(
-            done.err.contains("is not spoken by this command yet"),
+            done.err.contains("is not supported by this command yet"),
             "{done:?}"
         );
     }
@@ -164,7 +164,7 @@ fn management_commands_ask_what_artemis_asks_and_print_its_answer() {
         assert_eq!((done.status, done.err.as_str()), (0, ""), "{done:?}");
         let expected = format!("Connection brokerURL = {}\n{expected}\n", broker.url);
         assert!(done.out.starts_with(&expected), "{}", done.out);
-        broker.heard();
+        broker.received();
     }
 }
 

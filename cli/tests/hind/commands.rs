@@ -129,7 +129,7 @@ fn an_instance_without_arguments_prints_the_help() {
 }
 
 #[test]
-fn commands_of_an_instance_say_how_they_are_told_which() {
+fn a_command_without_an_instance_explains_how_to_name_one() {
     let done = Place::new().hind(&["stop"]);
     assert_eq!(done.status, 1);
     assert!(done.err.contains("--instance DIRECTORY"), "{}", done.err);

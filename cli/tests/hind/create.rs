@@ -141,7 +141,7 @@ fn a_port_beyond_65535_is_refused_before_anything_is_written() {
     assert_eq!(done.status, 1);
     assert!(
         done.err
-            .contains("the port of acceptor artemis would be 66616; ports reach from 1 to 65535"),
+            .contains("the port of acceptor artemis would be 66616; ports range from 1 to 65535"),
         "{}",
         done.err
     );

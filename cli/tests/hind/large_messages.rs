@@ -46,12 +46,12 @@ impl Link {
         let mut link = Self {
             socket: BufReader::new(socket),
         };
-        link.say("CONNECT\naccept-version:1.2\nhost:x\nlogin:admin\npasscode:secret\n\n\0");
+        link.write_out("CONNECT\naccept-version:1.2\nhost:x\nlogin:admin\npasscode:secret\n\n\0");
         link.expect("CONNECTED");
         link
     }
 
-    fn say(&mut self, text: &str) {
+    fn write_out(&mut self, text: &str) {
         self.socket
             .get_mut()
             .write_all(text.as_bytes())
@@ -90,7 +90,7 @@ impl Link {
 
     /// Sends so many blocks of a body of `SIZE`, and its end if they are all.
     fn send(&mut self, blocks: u64) {
-        self.say(&format!(
+        self.write_out(&format!(
             "SEND\ndestination:q\ndestination-type:ANYCAST\npersistent:true\nreceipt:sent\ncontent-length:{SIZE}\n\n"
         ));
         for number in 0..blocks {
@@ -100,13 +100,15 @@ impl Link {
                 .expect("sent");
         }
         if blocks == SIZE / BLOCK as u64 {
-            self.say("\0");
+            self.write_out("\0");
         }
     }
 
     /// Reads a body and acknowledges it; its digest.
     fn receive(&mut self) -> u64 {
-        self.say("SUBSCRIBE\nid:1\ndestination:q\nsubscription-type:ANYCAST\nack:client\n\n\0");
+        self.write_out(
+            "SUBSCRIBE\nid:1\ndestination:q\nsubscription-type:ANYCAST\nack:client\n\n\0",
+        );
         let head = self.head();
         assert_eq!(head[0], "MESSAGE");
         assert!(head.contains(&format!("content-length:{SIZE}")), "{head:?}");
@@ -118,7 +120,7 @@ impl Link {
         }
         self.nul();
         let ack = head.iter().find_map(|line| line.strip_prefix("ack:"));
-        self.say(&format!(
+        self.write_out(&format!(
             "ACK\nid:{}\nreceipt:acked\n\n\0",
             ack.expect("an ack header")
         ));

@@ -43,7 +43,7 @@ impl Client {
         packet
     }
 
-    fn says(&mut self, first: u8, body: &[u8], answer: &[u8]) {
+    fn write_packet(&mut self, first: u8, body: &[u8], answer: &[u8]) {
         self.send(first, body);
         assert_eq!(self.receive(), answer);
     }
@@ -58,9 +58,9 @@ fn a_kept_session_has_what_was_published_before_the_broker_was_killed() {
         "AMQ221043: Protocol module found: [hind-mqtt]. Adding protocol support for: MQTT"
     ));
     let mut reader = Client::connect(&broker, "reader", true);
-    reader.says(0x82, b"\0\x01\0\0\x03a/+\x01", b"\x90\x04\0\x01\0\x01");
+    reader.write_packet(0x82, b"\0\x01\0\0\x03a/+\x01", b"\x90\x04\0\x01\0\x01");
     let mut writer = Client::connect(&broker, "writer", false);
-    writer.says(0x32, b"\0\x03a/b\0\x07\0first", b"\x40\x02\0\x07");
+    writer.write_packet(0x32, b"\0\x03a/b\0\x07\0first", b"\x40\x02\0\x07");
     let delivered = b"\x32\x0d\0\x03a/b\0\x01\0first";
     assert_eq!(reader.receive(), delivered);
     // Not acknowledged: after the restart it comes again, with its identifier and marked.
@@ -72,5 +72,5 @@ fn a_kept_session_has_what_was_published_before_the_broker_was_killed() {
     assert_eq!(again[0], 0x3a);
     assert_eq!(again[1..], delivered[1..]);
     reader.send(0x40, b"\0\x01");
-    reader.says(0xc0, b"", b"\xd0\0");
+    reader.write_packet(0xc0, b"", b"\xd0\0");
 }

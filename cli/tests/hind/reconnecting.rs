@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A client of Core whose network fails, by bytes.
+//! Session reattachment of a Core client after a network failure, tested with raw packets.
 
 use std::io::{Read, Write};
 use std::net::{Shutdown, TcpStream};
@@ -37,13 +37,13 @@ impl Client {
         }
     }
 
-    fn says(&mut self, channel: i64, packet: &Packet) {
+    fn write_packet(&mut self, channel: i64, packet: &Packet) {
         let mut frame = BytesMut::new();
         packet.encode(channel, Version::NEWEST, &mut frame);
         self.socket.write_all(&frame).expect("sent");
     }
 
-    fn hears(&mut self) -> Packet {
+    fn read_packet(&mut self) -> Packet {
         loop {
             if let Some(frame) = Frame::take(&mut self.input, 1 << 20).expect("frames") {
                 return Packet::decode(&frame, Version::NEWEST).expect("a packet");
@@ -72,8 +72,11 @@ impl Client {
             default_address: None,
             client_id: Form(None),
         };
-        self.says(1, &Packet::CreateSession(Box::new(create)));
-        assert!(matches!(self.hears(), Packet::CreateSessionResponse(_)));
+        self.write_packet(1, &Packet::CreateSession(Box::new(create)));
+        assert!(matches!(
+            self.read_packet(),
+            Packet::CreateSessionResponse(_)
+        ));
         let queue = CreateQueue {
             address: self.queue.into(),
             name: self.queue.into(),
@@ -83,8 +86,8 @@ impl Client {
             requires_response: true,
             details: Form(None),
         };
-        self.says(SESSION, &Packet::CreateQueue(Box::new(queue)));
-        assert!(matches!(self.hears(), Packet::NullResponse(_)));
+        self.write_packet(SESSION, &Packet::CreateQueue(Box::new(queue)));
+        assert!(matches!(self.read_packet(), Packet::NullResponse(_)));
         let consumer = CreateConsumer {
             id: 0,
             queue: self.queue.into(),
@@ -93,13 +96,13 @@ impl Client {
             requires_response: false,
             priority: Since(Some(0)),
         };
-        self.says(SESSION, &Packet::CreateConsumer(consumer));
+        self.write_packet(SESSION, &Packet::CreateConsumer(consumer));
         let credits = ConsumerCredits {
             consumer_id: 0,
             credits: -1,
         };
-        self.says(SESSION, &Packet::ConsumerCredits(credits));
-        self.says(SESSION, &Packet::StartSession(()));
+        self.write_packet(SESSION, &Packet::ConsumerCredits(credits));
+        self.write_packet(SESSION, &Packet::StartSession(()));
     }
 
     fn sends(&mut self, body: &'static [u8]) {
@@ -117,11 +120,11 @@ impl Client {
             correlation: Since(Some(0)),
             sender: Since(Some(1)),
         };
-        self.says(SESSION, &Packet::Send(send));
+        self.write_packet(SESSION, &Packet::Send(send));
     }
 
     fn receives(&mut self, body: &[u8]) {
-        match self.hears() {
+        match self.read_packet() {
             Packet::Receive(receive) => assert_eq!(receive.message.body, body),
             other => panic!("expected a message: {other:?}"),
         }
@@ -133,8 +136,8 @@ impl Client {
             name: NAME.to_owned(),
             last_confirmed_command_id: 1,
         };
-        self.says(1, &Packet::ReattachSession(reattach));
-        match self.hears() {
+        self.write_packet(1, &Packet::ReattachSession(reattach));
+        match self.read_packet() {
             Packet::ReattachSessionResponse(response) => assert!(response.reattached),
             other => panic!("expected an answer: {other:?}"),
         }
@@ -158,8 +161,8 @@ fn a_client_finds_its_session_again_over_another_connection() {
         again.comes_back();
         again.sends(b"after");
         again.receives(b"after");
-        again.says(SESSION, &Packet::CloseSession(()));
-        assert!(matches!(again.hears(), Packet::PacketsConfirmed(_)));
-        assert!(matches!(again.hears(), Packet::NullResponse(_)));
+        again.write_packet(SESSION, &Packet::CloseSession(()));
+        assert!(matches!(again.read_packet(), Packet::PacketsConfirmed(_)));
+        assert!(matches!(again.read_packet(), Packet::NullResponse(_)));
     }
 }

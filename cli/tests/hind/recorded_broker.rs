@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A broker that has only what Artemis 2.44 once said to the Java command line: the answers of a recorded conversation,
-//! given again to whoever asks the same kind of question.
+//! A mock broker that replays the responses which Artemis 2.44 gave to its own command line, matched by the kind of request.
 
 use bytes::BytesMut;
 use hind_core::codec::packet::connection::{NullResponse, UNCORRELATED};
@@ -20,7 +19,7 @@ pub struct RecordedBroker {
 
 struct Replay {
     answers: VecDeque<Packet>,
-    heard: Vec<Packet>,
+    received: Vec<Packet>,
     socket: TcpStream,
     /// The consumer that messages are for, and how many may come before it is asked again.
     consumer: i64,
@@ -36,7 +35,7 @@ impl RecordedBroker {
             let (socket, _) = listener.accept().expect("a client");
             let replay = Replay {
                 answers,
-                heard: Vec::new(),
+                received: Vec::new(),
                 socket,
                 consumer: 0,
             };
@@ -46,7 +45,7 @@ impl RecordedBroker {
     }
 
     /// Everything the client said.
-    pub fn heard(self) -> Vec<Packet> {
+    pub fn received(self) -> Vec<Packet> {
         self.thread.join().expect("no answer was missing")
     }
 }
@@ -79,11 +78,11 @@ impl Replay {
             while let Some(frame) = Frame::take(&mut input, usize::MAX).expect("frames") {
                 let packet = Packet::decode(&frame, Version::NEWEST).expect("a packet");
                 self.answer(&packet, frame.channel);
-                self.heard.push(packet);
+                self.received.push(packet);
             }
             let length = self.socket.read(&mut chunk).unwrap_or(0);
             if length == 0 {
-                return self.heard;
+                return self.received;
             }
             input.extend_from_slice(&chunk[..length]);
             Dialect::take(&mut input);
@@ -100,7 +99,7 @@ impl Replay {
                 self.give(Kind::QueueQueryResponseV3, channel);
             }
             Packet::RequestProducerCredits(credits) => {
-                self.say(&Packet::ProducerCredits(credits.clone()), channel);
+                self.write_out(&Packet::ProducerCredits(credits.clone()), channel);
             }
             Packet::ConsumerCredits(_) => {
                 // Answers to questions wait for their question; other messages were on the queue.
@@ -151,17 +150,17 @@ impl Replay {
         if let Packet::Receive(message) = &mut answer {
             message.consumer_id = self.consumer;
         }
-        self.say(&answer, channel);
+        self.write_out(&answer, channel);
     }
 
     fn done(&mut self, correlation: Option<i64>, channel: i64) {
-        self.say(
+        self.write_out(
             &Packet::NullResponse(NullResponse::to(correlation)),
             channel,
         );
     }
 
-    fn say(&mut self, packet: &Packet, channel: i64) {
+    fn write_out(&mut self, packet: &Packet, channel: i64) {
         let mut frame = BytesMut::new();
         packet.encode(channel, Version::NEWEST, &mut frame);
         // A client that has gone needs no answer.

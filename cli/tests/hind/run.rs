@@ -347,7 +347,9 @@ fn files_that_change_while_the_broker_runs_count_at_once() {
 
     let files = changed.replace("min-files>2<", "min-files>3<");
     place.write("i/etc/broker.xml", &files);
-    broker.wait_for("what has changed in journal-min-files counts after a restart");
+    broker.wait_for(
+        "changes to journal-min-files cannot be reloaded and take effect only after a restart",
+    );
 
     let log = log.replace("%d %-5level [%logger] %msg%n", "changed: %msg%n");
     place.write("i/etc/log4j2.properties", &log);

@@ -110,7 +110,7 @@ fn a_property_rules_over_the_broker_xml_and_a_later_one_over_it() {
 }
 
 #[test]
-fn queues_stand_under_their_routing_type_whenever_that_is_said() {
+fn a_queue_gets_its_routing_type_in_any_order_of_properties() {
     let loaded = changed(
         "",
         "addressConfigurations.\"a.b\".queueConfigs.q.durable=false\n\
@@ -177,7 +177,7 @@ fn a_pair_is_made_by_properties_alone() {
 }
 
 #[test]
-fn what_is_not_known_or_not_built_has_no_effect_and_is_said() {
+fn unknown_and_unsupported_properties_are_noted_and_ignored() {
     let loaded = changed(
         "",
         "securityEnabld=false\naddressSettings.#.maxSizeByte=1\nAMQPConnections.m.uri=tcp://h:1",

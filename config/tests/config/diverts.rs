@@ -17,7 +17,7 @@ fn read(diverts: &str) -> Result<Vec<DivertDeployment>, Vec<String>> {
 }
 
 #[test]
-fn a_divert_is_taken_over_with_all_it_says() {
+fn all_attributes_of_a_divert_are_read() {
     let diverts = read(
         r#"<divert name="shipping">
              <address>shipping</address>

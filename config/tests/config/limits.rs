@@ -89,7 +89,7 @@ fn a_global_size_that_is_written_reaches_the_engine_in_bytes() {
 }
 
 #[test]
-fn limits_that_contradict_or_miss_each_other_are_said() {
+fn contradictory_or_incomplete_limits_are_noted() {
     let setting = |inside: &str| {
         format!(
             "<address-settings><address-setting match=\"a.#\">{inside}</address-setting></address-settings>"

@@ -144,7 +144,7 @@ fn limits_of_memory_are_read_and_act() {
 }
 
 #[test]
-fn what_is_asked_for_and_not_built_warns_at_its_line() {
+fn an_unsupported_setting_warns_at_its_line() {
     assert_eq!(
         warnings(&started("clustered")),
         [(196, "cluster-connections")]
@@ -194,7 +194,7 @@ fn places(errors: &[ConfigError]) -> Vec<(u32, &str)> {
 }
 
 #[test]
-fn one_of_a_pair_starts_as_such() {
+fn created_pair_files_load_with_their_role() {
     let created = [
         created!("replicated"),
         created!("replicated-backup"),

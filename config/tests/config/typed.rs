@@ -286,7 +286,7 @@ fn address_settings_reach_the_engine_merged() {
 }
 
 #[test]
-fn the_node_is_told_the_same() {
+fn node_settings_match_the_configuration() {
     let node = wide().node();
     assert_eq!(
         (node.journal.file_size, node.journal.pool_files),
@@ -402,7 +402,7 @@ fn what_would_weaken_the_operators_meaning_refuses_to_start() {
 }
 
 #[test]
-fn what_is_harmless_starts_without_a_word() {
+fn harmless_values_give_no_note() {
     let harmless = [
         "<ha-policy><live-only/></ha-policy>",
         "<ha-policy/>",
@@ -417,7 +417,7 @@ fn what_is_harmless_starts_without_a_word() {
 }
 
 #[test]
-fn what_has_no_effect_is_said_with_its_line() {
+fn a_setting_without_effect_is_noted_with_its_line() {
     let acceptor = "<acceptors><acceptor name=\"a\">tcp://h:1?sslEnabled=true;useEpoll=false</acceptor></acceptors>";
     assert_eq!(
         notes(acceptor),
@@ -435,7 +435,7 @@ fn what_has_no_effect_is_said_with_its_line() {
 }
 
 #[test]
-fn what_is_not_built_is_checked_all_the_same() {
+fn unsupported_elements_are_still_validated() {
     assert_eq!(
         errors("<bridges><bridge name=\"b\"><queue-nam>q</queue-nam></bridge></bridges>"),
         ["broker.xml:3:27: unknown element <queue-nam>: did you mean <queue-name>?",]
@@ -480,7 +480,7 @@ fn masked_passwords_must_unmask() {
 }
 
 #[test]
-fn clashes_are_found() {
+fn duplicate_names_and_ports_are_errors() {
     let table = [
         (
             "<acceptors><acceptor name=\"a\">tcp://0.0.0.0:1</acceptor><acceptor name=\"a\">tcp://h:2</acceptor></acceptors>",

@@ -33,10 +33,10 @@ impl Export {
         Ok(export)
     }
 
-    /// Appends a message. It is in the file for good when this returns: whoever consumed it may forget it.
+    /// Appends a message and flushes the file, so that the caller may acknowledge the message.
     ///
     /// # Errors
-    /// The file cannot be written, or the rest of the body does not come.
+    /// The file cannot be written, or the rest of the body does not arrive.
     pub fn write(
         &mut self,
         session: &mut Session,

@@ -30,7 +30,7 @@ pub struct StoredMessage {
     body: Vec<u8>,
 }
 
-/// What a file holds, in its order.
+/// An entry of an import file.
 #[derive(Debug)]
 pub enum Item {
     Address {
@@ -46,7 +46,7 @@ pub enum Item {
     Message(Box<StoredMessage>),
 }
 
-/// A file that is read as it is needed.
+/// An import file, read incrementally.
 #[derive(Debug)]
 pub struct Import {
     path: PathBuf,
@@ -182,7 +182,7 @@ impl StoredMessage {
             }
             push(&mut properties, text("name"), text("value"), text("type")).ok_or_else(|| {
                 Failure::new(format!(
-                    "message {}: property {} is '{}', which is no {}",
+                    "message {}: property {} has the value '{}', which is not a valid {}",
                     self.id,
                     text("name"),
                     text("value"),
@@ -209,8 +209,12 @@ impl StoredMessage {
             properties,
         };
         let body = if self.kind() == message_kind::TEXT && !self.is_coded() {
-            let text = std::str::from_utf8(&self.body)
-                .map_err(|_| Failure::new(format!("message {}: its text is not UTF-8", self.id)))?;
+            let text = std::str::from_utf8(&self.body).map_err(|error| {
+                Failure::new(format!(
+                    "message {}: its text is not UTF-8: {error}",
+                    self.id
+                ))
+            })?;
             text_body(Some(text))
         } else {
             self.body.clone().into()

@@ -1,14 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `check cluster`: all brokers know the same brokers, and their clocks agree.
+//! `check cluster`: compares the topology and the clocks of all brokers.
+
+use serde_json::json;
 
 use super::node::topology;
 use super::run::attribute;
 use crate::client::Pair;
 use crate::client::connect::{self, Broker};
-use crate::client::messages::say_json;
 use crate::client::{Mode, Session, now_millis};
 use crate::failure::{Failure, Outcome};
-use crate::{json, say};
+use crate::{json, print_line};
 use jiff::Timestamp;
 use jiff::tz::TimeZone;
 use std::fmt;
@@ -17,7 +18,7 @@ use std::fmt;
 pub struct Arguments {
     #[command(flatten)]
     connect: connect::Arguments,
-    /// How far the clocks may be apart, in milliseconds.
+    /// The largest allowed difference between the clocks, in milliseconds.
     #[arg(long, default_value_t = 1_000)]
     variance: u64,
     /// Print the result as one JSON object, and nothing else.
@@ -69,16 +70,18 @@ pub fn cluster(arguments: &Arguments) -> Outcome {
         allowed: arguments.variance,
     };
     if arguments.json {
-        report.say_json()?;
+        report.print_json();
     } else {
-        report.say();
+        report.print();
     }
     if report.variance() <= report.allowed && report.nodes.iter().all(|it| report.agrees(it)) {
         Ok(())
     } else if arguments.json {
         Err(Failure::silent())
     } else {
-        Err(Failure::new("The brokers do not agree"))
+        Err(Failure::new(
+            "Cluster check failed: a broker is unreachable, or the brokers differ in topology or time; see above",
+        ))
     }
 }
 
@@ -96,7 +99,7 @@ fn pairs(session: &mut Session) -> Result<Vec<Pair>, String> {
 
 impl Answer {
     fn of(url: Option<&str>, broker: &Broker) -> Result<Self, String> {
-        let url = url.ok_or("no broker serves this node")?;
+        let url = url.ok_or("this node has no active broker")?;
         let broker = broker.at(url).map_err(|failure| failure.to_string())?;
         let session = broker.open_another(Mode::AutoCommit);
         let mut session = session.map_err(|error| error.to_string())?;
@@ -133,10 +136,10 @@ impl Report {
         })
     }
 
-    fn say(&self) {
+    fn print(&self) {
         let line = "*".repeat(127);
-        say!("{line}");
-        say!(
+        print_line!("{line}");
+        print_line!(
             "{:<40} | {:<25} | {:<19} | {:<25}",
             "nodeID",
             "primary",
@@ -147,67 +150,60 @@ impl Report {
             let answer = node.answer.as_ref();
             let time = answer.map_or_else(|_| String::new(), |answer| local(answer.time));
             let (primary, backup) = addresses(&node.pair);
-            say!(
+            print_line!(
                 "{:<40} | {primary:<25} | {time:<19} | {backup:<25}",
                 node.pair.id
             );
         }
         let (variance, allowed) = (self.variance(), self.allowed);
         if variance <= allowed {
-            say!("Time variance in the cluster is {variance} milliseconds");
+            print_line!("Time variance in the cluster is {variance} milliseconds");
         } else {
-            say!(
+            print_line!(
                 "WARNING: Time variance in the cluster is greater than {allowed} milliseconds: {variance}. Please verify your server's NTP configuration."
             );
         }
-        say!("{line}");
+        print_line!("{line}");
         for node in &self.nodes {
-            self.say_node(node);
+            self.print_node(node);
         }
     }
 
-    fn say_node(&self, node: &Node) {
+    fn print_node(&self, node: &Node) {
         let (primary, backup) = addresses(&node.pair);
-        say!(
+        print_line!(
             "--> Verifying Topology for NodeID {}, primary = {primary}, backup = {backup}",
             node.pair.id
         );
         if node.pair.primary.is_some() {
-            say!("   verification on primary {primary}");
+            print_line!("   verification on primary {primary}");
         }
         match &node.answer {
-            Err(why) => say!("   {why}"),
-            Ok(_) if self.agrees(node) => say!("   ok!"),
+            Err(why) => print_line!("   {why}"),
+            Ok(_) if self.agrees(node) => print_line!("   ok!"),
             Ok(answer) => {
-                say!("   it knows other brokers:");
+                print_line!("   its topology differs:");
                 for pair in &answer.pairs {
                     let (primary, backup) = addresses(pair);
-                    say!("    {:<40} | {primary:<25} | {backup:<25}", pair.id);
+                    print_line!("    {:<40} | {primary:<25} | {backup:<25}", pair.id);
                 }
             }
         }
     }
 
-    fn say_json(&self) -> Outcome {
-        let text = |text: Option<&str>| text.map_or_else(|| "null".to_owned(), json::string);
+    fn print_json(&self) {
         let nodes = self.nodes.iter().map(|node| {
-            let answer = node.answer.as_ref();
-            json::object(&[
-                ("nodeID", json::string(&node.pair.id)),
-                ("primary", text(node.pair.primary.as_deref())),
-                ("backup", text(node.pair.backup.as_deref())),
-                (
-                    "time",
-                    answer.map_or_else(|_| "null".to_owned(), |answer| answer.time.to_string()),
-                ),
-                ("agrees", self.agrees(node).to_string()),
-                ("error", text(answer.err().map(String::as_str))),
-            ])
+            json!({
+                "nodeID": node.pair.id,
+                "primary": node.pair.primary,
+                "backup": node.pair.backup,
+                "time": node.answer.as_ref().ok().map(|answer| answer.time),
+                "agrees": self.agrees(node),
+                "error": node.answer.as_ref().err(),
+            })
         });
-        say_json(&[
-            ("nodes", json::list(nodes)),
-            ("variance", self.variance().to_string()),
-        ])
+        let nodes: Vec<_> = nodes.collect();
+        json::print(&json!({"nodes": nodes, "variance": self.variance()}));
     }
 }
 

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `check config`: whether a configuration may start, said without starting it.
+//! `check config`: validates a configuration without starting the broker.
+
+use serde_json::{Value, json};
 
 use crate::failure::{Failure, Outcome};
 use crate::instance::configuration::{self, Configuration, Files, Overrides, Remark};
 use crate::instance::{self, Instance};
-use crate::{json, say};
+use crate::{json, print_line};
 use hind_acceptors::startup::global_max_size::GlobalMaxSize;
 use hind_config::{Effective, Level};
 use std::path::{Path, PathBuf};
@@ -14,7 +16,7 @@ pub struct Arguments {
     /// An instance's directory, or a broker.xml. Default: the instance whose bin/artemis was started.
     #[arg(value_name = "directory|file")]
     path: Option<PathBuf>,
-    /// Print every value in force, and where it comes from.
+    /// Print every effective value with its source.
     #[arg(long)]
     print_effective: bool,
     /// Print everything as one JSON object.
@@ -46,7 +48,7 @@ pub fn config(arguments: &Arguments) -> Outcome {
     };
     let valid = report.errors.is_empty() && warnings == 0;
     if arguments.json {
-        say!("{}", report.json(valid, arguments.print_effective));
+        json::print(&report.json(valid, arguments.print_effective));
         return if valid {
             Ok(())
         } else {
@@ -54,15 +56,15 @@ pub fn config(arguments: &Arguments) -> Outcome {
         };
     }
     for note in &report.notes {
-        say!("{}: {note}", word(note.level));
+        print_line!("{}: {note}", word(note.level));
     }
     if arguments.print_effective {
         for value in &report.effective {
-            say!("{} = {}  ({})", value.name, value.value, value.origin);
+            print_line!("{} = {}  ({})", value.name, value.value, value.origin);
         }
     }
     if valid {
-        say!("{}: valid", path.display());
+        print_line!("{}: valid", path.display());
         return Ok(());
     }
     let mut lines: Vec<String> = report
@@ -98,40 +100,33 @@ impl Report {
         Ok(report)
     }
 
-    fn json(&self, valid: bool, with_effective: bool) -> String {
-        let errors = json::list(self.errors.iter().map(|error| json::object(&place(error))));
+    fn json(&self, valid: bool, with_effective: bool) -> Value {
+        let errors: Value = self.errors.iter().map(remark_json).collect();
         let notes = self.notes.iter().map(|note| {
-            let mut fields = place(note);
-            fields.push(("level", json::string(word(note.level))));
-            json::object(&fields)
+            let mut object = remark_json(note);
+            object["level"] = json!(word(note.level));
+            object
         });
-        let mut fields = vec![
-            ("valid", valid.to_string()),
-            ("errors", errors),
-            ("notes", json::list(notes)),
-        ];
+        let notes: Value = notes.collect();
+        let mut report = json!({"valid": valid, "errors": errors, "notes": notes});
         if with_effective {
             let values = self.effective.iter().map(|value| {
-                json::object(&[
-                    ("name", json::string(&value.name)),
-                    ("value", json::string(&value.value)),
-                    ("origin", json::string(&value.origin.to_string())),
-                ])
-            });
-            fields.push(("effective", json::list(values)));
+json!({"name": value.name, "value": value.value, "origin": value.origin.to_string()})
+});
+            report["effective"] = values.collect();
         }
-        json::object(&fields)
+        report
     }
 }
 
-fn place(remark: &Remark) -> Vec<(&'static str, String)> {
-    vec![
-        ("file", json::string(&remark.file)),
-        ("line", remark.line.to_string()),
-        ("column", remark.column.to_string()),
-        ("element", json::string(&remark.element)),
-        ("message", json::string(&remark.text)),
-    ]
+fn remark_json(remark: &Remark) -> Value {
+    json!({
+        "file": remark.file,
+        "line": remark.line,
+        "column": remark.column,
+        "element": remark.element,
+        "message": remark.text,
+    })
 }
 
 fn word(level: Level) -> &'static str {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `check node`: a broker is up, has its partner, its peers, and room.
+//! `check node`: checks that a broker is up, its primary, backup and peers, and its disk and memory usage.
 
 use super::run::{self, Assertion, Problem, attribute, run};
 use crate::client::{Management, Pair, Session, pairs};
@@ -7,25 +7,25 @@ use crate::failure::{Failure, Outcome};
 
 #[derive(Debug, Clone, clap::Args)]
 pub struct Arguments {
-    /// The node id that --primary and --backup are about. Default: the broker's own.
+    /// The node id for --primary and --backup. Default: the broker's own.
     #[arg(long)]
     name: Option<String>,
-    /// The broker is started. Checked if nothing else is.
+    /// Check that the broker is started. This is the default if no other check is given.
     #[arg(long)]
     up: bool,
-    /// The node has an active broker.
+    /// Check that the node has an active broker.
     #[arg(long, alias = "live")]
     primary: bool,
-    /// The node has a backup.
+    /// Check that the node has a backup.
     #[arg(long)]
     backup: bool,
-    /// There are at least so many brokers in the cluster, backups included.
+    /// Check that the cluster has at least this many brokers, backups included.
     #[arg(long)]
     peers: Option<usize>,
-    /// The disk is not fuller than this, in percent; -1: than max-disk-usage.
+    /// Check that disk usage is at most this percentage; -1: at most max-disk-usage.
     #[arg(long = "diskUsage", allow_negative_numbers = true)]
     disk_usage: Option<i32>,
-    /// Messages do not take more memory than this, in percent of what they may.
+    /// Check that address memory usage is at most this percentage of global-max-size.
     #[arg(long = "memoryUsage")]
     memory_usage: Option<i32>,
     #[command(flatten)]

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `check queue`: a queue is there, and messages go in and out.
+//! `check queue`: checks that a queue exists and that messages can be sent, browsed and consumed.
 
 use super::run::{self, Assertion, Problem, attribute, run};
 use crate::client::{
@@ -13,16 +13,16 @@ pub struct Arguments {
     /// The queue's name. Default: input.
     #[arg(long)]
     name: Option<String>,
-    /// The queue is there and not paused. Checked if nothing else is.
+    /// Check that the queue exists and is not paused. This is the default if no other check is given.
     #[arg(long)]
     up: bool,
-    /// So many messages can be browsed; -1: the queue can be.
+    /// Check that this many messages can be browsed; -1: only that a browser can be opened.
     #[arg(long, allow_negative_numbers = true)]
     browse: Option<i64>,
-    /// So many messages can be consumed; -1: the queue can be.
+    /// Consume this many messages as a check; -1: only check that a consumer can be opened.
     #[arg(long, allow_negative_numbers = true)]
     consume: Option<i64>,
-    /// So many messages can be sent.
+    /// Send this many messages as a check.
     #[arg(long)]
     produce: Option<i64>,
     #[command(flatten)]
@@ -32,7 +32,7 @@ pub struct Arguments {
 pub fn queue(arguments: &Arguments) -> Outcome {
     let name = match &arguments.name {
         Some(name) => name.clone(),
-        None if arguments.run.connect.silent || !terminal::answers() => {
+        None if arguments.run.connect.silent || !terminal::may_prompt() => {
             return Err(Failure::new("The name of the queue is required"));
         }
         None => terminal::ask("--name", "Name is a mandatory property for Queue check")?,
@@ -121,7 +121,7 @@ fn receive(
             consumer.receive(session, None)?
         };
         match delivery {
-            // Whoever only asks whether it works does not want to lose a message by it.
+            // With -1 the check must not remove a message.
             Some(delivery) if !browse && count > 0 => consumer.acknowledge(session, &delivery),
             Some(_) => {}
             None if count == -1 => {}

@@ -1,26 +1,27 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A list of assertions about a running broker, tried one after the other.
 
+use serde_json::json;
+
 use crate::client::connect;
 use crate::client::connect::Broker;
-use crate::client::messages::say_json;
 use crate::client::{Error, Mode, Session};
 use crate::failure::{Failure, Outcome};
-use crate::{json, say, terminal};
+use crate::{json, print_line, terminal};
 use std::fmt;
 use std::sync::mpsc;
 use std::time::{Duration, Instant};
 
-/// What every check knows.
+/// The options that all checks of a running broker share.
 #[derive(Debug, Clone, clap::Args)]
 #[group(skip)]
 pub struct Arguments {
     #[command(flatten)]
     pub connect: connect::Arguments,
-    /// How long all of it may take, in milliseconds.
+    /// The timeout for all checks together, in milliseconds.
     #[arg(long, default_value_t = 30_000)]
     timeout: u64,
-    /// Go on with the other assertions after one that does not hold.
+    /// Continue with the remaining checks after one fails.
     #[arg(long)]
     fail_at_end: bool,
     /// Print the result as one JSON object, and nothing else.
@@ -94,17 +95,18 @@ struct Report {
 /// Tries them all, or up to the first that does not hold. `name` is what the `artemis` command calls the check.
 pub fn run(name: &'static str, arguments: &Arguments, assertions: Vec<Assertion>) -> Outcome {
     let broker = arguments.connect.broker(arguments.json)?;
-    let patience = Duration::from_millis(arguments.timeout);
+    let timeout = Duration::from_millis(arguments.timeout);
     let (quiet, fail_at_end) = (arguments.json, arguments.fail_at_end);
     let (report, reported) = mpsc::channel();
     std::thread::spawn(move || {
-        // Nobody listens when the time is over.
+        // The receiver is gone after a timeout.
         let _ = report.send(try_all(name, quiet, fail_at_end, broker, assertions));
     });
     let failed = |reason: &str| Failure::new(format!("{name} failed. Reason: {reason}"));
-    match reported.recv_timeout(patience) {
+    match reported.recv_timeout(timeout) {
         Ok(outcome) => outcome.map_err(|failure| failed(&failure.to_string())),
-        Err(_) => Err(failed("timeout")),
+        Err(mpsc::RecvTimeoutError::Timeout) => Err(failed("timeout")),
+        Err(mpsc::RecvTimeoutError::Disconnected) => Err(failed("its thread panicked")),
     }
 }
 
@@ -123,7 +125,7 @@ fn try_all(
         skipped: assertions.len(),
     };
     if !quiet {
-        say!("Running {name}");
+        print_line!("Running {name}");
     }
     let start = Instant::now();
     for assertion in assertions {
@@ -134,10 +136,10 @@ fn try_all(
         }
         let result = (assertion.trial)(&mut session);
         if !quiet {
-            let said = result
+            let outcome = result
                 .as_ref()
                 .map_or_else(ToString::to_string, |()| "success".to_owned());
-            say!("{said}");
+            print_line!("{outcome}");
         }
         let ends = result.is_err() && !fail_at_end;
         report.results.push((assertion.text, result));
@@ -160,9 +162,9 @@ impl Report {
         let failures = count(|problem| matches!(problem, Problem::Failure(_)));
         let errors = count(|problem| matches!(problem, Problem::Error(_)));
         if self.quiet {
-            self.say_json(failures, errors)?;
+            self.print_json(failures, errors);
         } else {
-            say!(
+            print_line!(
                 "Checks run: {}, Failures: {failures}, Errors: {errors}, Skipped: {}, Time elapsed: {:.3} sec - {}",
                 self.results.len() + self.skipped,
                 self.skipped,
@@ -181,21 +183,18 @@ impl Report {
         }
     }
 
-    fn say_json(&self, failures: usize, errors: usize) -> Outcome {
+    fn print_json(&self, failures: usize, errors: usize) {
         let checks = self.results.iter().map(|(text, result)| {
-            let said = result
+            let outcome = result
                 .as_ref()
                 .map_or_else(ToString::to_string, |()| "success".to_owned());
-            json::object(&[
-                ("assertion", json::string(text)),
-                ("result", json::string(&said)),
-            ])
+            json!({"assertion": text, "result": outcome})
         });
-        say_json(&[
-            ("checks", json::list(checks)),
-            ("failures", failures.to_string()),
-            ("errors", errors.to_string()),
-            ("skipped", self.skipped.to_string()),
-        ])
+        json::print(&json!({
+            "checks": checks.collect::<Vec<_>>(),
+            "failures": failures,
+            "errors": errors,
+            "skipped": self.skipped,
+        }));
     }
 }

@@ -29,7 +29,7 @@ impl Ports {
                 Ok(port) if port > 0 => Some(port),
                 _ => {
                     faults.push(format!(
-                        "--port-offset {}: the port of {name} would be {shifted}; ports reach from 1 to 65535",
+                        "--port-offset {}: the port of {name} would be {shifted}; ports range from 1 to 65535",
                         chosen.port_offset
                     ));
                     None

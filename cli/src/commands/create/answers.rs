@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What `create` must know and was not told: asked, or guessed with `--silent` as the Java tool guesses.
+//! Values that `create` needs and was not given: prompted for, or with `--silent` defaulted as in Artemis.
 
 use super::arguments::Arguments;
 use crate::failure::Failure;
@@ -22,7 +22,7 @@ pub fn user(arguments: &Arguments) -> Result<String, Failure> {
     )
 }
 
-/// The password, and whether it is the one everybody knows.
+/// The password, and whether it is the published default.
 pub fn password(arguments: &Arguments) -> Result<(String, bool), Failure> {
     let known = arguments.silent && arguments.login.password.is_none();
     let password = secret(

@@ -105,7 +105,7 @@ pub struct PlaceArguments {
     /// Force Linux or Cygwin script creation. Default: based on your actual system.
     #[arg(long, alias = "cygwin")]
     pub linux: bool,
-    /// Force Windows script creation. Not built yet.
+    /// Force Windows script creation. Not supported yet.
     #[arg(long)]
     pub windows: bool,
 }
@@ -220,7 +220,7 @@ pub struct ClusterArguments {
     /// Be a backup broker. Valid for shared store or replication.
     #[arg(long)]
     pub backup: bool,
-    /// The older word for --backup.
+    /// Deprecated name of --backup.
     #[arg(long, hide = true)]
     pub slave: bool,
     /// Whether broker shutdown will trigger failover for clients using the core protocol. Valid only for shared store.
@@ -287,21 +287,21 @@ impl WebArguments {
 
 #[derive(Debug, Args)]
 pub struct JavaArguments {
-    /// Written to the profile for other brokers; there is no JVM here.
+    /// The JVM heap size in artemis.profile. Hind has no JVM and only writes the value.
     #[arg(long, default_value = "2G")]
     pub java_memory: String,
-    /// Words for the profile; -Dname=value defines ${name} for the configuration files.
+    /// Options for JAVA_ARGS in artemis.profile; -Dname=value defines ${name} for the configuration files.
     #[arg(long, allow_hyphen_values = true)]
     pub java_options: Vec<String>,
-    /// Words for the utility profile; -Dname=value defines ${name} for the configuration files.
+    /// Options for JAVA_ARGS in artemis-utility.profile; -Dname=value defines ${name} for the configuration files.
     #[arg(long, allow_hyphen_values = true)]
     pub java_utility_options: Vec<String>,
 }
 
-/// Known so that they are refused by name: messages in a database are not built.
+/// Accepted only so that the error can name them: JDBC persistence is not supported.
 #[derive(Debug, Args)]
 pub struct JdbcArguments {
-    /// Store message data in JDBC instead of local files. Not built.
+    /// Store message data in JDBC instead of local files. Not supported.
     #[arg(long)]
     pub jdbc: bool,
     #[arg(long, hide = true)]

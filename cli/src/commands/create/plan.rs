@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What `create` is going to write, decided before anything is written.
+//! The plan of `create`: everything is decided before any file is written.
 
 use super::acceptors::Ports;
 use super::answers;
@@ -21,7 +21,7 @@ pub struct Plan<'a> {
     pub name: String,
     pub user: String,
     pub password: String,
-    /// Whether nobody chose the password.
+    /// Whether the password is the default of `--silent`.
     pub default_password: bool,
     pub allow_anonymous: bool,
     pub ports: Ports,
@@ -95,7 +95,11 @@ impl<'a> Plan<'a> {
             arguments,
             etc: directory.join(&arguments.place.etc),
             data: directory.join(&arguments.place.data),
-            home: arguments.place.home.clone().unwrap_or_else(instance::home),
+            home: arguments
+                .place
+                .home
+                .clone()
+                .unwrap_or_else(instance::installation_directory),
             name: arguments.place.name.clone().unwrap_or_else(|| host.clone()),
             host,
             user,
@@ -215,7 +219,7 @@ fn check_journal(arguments: &Arguments) -> Outcome {
     Ok(())
 }
 
-/// Combinations that the Java tool accepts and turns into something nobody asked for.
+/// Refuses combinations that Artemis accepts but turns into an unintended configuration.
 fn check_policy(arguments: &Arguments) -> Outcome {
     let cluster = &arguments.cluster;
     if cluster.replicated && cluster.shared_store {

@@ -5,13 +5,13 @@ use crate::commands::stop;
 use crate::failure::{Failure, Outcome};
 use crate::instance::Instance;
 use crate::instance::configuration::{Configuration, Overrides};
-use crate::say;
+use crate::print_line;
 use hind_acceptors::recovery::{self, Gap, Report};
 use hind_acceptors::startup::pairing;
 
 #[derive(Debug, clap::Args)]
 pub struct RecoverArguments {
-    /// Recover a broker of a replicated pair, because the other one is gone for good.
+    /// Recover a broker of a replicated pair whose peer is lost for good.
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -44,14 +44,14 @@ pub fn recover(arguments: &RecoverArguments) -> Outcome {
 
 fn print(report: &Report) -> Outcome {
     match &report.damage {
-        Some(damage) => say!("Found: {damage}"),
-        None => say!("The journal is intact, and was not changed."),
+        Some(damage) => print_line!("Found: {damage}"),
+        None => print_line!("The journal is intact, and was not changed."),
     }
     for gap in &report.gaps {
-        say!("Lost: {}", describe(gap));
+        print_line!("Lost: {}", describe(gap));
     }
     if !report.gaps.is_empty() {
-        say!(
+        print_line!(
             "A lost record may be a message, an acknowledgement (its message is delivered again) or a setting."
         );
     }
@@ -59,7 +59,7 @@ fn print(report: &Report) -> Outcome {
         let queue = lost.queue.as_ref().map_or(String::new(), |it| {
             format!(" of queue {}", it.escape_debug())
         });
-        say!(
+        print_line!(
             "Lost: {} messages{queue} in {}: {}",
             lost.count,
             lost.file,
@@ -67,7 +67,7 @@ fn print(report: &Report) -> Outcome {
         );
     }
     for queue in &report.stand_ins {
-        say!(
+        print_line!(
             "Lost: the definition of queue {}; it is now an anycast queue without filter or options",
             queue.escape_debug()
         );
@@ -78,15 +78,15 @@ fn print(report: &Report) -> Outcome {
             .iter()
             .filter(|it| it.queue.as_ref() == Some(queue));
         let kept = count.saturating_sub(lost.map(|it| it.count).sum());
-        say!("Kept: {kept} messages of queue {}", queue.escape_debug());
+        print_line!("Kept: {kept} messages of queue {}", queue.escape_debug());
     }
     if let Some(directory) = &report.kept_in {
-        say!(
+        print_line!(
             "The damaged journal is kept in {}; delete it when you no longer need it.",
             directory.display()
         );
     }
-    say!("The broker can be started.");
+    print_line!("The broker can be started.");
     Ok(())
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What several threads find wrong, of which only the first is told.
+//! The first error of several threads.
 
 use crate::client::Error;
 use std::sync::{Mutex, PoisonError};
@@ -9,13 +9,13 @@ use std::sync::{Mutex, PoisonError};
 pub struct FirstFailure(Mutex<Option<Error>>);
 
 impl FirstFailure {
-    /// Something went wrong.
+    /// Records `error` unless there is an earlier one.
     pub fn note(&self, error: Error) {
         let mut first = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         first.get_or_insert(error);
     }
 
-    /// What it was.
+    /// The recorded error.
     pub fn get(&self) -> Option<Error> {
         let first = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         first.clone()

@@ -14,8 +14,8 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
-/// How soon a thread notices that it is over.
-const LOOK_UP: Duration = Duration::from_millis(50);
+/// How often a thread checks whether to stop.
+const POLL_INTERVAL: Duration = Duration::from_millis(50);
 
 /// What all consumers share.
 #[derive(Debug)]
@@ -67,7 +67,7 @@ impl Listener {
         let sessions = broker.open_all(Mode::AutoCommit, connections)?;
         for (number, mut session) in sessions.into_iter().enumerate() {
             let mut consumers = Vec::new();
-            let mut leave_behind = Vec::new();
+            let mut durable_queues = Vec::new();
             for consumer in wanted.iter().skip(number).step_by(connections) {
                 let queue = consumer.destination.subscribe(
                     &mut session,
@@ -76,7 +76,7 @@ impl Listener {
                     None,
                 )?;
                 if receive.durable {
-                    leave_behind.push(queue.clone());
+                    durable_queues.push(queue.clone());
                 }
                 let options = ConsumerOptions {
                     queue,
@@ -87,7 +87,7 @@ impl Listener {
             }
             session.start()?;
             session.flush()?;
-            ready.push((session, consumers, leave_behind));
+            ready.push((session, consumers, durable_queues));
         }
         let threads = ready
             .into_iter()
@@ -122,7 +122,7 @@ impl Listener {
         one_by_one: bool,
     ) -> Result<(), Error> {
         while !self.stop.load(Ordering::Relaxed) {
-            session.wait(Some(Instant::now() + LOOK_UP))?;
+            session.wait(Some(Instant::now() + POLL_INTERVAL))?;
             for consumer in &mut consumers {
                 while let Some(delivery) = consumer.take(&mut session)? {
                     let now = self.clock.now();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Producers of a load: for each connection a thread that sends and one that hears the answers.
+//! The producers of a load: for each connection, one thread that sends and one that receives responses.
 
 use super::clock::Clock;
 use super::first_failure::FirstFailure;
@@ -7,7 +7,7 @@ use super::pending::{Expected, Pending};
 use super::statistics::Latencies;
 use super::{Arguments, SendArguments};
 use crate::client::connect::Broker;
-use crate::client::{Answers, Destination, Error, Ids, Mode, OutgoingMessage, Sending};
+use crate::client::{Destination, Error, Ids, Mode, OutgoingMessage, Responses, Sending};
 use crate::failure::Failure;
 use bytes::Bytes;
 use hind_core::codec::{HeadBuilder, PropertiesBuilder, Value, message_kind};
@@ -125,11 +125,11 @@ impl Load {
             };
             senders.push((sender, answers, pending));
         }
-        // All at once, when everybody is connected.
+        // Start all threads together, after every producer has connected.
         let threads = senders.into_iter().flat_map(|(sender, answers, pending)| {
             let load = Arc::clone(self);
             [
-                std::thread::spawn(move || load.hear(answers, &pending)),
+                std::thread::spawn(move || load.receive_responses(answers, &pending)),
                 std::thread::spawn(move || sender.run()),
             ]
         });
@@ -146,7 +146,7 @@ impl Load {
         self.stop.store(true, Ordering::Relaxed);
     }
 
-    fn hear(&self, mut answers: Answers, pending: &Pending) {
+    fn receive_responses(&self, mut answers: Responses, pending: &Pending) {
         loop {
             let answer = answers.next();
             let now = self.clock.now();
@@ -197,7 +197,7 @@ impl Sender {
             if let Some(due) = due {
                 self.pause_until(due)?;
             }
-            let Some(now) = self.leave(due)? else {
+            let Some(now) = self.reserve_send(due)? else {
                 return Ok(());
             };
             let destination =
@@ -229,20 +229,20 @@ impl Sender {
 
     /// Waits until one more message may be on its way, and notes when it leaves; that time, in µs. `None`: there will be
     /// no answer to it.
-    fn leave(&mut self, due: Option<i64>) -> Result<Option<i64>, Error> {
+    fn reserve_send(&mut self, due: Option<i64>) -> Result<Option<i64>, Error> {
         if self.pending.is_full() {
             self.load.blocked.fetch_add(1, Ordering::Relaxed);
         }
         let clock = self.load.clock;
         let mut now = 0;
-        let heard = self.expect(|| {
+        let is_open = self.expect(|| {
             now = clock.now();
             Expected::Message(now)
         })?;
         if let (Some(due), Some(delays)) = (due, &self.load.delays) {
             delays.record(now - due);
         }
-        Ok(heard.then_some(now))
+        Ok(is_open.then_some(now))
     }
 
     /// Notes what the next answer is to. What is waited for has to be sent first.

@@ -1,32 +1,32 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Answers that are to come over one connection, in order, and how many there may be.
+//! The bounded queue of responses that one connection still expects.
 
 use std::collections::VecDeque;
 use std::sync::{Condvar, Mutex, MutexGuard, PoisonError};
 
-/// What an answer is to.
+/// The request that a response belongs to.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Expected {
     /// A message that was sent then, in µs.
     Message(i64),
     Commit,
-    /// The last thing that was said.
+    /// The closing of the session.
     Close,
 }
 
 #[derive(Debug, Default)]
 struct Inner {
     expected: VecDeque<Expected>,
-    /// Nobody hears answers any more.
+    /// The receiving thread has ended.
     ended: bool,
 }
 
-/// Shared by the thread that sends and the one that hears.
+/// The expected responses, shared by the sending and the receiving thread.
 #[derive(Debug)]
 pub struct Pending {
     max: usize,
     inner: Mutex<Inner>,
-    room: Condvar,
+    capacity: Condvar,
 }
 
 impl Pending {
@@ -34,7 +34,7 @@ impl Pending {
         Self {
             max,
             inner: Mutex::default(),
-            room: Condvar::new(),
+            capacity: Condvar::new(),
         }
     }
 
@@ -47,13 +47,13 @@ impl Pending {
         self.lock().expected.len() >= self.max
     }
 
-    /// Waits for room, and only then asks what is expected: a message is stamped when it can leave. False: nobody hears
-    /// answers any more.
+    /// Waits for capacity and only then calls `expected`, so that a message is stamped when it can be sent. False if
+    /// the receiving thread has ended.
     pub fn push(&self, expected: impl FnOnce() -> Expected) -> bool {
         let mut inner = self.lock();
         while inner.expected.len() >= self.max && !inner.ended {
             inner = self
-                .room
+                .capacity
                 .wait(inner)
                 .unwrap_or_else(PoisonError::into_inner);
         }
@@ -61,14 +61,14 @@ impl Pending {
         !inner.ended
     }
 
-    /// An answer has come: to what?
+    /// Removes the request that the next response belongs to.
     pub fn pop(&self) -> Option<Expected> {
         let mut inner = self.lock();
         let was_full = inner.expected.len() >= self.max;
         let answered = inner.expected.pop_front();
         drop(inner);
         if was_full {
-            self.room.notify_one();
+            self.capacity.notify_one();
         }
         answered
     }
@@ -76,6 +76,6 @@ impl Pending {
     /// There will be no more answers.
     pub fn end(&self) {
         self.lock().ended = true;
-        self.room.notify_all();
+        self.capacity.notify_all();
     }
 }

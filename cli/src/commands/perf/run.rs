@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! From the command line to the summary.
+//! Runs a measurement, from the arguments to the summary.
 
 use super::clock::Clock;
 use super::listener::Listener;
@@ -17,9 +17,9 @@ use std::time::{Duration, Instant};
 
 const SECOND: Duration = Duration::from_secs(1);
 /// How soon the end of a run is noticed.
-const LOOK_UP: Duration = Duration::from_millis(20);
-/// Messages that do not come for so long do not come at all.
-const PATIENCE: Duration = Duration::from_secs(30);
+const POLL_INTERVAL: Duration = Duration::from_millis(20);
+/// Messages count as lost when none arrives for this long.
+const RECEIVE_TIMEOUT: Duration = Duration::from_secs(30);
 /// Credit of the producers, in bytes, at least: it is asked for ahead, and is not what is to be measured.
 const PRODUCER_WINDOW_MIN: i32 = 1 << 20;
 
@@ -42,7 +42,7 @@ pub fn producer(arguments: &ProducerArguments) -> Outcome {
     let load = Arc::new(Load::new(common, &arguments.send, Clock::start()));
     let threads = load.start(&mut broker, common, &arguments.send, &destinations)?;
     let mut run = Run::new(common, Some(&load), None)?;
-    run.watch(|| !are_over(&threads), common.duration())?;
+    run.watch(|| !all_finished(&threads), common.duration())?;
     load.stop.store(true, Ordering::Relaxed);
     join(threads);
     run.end(load.failure())
@@ -68,8 +68,9 @@ pub fn consumer(arguments: &ConsumerArguments) -> Outcome {
         0 => u64::MAX,
         count => count,
     };
-    let goes_on = || !are_over(&threads) && listener.received.load(Ordering::Relaxed) < wanted;
-    run.watch(goes_on, common.duration())?;
+    let keep_running =
+        || !all_finished(&threads) && listener.received.load(Ordering::Relaxed) < wanted;
+    run.watch(keep_running, common.duration())?;
     listener.stop.store(true, Ordering::Relaxed);
     join(threads);
     run.end(listener.failure())
@@ -82,7 +83,7 @@ pub fn client(arguments: &ClientArguments) -> Outcome {
         .is_some_and(|protocol| protocol != Protocol::Core)
     {
         return Err(Failure::new(
-            "--consumer-protocol: only CORE is spoken by this command yet",
+            "--consumer-protocol: only CORE is supported by this command yet",
         ));
     }
     let mut broker = sending_broker(common)?;
@@ -109,7 +110,7 @@ pub fn client(arguments: &ClientArguments) -> Outcome {
     let sending = load.start(&mut broker, common, &arguments.send, &destinations)?;
     let mut run = Run::new(common, Some(&load), Some(&listener))?;
     run.watch(
-        || !are_over(&sending) && !any_is_over(&listening),
+        || !all_finished(&sending) && !any_finished(&listening),
         common.duration(),
     )?;
     load.stop.store(true, Ordering::Relaxed);
@@ -153,17 +154,19 @@ fn catch_interruptions() -> Outcome {
     // In a shell it is there from the last time.
     .or_else(|error| match error {
         ctrlc::Error::MultipleHandlers => Ok(()),
-        error => Err(Failure::new(format!("cannot wait for Ctrl-C: {error}"))),
+        error => Err(Failure::new(format!(
+            "cannot install the Ctrl-C handler: {error}"
+        ))),
     })?;
     INTERRUPTIONS.store(0, Ordering::Relaxed);
     Ok(())
 }
 
-fn are_over(threads: &[JoinHandle<()>]) -> bool {
+fn all_finished(threads: &[JoinHandle<()>]) -> bool {
     threads.iter().all(JoinHandle::is_finished)
 }
 
-fn any_is_over(threads: &[JoinHandle<()>]) -> bool {
+fn any_finished(threads: &[JoinHandle<()>]) -> bool {
     threads.iter().any(JoinHandle::is_finished)
 }
 
@@ -186,7 +189,7 @@ impl<'a> Run<'a> {
             arguments.json.as_deref(),
             arguments.hdr.as_deref(),
         )?;
-        // Where nobody looks, or nobody knows the end, it stays hidden.
+        // Hidden when silent, or when the run has no known end.
         let bar = match (arguments.duration, arguments.message_count) {
             _ if arguments.connect.silent => ProgressBar::hidden(),
             (0, 0) => ProgressBar::hidden(),
@@ -208,16 +211,16 @@ impl<'a> Run<'a> {
     }
 
     /// Shows every second what happens, until it is over.
-    fn watch(&mut self, goes_on: impl Fn() -> bool, duration: Option<Duration>) -> Outcome {
+    fn watch(&mut self, keep_running: impl Fn() -> bool, duration: Option<Duration>) -> Outcome {
         let interrupted = INTERRUPTIONS.load(Ordering::Relaxed);
         let mut next = Instant::now() + SECOND;
         let is_late = |start: Instant| duration.is_some_and(|duration| start.elapsed() >= duration);
-        while goes_on()
+        while keep_running()
             && !is_late(self.start)
             && INTERRUPTIONS.load(Ordering::Relaxed) == interrupted
         {
             if Instant::now() < next {
-                std::thread::sleep(LOOK_UP);
+                std::thread::sleep(POLL_INTERVAL);
                 continue;
             }
             next += SECOND;
@@ -253,21 +256,21 @@ impl<'a> Run<'a> {
     ) -> Result<Option<Error>, Failure> {
         let mut last = (0, Instant::now());
         let progress = std::cell::RefCell::new(&mut last);
-        let goes_on = || {
+        let keep_running = || {
             let received = listener.received.load(Ordering::Relaxed);
             let mut last = progress.borrow_mut();
             if received != last.0 {
                 **last = (received, Instant::now());
             }
-            received < expected && !any_is_over(threads) && last.1.elapsed() < PATIENCE
+            received < expected && !any_finished(threads) && last.1.elapsed() < RECEIVE_TIMEOUT
         };
-        self.watch(goes_on, None)?;
+        self.watch(keep_running, None)?;
         let received = listener.received.load(Ordering::Relaxed);
         let missing = expected.saturating_sub(received);
         let interrupted = INTERRUPTIONS.load(Ordering::Relaxed) > 1;
         Ok(
             (missing > 0 && !interrupted && listener.failure().is_none())
-                .then(|| Error::Lost(format!("{missing} messages were sent and did not arrive"))),
+                .then(|| Error::Lost(format!("{missing} messages were sent but not received"))),
         )
     }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a load did: rates and latencies every second, and all together at the end.
+//! The rates and latencies of a load, for each second and in total.
 
 mod report;
 
@@ -16,7 +16,7 @@ use std::time::{Instant, SystemTime, UNIX_EPOCH};
 /// Two significant digits, as the `artemis` command has them.
 const DIGITS: u8 = 2;
 
-/// Latencies since somebody last looked, in µs.
+/// The latencies since the last sample, in µs.
 #[derive(Debug)]
 pub struct Latencies(Mutex<Histogram<u64>>);
 
@@ -63,7 +63,7 @@ pub struct Count {
     rate: u64,
 }
 
-/// Everything about a running load.
+/// The statistics of a running load.
 pub struct Statistics {
     load: Option<Arc<Load>>,
     listener: Option<Arc<Listener>>,

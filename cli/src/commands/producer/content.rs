@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the messages of `producer` say.
+//! The bodies and properties of the messages that `producer` sends.
 
 use crate::client::{Destination, OutgoingMessage, Persistence};
 use crate::failure::Failure;
@@ -24,10 +24,10 @@ pub struct Arguments {
     /// Send text messages of this size.
     #[arg(long, value_name = "characters")]
     text_size: Option<usize>,
-    /// Send object messages, each a Java text of this size.
+    /// Send object messages, each a Java String of this size.
     #[arg(long, value_name = "characters")]
     object_size: Option<usize>,
-    /// After how many milliseconds a message expires. Default: never.
+    /// The time to live of each message, in milliseconds. Default: no expiry.
     #[arg(long, value_name = "milliseconds")]
     msgttl: Option<i64>,
     /// The message group that the messages belong to.
@@ -54,7 +54,7 @@ enum Payload {
     Fixed(i8, Bytes),
 }
 
-/// What every message says.
+/// The content of every message.
 #[derive(Debug, Clone)]
 pub struct Content {
     payload: Payload,
@@ -188,7 +188,8 @@ fn properties(json: &str) -> Result<Vec<(String, OwnedValue)>, Failure> {
         .map(|property| {
             let value = value(&property.r#type, &property.value).ok_or_else(|| {
                 Failure::new(format!(
-                    "Unable to set property: {}. '{}' is no {}. Supported types are: boolean, int, long, byte, short, float, double, string.",
+                    "Unable to set property: {}. '{}' is not a valid {}. Supported types are: boolean, int, long, \
+                     byte, short, float, double, string.",
                     property.key, property.value, property.r#type
                 ))
             })?;
@@ -242,7 +243,7 @@ mod tests {
         let wrong = r#"[{"type":"int","key":"a","value":"x"}]"#;
         let failure = properties(wrong).expect_err("no number").to_string();
         assert!(
-            failure.starts_with("Unable to set property: a. 'x' is no int"),
+            failure.starts_with("Unable to set property: a. 'x' is not a valid int"),
             "{failure}"
         );
     }

@@ -5,7 +5,7 @@ use crate::client::connect::{self, Broker};
 use crate::client::{Error, Login, Management, Mode, pairs};
 use crate::failure::{Failure, Outcome};
 use crate::table::Table;
-use crate::{say, terminal};
+use crate::{print_line, terminal};
 use hind_acceptors::logging::escape;
 use serde::Deserialize;
 use serde_json::{Map, Value, json};
@@ -32,7 +32,7 @@ const OPERATIONS: [&str; 5] = [
     "GREATER_THAN",
     "LESS_THAN",
 ];
-/// Queues that answers to commands come to.
+/// The prefix of management reply queues.
 const MANAGEMENT: &str = "activemq.management";
 const SLEEP: u64 = 60_000;
 
@@ -45,7 +45,7 @@ pub struct Arguments {
     /// SCHEDULED_COUNT, ROUTING_TYPE …
     #[arg(long)]
     field: Option<String>,
-    /// How: CONTAINS, NOT_CONTAINS, EQUALS, GREATER_THAN or LESS_THAN.
+    /// The comparison: CONTAINS, NOT_CONTAINS, EQUALS, GREATER_THAN or LESS_THAN.
     #[arg(long)]
     operation: Option<String>,
     /// What the column is compared with.
@@ -54,7 +54,7 @@ pub struct Arguments {
     /// How many queues are shown at most.
     #[arg(long = "maxRows", default_value_t = 50)]
     max_rows: u32,
-    /// How wide a column may be; -1: as wide as it needs.
+    /// The largest column width; -1: unlimited.
     #[arg(
         long = "maxColumnSize",
         default_value_t = 25,
@@ -64,19 +64,19 @@ pub struct Arguments {
     /// Show the queues of all members of the cluster.
     #[arg(long)]
     clustered: bool,
-    /// Show queues that answers to commands come to.
+    /// Include the reply queues of management requests.
     #[arg(long)]
     include_management: bool,
-    /// Show them again and again, until Ctrl-C.
+    /// Repeat until Ctrl-C.
     #[arg(long = "loop")]
     again: bool,
-    /// The pause between two times, in milliseconds; implies --loop. Default: 60000.
+    /// The pause between repetitions, in milliseconds; implies --loop. Default: 60000.
     #[arg(long, alias = "loop-sleep")]
     sleep: Option<u64>,
-    /// Write each title in one line.
+    /// Print the header on one line.
     #[arg(long)]
     single_line_header: bool,
-    /// Print everything that the broker says about the queues, as JSON.
+    /// Print all attributes of the queues as JSON.
     #[arg(long)]
     json: bool,
     #[command(flatten)]
@@ -92,7 +92,8 @@ struct Listing {
 
 impl Listing {
     fn parse(text: &str) -> Result<Self, Failure> {
-        serde_json::from_str(text).map_err(|error| Error::Misunderstood(error.to_string()).into())
+        serde_json::from_str(text)
+            .map_err(|error| Error::UnexpectedResponse(error.to_string()).into())
     }
 
     /// Artemis's warning, if `--maxRows` or the broker's own limit left queues out.
@@ -117,7 +118,7 @@ pub fn stat(arguments: &Arguments) -> Outcome {
     }
     let pause = arguments.sleep.unwrap_or(SLEEP);
     loop {
-        say!("Waiting {pause} before another queue stat iteration");
+        print_line!("Waiting {pause} before another queue stat iteration");
         std::thread::sleep(Duration::from_millis(pause));
         if !terminal::try_line(format_args!(">> Queue stat results for {}", broker.text)) {
             return Ok(());
@@ -184,7 +185,9 @@ impl Arguments {
             return Ok(());
         }
         if !self.clustered {
-            say!("\nNote: Use --clustered to expand the report to other nodes in the topology.\n");
+            print_line!(
+                "\nNote: Use --clustered to expand the report to other nodes in the topology.\n"
+            );
             return Ok(());
         }
         let others = members.iter().filter(|member| member.id != node_id);
@@ -204,7 +207,7 @@ impl Arguments {
 
     fn print(&self, listing: &str) -> Outcome {
         for line in self.lines(listing)? {
-            say!("{line}");
+            print_line!("{line}");
         }
         Ok(())
     }
@@ -260,7 +263,7 @@ impl Arguments {
 }
 
 fn title(node_id: &str, url: &str) {
-    say!(
+    print_line!(
         "{}\n>>> Queue stats on node {node_id}, url={url}",
         "*".repeat(127)
     );

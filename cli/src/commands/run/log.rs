@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The log as the instance's log4j2.properties wants it.
+//! Sets up logging from the instance's log4j2.properties.
 
 use crate::failure::{Failure, Outcome};
 use crate::instance::Instance;
@@ -12,13 +12,15 @@ pub fn install(instance: &Instance, settings: &LogSettings, json: bool) -> Outco
     log::install(options(instance, settings, json)).map_err(|error| unwritable(&error))
 }
 
-/// Has the installed log go on by these settings.
+/// Applies changed settings to the installed log.
 pub fn change(instance: &Instance, settings: &LogSettings, json: bool) -> Outcome {
     log::change(options(instance, settings, json)).map_err(|error| unwritable(&error))
 }
 
 fn unwritable(error: &io::Error) -> Failure {
-    Failure::new(format!("the log cannot be written: {error}"))
+    Failure::new(format!(
+        "Cannot open the log: {error}; check the appenders in log4j2.properties"
+    ))
 }
 
 fn options(instance: &Instance, settings: &LogSettings, json: bool) -> LogOptions {

@@ -15,18 +15,18 @@ use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-/// What the broker goes by now.
+/// The settings and acceptors currently in force.
 #[derive(Debug)]
-pub struct InForce {
+pub struct LiveConfiguration {
     settings: Mutex<Settings>,
-    doors: Mutex<Vec<AcceptorOptions>>,
+    acceptors: Mutex<Vec<AcceptorOptions>>,
 }
 
-impl InForce {
-    pub fn new(settings: Settings, doors: Vec<AcceptorOptions>) -> Self {
+impl LiveConfiguration {
+    pub fn new(settings: Settings, acceptors: Vec<AcceptorOptions>) -> Self {
         Self {
             settings: Mutex::new(settings),
-            doors: Mutex::new(doors),
+            acceptors: Mutex::new(acceptors),
         }
     }
 
@@ -35,13 +35,13 @@ impl InForce {
     }
 
     /// The acceptors.
-    pub fn doors(&self) -> Vec<AcceptorOptions> {
-        locked(&self.doors).clone()
+    pub fn acceptors(&self) -> Vec<AcceptorOptions> {
+        locked(&self.acceptors).clone()
     }
 }
 
-/// What the node hears of them.
-fn heard(settings: &Settings) -> Input {
+/// The node's input for changed settings.
+fn configuration_input(settings: &Settings) -> Input {
     Input::Configuration(Box::new(settings.node().engine.into()))
 }
 
@@ -55,7 +55,7 @@ pub struct BrokerFiles {
     pub instance: Instance,
     pub broker_xml: PathBuf,
     pub files: Mutex<Files>,
-    pub in_force: Arc<InForce>,
+    pub live: Arc<LiveConfiguration>,
     pub period: Duration,
 }
 
@@ -66,7 +66,7 @@ impl Watch for BrokerFiles {
 
     fn look(&self) -> Option<News> {
         let mut notes = Vec::new();
-        let loaded = read_anew(&self.files, |files| {
+        let loaded = read_if_changed(&self.files, |files| {
             configuration::broker_of(Some(&self.instance), &self.broker_xml, files, &mut notes)
         })?;
         log_warnings(&notes);
@@ -76,7 +76,7 @@ impl Watch for BrokerFiles {
                 let what =
                     "AMQ224069: Change detected in broker configuration file, but reload failed";
                 Line::server_error(what.to_owned()).say();
-                say_all(&problems);
+                log_errors(&problems);
                 None
             }
         }
@@ -85,32 +85,34 @@ impl Watch for BrokerFiles {
 
 impl BrokerFiles {
     fn take(&self, loaded: &Loaded) -> Result<News, Vec<Remark>> {
-        let mut settings = locked(&self.in_force.settings);
+        let mut settings = locked(&self.live.settings);
         let reload = settings.reload(&loaded.settings, assembly::is_alone(&settings));
         let gone = missing(&settings.acceptors, &reload.settings.acceptors);
         let new = missing(&reload.settings.acceptors, &settings.acceptors);
-        let come = self.new_doors(&new, &reload.settings)?;
+        let come = self.new_acceptors(&new, &reload.settings)?;
         if !reload.waiting.is_empty() {
             let text = format!(
-                "{}: what has changed in {} counts after a restart",
+                "{}: changes to {} cannot be reloaded and take effect only after a restart",
                 self.broker_xml.display(),
                 reload.waiting.join(", ")
             );
             Line::server_warn(text).say();
         }
         *settings = reload.settings;
-        let mut doors = locked(&self.in_force.doors);
-        doors.retain(|door| !gone.contains(&door.name));
+        let mut acceptors = locked(&self.live.acceptors);
+        acceptors.retain(|acceptor| !gone.contains(&acceptor.name));
         // The files of keys may have changed with those of the broker.
-        let keys = doors.iter().filter_map(|it| Some((it, it.tls.as_ref()?)));
-        keys.for_each(|(door, keys)| tls::refresh(&door.name, keys));
-        doors.extend(come.iter().cloned());
-        let input = heard(&settings);
+        let keys = acceptors
+            .iter()
+            .filter_map(|it| Some((it, it.tls.as_ref()?)));
+        keys.for_each(|(acceptor, keys)| tls::refresh(&acceptor.name, keys));
+        acceptors.extend(come.iter().cloned());
+        let input = configuration_input(&settings);
         Ok(News { input, gone, come })
     }
 
     /// The acceptors of these names, which are not there yet, or not as they are written now.
-    fn new_doors(
+    fn new_acceptors(
         &self,
         names: &[String],
         settings: &Settings,
@@ -122,19 +124,21 @@ impl BrokerFiles {
         let instance = &self.instance.directory;
         let options = assembly::secured(settings, instance, Arc::new(Open), folder)
             .map_err(|errors| errors.iter().map(Remark::of_parameter).collect::<Vec<_>>())?;
-        let mut doors = options.acceptors;
-        doors.retain(|door| names.contains(&door.name));
+        let mut acceptors = options.acceptors;
+        acceptors.retain(|acceptor| names.contains(&acceptor.name));
         if settings.security.enabled {
-            doors.iter_mut().for_each(|door| self.judge(door));
+            acceptors
+                .iter_mut()
+                .for_each(|acceptor| self.share_authenticators(acceptor));
         }
-        Ok(doors)
+        Ok(acceptors)
     }
 
-    /// Logins at an acceptor that names a domain are judged as at the others that name it.
-    fn judge(&self, door: &mut AcceptorOptions) {
-        let mut known = self.in_force.doors();
+    /// Gives a new acceptor the authenticators that other acceptors use for the same security domains.
+    fn share_authenticators(&self, acceptor: &mut AcceptorOptions) {
+        let mut known = self.live.acceptors();
         let mut unread = None;
-        for domain in door.domains() {
+        for domain in acceptor.domains() {
             let mut known = known.iter_mut().flat_map(AcceptorOptions::domains);
             match known.find(|it| it.name == domain.name) {
                 Some(known) => domain.desk.clone_from(&known.desk),
@@ -142,7 +146,9 @@ impl BrokerFiles {
             }
         }
         if let Some(name) = unread {
-            door.closed_reason = Some(format!("its domain {name} is read at the next start"));
+            acceptor.closed_reason = Some(format!(
+                "its security domain {name} is not loaded; restart the broker to load it"
+            ));
         }
     }
 }
@@ -160,7 +166,7 @@ pub struct LogFiles {
     pub instance: Instance,
     pub json: bool,
     pub files: Mutex<Files>,
-    pub in_force: Arc<InForce>,
+    pub live: Arc<LiveConfiguration>,
     pub period: Duration,
 }
 
@@ -171,14 +177,14 @@ impl Watch for LogFiles {
 
     fn look(&self) -> Option<News> {
         let mut notes = Vec::new();
-        let settings = read_anew(&self.files, |files| {
+        let settings = read_if_changed(&self.files, |files| {
             configuration::log_settings(&self.instance, files, &mut notes)
         })?;
         log_warnings(&notes);
         let settings = match settings {
             Ok(settings) => settings,
             Err(problems) => {
-                say_all(&problems);
+                log_errors(&problems);
                 return None;
             }
         };
@@ -186,17 +192,17 @@ impl Watch for LogFiles {
             Line::server_error(failure.to_string()).say();
             return None;
         }
-        Line::server_info("log4j2.properties has changed, and rules from now on".to_owned()).say();
+        Line::server_info("log4j2.properties has changed and was reloaded".to_owned()).say();
         let audit = settings.audit();
-        let mut in_force = locked(&self.in_force.settings);
-        let is_other = in_force.audit != audit;
-        in_force.audit = audit;
-        is_other.then(|| heard(&in_force).into())
+        let mut live = locked(&self.live.settings);
+        let is_other = live.audit != audit;
+        live.audit = audit;
+        is_other.then(|| configuration_input(&live).into())
     }
 }
 
 /// Reads files again if one of them has changed.
-fn read_anew<T>(files: &Mutex<Files>, read: impl FnOnce(&mut Files) -> T) -> Option<T> {
+fn read_if_changed<T>(files: &Mutex<Files>, read: impl FnOnce(&mut Files) -> T) -> Option<T> {
     let mut files = locked(files);
     files.have_changed().then(|| {
         let mut anew = Files::default();
@@ -211,7 +217,7 @@ fn log_warnings(notes: &[Remark]) {
     warnings.for_each(super::log_remark);
 }
 
-fn say_all(problems: &[Remark]) {
+fn log_errors(problems: &[Remark]) {
     for problem in problems {
         Line::server_error(problem.to_string()).say();
     }

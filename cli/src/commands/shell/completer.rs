@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the TAB key offers: commands and options, from the definition of the command line itself.
+//! Tab completion of commands and options, from the definition of the command line.
 
 use clap::Command;
 use rustyline::completion::{Completer as Complete, Pair};
@@ -8,7 +8,7 @@ use rustyline::hint::Hinter;
 use rustyline::validate::Validator;
 use rustyline::{Context, Helper};
 
-/// Knows the whole command line.
+/// The shell's tab completion.
 #[derive(Debug)]
 pub struct Completer(Command);
 

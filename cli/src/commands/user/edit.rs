@@ -21,8 +21,7 @@ pub struct UserFilesOnDisk {
     lock: PathBuf,
 }
 
-/// Which file is replaced first, so that whoever reads between the two sees a user with too few rights, never with
-/// rights that were not given.
+/// Which file is replaced first, so that a reader between the two writes sees too few permissions, never too many.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum WriteFirst {
     Users,
@@ -159,7 +158,7 @@ fn write_new(new: &Path, old: &Path, text: &str) -> io::Result<()> {
         .open(new)?;
     if let Ok(metadata) = fs::metadata(old) {
         file.set_permissions(fs::Permissions::from_mode(metadata.mode() & 0o777))?;
-        // Only root may give a file away; anybody else keeps what he created.
+        // Only root may change the owner; for other users this fails harmlessly.
         let _ = std::os::unix::fs::fchown(&file, Some(metadata.uid()), Some(metadata.gid()));
     }
     file.write_all(&encoded_like(&fs::read(old).unwrap_or_default(), text))?;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! An edit in the making.
+//! A builder for one edit of XML text.
 
 use std::collections::BTreeSet;
 use std::ops::Range;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Seeded choice.
+//! A seeded random number generator.
 
 /// splitmix64.
 pub struct Random(u64);
