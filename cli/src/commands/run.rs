@@ -14,7 +14,8 @@ use clap::ValueEnum;
 use hind_acceptors::auth::login::Authenticator;
 use hind_acceptors::auth::login_modules::{self, Open, RealmAuthenticator};
 use hind_acceptors::broker::{Broker, Ending};
-use hind_acceptors::logging::lines::Line;
+use hind_acceptors::logging::catalogue;
+use hind_acceptors::logging::line::Line;
 use hind_acceptors::options::{BrokerOptions, Watch};
 use hind_acceptors::startup::assembly;
 use hind_acceptors::supervisor::network::wait_for_network;
@@ -153,8 +154,8 @@ impl FolderArguments {
 
 fn log_remark(remark: &Remark) {
     match remark.level {
-        Level::Info => Line::server_info(remark.to_string()).say(),
-        Level::Warn => Line::server_warn(remark.to_string()).say(),
+        Level::Info => Line::server_info(remark.to_string()).log(),
+        Level::Warn => catalogue::configuration::CONFIGURATION_WARNING.log(remark),
     }
 }
 

@@ -49,6 +49,7 @@ macro_rules! subject {
 
 pub(crate) mod acceptors;
 pub(crate) mod arbiters;
+pub mod configuration;
 pub(crate) mod disks;
 pub(crate) mod integrity;
 pub(crate) mod journal;
@@ -65,6 +66,7 @@ pub(crate) mod server;
 /// All subjects, in the order of their ids.
 pub const SUBJECTS: &[Subject] = &[
     server::SUBJECT,
+    configuration::SUBJECT,
     log_files::SUBJECT,
     acceptors::SUBJECT,
     messages::SUBJECT,

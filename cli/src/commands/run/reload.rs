@@ -6,7 +6,10 @@ use crate::instance::Instance;
 use crate::instance::configuration::{self, Files, Remark};
 use hind_acceptors::acceptor::tls;
 use hind_acceptors::auth::login_modules::Open;
-use hind_acceptors::logging::lines::Line;
+use hind_acceptors::logging::catalogue::configuration::{
+    INVALID_FILE, LOG_RELOAD_FAILED, RELOAD_FAILED, RESTART_NEEDED,
+};
+use hind_acceptors::logging::line::Line;
 use hind_acceptors::options::{AcceptorOptions, Input, News, Watch};
 use hind_acceptors::startup::assembly;
 use hind_config::broker::acceptors::Acceptor;
@@ -73,9 +76,8 @@ impl Watch for BrokerFiles {
         match loaded.and_then(|loaded| self.take(&loaded)) {
             Ok(news) => Some(news),
             Err(problems) => {
-                let what =
-                    "AMQ224069: Change detected in broker configuration file, but reload failed";
-                Line::server_error(what.to_owned()).say();
+                RELOAD_FAILED
+                    .log("Change detected in broker configuration file, but reload failed");
                 log_errors(&problems);
                 None
             }
@@ -96,7 +98,7 @@ impl BrokerFiles {
                 self.broker_xml.display(),
                 reload.waiting.join(", ")
             );
-            Line::server_warn(text).say();
+            RESTART_NEEDED.log(text);
         }
         *settings = reload.settings;
         let mut acceptors = locked(&self.live.acceptors);
@@ -189,10 +191,10 @@ impl Watch for LogFiles {
             }
         };
         if let Err(failure) = log::change(&self.instance, &settings, self.json) {
-            Line::server_error(failure.to_string()).say();
+            LOG_RELOAD_FAILED.log(failure);
             return None;
         }
-        Line::server_info("log4j2.properties has changed and was reloaded".to_owned()).say();
+        Line::server_info("log4j2.properties has changed and was reloaded".to_owned()).log();
         let audit = settings.audit();
         let mut live = locked(&self.live.settings);
         let is_other = live.audit != audit;
@@ -219,6 +221,6 @@ fn log_warnings(notes: &[Remark]) {
 
 fn log_errors(problems: &[Remark]) {
     for problem in problems {
-        Line::server_error(problem.to_string()).say();
+        INVALID_FILE.log(problem);
     }
 }

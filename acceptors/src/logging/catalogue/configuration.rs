@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Log messages about the configuration files and their reload. The `hind` program logs them.
+
+subject! {
+    "Configuration and reload";
+
+    CONFIGURATION_WARNING = HIND1101, Warn,
+        meaning: "A setting is ignored, not supported, or applied differently than written. The line names its file \
+            and position.",
+        action: "Correct or remove the setting. `check config` lists the same warnings without starting the broker.";
+    RELOAD_FAILED = AMQ224069, Error,
+        meaning: "`broker.xml` or a file of broker properties has changed, but is invalid. The previous configuration \
+            stays in force.",
+        action: "Correct the errors in the `HIND1102` lines that follow, before the next restart. The broker reloads \
+            the file when it changes again.";
+    INVALID_FILE = HIND1102, Error,
+        meaning: "A changed configuration file has an error at this position, so the file was not reloaded.",
+        action: "Correct the error. The broker would not start with it.";
+    RESTART_NEEDED = HIND1103, Warn,
+        meaning: "These elements of `broker.xml` have changed, but cannot be reloaded. Their previous values stay in \
+            force.",
+        action: "Restart the broker to apply them.";
+    LOG_RELOAD_FAILED = HIND1104, Error,
+        meaning: "`log4j2.properties` has changed, but its appenders cannot be opened. The previous log settings stay \
+            in force.",
+        action: "Check the appenders' `fileName` and the permissions of the directory, then save the file again.";
+}
