@@ -40,7 +40,7 @@ fn carry<A, B>(from: &mut ConnectionCommon<A>, to: &mut ConnectionCommon<B>) -> 
     Ok(())
 }
 
-/// How a handshake ends with a server at `host`: whom the server sees, or which side gives up and why.
+/// The outcome of a handshake with a server at `host`: the client that the server sees, or the side that fails and why.
 fn meet(server: &Server, connector: &str, host: &str) -> Result<Option<String>, String> {
     let options = Options::connector()
         .parse(parameters(connector))
@@ -116,7 +116,7 @@ fn a_client_is_asked_for_a_certificate_as_the_acceptor_says() {
     assert_eq!(meet(&wanted, &ann, "localhost"), Ok(subject));
     assert_eq!(meet(&wanted, TRUST, "localhost"), Ok(None));
     assert!(meet(&needed, TRUST, "localhost").is_err());
-    // Somebody whom nobody has vouched for.
+    // A certificate without a trusted issuer.
     let stranger = format!("{TRUST} keyStorePath=server.p12 keyStorePassword=store-secret");
     assert!(meet(&needed, &stranger, "localhost").is_err());
 }

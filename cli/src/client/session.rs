@@ -20,7 +20,7 @@ const WRITE_FROM: usize = 64 << 10;
 /// When sends and acknowledgements take effect.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum Mode {
-    /// At once.
+    /// Immediately, without a transaction.
     AutoCommit,
     /// At [`Session::commit`].
     Transacted,

@@ -59,7 +59,7 @@ pub struct BrokerUrl {
     pub producer_window: i32,
     /// Bodies from this size on, in bytes, go in parts.
     pub large_from: usize,
-    /// How TLS is spoken, if it is (`sslEnabled`).
+    /// The TLS options if `sslEnabled` is set.
     pub tls: Option<hind_tls::Options>,
     /// Used where the command line names none.
     pub user: Option<String>,
@@ -92,10 +92,10 @@ impl Default for BrokerUrl {
 }
 
 impl BrokerUrl {
-    /// Reads a URL.
+    /// Parses a URL.
     ///
     /// # Errors
-    /// It is not one of the forms above, or names a transport that is not spoken here.
+    /// It has none of the forms above, or an unsupported scheme.
     pub fn parse(text: &str) -> Result<Self, Error> {
         let wrong = |why: &str| Error::Url(format!("The URL '{}' {why}", without_passwords(text)));
         let (first, others) = text.trim().split_once('#').unwrap_or((text.trim(), ""));
@@ -191,7 +191,7 @@ pub fn without_passwords(url: &str) -> String {
     shown
 }
 
-/// How TLS is spoken, if these parameters ask for it.
+/// The TLS options, if these parameters enable TLS.
 fn tls_options(parameters: &[(String, String)]) -> Result<Option<hind_tls::Options>, String> {
     let asks = |(name, value): &(String, String)| {
         name == "sslEnabled" && value.eq_ignore_ascii_case("true")

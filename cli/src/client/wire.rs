@@ -121,7 +121,7 @@ impl Incoming {
     /// Whether a whole frame is here already.
     pub fn has_more(&self) -> bool {
         let length = Frame::length(&self.input, usize::MAX);
-        // What cannot be read is read at once, to be said.
+        // A malformed frame counts as present, so that the next read reports it.
         length.map_or(true, |length| {
             length.is_some_and(|length| length <= self.input.len())
         })
@@ -144,7 +144,7 @@ impl Incoming {
         if left.is_some_and(|left| left.is_zero()) {
             return Ok(false);
         }
-        // Whole milliseconds, so that the socket is told rarely while messages keep coming.
+        // Whole milliseconds, so that the socket's timeout rarely changes while messages keep coming.
         let left = left.map(|left| Duration::from_millis(left.as_millis() as u64 + 1));
         if self.timeout != left {
             let told = self.socket.set_read_timeout(left);

@@ -33,7 +33,7 @@ pub struct Arguments {
 
 pub fn mask(arguments: &Arguments) -> Outcome {
     if arguments.password_codec {
-        // The instance is looked for first, so that a wrong place is told before a missing feature.
+        // Find the instance first, so that a wrong directory is reported before the missing feature.
         let instance = Instance::find(&arguments.instance)?;
         return Err(Failure::new(format!(
             "--password-codec: reading the codec's key from {} is not supported yet; give the key with --key",

@@ -33,7 +33,7 @@ pub struct Configuration {
     pub log: LogSettings,
     /// broker.xml, what it includes, and broker properties.
     pub broker_files: Files,
-    /// log4j2.properties.
+    /// The stamp of log4j2.properties.
     pub log_files: Files,
 }
 
@@ -211,7 +211,7 @@ fn broker_with(
                 .collect::<Vec<_>>()
         })?;
     notes.extend(loaded.notes.iter().map(Remark::of_note));
-    // What the protocols say of their parameters; who logs in is not asked here.
+    // Let the protocols validate their parameters; this needs no authenticator.
     assembly::options(&loaded.settings, Path::new(""), Arc::new(Open))
         .map_err(|errors| errors.iter().map(Remark::of_parameter).collect::<Vec<_>>())?;
     Ok(loaded)

@@ -140,7 +140,7 @@ fn a_topic_gives_each_subscriber_a_copy() {
             .command(env!("CARGO_BIN_EXE_hind").as_ref(), &words);
         consumers.push(command.stdout(Stdio::piped()).spawn().expect("it starts"));
     }
-    // Whoever subscribes too late has missed the news, so there are news until both have theirs.
+    // A late subscriber misses earlier messages, so keep sending until both have theirs.
     let patience = Instant::now() + Duration::from_secs(60);
     while consumers
         .iter_mut()

@@ -11,7 +11,7 @@ use std::net::{TcpListener, TcpStream};
 use std::path::Path;
 use std::thread::JoinHandle;
 
-/// Serves one connection; what the client said is returned at its end.
+/// Serves one connection, and returns the packets that the client sent.
 pub struct RecordedBroker {
     pub url: String,
     thread: JoinHandle<Vec<Packet>>,
@@ -44,13 +44,13 @@ impl RecordedBroker {
         Self { url, thread }
     }
 
-    /// Everything the client said.
+    /// The packets that the client sent.
     pub fn received(self) -> Vec<Packet> {
         self.thread.join().expect("no answer was missing")
     }
 }
 
-/// What the broker of a recording said.
+/// The broker's packets in a recording.
 fn answers(name: &str) -> VecDeque<Packet> {
     let recorded =
         Path::new(env!("CARGO_MANIFEST_DIR")).join("../protocols/core/tests/data/recorded");

@@ -162,7 +162,7 @@ fn a_broker_starts_checks_logins_and_stops_when_asked() {
     assert!(!place.path("i/etc/STOP_ME").exists());
     let log = place.read("i/log/artemis.log");
     assert!(log.contains("AMQ221007"));
-    // How much memory messages may take, and who says so.
+    // The log gives the memory limit for messages, and its source.
     let size = log
         .lines()
         .find_map(|line| line.split_once("AMQ221057: Global Max Size is being defined as "));

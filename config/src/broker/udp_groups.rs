@@ -38,8 +38,7 @@ pub(crate) fn broadcast(
     groups
 }
 
-/// The discovery groups by their names, in the order of the file; without a group where it cannot be used, which has
-/// been said.
+/// The discovery groups by name, in the order of the file. An unusable one has been reported and is `None`.
 pub(crate) fn discovery<'a>(
     core: &'a Element,
     findings: &mut Findings,
@@ -86,7 +85,7 @@ pub(crate) fn named<'a>(
     found
 }
 
-/// Where the group is; `None` when it is elsewhere than on UDP, or wrong, which has then been said.
+/// The group's UDP settings; `None` for JGroups, or after reporting an error.
 fn udp(element: &Element, prefix: &str, findings: &mut Findings) -> Option<UdpGroup> {
     if element.child("jgroups-file").is_some() {
         return None;

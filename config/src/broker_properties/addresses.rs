@@ -60,7 +60,7 @@ pub(super) fn queue(
     let (group, queue) = match find(address, name) {
         Some(place) => place,
         None => {
-            // As the Java broker has it where nothing is said.
+            // Multicast is Artemis's default.
             let queues = address.make("multicast", position);
             queues.make_item("queue", ("name", name), position);
             find(address, name).expect("just made")

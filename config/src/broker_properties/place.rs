@@ -356,7 +356,7 @@ impl Places<'_> {
     }
 }
 
-/// Whether what is said for one kind of journal counts for the one in `core`.
+/// Whether a property for this kind of journal applies to the `journal-type` in `core`.
 fn is_of_journal(core: &Element, kind: &str) -> bool {
     let written = core.child("journal-type");
     let is_asynchronous = written.is_none_or(|written| written.text == "ASYNCIO");

@@ -132,7 +132,7 @@ pub enum Answer {
 pub enum Asked<'a> {
     /// Authenticate the client.
     Who,
-    /// Which further roles it gives this user, whom another module has authenticated.
+    /// Return further roles for this user, which another module has authenticated.
     Roles(&'a str),
 }
 

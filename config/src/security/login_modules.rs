@@ -450,7 +450,7 @@ impl Options<'_> {
             "readTimeout",
             "noCacheExceptions",
             "connectionPool",
-            // What a JDK is told about its own pool of connections.
+            // JNDI's own switch for connection pooling.
             "com.sun.jndi.ldap.connect.pool",
         ];
         self.only(&KNOWN);

@@ -346,7 +346,7 @@ fn no_line_makes_the_reader_panic_however_it_is_damaged() {
             format!("{key}\"={value}"),
         ];
         for line in damaged {
-            // Right or wrong, it is said.
+            // Valid or not, the line is reported.
             drop(changed(ACCEPTOR, &line));
         }
     }

@@ -26,7 +26,7 @@ const BASES: [(&str, &str); 6] = [
 /// Edits of each class in each file.
 const ROUNDS: u64 = 16;
 
-/// Values that follow others where nobody wrote them.
+/// Values whose defaults derive from other values.
 const DERIVED: [&str; 2] = ["journal-buffer-timeout", "page-sync-timeout"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

@@ -41,7 +41,7 @@ struct Answer {
 }
 
 struct Report {
-    /// Whom the first broker knows.
+    /// The first broker's topology.
     known: Vec<Pair>,
     nodes: Vec<Node>,
     allowed: u64,
@@ -85,7 +85,7 @@ pub fn cluster(arguments: &Arguments) -> Outcome {
     }
 }
 
-/// Whom a broker knows, with its addresses as URLs.
+/// A broker's topology, with its addresses as URLs.
 fn pairs(session: &mut Session) -> Result<Vec<Pair>, String> {
     let url = |address: String| format!("tcp://{address}");
     let pairs = topology(session).map_err(|problem| problem.to_string())?;
@@ -127,7 +127,7 @@ impl Report {
         }
     }
 
-    /// Whether the active broker of a node knows whom the first broker knows.
+    /// Whether a node's active broker has the same topology as the first broker.
     fn agrees(&self, node: &Node) -> bool {
         let answer = node.answer.as_ref();
         answer.is_ok_and(|answer| {

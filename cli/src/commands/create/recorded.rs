@@ -5,7 +5,7 @@ use super::broker_xml::broker_xml;
 use super::plan::Plan;
 use super::tests::arguments;
 
-/// What the Java tool was told in all of these.
+/// The cluster credentials of the recorded files.
 const CLUSTER_USER: &str = "--cluster-user cu --cluster-password cp";
 
 macro_rules! recorded {

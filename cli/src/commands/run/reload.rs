@@ -37,7 +37,6 @@ impl LiveConfiguration {
         locked(&self.settings).clone()
     }
 
-    /// The acceptors.
     pub fn acceptors(&self) -> Vec<AcceptorOptions> {
         locked(&self.acceptors).clone()
     }
@@ -162,7 +161,7 @@ fn missing(these: &[Acceptor], others: &[Acceptor]) -> Vec<String> {
     missing.map(|it| it.name.clone()).collect()
 }
 
-/// log4j2.properties.
+/// Watches log4j2.properties.
 #[derive(Debug)]
 pub struct LogFiles {
     pub instance: Instance,
