@@ -72,7 +72,7 @@ pub(crate) struct ServerAliases {
 
 /// How a topic is sent.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Named {
+pub(crate) enum AliasUse {
     /// As it is.
     Topic,
     /// With the number that stands for it from now on.
@@ -92,18 +92,18 @@ impl ServerAliases {
     }
 
     /// How a topic is sent.
-    pub fn name(&mut self, topic: &[u8]) -> Named {
+    pub fn name(&mut self, topic: &[u8]) -> AliasUse {
         if let Some(alias) = self.numbers.get(topic) {
-            return Named::Alias(*alias);
+            return AliasUse::Alias(*alias);
         }
         if self.numbers.len() >= usize::from(self.maximum) || self.bytes + topic.len() > TOPICS_MAX
         {
-            return Named::Topic;
+            return AliasUse::Topic;
         }
         let alias = self.numbers.len() as u16 + 1;
         self.bytes += topic.len();
         self.numbers.insert(Box::from(topic), alias);
-        Named::New(alias)
+        AliasUse::New(alias)
     }
 
     /// A topic that was given a number was not sent after all.
@@ -143,19 +143,19 @@ mod tests {
         let refused = (1..=17).find(|alias| aliases.resolve(*alias, &topic, 100).is_err());
         assert_eq!(refused, Some(17));
         let mut aliases = ServerAliases::new(100);
-        let named = (0..20_u8)
+        let alias_use = (0..20_u8)
             .map(|n| aliases.name(&[n; 65_535]))
-            .filter(|n| *n != Named::Topic);
-        assert_eq!(named.count(), 16);
+            .filter(|n| *n != AliasUse::Topic);
+        assert_eq!(alias_use.count(), 16);
     }
 
     #[test]
     fn mqtt_3_1_2_26_the_server_uses_no_more_aliases_than_the_client_takes() {
         let mut aliases = ServerAliases::new(1);
-        assert_eq!(aliases.name(b"a"), Named::New(1));
-        assert_eq!(aliases.name(b"a"), Named::Alias(1));
-        assert_eq!(aliases.name(b"b"), Named::Topic);
+        assert_eq!(aliases.name(b"a"), AliasUse::New(1));
+        assert_eq!(aliases.name(b"a"), AliasUse::Alias(1));
+        assert_eq!(aliases.name(b"b"), AliasUse::Topic);
         aliases.forget(b"a");
-        assert_eq!(aliases.name(b"b"), Named::New(1));
+        assert_eq!(aliases.name(b"b"), AliasUse::New(1));
     }
 }

@@ -14,12 +14,12 @@ use hind_model::topology::Topology;
 use crate::codec::{self, Disconnect, Frame, Kind, Limits, Packet, Publish, Reason, Version};
 use crate::download::Outgoing;
 use crate::fault::Fault;
-use crate::handshake::Hello;
+use crate::handshake::ConnectRequest;
 use crate::keep_alive::KeepAlive;
 use crate::options::Options;
 use crate::refusal;
 use crate::session::Session;
-use crate::upload::Incoming;
+use crate::upload::Upload;
 
 /// One MQTT connection.
 ///
@@ -59,9 +59,9 @@ enum Arrival {
     /// As any other.
     Whole,
     /// Its head has been read; its payload is read as it arrives.
-    InParts,
+    Streamed,
     /// When more of it has come.
-    Unclear,
+    HeadIncomplete,
 }
 
 /// What the connection waits for.
@@ -70,11 +70,11 @@ pub(crate) enum State {
     /// CONNECT; ended by it, or by anything else as a violation.
     AwaitingConnect,
     /// The client's next word in an exchange of AUTH packets.
-    AwaitingAuth(Box<Hello>),
+    AwaitingAuth(Box<ConnectRequest>),
     /// The login modules' answer.
-    AwaitingLogin(Box<Hello>),
+    AwaitingLogin(Box<ConnectRequest>),
     /// The engine's, which takes up the client's session.
-    AwaitingSession(Box<Hello>),
+    AwaitingSession(Box<ConnectRequest>),
     /// Packets and events, until DISCONNECT or a fault.
     Connected(Box<Session>),
     /// Nothing any more.
@@ -101,9 +101,9 @@ impl Connection {
     fn version(&self) -> Option<Version> {
         match &self.state {
             State::AwaitingConnect | State::Closed => None,
-            State::AwaitingAuth(hello)
-            | State::AwaitingLogin(hello)
-            | State::AwaitingSession(hello) => Some(hello.version),
+            State::AwaitingAuth(request)
+            | State::AwaitingLogin(request)
+            | State::AwaitingSession(request) => Some(request.version),
             State::Connected(session) => Some(session.version),
         }
     }
@@ -113,7 +113,7 @@ impl Connection {
         match &self.state {
             State::Connected(_) => Limits { packet },
             _ => Limits {
-                packet: packet.min(Limits::STRANGER.packet),
+                packet: packet.min(Limits::BEFORE_LOGIN.packet),
             },
         }
     }
@@ -123,7 +123,7 @@ impl Connection {
             match &self.state {
                 State::AwaitingConnect | State::AwaitingAuth(_) => {}
                 State::Connected(session) if session.is_full() => return Ok(()),
-                State::Connected(session) if session.incoming.is_some() => {
+                State::Connected(session) if session.upload.is_some() => {
                     if input.is_empty() || self.must_wait() {
                         return Ok(());
                     }
@@ -142,13 +142,13 @@ impl Connection {
             };
             let is_publish = frame.kind == Kind::Publish;
             if !is_publish {
-                may_be_held(frame.length)?;
+                check_buffered_size(frame.length)?;
             }
-            if is_publish && frame.length > Incoming::LARGE && !self.must_wait() {
+            if is_publish && frame.length > Upload::LARGE && !self.must_wait() {
                 match self.large(now, frame, input, out)? {
                     Arrival::Whole => {}
-                    Arrival::InParts => continue,
-                    Arrival::Unclear => return Ok(()),
+                    Arrival::Streamed => continue,
+                    Arrival::HeadIncomplete => return Ok(()),
                 }
             }
             if frame.length > input.len() || (is_publish && self.must_wait()) {
@@ -183,18 +183,18 @@ impl Connection {
             return Ok(Arrival::Whole);
         };
         if let Some(head) = Publish::head_length(frame, input, session.version) {
-            may_be_held(head)?;
+            check_buffered_size(head)?;
         }
         let Some((publish, head)) = Publish::head(frame, input, session.version)? else {
-            return Ok(Arrival::Unclear);
+            return Ok(Arrival::HeadIncomplete);
         };
         let payload = frame.length - head;
-        if payload <= Incoming::LARGE {
+        if payload <= Upload::LARGE {
             return Ok(Arrival::Whole);
         }
         session.publish_large(now, &publish, payload, out)?;
         input.advance(head);
-        Ok(Arrival::InParts)
+        Ok(Arrival::Streamed)
     }
 
     fn payload(&mut self, input: &mut BytesMut, out: &mut Outbound) {
@@ -216,27 +216,27 @@ impl Connection {
         };
         let packet = Packet::read(frame, bytes, whole, version)?;
         let State::Connected(session) = &mut self.state else {
-            return self.packet_of_stranger(&packet, out);
+            return self.packet_before_connack(&packet, out);
         };
         match packet {
             Packet::Publish(publish) => session.publish(now, &publish, out)?,
-            Packet::PubAck(answer) => session.acknowledged(&answer, out)?,
-            Packet::PubRec(answer) => session.received(&answer, out)?,
-            Packet::PubRel(answer) => session.released(&answer, out),
-            Packet::PubComp(answer) => session.completed(&answer, out)?,
+            Packet::PubAck(ack) => session.acknowledged(&ack, out)?,
+            Packet::PubRec(ack) => session.received(&ack, out)?,
+            Packet::PubRel(ack) => session.released(&ack, out),
+            Packet::PubComp(ack) => session.completed(&ack, out)?,
             Packet::Subscribe(subscribe) => session.subscribe(&subscribe, out),
             Packet::Unsubscribe(unsubscribe) => session.unsubscribe(&unsubscribe, out),
             Packet::PingReq => codec::ping_response(out.bytes.head()),
-            Packet::Disconnect(disconnect) => return self.leave(&disconnect, out),
-            Packet::Auth(auth) => return self.authenticate_again(auth, out),
+            Packet::Disconnect(disconnect) => return self.disconnect(&disconnect, out),
+            Packet::Auth(auth) => return self.reauthenticate(auth, out),
         }
         session.flush(out);
         Ok(())
     }
 
-    fn leave(&mut self, disconnect: &Disconnect, out: &mut Outbound) -> Result<(), Fault> {
+    fn disconnect(&mut self, disconnect: &Disconnect, out: &mut Outbound) -> Result<(), Fault> {
         if let State::Connected(session) = &self.state {
-            session.leave(disconnect, out)?;
+            session.disconnect(disconnect, out)?;
         }
         self.state = State::Closed;
         self.outgoing = None;
@@ -244,7 +244,7 @@ impl Connection {
         Ok(())
     }
 
-    pub(crate) fn deal_with(&mut self, now: Now, event: Event, out: &mut Outbound) {
+    pub(crate) fn handle_event(&mut self, now: Now, event: Event, out: &mut Outbound) {
         match event {
             Event::LoggedIn(_, identity) => self.logged_in(identity, out),
             Event::Attached(_, attached) => self.attached(now, &attached, out),
@@ -274,7 +274,7 @@ impl Connection {
             Event::Topology(topology) => self.topology = Some(topology),
             Event::Stopping => {
                 let what = "the broker is stopping";
-                let reason = match self.elsewhere() {
+                let reason = match self.redirect_target() {
                     Some(_) => Reason::UseAnotherServer,
                     None => Reason::ServerShuttingDown,
                 };
@@ -297,8 +297,8 @@ impl Connection {
             State::Connected(session) => session.refused(ticket, refusal, out),
             State::Closed => None,
             // Not of what it has said, but of what it could not prove.
-            State::AwaitingLogin(hello)
-                if hello.authentication.is_some()
+            State::AwaitingLogin(request)
+                if request.authentication.is_some()
                     && matches!(refusal, Refusal::NotAuthenticated { .. }) =>
             {
                 let what = "the authentication failed";
@@ -318,24 +318,24 @@ impl Connection {
     /// taken for a part of it.
     pub(crate) fn fail(&mut self, fault: &Fault, out: &mut Outbound) {
         let text = fault.clause.is_none().then_some(&*fault.detail);
-        let is_speaking = self.is_speaking();
-        let elsewhere = self.elsewhere().cloned();
-        let server = elsewhere
+        let is_mid_packet = self.is_mid_packet();
+        let target = self.redirect_target().cloned();
+        let server = target
             .as_deref()
             .filter(|_| fault.reason == Some(Reason::UseAnotherServer));
         match (mem::replace(&mut self.state, State::Closed), fault.reason) {
             (State::Closed, _) => return,
-            _ if is_speaking => {}
+            _ if is_mid_packet => {}
             (
-                State::AwaitingAuth(hello)
-                | State::AwaitingLogin(hello)
-                | State::AwaitingSession(hello),
+                State::AwaitingAuth(request)
+                | State::AwaitingLogin(request)
+                | State::AwaitingSession(request),
                 Some(reason),
-            ) if hello.version == Version::V5 || fault.clause.is_none() => {
-                hello.reject(reason, text, server, out.bytes.head());
+            ) if request.version == Version::V5 || fault.clause.is_none() => {
+                request.reject(reason, text, server, out.bytes.head());
             }
             (State::Connected(session), Some(reason)) if session.version == Version::V5 => {
-                let size = session.terms.packet_max;
+                let size = session.limits.packet_max;
                 codec::disconnect(reason, text, server, size, out.bytes.head());
             }
             _ => {}
@@ -347,7 +347,7 @@ impl Connection {
 }
 
 /// What of a packet has to be in memory before anything can be done about it.
-fn may_be_held(bytes: usize) -> Result<(), Fault> {
+fn check_buffered_size(bytes: usize) -> Result<(), Fault> {
     if bytes <= Packet::HELD_MAX {
         return Ok(());
     }
@@ -365,9 +365,9 @@ impl protocol::Connection for Connection {
         if let Some(keep_alive) = &mut self.keep_alive
             && input.len() > self.unread
         {
-            keep_alive.heard(now);
+            keep_alive.received(now);
         }
-        let result = self.aside(out, |it, out| it.read(now, input, out));
+        let result = self.buffering_output(out, |it, out| it.read(now, input, out));
         if let Err(fault) = &result {
             self.fail(fault, out);
         }
@@ -383,11 +383,11 @@ impl protocol::Connection for Connection {
 
     fn event(&mut self, now: Now, event: Event, out: &mut Outbound) {
         let paused = self.paused();
-        if let Some(event) = self.wait(event) {
+        if let Some(event) = self.defer_event(event) {
             if matches!(event, Event::Window(..) | Event::DownloadFailed(_)) {
-                self.deal_with(now, event, out);
+                self.handle_event(now, event, out);
             } else {
-                self.aside(out, |it, out| it.deal_with(now, event, out));
+                self.buffering_output(out, |it, out| it.handle_event(now, event, out));
             }
         }
         // Nobody listened while the socket was not read.
@@ -395,7 +395,7 @@ impl protocol::Connection for Connection {
             && !self.paused()
             && let Some(keep_alive) = &mut self.keep_alive
         {
-            keep_alive.heard(now);
+            keep_alive.received(now);
         }
     }
 

@@ -89,8 +89,8 @@ fn expiry(properties: PropertyBlock<'_>) -> Option<u32> {
 fn to_properties(properties: PropertyBlock<'_>, options: &Options) -> Properties {
     let is_user = |property: &Property<'_>| matches!(property, Property::UserProperty(..));
     let users = properties.iter().filter(is_user).count();
-    let named = properties.len() + 40 * (4 + users);
-    let mut builder = PropertiesBuilder::with_capacity(named);
+    let capacity = properties.len() + 40 * (4 + users);
+    let mut builder = PropertiesBuilder::with_capacity(capacity);
     if users > 0 {
         let users = i32::try_from(users).unwrap_or(i32::MAX);
         builder.push(USER_PROPERTIES, Value::Int(users));
@@ -127,7 +127,11 @@ fn to_properties(properties: PropertyBlock<'_>, options: &Options) -> Properties
 
 /// Appends what a message carries for a client of MQTT 5.0. What other protocols put into a message is given in the words
 /// of this one: their properties are user properties.
-pub(crate) fn carry(message: &Message, addresses: &WildcardSyntax, carried: &mut BytesMut) {
+pub(crate) fn encode_properties(
+    message: &Message,
+    addresses: &WildcardSyntax,
+    carried: &mut BytesMut,
+) {
     if message.carried_size() == 0 {
         return;
     }

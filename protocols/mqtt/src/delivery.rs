@@ -6,16 +6,16 @@ use hind_model::event::Delivery;
 use hind_model::protocol::Segments;
 use hind_model::time::Now;
 
-use crate::alias::{Named, ServerAliases};
+use crate::alias::{AliasUse, ServerAliases};
 use crate::codec::{PublishHead, PublishProperties, Qos, Version};
 use crate::convert::{self, wire_qos};
 use crate::options::Options;
-use crate::subscription::Label;
+use crate::subscription::DeliveryOptions;
 use crate::topic;
 
 /// What a client takes.
 #[derive(Debug)]
-pub(crate) struct Reader<'a> {
+pub(crate) struct Recipient<'a> {
     /// What it speaks.
     pub version: Version,
     /// The largest packet, in bytes.
@@ -30,40 +30,40 @@ pub(crate) struct Reader<'a> {
 /// packet is larger than the client takes [MQTT-3.1.2-24].
 pub(crate) fn write_head(
     delivery: &Delivery,
-    label: &Label,
-    reader: Reader<'_>,
+    delivery_options: &DeliveryOptions,
+    recipient: Recipient<'_>,
     now: Now,
     out: &mut Segments,
 ) -> bool {
     let message = &*delivery.message;
-    let topic = topic::of_address(&message.address, &reader.options.addresses);
-    let mut head = head(delivery, label, reader.version, &topic);
+    let topic = topic::of_address(&message.address, &recipient.options.addresses);
+    let mut head = head(delivery, delivery_options, recipient.version, &topic);
     let mut carried = BytesMut::new();
     let payload = message.jms_body().len();
-    if reader.version < Version::V5 {
-        return fits(&head, payload, reader.packet_max) && head.write(payload, out.head());
+    if recipient.version < Version::V5 {
+        return fits(&head, payload, recipient.packet_max) && head.write(payload, out.head());
     }
-    convert::carry(message, &reader.options.addresses, &mut carried);
+    convert::encode_properties(message, &recipient.options.addresses, &mut carried);
     head.properties = PublishProperties {
         expiry: convert::seconds_left(message, now),
         alias: None,
-        subscriptions: &label.identifiers,
+        subscriptions: &delivery_options.identifiers,
         carried: &carried,
     };
-    let Some(aliases) = reader.aliases else {
-        return fits(&head, payload, reader.packet_max) && head.write(payload, out.head());
+    let Some(aliases) = recipient.aliases else {
+        return fits(&head, payload, recipient.packet_max) && head.write(payload, out.head());
     };
-    let named = aliases.name(&topic);
-    match named {
-        Named::Topic => {}
-        Named::New(alias) => head.properties.alias = Some(alias),
-        Named::Alias(alias) => {
+    let alias_use = aliases.name(&topic);
+    match alias_use {
+        AliasUse::Topic => {}
+        AliasUse::New(alias) => head.properties.alias = Some(alias),
+        AliasUse::Alias(alias) => {
             head.properties.alias = Some(alias);
             head.topic = b"";
         }
     }
-    let written = fits(&head, payload, reader.packet_max) && head.write(payload, out.head());
-    if !written && matches!(named, Named::New(_)) {
+    let written = fits(&head, payload, recipient.packet_max) && head.write(payload, out.head());
+    if !written && matches!(alias_use, AliasUse::New(_)) {
         aliases.forget(&topic);
     }
     written
@@ -76,7 +76,7 @@ fn fits(head: &PublishHead<'_>, payload: u64, packet_max: usize) -> bool {
 
 fn head<'a>(
     delivery: &Delivery,
-    label: &Label,
+    delivery_options: &DeliveryOptions,
     version: Version,
     topic: &'a [u8],
 ) -> PublishHead<'a> {
@@ -90,7 +90,7 @@ fn head<'a>(
         dup,
         qos,
         retain: published.is_some_and(|published| {
-            published.stored || (published.retain && label.retain_as_published)
+            published.stored || (published.retain && delivery_options.retain_as_published)
         }),
         topic,
         packet_id,

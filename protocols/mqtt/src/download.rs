@@ -25,13 +25,13 @@ pub(crate) struct Outgoing {
     /// What came while it was. Bounded by the windows of the subscriptions.
     waiting: VecDeque<Event>,
     /// What is to be said when the packet has ended.
-    aside: Segments,
+    buffered_output: Segments,
 }
 
 /// Large messages on their way out.
 impl Connection {
     /// A packet has begun to go out and has not ended.
-    pub(crate) fn is_speaking(&self) -> bool {
+    pub(crate) fn is_mid_packet(&self) -> bool {
         self.outgoing
             .as_ref()
             .is_some_and(|outgoing| outgoing.download.has_begun())
@@ -53,12 +53,12 @@ impl Connection {
         self.outgoing = Some(Box::new(Outgoing {
             download,
             waiting: VecDeque::new(),
-            aside: Segments::default(),
+            buffered_output: Segments::default(),
         }));
     }
 
     /// What the engine says of messages waits until the one that is on its way has gone.
-    pub(crate) fn wait(&mut self, event: Event) -> Option<Event> {
+    pub(crate) fn defer_event(&mut self, event: Event) -> Option<Event> {
         let of_messages = matches!(event, Event::Deliver(_) | Event::Detached(..));
         match &mut self.outgoing {
             Some(outgoing) if of_messages => {
@@ -120,11 +120,11 @@ impl Connection {
         let Some(mut before) = self.outgoing.take() else {
             return;
         };
-        while let Some(segment) = before.aside.pop() {
+        while let Some(segment) = before.buffered_output.pop() {
             out.bytes.payload(&segment);
         }
         while let Some(event) = before.waiting.pop_front() {
-            self.deal_with(now, event, out);
+            self.handle_event(now, event, out);
             if let Some(outgoing) = &mut self.outgoing {
                 outgoing.waiting = before.waiting;
                 return;
@@ -133,7 +133,7 @@ impl Connection {
     }
 
     /// Carries something out that may speak while a packet is going out: what it says is put aside.
-    pub(crate) fn aside<R>(
+    pub(crate) fn buffering_output<R>(
         &mut self,
         out: &mut Outbound,
         act: impl FnOnce(&mut Self, &mut Outbound) -> R,
@@ -142,11 +142,11 @@ impl Connection {
         let Some(outgoing) = self.outgoing.as_mut().filter(begun) else {
             return act(self, out);
         };
-        let before = mem::replace(&mut out.bytes, mem::take(&mut outgoing.aside));
+        let before = mem::replace(&mut out.bytes, mem::take(&mut outgoing.buffered_output));
         let result = act(self, out);
-        let said = mem::replace(&mut out.bytes, before);
+        let output = mem::replace(&mut out.bytes, before);
         if let Some(outgoing) = &mut self.outgoing {
-            outgoing.aside = said;
+            outgoing.buffered_output = output;
         }
         result
     }

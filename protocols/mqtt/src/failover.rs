@@ -9,12 +9,12 @@ use crate::fault::Fault;
 
 impl Connection {
     /// Where the client is to go, if anybody knows.
-    pub(crate) fn elsewhere(&self) -> Option<&Arc<str>> {
+    pub(crate) fn redirect_target(&self) -> Option<&Arc<str>> {
         self.topology.as_ref()?.redirect_target()
     }
 
     /// Refuses a client whose node is not served here. Before MQTT 5.0 it is told that the server is unavailable.
-    pub(crate) fn is_to_stay(&self) -> Result<(), Fault> {
+    pub(crate) fn check_active(&self) -> Result<(), Fault> {
         match &self.topology {
             Some(topology) if !topology.is_here => Err(match topology.redirect_target() {
                 Some(_) => Fault::refused(Reason::UseAnotherServer, "another broker is active"),

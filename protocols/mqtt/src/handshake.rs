@@ -1,257 +1,274 @@
 // SPDX-License-Identifier: Apache-2.0
-//! CONNECT and CONNACK: who, with which limits, and what of its session is kept [MQTT 5.0 §3.1, §3.2].
+//! How a client is let in: CONNECT, its authentication, its login, its session; and its authenticating again later.
 
+mod request;
+
+use std::mem;
 use std::sync::Arc;
 
-use bytes::{Bytes, BytesMut};
-use hind_model::client_session::{SessionExpiry, Will};
-use hind_model::command::Attach;
-use hind_model::id::Ticket;
-use hind_model::security::user::Credentials;
+use bytes::{BufMut, Bytes, BytesMut};
+use hind_model::command::{ClientSessionCommand, Command, SessionCommand};
+use hind_model::event::Attached;
+use hind_model::id::{ConnectionId, Ticket};
+use hind_model::protocol::{Close, Login, Outbound};
+use hind_model::security::exchange::{End, Step};
+use hind_model::security::user::Identity;
 use hind_model::time::Now;
+use hind_model::uuid::Uuid;
 
 use crate::authentication::Authentication;
-use crate::codec::{self, ConnAck, Connect, Property, PropertyBlock, Reason, Version};
-use crate::convert::{self, Header};
-use crate::options::Options;
-use crate::topic::{self, Destination};
+use crate::codec::{self, Answer, Auth, Connect, Frame, Packet, Reason};
+use crate::connection::{Connection, State};
+use crate::fault::Fault;
+use crate::keep_alive::KeepAlive;
+use crate::session::{SESSION, Session};
+use request::Rejection;
+pub(crate) use request::{ClientLimits, ConnectRequest};
 
-/// What a client says before it is let in.
-#[derive(Debug)]
-pub(crate) struct Hello {
-    /// What it speaks.
-    pub version: Version,
-    /// Its name, given to it if it had none.
-    pub client_id: Arc<str>,
-    /// For the login modules.
-    pub credentials: Credentials,
-    /// The exchange by which it authenticates instead.
-    pub authentication: Option<Authentication>,
-    /// What it is told at the end of that.
-    pub last_word: Option<Bytes>,
-    /// Seconds after which it will have been heard of.
-    pub keep_alive: u16,
-    /// What it asks of the connection.
-    pub terms: Terms,
-    is_assigned: bool,
-    clean: bool,
-    will: Option<Box<Will>>,
-}
+/// The ticket of the login and then of the session; what follows is counted apart, because it begins after both are
+/// answered.
+const FIRST: Ticket = Ticket(0);
 
-/// What a client asks of its connection and its session.
-#[derive(Clone, Copy, Debug)]
-pub(crate) struct Terms {
-    /// How long its session is kept, in seconds.
-    pub session_expiry: u32,
-    /// Publications that it takes at the same time.
-    pub receive_maximum: u16,
-    /// The largest packet that it takes, in bytes.
-    pub packet_max: usize,
-    /// The highest topic alias that it takes.
-    pub topic_alias_maximum: u16,
-}
-
-/// Why a CONNECT that can be read is refused.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct NotWelcome {
-    /// What the client is told.
-    pub reason: Reason,
-    /// The clause it has broken, if it has.
-    pub clause: Option<&'static str>,
-    /// What is wrong.
-    pub detail: &'static str,
-}
-
-impl Hello {
-    /// Reads a CONNECT. `unused_id` makes a name for a client that has none.
-    pub fn read(
-        connect: &Connect<'_>,
-        options: &Options,
+/// Letting a client in.
+impl Connection {
+    pub(crate) fn connect(
+        &mut self,
         now: Now,
-        unused_id: impl FnOnce() -> String,
-    ) -> Result<Self, NotWelcome> {
-        let is_assigned = connect.client_id.is_empty();
-        if is_assigned && !may_be_nameless(connect) {
-            return Err(NotWelcome {
-                reason: Reason::ClientIdentifierNotValid,
-                clause: Some("MQTT-3.1.3-8"),
-                detail: "a client without an identifier asks for a session that is kept",
+        frame: Frame,
+        body: &[u8],
+        out: &mut Outbound,
+    ) -> Result<(), Fault> {
+        let connect = Connect::read(frame.flags, body).map_err(|refused| {
+            reject_malformed(refused.answer, out.bytes.head());
+            Fault::from(refused.malformed)
+        })?;
+        let generate_id = || generate_id(self.seed, self.id, now);
+        let request = ConnectRequest::read(&connect, &self.options, now, generate_id)
+            .map_err(|rejection| reject(&connect, rejection, out.bytes.head()))?;
+        let mut request = Box::new(request);
+        if let Err(fault) = self.check_active() {
+            self.state = State::AwaitingLogin(request);
+            return Err(fault);
+        }
+        let Some(authentication) = &mut request.authentication else {
+            out.login = Some(Login {
+                credentials: mem::take(&mut request.credentials),
+                exchanged: None,
+                takes_over: Some(Arc::clone(&request.client_id)),
+                ticket: FIRST,
             });
-        }
-        let client_id = match is_assigned {
-            true => Arc::from(unused_id()),
-            false => Arc::from(connect.client_id),
+            self.state = State::AwaitingLogin(request);
+            return Ok(());
         };
-        let (terms, method) = terms(connect, options);
-        let authentication = match method {
-            None => None,
-            Some(name) => Some(Authentication::begin(&options.methods, name).ok_or(
-                NotWelcome {
-                    reason: Reason::BadAuthenticationMethod,
-                    clause: None,
-                    detail: "the authentication method is not known here",
-                },
-            )?),
-        };
-        Ok(Self {
-            version: connect.version,
-            credentials: credentials(connect),
-            authentication,
-            last_word: None,
-            keep_alive: connect.keep_alive,
-            terms,
-            is_assigned,
-            clean: connect.clean_start,
-            will: will(connect, &client_id, options, now)?,
-            client_id,
-        })
+        let data = connect
+            .properties
+            .iter()
+            .find_map(|property| match property {
+                codec::Property::AuthenticationData(data) => Some(data),
+                _ => None,
+            });
+        let step = authentication.step(data);
+        self.state = State::AwaitingAuth(request);
+        self.handle_auth_step(step, out)
     }
 
-    /// What the engine is asked for once the client is known.
-    pub fn attach(&mut self, options: &Options, ticket: Ticket) -> Attach {
-        Attach {
-            client_id: Arc::clone(&self.client_id),
-            clean: self.clean,
-            expiry: SessionExpiry(self.terms.session_expiry),
-            window: self.terms.receive_maximum,
-            will: self.will.take(),
-            // As in Artemis, where all queues of such clients are durable.
-            durable_leave: self.version == Version::V5,
-            take_over: options.allow_link_stealing,
-            ticket,
-        }
-    }
-
-    /// Writes the CONNACK that lets it in. `false`: it is larger than the client takes.
-    pub fn welcome(
-        &self,
-        options: &Options,
-        session_present: bool,
-        server_keep_alive: Option<u16>,
-        out: &mut BytesMut,
-    ) -> bool {
-        let above_zero = |number: u16| (number > 0).then_some(number);
-        let connack = ConnAck {
-            session_present,
-            receive_maximum: options
-                .receive_maximum
-                .filter(|maximum| *maximum < u16::MAX),
-            maximum_packet_size: options.maximum_packet_size,
-            assigned_client_id: self.is_assigned.then_some(&*self.client_id),
-            topic_alias_maximum: above_zero(options.topic_alias_maximum),
-            server_keep_alive,
-            authentication_method: self.authentication.as_ref().map(|it| it.method.name()),
-            authentication_data: self.last_word.as_deref(),
-            ..ConnAck::default()
+    /// Before a client is let in it may go on authenticating, or give up.
+    pub(crate) fn packet_before_connack(
+        &mut self,
+        packet: &Packet<'_>,
+        out: &mut Outbound,
+    ) -> Result<(), Fault> {
+        let State::AwaitingAuth(request) = &mut self.state else {
+            return Ok(());
         };
-        connack.write(self.version, Reason::Success, self.terms.packet_max, out)
-    }
-
-    /// Writes the CONNACK that keeps it out.
-    pub fn reject(
-        &self,
-        reason: Reason,
-        text: Option<&str>,
-        server: Option<&str>,
-        out: &mut BytesMut,
-    ) {
-        let connack = ConnAck {
-            reason_string: text,
-            server_reference: server,
-            ..ConnAck::default()
-        };
-        connack.write(self.version, reason, self.terms.packet_max, out);
-    }
-
-    /// Writes the AUTH that asks it for more.
-    pub fn ask_more(&self, data: &[u8], out: &mut BytesMut) {
-        if let Some(authentication) = &self.authentication {
-            let reason = Reason::ContinueAuthentication;
-            codec::auth(reason, authentication.method.name(), Some(data), out);
+        match packet {
+            Packet::Auth(auth) => {
+                let authentication = request.authentication.as_mut();
+                let step = match authentication {
+                    Some(authentication) => {
+                        step(authentication, *auth, Reason::ContinueAuthentication)?
+                    }
+                    None => None,
+                };
+                self.handle_auth_step(step, out)
+            }
+            Packet::Disconnect(_) => {
+                self.state = State::Closed;
+                out.close = Some(Close::Orderly);
+                Ok(())
+            }
+            _ => Err(Fault::violation(
+                Reason::ProtocolError,
+                "MQTT-3.1.2-30",
+                "a packet other than AUTH or DISCONNECT before CONNACK",
+            )),
         }
     }
-}
 
-/// MQTT 5.0 gives every client a name; 3.1.1 those whose session is not kept; 3.1 none.
-fn may_be_nameless(connect: &Connect<'_>) -> bool {
-    match connect.version {
-        Version::V3_1 => false,
-        Version::V3_1_1 => connect.clean_start,
-        Version::V5 => true,
-    }
-}
-
-fn terms<'a>(connect: &Connect<'a>, options: &Options) -> (Terms, Option<&'a str>) {
-    let mut method = None;
-    let mut terms = Terms {
-        session_expiry: match (connect.version, connect.clean_start) {
-            (Version::V5, _) | (_, true) => 0,
-            (_, false) => options.default_session_expiry_s,
-        },
-        receive_maximum: options.default_in_flight_maximum,
-        packet_max: Options::PACKET_MAX as usize,
-        topic_alias_maximum: 0,
-    };
-    for property in connect.properties.iter() {
-        match property {
-            Property::SessionExpiryInterval(seconds) => terms.session_expiry = seconds,
-            Property::ReceiveMaximum(maximum) => terms.receive_maximum = maximum,
-            Property::MaximumPacketSize(bytes) => terms.packet_max = bytes as usize,
-            Property::TopicAliasMaximum(maximum) => terms.topic_alias_maximum = maximum,
-            Property::AuthenticationMethod(name) => method = Some(name),
-            _ => {}
+    fn handle_auth_step(&mut self, step: Option<Step>, out: &mut Outbound) -> Result<(), Fault> {
+        match step {
+            Some(Step::Continue(data)) => {
+                if let State::AwaitingAuth(request) = &self.state {
+                    request.challenge(&data, out.bytes.head());
+                }
+                Ok(())
+            }
+            Some(Step::Accept { identity, data }) => {
+                self.finish_exchange(End::Proven(identity), data, out);
+                Ok(())
+            }
+            Some(Step::Refuse) | None => {
+                self.finish_exchange(End::Refuted, None, out);
+                Ok(())
+            }
         }
     }
-    (terms, method)
-}
 
-/// A password that is no text is nobody's.
-fn credentials(connect: &Connect<'_>) -> Credentials {
-    Credentials {
-        user: connect.user.map(str::to_owned),
-        password: connect
-            .password
-            .map(|password| String::from_utf8_lossy(password).into_owned()),
+    /// The host has the last word, as about a password.
+    fn finish_exchange(&mut self, end: End, final_auth_data: Option<Bytes>, out: &mut Outbound) {
+        match mem::replace(&mut self.state, State::Closed) {
+            State::AwaitingAuth(mut request) => {
+                request.final_auth_data = final_auth_data;
+                out.login = Some(Login {
+                    credentials: mem::take(&mut request.credentials),
+                    exchanged: Some(end),
+                    takes_over: Some(Arc::clone(&request.client_id)),
+                    ticket: FIRST,
+                });
+                self.state = State::AwaitingLogin(request);
+            }
+            other => self.state = other,
+        }
+    }
+
+    pub(crate) fn logged_in(&mut self, identity: Identity, out: &mut Outbound) {
+        match mem::replace(&mut self.state, State::Closed) {
+            State::AwaitingLogin(mut request) => {
+                let open = SessionCommand::Open {
+                    identity,
+                    client_id: Some(Arc::clone(&request.client_id)),
+                };
+                out.commands.push(Command::Session(SESSION, open));
+                let attach = Box::new(request.attach(&self.options, FIRST));
+                let attach = ClientSessionCommand::Attach(attach);
+                out.commands.push(Command::ClientSession(SESSION, attach));
+                self.state = State::AwaitingSession(request);
+            }
+            other => self.state = other,
+        }
+    }
+
+    pub(crate) fn attached(&mut self, now: Now, attached: &Attached, out: &mut Outbound) {
+        match mem::replace(&mut self.state, State::Closed) {
+            State::AwaitingSession(request) => {
+                let (keep_alive, server_keep_alive) =
+                    KeepAlive::negotiate(request.keep_alive, request.version, &self.options, now);
+                let head = out.bytes.head();
+                let present = attached.present;
+                if !request.accept(&self.options, present, server_keep_alive, head) {
+                    let what = "the client takes no packet as large as a CONNACK";
+                    out.close = Some(Fault::refused(Reason::PacketTooLarge, what).close());
+                    return;
+                }
+                self.keep_alive = Some(keep_alive);
+                let options = Arc::clone(&self.options);
+                let session = Session::begin(*request, options, attached, out);
+                self.state = State::Connected(Box::new(session));
+            }
+            other => self.state = other,
+        }
+    }
+
+    /// A client that was let in by an exchange may go through it again, as the same user [MQTT 5.0 §4.12.1].
+    pub(crate) fn reauthenticate(
+        &mut self,
+        auth: Auth<'_>,
+        out: &mut Outbound,
+    ) -> Result<(), Fault> {
+        let State::Connected(session) = &mut self.state else {
+            return Ok(());
+        };
+        let Some(authentication) = &mut session.authentication else {
+            return Err(Fault::violation(
+                Reason::ProtocolError,
+                "MQTT-4.12.0-6",
+                "an AUTH of a client that named no authentication method",
+            ));
+        };
+        let expected = match authentication.exchange {
+            Some(_) => Reason::ContinueAuthentication,
+            None => {
+                authentication.exchange = Some(authentication.method.begin());
+                Reason::ReAuthenticate
+            }
+        };
+        let (reason, data) = match step(authentication, auth, expected)? {
+            Some(Step::Continue(data)) => (Reason::ContinueAuthentication, Some(data)),
+            Some(Step::Accept { data, .. }) => (Reason::Success, data),
+            Some(Step::Refuse) | None => {
+                let what = "the authentication failed";
+                return Err(Fault::refused(Reason::NotAuthorized, what));
+            }
+        };
+        let name = authentication.method.name();
+        codec::auth(reason, name, data.as_deref(), out.bytes.head());
+        Ok(())
     }
 }
 
-fn will(
-    connect: &Connect<'_>,
-    client_id: &Arc<str>,
-    options: &Options,
-    now: Now,
-) -> Result<Option<Box<Will>>, NotWelcome> {
-    let Some(will) = &connect.will else {
-        return Ok(None);
-    };
-    if topic::is_reserved(will.topic) {
-        return Err(NotWelcome {
-            reason: Reason::TopicNameInvalid,
-            clause: None,
-            detail: "a will is for a topic that belongs to the server",
-        });
+/// The client's next word, if it is of the right kind and method [MQTT-4.12.0-5].
+fn step(
+    authentication: &mut Authentication,
+    auth: Auth<'_>,
+    expected: Reason,
+) -> Result<Option<Step>, Fault> {
+    if auth.reason != expected {
+        let what = "an AUTH that does not go on where the last one was";
+        return Err(Fault::violation(
+            Reason::ProtocolError,
+            "MQTT-4.12.0-3",
+            what,
+        ));
     }
-    let destination = Destination::of(will.topic, options);
-    let header = Header {
-        address: &destination.address,
-        client_id,
-        qos: will.qos,
-        retain: will.retain,
-        options,
-    };
-    let payload = Bytes::copy_from_slice(will.payload);
-    Ok(Some(Box::new(Will {
-        message: convert::message(header, will.properties, payload, now),
-        routing: destination.routing,
-        retain: will.retain,
-        delay_s: delay(will.properties),
-    })))
+    if auth.method != Some(authentication.method.name()) {
+        let what = "an AUTH by another method than CONNECT named";
+        return Err(Fault::violation(
+            Reason::ProtocolError,
+            "MQTT-4.12.0-5",
+            what,
+        ));
+    }
+    Ok(authentication.step(auth.data))
 }
 
-fn delay(properties: PropertyBlock<'_>) -> u32 {
-    let delays = properties.iter().filter_map(|property| match property {
-        Property::WillDelayInterval(seconds) => Some(seconds),
-        _ => None,
-    });
-    delays.last().unwrap_or(0)
+/// Answers a CONNECT that is none.
+fn reject_malformed(answer: Answer, out: &mut BytesMut) {
+    match answer {
+        Answer::Nothing => {}
+        Answer::ReturnCode(code) => out.put_slice(&[0x20, 2, 0, code]),
+        Answer::Reason(reason) => out.put_slice(&[0x20, 3, 0, reason.code(), 0]),
+    }
+}
+
+/// Answers a CONNECT that can be read but is not accepted.
+fn reject(connect: &Connect<'_>, rejection: Rejection, out: &mut BytesMut) -> Fault {
+    let Rejection {
+        reason,
+        clause,
+        detail,
+    } = rejection;
+    codec::ConnAck::default().write(connect.version, reason, usize::MAX, out);
+    Fault {
+        clause,
+        reason: Some(reason),
+        detail: detail.to_owned(),
+    }
+}
+
+/// A name that no other client has: from a number nobody can foresee, the connection and the time.
+fn generate_id(seed: u64, connection: ConnectionId, now: Now) -> String {
+    let low = connection.0 ^ now.wall.rotate_left(32);
+    // The version is set, but not the variant, so that every bit of the connection id counts.
+    let high = seed & !0xf000 | 0x4000;
+    Uuid((u128::from(high) << 64 | u128::from(low)).to_be_bytes()).to_string()
 }

@@ -11,7 +11,7 @@ use crate::options::Options;
 /// When a client was heard, and when it must be heard again.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct KeepAlive {
-    heard: Instant,
+    last_received: Instant,
     /// One and a half times what was agreed; `None`: for ever.
     silence_max: Option<Duration>,
 }
@@ -20,7 +20,7 @@ impl KeepAlive {
     /// What a client is held to that offers `seconds`, and what it is told if that is not what it offered.
     ///
     /// Only clients of MQTT 5.0 can be told: the others are taken at their word.
-    pub fn agree(
+    pub fn negotiate(
         seconds: u16,
         version: Version,
         options: &Options,
@@ -31,20 +31,20 @@ impl KeepAlive {
             .filter(|server| version == Version::V5 && (seconds == 0 || seconds > *server));
         let agreed = server.unwrap_or(seconds);
         let keep_alive = Self {
-            heard: now.monotonic,
+            last_received: now.monotonic,
             silence_max: (agreed > 0).then(|| Duration::from_millis(u64::from(agreed) * 1500)),
         };
         (keep_alive, server.filter(|server| *server != seconds))
     }
 
     /// The client has said something.
-    pub fn heard(&mut self, now: Now) {
-        self.heard = now.monotonic;
+    pub fn received(&mut self, now: Now) {
+        self.last_received = now.monotonic;
     }
 
     /// When it must have said something.
     pub fn deadline(&self) -> Option<Instant> {
-        Some(self.heard.after(self.silence_max?))
+        Some(self.last_received.after(self.silence_max?))
     }
 
     /// Whether that time has come.
@@ -63,9 +63,10 @@ mod tests {
             server_keep_alive: server,
             ..Options::default()
         };
-        let (keep_alive, told) = KeepAlive::agree(client, version, &options, Now::default());
+        let (keep_alive, server_keep_alive) =
+            KeepAlive::negotiate(client, version, &options, Now::default());
         let silence = keep_alive.silence_max.map(|silence| silence.as_secs());
-        (silence, told)
+        (silence, server_keep_alive)
     }
 
     #[test]

@@ -21,24 +21,25 @@
 //! outlives connections, and the broker. The machine knows of it only what tells a valid packet from another.
 #![forbid(unsafe_code)]
 
-mod admission;
 mod alias;
-mod answers;
 mod authentication;
 pub mod codec;
+mod compat;
 mod connection;
 mod convert;
 mod delivery;
 mod download;
-mod exchange;
 mod failover;
 mod fault;
 mod handshake;
+mod in_flight;
 mod keep_alive;
 mod options;
 mod publish;
 mod refusal;
+mod replies;
 mod session;
+mod shared_subscription;
 mod subscribe;
 mod subscription;
 mod topic;

@@ -96,7 +96,7 @@ impl Options {
     fn set(&mut self, key: &str, value: &str) -> Result<(), &'static str> {
         match key {
             "defaultMqttSessionExpiryInterval" => {
-                self.default_session_expiry_s = seconds_or_ever(value)?;
+                self.default_session_expiry_s = seconds_or_unlimited(value)?;
             }
             "topicAliasMaximum" => self.topic_alias_maximum = short(value)?.unwrap_or(0),
             "receiveMaximum" => {
@@ -148,7 +148,7 @@ fn short(value: &str) -> Result<Option<u16>, &'static str> {
     }
 }
 
-fn seconds_or_ever(value: &str) -> Result<u32, &'static str> {
+fn seconds_or_unlimited(value: &str) -> Result<u32, &'static str> {
     match value.parse::<i64>() {
         Ok(-1) => Ok(u32::MAX),
         Ok(seconds) => u32::try_from(seconds).map_err(|_| "a number of seconds, or -1"),

@@ -6,11 +6,11 @@ use hind_model::id::PacketId;
 use hind_model::protocol::Outbound as Out;
 use hind_model::time::Now;
 
-use crate::answers::Owed;
 use crate::codec::{Acknowledge, Publish, Qos, Reason, Version};
 use crate::convert::{self, Header};
-use crate::exchange::Awaiting;
 use crate::fault::Fault;
+use crate::in_flight::Awaiting;
+use crate::replies::Reply;
 use crate::session::{SESSION, Session};
 use crate::topic;
 
@@ -20,9 +20,9 @@ impl Session {
         let Some(mut send) = self.prepare(now, publish)? else {
             return Ok(());
         };
-        if let Some(owed) = answer(publish) {
-            send.ticket = Some(self.answers.ticket());
-            self.answers.owe(owed, Reason::Success, 1);
+        if let Some(reply) = reply_to(publish) {
+            send.ticket = Some(self.replies.ticket());
+            self.replies.enqueue(reply, Reason::Success, 1);
         }
         out.commands.push(Command::Send(SESSION, send));
         Ok(())
@@ -81,35 +81,35 @@ impl Session {
             Version::V5 => Reason::NotAuthorized,
             _ => Reason::Success,
         };
-        if let Some(owed) = answer(publish) {
-            self.answers.owe(owed, reason, 0);
+        if let Some(reply) = reply_to(publish) {
+            self.replies.enqueue(reply, reason, 0);
         }
     }
 
     /// PUBACK: the client has a message of QoS 1. Of one that is not under way it may speak.
-    pub fn acknowledged(&mut self, answer: &Acknowledge<'_>, out: &mut Out) -> Result<(), Fault> {
-        match self.outbound.awaiting(answer.packet_id) {
+    pub fn acknowledged(&mut self, ack: &Acknowledge<'_>, out: &mut Out) -> Result<(), Fault> {
+        match self.outbound.awaiting(ack.packet_id) {
             None => Ok(()),
             Some(Awaiting::Acknowledge) => {
-                self.finish(answer.packet_id, out);
+                self.finish(ack.packet_id, out);
                 Ok(())
             }
             Some(Awaiting::Received | Awaiting::Complete) => {
-                Err(out_of_place("a PUBACK for a message of QoS 2"))
+                Err(unexpected_ack("a PUBACK for a message of QoS 2"))
             }
         }
     }
 
     /// PUBREC: the client has a message of QoS 2, or refuses it.
-    pub fn received(&mut self, answer: &Acknowledge<'_>, out: &mut Out) -> Result<(), Fault> {
-        let id = answer.packet_id;
+    pub fn received(&mut self, ack: &Acknowledge<'_>, out: &mut Out) -> Result<(), Fault> {
+        let id = ack.packet_id;
         match self.outbound.awaiting(id) {
             Some(Awaiting::Acknowledge) => {
-                return Err(out_of_place("a PUBREC for a message of QoS 1"));
+                return Err(unexpected_ack("a PUBREC for a message of QoS 1"));
             }
-            _ if answer.reason.is_error() => self.finish(id, out),
+            _ if ack.reason.is_error() => self.finish(id, out),
             None | Some(Awaiting::Complete) => {
-                self.answers.owe(Owed::PubRel(id), Reason::Success, 0);
+                self.replies.enqueue(Reply::PubRel(id), Reason::Success, 0);
             }
             Some(Awaiting::Received) => self.release(id, out),
         }
@@ -119,8 +119,8 @@ impl Session {
     /// The client has a message of QoS 2: it is told to forget the identifier as soon as the engine knows.
     pub fn release(&mut self, id: u16, out: &mut Out) {
         self.outbound.sent(id, Awaiting::Complete);
-        let ticket = self.answers.ticket();
-        self.answers.owe(Owed::PubRel(id), Reason::Success, 1);
+        let ticket = self.replies.ticket();
+        self.replies.enqueue(Reply::PubRel(id), Reason::Success, 1);
         let received = ClientSessionCommand::Received(PacketId(id), ticket);
         out.commands.push(Command::ClientSession(SESSION, received));
     }
@@ -136,8 +136,8 @@ impl Session {
     }
 
     /// PUBCOMP: the identifier of a message of QoS 2 is free.
-    pub fn completed(&mut self, answer: &Acknowledge<'_>, out: &mut Out) -> Result<(), Fault> {
-        let id = answer.packet_id;
+    pub fn completed(&mut self, ack: &Acknowledge<'_>, out: &mut Out) -> Result<(), Fault> {
+        let id = ack.packet_id;
         match self.outbound.awaiting(id) {
             None => Ok(()),
             Some(Awaiting::Complete) => {
@@ -147,30 +147,30 @@ impl Session {
                 Ok(())
             }
             Some(Awaiting::Acknowledge | Awaiting::Received) => {
-                Err(out_of_place("a PUBCOMP where another answer is awaited"))
+                Err(unexpected_ack("a PUBCOMP where another answer is awaited"))
             }
         }
     }
 
     /// PUBREL: the client will not send a message of QoS 2 again.
-    pub fn released(&mut self, answer: &Acknowledge<'_>, out: &mut Out) {
-        let ticket = self.answers.ticket();
-        let owed = Owed::PubComp(answer.packet_id);
-        self.answers.owe(owed, Reason::Success, 1);
-        let release = ClientSessionCommand::Release(PacketId(answer.packet_id), ticket);
+    pub fn released(&mut self, ack: &Acknowledge<'_>, out: &mut Out) {
+        let ticket = self.replies.ticket();
+        let reply = Reply::PubComp(ack.packet_id);
+        self.replies.enqueue(reply, Reason::Success, 1);
+        let release = ClientSessionCommand::Release(PacketId(ack.packet_id), ticket);
         out.commands.push(Command::ClientSession(SESSION, release));
     }
 }
 
 /// What a client is owed for a message.
-pub(crate) fn answer(publish: &Publish<'_>) -> Option<Owed> {
+pub(crate) fn reply_to(publish: &Publish<'_>) -> Option<Reply> {
     match publish.qos {
         Qos::AtMostOnce => None,
-        Qos::AtLeastOnce => Some(Owed::PubAck(publish.packet_id)),
-        Qos::ExactlyOnce => Some(Owed::PubRec(publish.packet_id)),
+        Qos::AtLeastOnce => Some(Reply::PubAck(publish.packet_id)),
+        Qos::ExactlyOnce => Some(Reply::PubRec(publish.packet_id)),
     }
 }
 
-fn out_of_place(what: &str) -> Fault {
+fn unexpected_ack(what: &str) -> Fault {
     Fault::violation(Reason::ProtocolError, "MQTT 5.0 §4.3", what)
 }

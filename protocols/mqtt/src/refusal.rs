@@ -95,7 +95,7 @@ mod tests {
         for refusal in all() {
             let reason = of_publish(&refusal);
             assert!(
-                reason.is_error() && reason.is_of_publish(),
+                reason.is_error() && reason.is_valid_in_puback(),
                 "{refusal:?}: {reason:?}"
             );
         }

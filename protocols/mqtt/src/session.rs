@@ -13,19 +13,19 @@ use hind_model::protocol::Outbound as Out;
 use hind_model::time::Now;
 
 use crate::alias::{ClientAliases, ServerAliases};
-use crate::answers::{About, Answers, Owed};
 use crate::authentication::Authentication;
 use crate::codec::{Disconnect, Qos, Reason, Version};
 use crate::convert::wire_qos;
-use crate::delivery::{self, Reader};
-use crate::exchange::{Awaiting, Inbound, Outbound};
+use crate::delivery::{self, Recipient};
 use crate::fault::Fault;
-use crate::handshake::{Hello, Terms};
+use crate::handshake::{ClientLimits, ConnectRequest};
+use crate::in_flight::{Awaiting, Inbound, Outbound};
 use crate::options::Options;
 use crate::refusal;
-use crate::subscription::{Opening, Subscriber, Subscriptions};
+use crate::replies::{Operation, Replies, Reply};
+use crate::subscription::{ConsumerRequest, Subscriber, Subscriptions};
 use crate::topic::LastTopic;
-use crate::upload::Incoming;
+use crate::upload::Upload;
 
 /// The only session of a connection.
 pub(crate) const SESSION: SessionId = SessionId(1);
@@ -36,10 +36,10 @@ pub(crate) struct Session {
     pub(crate) options: Arc<Options>,
     pub(crate) version: Version,
     pub(crate) client_id: Arc<str>,
-    pub(crate) terms: Terms,
+    pub(crate) limits: ClientLimits,
     /// The exchange that let it in, to be gone through again when it likes.
     pub(crate) authentication: Option<Box<Authentication>>,
-    pub(crate) answers: Answers,
+    pub(crate) replies: Replies,
     pub(crate) subscriptions: Subscriptions,
     pub(crate) inbound: Inbound,
     pub(crate) outbound: Outbound,
@@ -47,29 +47,34 @@ pub(crate) struct Session {
     pub(crate) client_aliases: Option<Box<ClientAliases>>,
     server_aliases: Option<Box<ServerAliases>>,
     /// The message whose payload is on its way to a file.
-    pub(crate) incoming: Option<Box<Incoming>>,
+    pub(crate) upload: Option<Box<Upload>>,
     /// Numbers given to payloads in files, in either direction.
     pub(crate) transfers: u64,
 }
 
 impl Session {
     /// A client whose session has been taken up: what is left of it from earlier goes on.
-    pub fn begin(hello: Hello, options: Arc<Options>, attached: &Attached, out: &mut Out) -> Self {
-        let aliases = hello.terms.topic_alias_maximum;
+    pub fn begin(
+        request: ConnectRequest,
+        options: Arc<Options>,
+        attached: &Attached,
+        out: &mut Out,
+    ) -> Self {
+        let aliases = request.limits.topic_alias_maximum;
         let mut session = Self {
             options,
-            version: hello.version,
-            client_id: hello.client_id,
-            terms: hello.terms,
-            authentication: hello.authentication.map(Box::new),
-            answers: Answers::default(),
+            version: request.version,
+            client_id: request.client_id,
+            limits: request.limits,
+            authentication: request.authentication.map(Box::new),
+            replies: Replies::default(),
             subscriptions: Subscriptions::default(),
             inbound: Inbound::default(),
             outbound: Outbound::default(),
             last_topic: LastTopic::default(),
             client_aliases: None,
             server_aliases: (aliases > 0).then(|| Box::new(ServerAliases::new(aliases))),
-            incoming: None,
+            upload: None,
             transfers: 0,
         };
         session.resume(attached, out);
@@ -79,15 +84,15 @@ impl Session {
     fn resume(&mut self, attached: &Attached, out: &mut Out) {
         for PacketId(id) in &attached.received {
             self.outbound.sent(*id, Awaiting::Complete);
-            self.answers.owe(Owed::PubRel(*id), Reason::Success, 0);
+            self.replies.enqueue(Reply::PubRel(*id), Reason::Success, 0);
         }
         for kept in &attached.subscriptions {
-            let ticket = self.answers.ticket();
-            let subscriber = subscriber(&self.client_id, self.terms, &self.options);
-            let Opening { consumer, open, .. } =
+            let ticket = self.replies.ticket();
+            let subscriber = subscriber(&self.client_id, self.limits, &self.options);
+            let ConsumerRequest { consumer, open, .. } =
                 self.subscriptions.resume(kept, subscriber, ticket);
-            self.answers
-                .owe(Owed::Nothing(consumer), Reason::Success, 1);
+            self.replies
+                .enqueue(Reply::Silent(consumer), Reason::Success, 1);
             let open = ConsumerCommand::Open(open);
             out.commands.push(Command::Consumer(consumer, open));
         }
@@ -97,25 +102,28 @@ impl Session {
     /// Writes the answers that are ready.
     pub fn flush(&mut self, out: &mut Out) {
         let inbound = &mut self.inbound;
-        self.answers
-            .write(self.version, out.bytes.head(), |owed, reason| match owed {
-                Owed::PubAck(_) => inbound.acknowledged(),
-                Owed::PubRec(id) if reason.is_error() => inbound.completed(*id),
-                Owed::PubComp(id) => inbound.completed(*id),
+        self.replies.write(
+            self.version,
+            out.bytes.head(),
+            |reply, reason| match reply {
+                Reply::PubAck(_) => inbound.acknowledged(),
+                Reply::PubRec(id) if reason.is_error() => inbound.completed(*id),
+                Reply::PubComp(id) => inbound.completed(*id),
                 _ => {}
-            });
+            },
+        );
     }
 
     /// So much is owed that nothing further is to be read.
     pub fn is_full(&self) -> bool {
-        let waits = |incoming: &Incoming| incoming.must_wait();
-        self.answers.is_full() || self.incoming.as_deref().is_some_and(waits)
+        let waits = |upload: &Upload| upload.must_wait();
+        self.replies.is_full() || self.upload.as_deref().is_some_and(waits)
     }
 
     /// The client leaves [MQTT 5.0 §3.14.4]. The session is closed rather than left to end with the socket, because what a
     /// client that says good-bye has not acknowledged goes back without counting as an attempt.
-    pub fn leave(&self, disconnect: &Disconnect, out: &mut Out) -> Result<(), Fault> {
-        if self.terms.session_expiry == 0 && disconnect.session_expiry.unwrap_or(0) > 0 {
+    pub fn disconnect(&self, disconnect: &Disconnect, out: &mut Out) -> Result<(), Fault> {
+        if self.limits.session_expiry == 0 && disconnect.session_expiry.unwrap_or(0) > 0 {
             return Err(Fault::violation(
                 Reason::ProtocolError,
                 "MQTT 5.0 §3.14.2.2.2",
@@ -135,7 +143,7 @@ impl Session {
     /// The engine has done what was asked for.
     pub fn done(&mut self, ticket: Ticket, out: &mut Out) {
         self.payload_stored(ticket, out);
-        if let Some(About::Unsubscription(consumer)) = self.answers.answered(ticket, |_| None) {
+        if let Some(Operation::Unsubscription(consumer)) = self.replies.resolve(ticket, |_| None) {
             self.subscriptions.remove(consumer);
         }
         self.flush(out);
@@ -153,10 +161,10 @@ impl Session {
             return Some(Fault::refused(Reason::ServerShuttingDown, text));
         }
         let Some(ticket) = ticket else {
-            return self.refused_unasked(refusal);
+            return self.refused_qos_0(refusal);
         };
         if let Some(of_message) = self.payload_refused(ticket) {
-            self.answers.answered(ticket, |_| None);
+            self.replies.resolve(ticket, |_| None);
             if of_message.is_some() {
                 return self.refused(of_message, refusal, out);
             }
@@ -165,21 +173,23 @@ impl Session {
         }
         let (version, options) = (self.version, &self.options);
         let mut fault = None;
-        let about = self.answers.answered(ticket, |about| match about {
-            About::Publish => {
-                let verdict = Verdict::of(version, options, refusal);
-                fault = verdict.fault(refusal);
-                verdict.reason()
+        let operation = self.replies.resolve(ticket, |operation| match operation {
+            Operation::Publish => {
+                let action = RefusalAction::of(version, options, refusal);
+                fault = action.fault(refusal);
+                action.reason()
             }
             // The identifier is free already, which is what the client wants to hear.
-            About::Exchange => None,
-            About::Subscription(..) => Some(refusal::of_subscribe(refusal)),
-            About::Unsubscription(_) => Some(match refusal {
+            Operation::Exchange => None,
+            Operation::Subscription(..) => Some(refusal::of_subscribe(refusal)),
+            Operation::Unsubscription(_) => Some(match refusal {
                 Refusal::Unknown(_) => Reason::NoSubscriptionExisted,
                 refusal => refusal::of_subscribe(refusal),
             }),
         });
-        if let Some(About::Subscription(consumer, true) | About::Unsubscription(consumer)) = about {
+        if let Some(Operation::Subscription(consumer, true) | Operation::Unsubscription(consumer)) =
+            operation
+        {
             self.subscriptions.remove(consumer);
         }
         if fault.is_none() {
@@ -190,10 +200,10 @@ impl Session {
 
     /// A message of QoS 0 was refused: it may be lost, and nothing is said of it, except that a client of MQTT 3.1.1 that
     /// must not publish there may lose its connection.
-    fn refused_unasked(&self, refusal: &Refusal) -> Option<Fault> {
+    fn refused_qos_0(&self, refusal: &Refusal) -> Option<Fault> {
         match (refusal, self.version) {
             (Refusal::NotAuthorized { .. }, Version::V3_1_1) => {
-                Verdict::of(self.version, &self.options, refusal).fault(refusal)
+                RefusalAction::of(self.version, &self.options, refusal).fault(refusal)
             }
             _ => None,
         }
@@ -211,20 +221,20 @@ impl Session {
     /// Appends the PUBLISH of a delivery up to its payload. `false`, and nothing: its subscription is gone, it is sent for
     /// another one, or the packet is larger than the client takes.
     pub fn write_head(&mut self, now: Now, delivery: &Delivery, out: &mut Out) -> bool {
-        let subscriber = subscriber(&self.client_id, self.terms, &self.options);
-        let label = self
-            .subscriptions
-            .label(delivery.consumer, &delivery.message, subscriber);
-        let Some(label) = label else {
+        let subscriber = subscriber(&self.client_id, self.limits, &self.options);
+        let delivery_options =
+            self.subscriptions
+                .delivery_options(delivery.consumer, &delivery.message, subscriber);
+        let Some(delivery_options) = delivery_options else {
             return false;
         };
-        let reader = Reader {
+        let recipient = Recipient {
             version: self.version,
-            packet_max: self.terms.packet_max,
+            packet_max: self.limits.packet_max,
             aliases: self.server_aliases.as_deref_mut(),
             options: &self.options,
         };
-        delivery::write_head(delivery, &label, reader, now, &mut out.bytes)
+        delivery::write_head(delivery, &delivery_options, recipient, now, &mut out.bytes)
     }
 
     /// All of a message has gone out; or it was not written, which counts as if it had been sent and acknowledged
@@ -286,52 +296,52 @@ impl Session {
 /// For whom subscriptions are opened.
 pub(crate) fn subscriber<'a>(
     client_id: &'a str,
-    terms: Terms,
+    limits: ClientLimits,
     options: &'a Options,
 ) -> Subscriber<'a> {
     Subscriber {
         client_id,
         session: SESSION,
-        is_kept: terms.session_expiry > 0,
+        is_kept: limits.session_expiry > 0,
         options,
     }
 }
 
 /// What a client is told whose message was refused.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Verdict {
+pub(crate) enum RefusalAction {
     /// That it was taken: the older versions have no other answer.
-    Taken,
+    Acknowledge,
     /// Why it was not.
-    Because(Reason),
+    Report(Reason),
     /// Nothing: it loses its connection.
-    Lost,
+    Close,
 }
 
-impl Verdict {
+impl RefusalAction {
     /// As the version can say, and the acceptor's options want.
     pub fn of(version: Version, options: &Options, refusal: &Refusal) -> Self {
         let forbidden = matches!(refusal, Refusal::NotAuthorized { .. });
         match version {
-            Version::V5 => Self::Because(refusal::of_publish(refusal)),
-            Version::V3_1 if forbidden => Self::Taken,
+            Version::V5 => Self::Report(refusal::of_publish(refusal)),
+            Version::V3_1 if forbidden => Self::Acknowledge,
             Version::V3_1_1 if forbidden && !options.close_on_publish_authorization_failure => {
-                Self::Taken
+                Self::Acknowledge
             }
-            _ => Self::Lost,
+            _ => Self::Close,
         }
     }
 
     /// What the answer says instead of success.
     pub fn reason(self) -> Option<Reason> {
         match self {
-            Self::Because(reason) => Some(reason),
-            Self::Taken | Self::Lost => None,
+            Self::Report(reason) => Some(reason),
+            Self::Acknowledge | Self::Close => None,
         }
     }
 
     fn fault(self, refusal: &Refusal) -> Option<Fault> {
-        (self == Self::Lost)
+        (self == Self::Close)
             .then(|| Fault::refused(refusal::of_publish(refusal), refusal.to_string()))
     }
 }

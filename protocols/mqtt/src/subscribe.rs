@@ -6,10 +6,11 @@ use hind_model::id::ConsumerId;
 use hind_model::protocol::Outbound as Out;
 use smallvec::SmallVec;
 
-use crate::answers::{About, Grant, Grants, Owed};
-use crate::codec::{Qos, Reason, Subscribe, SubscribeEntry, Unsubscribe, filter_parts};
+use crate::codec::{Qos, Reason, Subscribe, SubscribeEntry, Unsubscribe};
+use crate::replies::{FilterResult, FilterResults, Operation, Reply};
 use crate::session::{SESSION, Session, subscriber};
-use crate::subscription::{Opening, RequestedOptions};
+use crate::shared_subscription::filter_parts;
+use crate::subscription::{ConsumerRequest, RequestedOptions};
 use crate::topic;
 
 impl Session {
@@ -18,16 +19,16 @@ impl Session {
         let mut filters = SmallVec::with_capacity(subscribe.entries.len());
         let mut tickets = 0;
         for entry in &subscribe.entries {
-            let grant = self.subscribe_to(entry, subscribe.identifier, out);
-            tickets += u16::from(grant.ticket.is_some());
-            filters.push(grant);
+            let result = self.subscribe_to(entry, subscribe.identifier, out);
+            tickets += u16::from(result.ticket.is_some());
+            filters.push(result);
         }
-        let grants = Grants {
+        let results = FilterResults {
             packet_id: subscribe.packet_id,
             filters,
         };
-        let owed = Owed::SubAck(Box::new(grants));
-        self.answers.owe(owed, Reason::Success, tickets);
+        let reply = Reply::SubAck(Box::new(results));
+        self.replies.enqueue(reply, Reason::Success, tickets);
     }
 
     fn subscribe_to(
@@ -35,32 +36,32 @@ impl Session {
         entry: &SubscribeEntry<'_>,
         identifier: Option<u32>,
         out: &mut Out,
-    ) -> Grant {
+    ) -> FilterResult {
         if topic::is_internal(filter_parts(entry.filter).filter) {
-            return Grant {
+            return FilterResult {
                 reason: Reason::NotAuthorized,
-                about: About::Subscription(ConsumerId(0), false),
+                operation: Operation::Subscription(ConsumerId(0), false),
                 ticket: None,
             };
         }
-        let ticket = self.answers.ticket();
-        let subscriber = subscriber(&self.client_id, self.terms, &self.options);
-        let wish = RequestedOptions::of(entry, identifier);
-        let Opening {
+        let ticket = self.replies.ticket();
+        let subscriber = subscriber(&self.client_id, self.limits, &self.options);
+        let requested = RequestedOptions::of(entry, identifier);
+        let ConsumerRequest {
             consumer,
             is_new,
             open,
         } = self
             .subscriptions
-            .subscribe(entry.filter, wish, subscriber, ticket);
+            .subscribe(entry.filter, requested, subscriber, ticket);
         let command = match is_new {
             true => ConsumerCommand::Open(open),
             false => ConsumerCommand::Reopen(open),
         };
         out.commands.push(Command::Consumer(consumer, command));
-        Grant {
+        FilterResult {
             reason: granted(entry.qos),
-            about: About::Subscription(consumer, is_new),
+            operation: Operation::Subscription(consumer, is_new),
             ticket: Some(ticket),
         }
     }
@@ -71,27 +72,27 @@ impl Session {
         let mut tickets = 0;
         for filter in &unsubscribe.filters {
             let consumer = self.subscriptions.unsubscribe(filter);
-            let ticket = consumer.map(|_| self.answers.ticket());
+            let ticket = consumer.map(|_| self.replies.ticket());
             if let (Some(consumer), Some(ticket)) = (consumer, ticket) {
                 tickets += 1;
                 let end = ClientSessionCommand::Unsubscribe(consumer, ticket);
                 out.commands.push(Command::ClientSession(SESSION, end));
             }
-            filters.push(Grant {
+            filters.push(FilterResult {
                 reason: match consumer {
                     Some(_) => Reason::Success,
                     None => Reason::NoSubscriptionExisted,
                 },
-                about: About::Unsubscription(consumer.unwrap_or_default()),
+                operation: Operation::Unsubscription(consumer.unwrap_or_default()),
                 ticket,
             });
         }
-        let grants = Grants {
+        let results = FilterResults {
             packet_id: unsubscribe.packet_id,
             filters,
         };
-        let owed = Owed::UnsubAck(Box::new(grants));
-        self.answers.owe(owed, Reason::Success, tickets);
+        let reply = Reply::UnsubAck(Box::new(results));
+        self.replies.enqueue(reply, Reason::Success, tickets);
     }
 }
 

@@ -12,9 +12,10 @@ use hind_model::id::{ConsumerId, MessageId, SessionId, Ticket};
 use hind_model::message::Message;
 use smallvec::SmallVec;
 
-use crate::codec::{Qos, RetainHandling, SubscribeEntry, filter_parts};
+use crate::codec::{Qos, RetainHandling, SubscribeEntry};
 use crate::convert::{engine_qos, wire_qos};
 use crate::options::Options;
+use crate::shared_subscription::filter_parts;
 use crate::topic::{self, Destination};
 
 /// Bytes that may be on their way to a subscription. How many messages, the client says (Receive Maximum); this is for
@@ -26,7 +27,7 @@ const WINDOW: i64 = 256 * 1024;
 pub(crate) struct Subscription {
     consumer: ConsumerId,
     filter: Arc<str>,
-    wish: RequestedOptions,
+    requested: RequestedOptions,
     /// Bytes that were written and not yet given again.
     returned: i64,
     /// The address, if what it is sent may be sent together with what others are.
@@ -35,7 +36,7 @@ pub(crate) struct Subscription {
 
 /// What a delivery says of the subscriptions that it is for.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Label {
+pub(crate) struct DeliveryOptions {
     /// The numbers of the subscriptions, oldest first.
     pub identifiers: SmallVec<[u32; 2]>,
     /// The RETAIN flag is passed on as it was published.
@@ -139,14 +140,14 @@ pub(crate) struct Subscriptions {
     filters: BTreeMap<Arc<str>, ConsumerId>,
     next: u64,
     /// How many have an address.
-    joinable: usize,
+    mergeable: usize,
     /// Messages of which one copy has gone out, by the order in which they came to the broker: whether it stood for all.
-    joined: BTreeMap<MessageId, bool>,
+    merged: BTreeMap<MessageId, bool>,
 }
 
 /// A consumer to be opened, or reopened.
 #[derive(Debug)]
-pub(crate) struct Opening {
+pub(crate) struct ConsumerRequest {
     /// Which.
     pub consumer: ConsumerId,
     /// It did not exist before.
@@ -160,28 +161,28 @@ impl Subscriptions {
     pub fn subscribe(
         &mut self,
         filter: &str,
-        wish: RequestedOptions,
+        requested: RequestedOptions,
         of: Subscriber<'_>,
         ticket: Ticket,
-    ) -> Opening {
+    ) -> ConsumerRequest {
         let existing = self.filters.get_key_value(filter);
         let (filter, consumer, is_new) = match existing {
             Some((filter, consumer)) => (Arc::clone(filter), *consumer, false),
             None => (Arc::from(filter), ConsumerId(self.next + 1), true),
         };
         if is_new {
-            self.add(consumer, &filter, wish);
+            self.add(consumer, &filter, requested);
         } else if let Some(subscription) = self.of(consumer) {
-            subscription.wish = wish;
+            subscription.requested = requested;
         }
-        self.join(consumer, of.options);
-        let retained = match wish.retain_handling {
+        self.update_mergeable(consumer, of.options);
+        let retained = match requested.retain_handling {
             RetainHandling::Always => true,
             RetainHandling::IfNew => is_new,
             RetainHandling::Never => false,
         };
-        let open = open(&filter, wish, of, retained, ticket);
-        Opening {
+        let open = open(&filter, requested, of, retained, ticket);
+        ConsumerRequest {
             consumer,
             is_new,
             open,
@@ -194,25 +195,25 @@ impl Subscriptions {
         kept: &ClientSubscription,
         of: Subscriber<'_>,
         ticket: Ticket,
-    ) -> Opening {
+    ) -> ConsumerRequest {
         let consumer = ConsumerId(self.next + 1);
-        let wish = RequestedOptions::kept(kept);
-        self.add(consumer, &kept.filter, wish);
-        self.join(consumer, of.options);
-        Opening {
+        let requested = RequestedOptions::kept(kept);
+        self.add(consumer, &kept.filter, requested);
+        self.update_mergeable(consumer, of.options);
+        ConsumerRequest {
             consumer,
             is_new: true,
-            open: open(&kept.filter, wish, of, false, ticket),
+            open: open(&kept.filter, requested, of, false, ticket),
         }
     }
 
-    fn add(&mut self, consumer: ConsumerId, filter: &Arc<str>, wish: RequestedOptions) {
+    fn add(&mut self, consumer: ConsumerId, filter: &Arc<str>, requested: RequestedOptions) {
         self.next = consumer.0;
         self.filters.insert(Arc::clone(filter), consumer);
         self.list.push(Subscription {
             consumer,
             filter: Arc::clone(filter),
-            wish,
+            requested,
             returned: 0,
             address: None,
         });
@@ -220,20 +221,20 @@ impl Subscriptions {
 
     /// Notes whether what the subscription is sent may be sent together with what others are: it has a number to be told
     /// from them, and a queue that is its own.
-    fn join(&mut self, consumer: ConsumerId, options: &Options) {
+    fn update_mergeable(&mut self, consumer: ConsumerId, options: &Options) {
         let Some(subscription) = self.of(consumer) else {
             return;
         };
         let before = usize::from(subscription.address.is_some());
         let parts = filter_parts(&subscription.filter);
         let destination = Destination::of(parts.filter, options);
-        let is_own = parts.share.is_none()
+        let is_own = !parts.is_shared()
             && destination.routing != Some(RoutingType::Anycast)
             && !destination.address.contains(QUALIFIER);
-        let may = is_own && subscription.wish.identifier.is_some();
+        let may = is_own && subscription.requested.identifier.is_some();
         subscription.address = may.then_some(destination.address);
         let now = usize::from(subscription.address.is_some());
-        self.joinable = self.joinable + now - before;
+        self.mergeable = self.mergeable + now - before;
     }
 
     /// What a delivery says of its subscriptions. `None`: it is not to be sent, because it has been for another subscription
@@ -243,24 +244,24 @@ impl Subscriptions {
     /// have numbers to be told apart by, once for all with all numbers [MQTT-3.3.4-4]: for the first of them that it comes
     /// for, provided that it is not sent with a lower QoS than for the others [MQTT-3.3.4-2]. None is left out before one
     /// has been sent, because the subscription it was meant for may be gone by then.
-    pub fn label(
+    pub fn delivery_options(
         &mut self,
         consumer: ConsumerId,
         message: &Message,
         of: Subscriber<'_>,
-    ) -> Option<Label> {
+    ) -> Option<DeliveryOptions> {
         /// With more subscriptions that may be joined, each one's messages are sent for it alone.
-        const JOINED: usize = 64;
+        const MERGEABLE_MAX: usize = 64;
         /// Copies of one message that are further apart than so many others all go out.
-        const REMEMBERED: usize = 1024;
+        const HISTORY_MAX: usize = 1024;
         let own = &self.list[self.position(consumer)?];
-        let alone = Label {
-            identifiers: own.wish.identifier.into_iter().collect(),
-            retain_as_published: own.wish.retain_as_published,
+        let alone = DeliveryOptions {
+            identifiers: own.requested.identifier.into_iter().collect(),
+            retain_as_published: own.requested.retain_as_published,
         };
         let published = message.published.as_ref();
         let is_stored = published.is_some_and(|published| published.stored);
-        if !(2..=JOINED).contains(&self.joinable) || own.address.is_none() || is_stored {
+        if !(2..=MERGEABLE_MAX).contains(&self.mergeable) || own.address.is_none() || is_stored {
             return Some(alone);
         }
         let is_own = published.is_some_and(|published| *published.client_id == *of.client_id);
@@ -268,29 +269,31 @@ impl Subscriptions {
         let matching: SmallVec<[&Subscription; 8]> = self
             .list
             .iter()
-            .filter(|one| !(one.wish.no_local && is_own) && one.matches(topic, of.options))
+            .filter(|one| !(one.requested.no_local && is_own) && one.matches(topic, of.options))
             .collect();
         if matching.len() < 2 || !matching.iter().any(|one| one.consumer == consumer) {
             return Some(alone);
         }
-        match self.joined.get(&message.id) {
+        match self.merged.get(&message.id) {
             Some(true) => return None,
             Some(false) => return Some(alone),
             None => {}
         }
-        let stands_for_all = matching.iter().all(|one| one.wish.qos <= own.wish.qos);
-        let all = Label {
+        let covers_all = matching
+            .iter()
+            .all(|one| one.requested.qos <= own.requested.qos);
+        let all = DeliveryOptions {
             identifiers: matching
                 .iter()
-                .filter_map(|one| one.wish.identifier)
+                .filter_map(|one| one.requested.identifier)
                 .collect(),
-            retain_as_published: matching.iter().any(|one| one.wish.retain_as_published),
+            retain_as_published: matching.iter().any(|one| one.requested.retain_as_published),
         };
-        self.joined.insert(message.id, stands_for_all);
-        if self.joined.len() > REMEMBERED {
-            self.joined.pop_first();
+        self.merged.insert(message.id, covers_all);
+        if self.merged.len() > HISTORY_MAX {
+            self.merged.pop_first();
         }
-        Some(if stands_for_all { all } else { alone })
+        Some(if covers_all { all } else { alone })
     }
 
     /// An UNSUBSCRIBE for one filter: the consumer to be closed, if there is such a subscription.
@@ -300,7 +303,7 @@ impl Subscriptions {
         if let Some(subscription) = self.of(consumer)
             && subscription.address.take().is_some()
         {
-            self.joinable -= 1;
+            self.mergeable -= 1;
         }
         Some(consumer)
     }
@@ -309,7 +312,7 @@ impl Subscriptions {
     pub fn remove(&mut self, consumer: ConsumerId) -> Option<Arc<str>> {
         let at = self.position(consumer)?;
         let subscription = self.list.remove(at);
-        self.joinable -= usize::from(subscription.address.is_some());
+        self.mergeable -= usize::from(subscription.address.is_some());
         if self.filters.get(&subscription.filter) == Some(&consumer) {
             self.filters.remove(&subscription.filter);
         }
@@ -331,37 +334,37 @@ impl Subscriptions {
 
 fn open(
     filter: &Arc<str>,
-    wish: RequestedOptions,
+    requested: RequestedOptions,
     of: Subscriber<'_>,
     retained: bool,
     ticket: Ticket,
 ) -> Box<ConsumerOpen> {
     let parts = filter_parts(filter);
     let destination = Destination::of(parts.filter, of.options);
-    let owner = parts.share.unwrap_or(of.client_id);
+    let owner = parts.queue_owner(of.client_id);
     Box::new(ConsumerOpen {
         session: of.session,
         subscription: SubscriptionQueue::Named {
             queue: topic::queue_name(owner, &destination.address),
             durable: of.is_kept,
-            shared: parts.share.is_some(),
+            shared: parts.is_shared(),
         },
         // An address that is anycast has its queue read, whatever was subscribed to.
         routing: destination.routing,
         address: destination.address,
         selector: selector(parts.filter).to_owned(),
         browse: false,
-        no_local: wish.no_local,
+        no_local: requested.no_local,
         priority: 0,
         credit: Credit::bytes(WINDOW),
-        settling: match wish.qos {
+        settling: match requested.qos {
             Qos::AtMostOnce => Settling::BySending,
             qos => Settling::ByPacket(engine_qos(qos)),
         },
         retained: retained
-            && parts.share.is_none()
+            && parts.receives_retained()
             && destination.routing != Some(RoutingType::Anycast),
-        kept: of.is_kept.then(|| Box::new(wish.keep(filter))),
+        kept: of.is_kept.then(|| Box::new(requested.keep(filter))),
         ticket,
     })
 }

@@ -12,6 +12,7 @@ use hind_model::address::routing_type::RoutingType;
 use smallvec::SmallVec;
 
 use crate::options::Options;
+use crate::shared_subscription;
 
 /// How MQTT writes what the broker writes as addresses.
 const MQTT: WildcardSyntax = WildcardSyntax {
@@ -160,7 +161,7 @@ pub(crate) fn is_reserved(topic: &str) -> bool {
     let level = topic.split('/').next().unwrap_or(topic);
     match level {
         "$SYS" => !is_bridge_state(topic),
-        "$share" | "$CONTROL" => true,
+        shared_subscription::PREFIX | "$CONTROL" => true,
         _ => is_internal(topic),
     }
 }

@@ -7,16 +7,16 @@ use hind_model::id::{ConsumerId, Ticket, UploadId};
 use hind_model::protocol::{Outbound as Out, UploadWindow};
 use hind_model::time::Now;
 
-use crate::answers::Owed;
 use crate::codec::{Publish, Reason};
 use crate::fault::Fault;
-use crate::publish::answer;
+use crate::publish::reply_to;
+use crate::replies::Reply;
 use crate::session::{SESSION, Session};
 
 /// A message whose head has been read and whose payload is on its way. One that is refused meanwhile arrives all the same,
 /// and the engine forgets it.
 #[derive(Debug)]
-pub(crate) struct Incoming {
+pub(crate) struct Upload {
     window: UploadWindow,
     /// What is sent when the payload is on the disk; nothing if it was refused.
     send: Option<Send>,
@@ -28,7 +28,7 @@ pub(crate) struct Incoming {
     end: Ticket,
 }
 
-impl Incoming {
+impl Upload {
     /// Payloads above this size, in bytes, are not held in memory: the default of STOMP's `stompMinLargeMessageSize`.
     pub const LARGE: usize = 100 * 1024;
 
@@ -53,14 +53,14 @@ impl Session {
         let window = UploadWindow::new(id);
         let mut send = self.prepare(now, publish)?;
         // Who is refused at once has been answered.
-        let owed = answer(publish).filter(|_| send.is_some());
-        let ticket = owed.is_some().then(|| self.answers.ticket());
-        let end = self.answers.ticket();
-        match owed {
-            Some(owed) => self.answers.owe(owed, Reason::Success, 2),
+        let reply = reply_to(publish).filter(|_| send.is_some());
+        let ticket = reply.is_some().then(|| self.replies.ticket());
+        let end = self.replies.ticket();
+        match reply {
+            Some(reply) => self.replies.enqueue(reply, Reason::Success, 2),
             None => {
-                let nothing = Owed::Nothing(ConsumerId(0));
-                self.answers.owe(nothing, Reason::Success, 1);
+                let nothing = Reply::Silent(ConsumerId(0));
+                self.replies.enqueue(nothing, Reason::Success, 1);
             }
         }
         if let Some(send) = &mut send {
@@ -69,7 +69,7 @@ impl Session {
             let begin = window.begin(SESSION, &send.message, send.routing, ticket);
             out.commands.push(begin);
         }
-        self.incoming = Some(Box::new(Incoming {
+        self.upload = Some(Box::new(Upload {
             window,
             durable: send.as_ref().is_some_and(|send| send.message.durable),
             send,
@@ -81,29 +81,29 @@ impl Session {
 
     /// Takes what has come of the payload that is arriving, and of nothing behind it.
     pub fn receive_payload(&mut self, input: &mut BytesMut, out: &mut Out) {
-        let Some(incoming) = &mut self.incoming else {
+        let Some(upload) = &mut self.upload else {
             return;
         };
-        let part = input.split_to(input.len().min(incoming.left));
-        incoming.left -= part.len();
-        out.commands.push(incoming.window.append(part.freeze()));
-        if incoming.left == 0 {
-            let end = incoming.window.end(incoming.durable, incoming.end);
+        let part = input.split_to(input.len().min(upload.left));
+        upload.left -= part.len();
+        out.commands.push(upload.window.append(part.freeze()));
+        if upload.left == 0 {
+            let end = upload.window.end(upload.durable, upload.end);
             out.commands.push(end);
         }
     }
 
     /// So many more bytes are on the disk.
     pub fn uploaded(&mut self, id: UploadId, bytes: u64) {
-        if let Some(incoming) = &mut self.incoming {
-            incoming.window.written(id, bytes);
+        if let Some(upload) = &mut self.upload {
+            upload.window.written(id, bytes);
         }
     }
 
     /// If that was said of the payload: all of it is on the disk, and the message is sent.
     pub(crate) fn payload_stored(&mut self, ticket: Ticket, out: &mut Out) {
-        let incoming = self.incoming.take_if(|incoming| incoming.end == ticket);
-        if let Some(send) = incoming.and_then(|incoming| incoming.send) {
+        let upload = self.upload.take_if(|upload| upload.end == ticket);
+        if let Some(send) = upload.and_then(|upload| upload.send) {
             out.commands.push(Command::Send(SESSION, send));
         }
     }
@@ -111,12 +111,12 @@ impl Session {
     /// If that was said of the payload, there was no room for it, or its message had been refused: the ticket of the
     /// message, should that have no answer yet. If it was said of the message, that will not be sent.
     pub(crate) fn payload_refused(&mut self, ticket: Ticket) -> Option<Option<Ticket>> {
-        let incoming = self.incoming.as_mut()?;
-        let of_send = incoming.send.as_ref().and_then(|send| send.ticket);
+        let upload = self.upload.as_mut()?;
+        let of_send = upload.send.as_ref().and_then(|send| send.ticket);
         if of_send == Some(ticket) {
-            incoming.send = None;
+            upload.send = None;
         }
-        self.incoming.take_if(|incoming| incoming.end == ticket)?;
+        self.upload.take_if(|upload| upload.end == ticket)?;
         Some(of_send)
     }
 }

@@ -100,7 +100,7 @@ fn read_of(frame: &[u8]) -> (Vec<u8>, usize) {
 fn decode(what: &str, frame: &[u8]) {
     let (read, frames) = read_of(frame);
     let mut decoder = Decoder::new();
-    decoder.agree(Version::V1_2, Limits::guest(1 << 20));
+    decoder.agree(Version::V1_2, Limits::after_login(1 << 20));
     let mut input = BytesMut::with_capacity(65_536);
     report(what, || {
         for _ in 0..READS {

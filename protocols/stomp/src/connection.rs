@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The machine of one connection: what it waits for, and who deals with what arrives.
 
-mod outgoing;
-
 use std::collections::VecDeque;
 use std::mem;
 use std::sync::Arc;
@@ -10,22 +8,18 @@ use std::sync::Arc;
 use bytes::{BufMut, BytesMut};
 use hind_model::event::{Event, Refusal};
 use hind_model::id::{ConnectionId, Ticket};
-use hind_model::protocol::{self, Close, Download, Login, Outbound, PeerViolation, Segments};
+use hind_model::protocol::{self, Close, Download, Outbound, PeerViolation, Segments};
 use hind_model::security::user::Identity;
 use hind_model::time::{Instant, Now};
 use hind_model::topology::Topology;
 
-use crate::codec::{
-    ClientCommand, Decoder, FRAME_END, Found, Frame, HeadWriter, Limits, ServerCommand, Version,
-};
+use crate::codec::{ClientCommand, Decoder, Found, Limits, Version};
+use crate::failover;
 use crate::fault::Fault;
-use crate::handshake::Hello;
+use crate::handshake::{self, ConnectRequest};
 use crate::heart_beat::HeartBeat;
 use crate::options::Options;
 use crate::session::{Session, UNREPORTED};
-
-/// The ticket of the login; the session's tickets are counted apart, because it begins after this one is answered.
-const LOGIN: Ticket = Ticket(0);
 
 /// One STOMP connection.
 ///
@@ -47,8 +41,8 @@ pub struct Connection {
     options: Arc<Options>,
     id: ConnectionId,
     decoder: Decoder,
-    state: State,
-    heart_beat: Option<HeartBeat>,
+    pub(crate) state: State,
+    pub(crate) heart_beat: Option<HeartBeat>,
     /// Where the node is served, if it has more than one broker.
     topology: Option<Arc<Topology>>,
     /// The broker blocks producers.
@@ -56,26 +50,26 @@ pub struct Connection {
     /// A SEND waits for that to end, and nothing behind it is read.
     stalled: bool,
     /// The MESSAGE whose body comes from a file.
-    download: Option<Download>,
+    pub(crate) download: Option<Download>,
     /// Deliveries and bad news that came while it goes out. Bounded by the credit of the consumers.
-    waiting: VecDeque<Event>,
+    pub(crate) waiting: VecDeque<Event>,
     /// What is to be said when the frame that goes out has ended.
-    aside: Segments,
+    pub(crate) buffered_output: Segments,
     /// What was left in the input: more than that is something heard.
     unread: usize,
 }
 
 /// What the connection waits for.
 #[derive(Debug)]
-enum State {
+pub(crate) enum State {
     /// The first frame; ended by CONNECT, or by anything else as a violation.
     AwaitingConnect,
     /// The login modules' answer.
-    AwaitingLogin(Box<Hello>),
+    AwaitingLogin(Box<ConnectRequest>),
     /// Frames and events, until DISCONNECT or a fault.
     Connected(Box<Session>),
     /// After DISCONNECT: the answers to what came before it.
-    AwaitingLastAnswers(Box<Session>),
+    AwaitingLastReplies(Box<Session>),
     /// Nothing any more.
     Closed,
 }
@@ -94,7 +88,7 @@ impl Connection {
             stalled: false,
             download: None,
             waiting: VecDeque::new(),
-            aside: Segments::default(),
+            buffered_output: Segments::default(),
             unread: 0,
         }
     }
@@ -111,7 +105,7 @@ impl Connection {
                 State::AwaitingLogin(_) => return Ok(()),
                 State::Connected(_) if self.paused_by_session() => return Ok(()),
                 State::Connected(_) => {}
-                State::AwaitingLastAnswers(_) | State::Closed => {
+                State::AwaitingLastReplies(_) | State::Closed => {
                     input.clear();
                     return Ok(());
                 }
@@ -161,14 +155,14 @@ impl Connection {
         let State::Connected(session) = &self.state else {
             return false;
         };
-        let has_room = || session.held.has_room(self.decoder.frame_size());
+        let has_capacity = || session.deferred.has_capacity(self.decoder.frame_size());
         self.blocked
             && match self.decoder.command() {
                 ClientCommand::Send => {
-                    self.decoder.body_follows() || !session.consumes() || !has_room()
+                    self.decoder.body_follows() || !session.has_subscriptions() || !has_capacity()
                 }
-                ClientCommand::Subscribe => !session.held.is_empty() && !has_room(),
-                ClientCommand::Disconnect => !session.held.is_empty(),
+                ClientCommand::Subscribe => !session.deferred.is_empty() && !has_capacity(),
+                ClientCommand::Disconnect => !session.deferred.is_empty(),
                 _ => false,
             }
     }
@@ -177,41 +171,38 @@ impl Connection {
         let frame = self.decoder.take();
         match &mut self.state {
             State::AwaitingConnect => {
-                let topology = self.topology.as_ref();
-                if let Some(topology) = topology.filter(|topology| !topology.is_here) {
-                    return Err(Fault::elsewhere(topology.redirect_target()));
-                }
-                self.state = State::AwaitingLogin(Box::new(hello(&frame, out)?));
+                failover::check_active(self.topology.as_deref())?;
+                self.state = State::AwaitingLogin(Box::new(handshake::begin(&frame, out)?));
             }
             State::Connected(session) => {
                 let is_last = frame.command == ClientCommand::Disconnect;
                 session.frame(now, frame, out)?;
                 if is_last {
-                    self.take_leave(out);
+                    self.begin_disconnect(out);
                 }
             }
-            State::AwaitingLogin(_) | State::AwaitingLastAnswers(_) | State::Closed => {}
+            State::AwaitingLogin(_) | State::AwaitingLastReplies(_) | State::Closed => {}
         }
         Ok(())
     }
 
     fn logged_in(&mut self, now: Now, identity: Identity, out: &mut Outbound) {
         match mem::replace(&mut self.state, State::Closed) {
-            State::AwaitingLogin(mut hello) => {
+            State::AwaitingLogin(mut request) => {
                 let session_name = format!("{:08x}", self.id.0 & u64::from(u32::MAX));
                 let head = out.bytes.head();
-                self.heart_beat = Some(hello.welcome(&self.options, &session_name, now, head));
-                self.decoder.agree(hello.version, limits(&self.options));
+                self.heart_beat = Some(request.accept(&self.options, &session_name, now, head));
+                self.decoder.agree(request.version, limits(&self.options));
                 let mut session = Session::open(
                     Arc::clone(&self.options),
-                    hello.version,
+                    request.version,
                     identity,
-                    hello.client_id.take(),
+                    request.client_id.take(),
                     first_message_id(now, self.id),
                     out,
                 );
                 if self.blocked {
-                    session.held.begin();
+                    session.deferred.begin();
                 }
                 self.state = State::Connected(Box::new(session));
             }
@@ -222,7 +213,7 @@ impl Connection {
     fn refused(&mut self, ticket: Option<Ticket>, refusal: &Refusal, out: &mut Outbound) {
         let (fault, receipt) = match &mut self.state {
             State::AwaitingLogin(_) => (crate::refusal::fault(refusal), None),
-            State::Connected(session) | State::AwaitingLastAnswers(session) => {
+            State::Connected(session) | State::AwaitingLastReplies(session) => {
                 session.refused(ticket, refusal)
             }
             State::AwaitingConnect | State::Closed => return,
@@ -230,17 +221,17 @@ impl Connection {
         self.fail(&fault, receipt.as_deref(), out);
     }
 
-    fn take_leave(&mut self, out: &mut Outbound) {
+    fn begin_disconnect(&mut self, out: &mut Outbound) {
         if let State::Connected(session) = mem::replace(&mut self.state, State::Closed) {
-            self.state = State::AwaitingLastAnswers(session);
+            self.state = State::AwaitingLastReplies(session);
         }
-        self.close_if_answered(out);
+        self.close_if_drained(out);
     }
 
-    fn close_if_answered(&mut self, out: &mut Outbound) {
+    pub(crate) fn close_if_drained(&mut self, out: &mut Outbound) {
         // The last answers are said when the message that goes out has gone.
-        if !self.is_speaking()
-            && matches!(&self.state, State::AwaitingLastAnswers(session) if session.is_answered())
+        if !self.is_mid_frame()
+            && matches!(&self.state, State::AwaitingLastReplies(session) if session.is_drained())
         {
             self.state = State::Closed;
             out.close = Some(Close::Orderly);
@@ -256,26 +247,26 @@ impl Connection {
         fault.as_violation().map_or(Ok(()), Err)
     }
 
-    fn fail(&mut self, fault: &Fault, receipt: Option<&str>, out: &mut Outbound) {
+    pub(crate) fn fail(&mut self, fault: &Fault, receipt: Option<&str>, out: &mut Outbound) {
         if matches!(self.state, State::Closed) {
             return;
         }
-        if !self.is_speaking() {
-            write_error(fault, receipt, self.version(), out);
+        if !self.is_mid_frame() {
+            fault.write(receipt, self.version(), out);
         }
         self.state = State::Closed;
         self.stalled = false;
         self.decoder = Decoder::new();
         self.download = None;
         self.waiting.clear();
-        self.aside = Segments::default();
+        self.buffered_output = Segments::default();
         out.close = Some(Close::Refused(fault.reason()));
     }
 
     fn version(&self) -> Version {
         match &self.state {
-            State::Connected(session) | State::AwaitingLastAnswers(session) => session.version,
-            State::AwaitingLogin(hello) => hello.version,
+            State::Connected(session) | State::AwaitingLastReplies(session) => session.version,
+            State::AwaitingLogin(request) => request.version,
             State::AwaitingConnect | State::Closed => Version::V1_0,
         }
     }
@@ -296,27 +287,27 @@ impl Connection {
     fn blocked(&mut self) {
         self.blocked = true;
         if let State::Connected(session) = &mut self.state {
-            session.held.begin();
+            session.deferred.begin();
         }
     }
 
     /// SENDs that waited are carried out, and what came behind them.
     fn release(&mut self, out: &mut Outbound) {
         if let State::Connected(session) = &mut self.state {
-            out.commands.append(&mut session.held.end());
+            out.commands.append(&mut session.deferred.end());
         }
     }
 
-    fn deal_with(&mut self, now: Now, event: Event, out: &mut Outbound) {
+    pub(crate) fn handle_event(&mut self, now: Now, event: Event, out: &mut Outbound) {
         match event {
             Event::LoggedIn(_, identity) => self.logged_in(now, identity, out),
             Event::Done(ticket) => {
-                if let State::Connected(session) | State::AwaitingLastAnswers(session) =
+                if let State::Connected(session) | State::AwaitingLastReplies(session) =
                     &mut self.state
                 {
                     session.done(ticket, out);
                 }
-                self.close_if_answered(out);
+                self.close_if_drained(out);
             }
             Event::Refused(ticket, refusal) => self.refused(ticket, &refusal, out),
             Event::Deliver(delivery) => self.deliver(delivery, out),
@@ -339,24 +330,23 @@ impl Connection {
             // Of client sessions, which STOMP has none of, and of questions it does not ask.
             Event::Answer(..) | Event::Attached(..) | Event::TakenOver => {}
             Event::Topology(topology) => self.topology = Some(topology),
-            Event::Stopping => {
-                let topology = self.topology.as_ref();
-                let fault = match topology.and_then(|topology| topology.redirect_target()) {
-                    Some(server) => Fault::elsewhere(Some(server)),
-                    None => Fault::refused("the broker is stopping"),
-                };
-                self.fail(&fault, None, out);
-            }
+            Event::Stopping => self.fail(&failover::stopping(self.topology.as_deref()), None, out),
         }
     }
-}
 
-impl Connection {
     /// Whether a client that is silent is given up: not while it is not read, except that one that has said good-bye
     /// must go on taking the message that goes out.
-    fn judges_silence(&self) -> bool {
-        let is_leaving = matches!(self.state, State::AwaitingLastAnswers(_));
-        !protocol::Connection::paused(self) || (is_leaving && self.download.is_some())
+    fn enforces_ttl(&self) -> bool {
+        let is_disconnecting = matches!(self.state, State::AwaitingLastReplies(_));
+        !protocol::Connection::paused(self) || (is_disconnecting && self.download.is_some())
+    }
+
+    fn note_sent(&mut self, now: Now, before: usize, out: &Outbound) {
+        if let Some(heart_beat) = &mut self.heart_beat
+            && out.bytes.len() > before
+        {
+            heart_beat.sent(now);
+        }
     }
 }
 
@@ -364,7 +354,7 @@ impl Connection {
 fn limits(options: &Options) -> Limits {
     let size = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
     let most = size(options.body_bytes_max);
-    let limits = Limits::guest(size(options.small_body_bytes_max).min(most));
+    let limits = Limits::after_login(size(options.small_body_bytes_max).min(most));
     match options.large_message_bytes_min {
         Some(from) => limits.streaming(size(from), most),
         None => limits,
@@ -382,9 +372,9 @@ impl protocol::Connection for Connection {
         if let Some(heart_beat) = &mut self.heart_beat
             && input.len() > self.unread
         {
-            heart_beat.heard(now);
+            heart_beat.received(now);
         }
-        let result = self.aside(out, |it, out| it.read(now, input, out));
+        let result = self.buffering_output(out, |it, out| it.read(now, input, out));
         if matches!(self.state, State::Closed) {
             input.clear();
         }
@@ -399,44 +389,44 @@ impl protocol::Connection for Connection {
         {
             return;
         }
-        let (sent, judged) = (out.bytes.len(), self.judges_silence());
-        if self.waits(&event) {
+        let (sent, was_enforced) = (out.bytes.len(), self.enforces_ttl());
+        if self.must_defer(&event) {
             self.waiting.push_back(event);
         } else if matches!(event, Event::Window(..) | Event::DownloadFailed(_)) {
-            self.deal_with(now, event, out);
+            self.handle_event(now, event, out);
         } else {
-            self.aside(out, |it, out| it.deal_with(now, event, out));
+            self.buffering_output(out, |it, out| it.handle_event(now, event, out));
         }
         self.note_sent(now, sent, out);
         // Nobody listened while the socket was not read, or expected a word of one that had said good-bye.
-        if !judged
-            && self.judges_silence()
+        if !was_enforced
+            && self.enforces_ttl()
             && let Some(heart_beat) = &mut self.heart_beat
         {
-            heart_beat.heard(now);
+            heart_beat.received(now);
         }
     }
 
     fn deadline(&self) -> Option<Instant> {
         match self.state {
             State::Closed => None,
-            _ => self.heart_beat.as_ref()?.deadline(self.judges_silence()),
+            _ => self.heart_beat.as_ref()?.deadline(self.enforces_ttl()),
         }
     }
 
     fn expire(&mut self, now: Now, out: &mut Outbound) {
-        let (is_speaking, judges_silence) = (self.is_speaking(), self.judges_silence());
+        let (is_mid_frame, enforces_ttl) = (self.is_mid_frame(), self.enforces_ttl());
         let Some(heart_beat) = &mut self.heart_beat else {
             return;
         };
         if heart_beat.must_beat(now) && !matches!(self.state, State::Closed) {
-            if !is_speaking {
+            if !is_mid_frame {
                 out.bytes.head().put_u8(b'\n');
             }
-            heart_beat.spoken(now);
+            heart_beat.sent(now);
         }
         if let Some(ttl) = heart_beat.overdue(now)
-            && judges_silence
+            && enforces_ttl
         {
             let fault = Fault::refused(format!(
                 "AMQ229014: Did not receive data within the {}ms connection TTL. The connection will now be closed.",
@@ -450,64 +440,13 @@ impl protocol::Connection for Connection {
         match &self.state {
             State::AwaitingConnect => false,
             State::Connected(_) => self.stalled || self.paused_by_session(),
-            State::AwaitingLogin(_) | State::AwaitingLastAnswers(_) | State::Closed => true,
+            State::AwaitingLogin(_) | State::AwaitingLastReplies(_) | State::Closed => true,
         }
     }
-}
-
-impl Connection {
-    fn note_sent(&mut self, now: Now, before: usize, out: &Outbound) {
-        if let Some(heart_beat) = &mut self.heart_beat
-            && out.bytes.len() > before
-        {
-            heart_beat.spoken(now);
-        }
-    }
-}
-
-/// Reads the first frame and asks the login modules.
-fn hello(frame: &Frame<'_>, out: &mut Outbound) -> Result<Hello, Fault> {
-    if !matches!(frame.command, ClientCommand::Connect | ClientCommand::Stomp) {
-        return Err(Fault::violation(
-            "STOMP 1.2 §Connecting",
-            "AMQ339008: Connection has not been established.",
-            format!(
-                "The first frame is to be CONNECT, not {}.",
-                frame.command.name()
-            ),
-        ));
-    }
-    let hello = Hello::read(frame)?;
-    out.login = Some(Login {
-        credentials: hello.credentials.clone(),
-        exchanged: None,
-        takes_over: None,
-        ticket: LOGIN,
-    });
-    Ok(hello)
 }
 
 /// The number before the first `amqMessageId` of a connection: no other connection of this or an earlier run of the
 /// broker counts through the same ones.
 fn first_message_id(now: Now, connection: ConnectionId) -> u128 {
     u128::from(now.wall) << 64 | u128::from(connection.0 & u64::from(u32::MAX)) << 32
-}
-
-fn write_error(fault: &Fault, receipt: Option<&str>, version: Version, out: &mut Outbound) {
-    let mut head = HeadWriter::new(out.bytes.head(), ServerCommand::Error, version);
-    if let Some(versions) = fault.versions {
-        head.text("version", versions);
-    }
-    head.text("message", &fault.message);
-    if let Some(server) = &fault.server {
-        head.text("server", server);
-    }
-    if let Some(receipt) = receipt {
-        head.text("receipt-id", receipt);
-    }
-    head.text("content-type", "text/plain");
-    head.number("content-length", fault.detail.len() as u64);
-    head.finish();
-    out.bytes.head().put_slice(fault.detail.as_bytes());
-    out.bytes.head().put_slice(FRAME_END);
 }

@@ -47,7 +47,7 @@ pub(crate) fn write_head(
     out: &mut Segments,
 ) {
     let message = &*delivery.message;
-    let standard = Standard::of(message);
+    let standard = StandardHeaders::of(message);
     let head = out.head();
     let body = content.body.inline();
     let body_copied = body.map_or(0, |body| body.len());
@@ -91,7 +91,7 @@ fn routing_headers(
     writer: &mut HeadWriter<'_>,
     delivery: &Delivery,
     subscription: &Subscription,
-    standard: &Standard<'_>,
+    standard: &StandardHeaders<'_>,
     version: Version,
 ) {
     let message = &*delivery.message;
@@ -108,7 +108,7 @@ fn routing_headers(
 }
 
 /// What Artemis says of every message.
-fn message_headers(writer: &mut HeadWriter<'_>, message: &Message, standard: &Standard<'_>) {
+fn message_headers(writer: &mut HeadWriter<'_>, message: &Message, standard: &StandardHeaders<'_>) {
     let texts = [
         ("correlation-id", &standard.correlation_id),
         ("reply-to", &standard.reply_to),
@@ -134,7 +134,7 @@ fn message_headers(writer: &mut HeadWriter<'_>, message: &Message, standard: &St
 /// The properties of a message, those that have a header of their own apart from the others. Found in one pass, because
 /// reading properties checks their text every time.
 #[derive(Default)]
-struct Standard<'a> {
+struct StandardHeaders<'a> {
     correlation_id: Option<Value<'a>>,
     reply_to: Option<Value<'a>>,
     kind: Option<Value<'a>>,
@@ -147,7 +147,7 @@ struct Standard<'a> {
     others: SmallVec<[(&'a str, Value<'a>); 12]>,
 }
 
-impl<'a> Standard<'a> {
+impl<'a> StandardHeaders<'a> {
     fn of(message: &'a Message) -> Self {
         let mut standard = Self::default();
         for (name, value) in message.all_properties().chain(message.annotation_copies()) {

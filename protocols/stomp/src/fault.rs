@@ -3,9 +3,10 @@
 
 use std::sync::Arc;
 
-use hind_model::protocol::PeerViolation;
+use bytes::BufMut;
+use hind_model::protocol::{Outbound, PeerViolation};
 
-use crate::codec::Malformed;
+use crate::codec::{FRAME_END, HeadWriter, Malformed, ServerCommand, Version};
 
 /// One reason to give a client up.
 ///
@@ -52,20 +53,6 @@ impl Fault {
         }
     }
 
-    /// Another broker serves; where, if anybody knows. STOMP has no word for it, so it stands in a header of its own and in
-    /// the body.
-    pub fn elsewhere(server: Option<&Arc<str>>) -> Self {
-        let mut fault = Self::refused(match server {
-            Some(_) => "another broker is active",
-            None => "no broker is active",
-        });
-        if let Some(server) = server {
-            fault.detail = format!("Another broker is active: {server}");
-            fault.server = Some(Arc::clone(server));
-        }
-        fault
-    }
-
     /// Why the connection closes, for the host's log.
     pub fn reason(&self) -> String {
         match self.as_violation() {
@@ -101,6 +88,26 @@ impl Fault {
 
     pub fn limit(what: &str, limit: usize) -> Self {
         Self::refused(format!("limit reached: {limit} {what} of one connection"))
+    }
+
+    /// Writes the ERROR frame. `receipt` is that of the frame that caused it.
+    pub fn write(&self, receipt: Option<&str>, version: Version, out: &mut Outbound) {
+        let mut head = HeadWriter::new(out.bytes.head(), ServerCommand::Error, version);
+        if let Some(versions) = self.versions {
+            head.text("version", versions);
+        }
+        head.text("message", &self.message);
+        if let Some(server) = &self.server {
+            head.text("server", server);
+        }
+        if let Some(receipt) = receipt {
+            head.text("receipt-id", receipt);
+        }
+        head.text("content-type", "text/plain");
+        head.number("content-length", self.detail.len() as u64);
+        head.finish();
+        out.bytes.head().put_slice(self.detail.as_bytes());
+        out.bytes.head().put_slice(FRAME_END);
     }
 }
 

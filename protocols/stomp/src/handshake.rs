@@ -2,29 +2,34 @@
 //! CONNECT: which version, who, and what about heart-beats [1.2 §Connecting].
 
 use bytes::{BufMut, BytesMut};
+use hind_model::id::Ticket;
+use hind_model::protocol::{Login, Outbound};
 use hind_model::security::user::Credentials;
 use hind_model::time::Now;
 
-use crate::codec::{FRAME_END, Frame, HeadWriter, ServerCommand, Version};
+use crate::codec::{ClientCommand, FRAME_END, Frame, HeadWriter, ServerCommand, Version};
 use crate::fault::Fault;
 use crate::heart_beat::{HeartBeat, RequestedHeartBeat};
 use crate::options::Options;
 
+/// The ticket of the login; the session's tickets are counted apart, because it begins after this one is answered.
+const LOGIN: Ticket = Ticket(0);
+
 /// What a client says before it is let in.
 #[derive(Debug)]
-pub(crate) struct Hello {
+pub(crate) struct ConnectRequest {
     /// The highest version both speak.
     pub version: Version,
     /// For the login modules.
     pub credentials: Credentials,
     /// For durable subscriptions and `no-local`.
     pub client_id: Option<String>,
-    names_versions: bool,
-    wish: Option<RequestedHeartBeat>,
+    has_accept_version: bool,
+    requested: Option<RequestedHeartBeat>,
     request_id: Option<String>,
 }
 
-impl Hello {
+impl ConnectRequest {
     /// Reads a CONNECT or STOMP frame. The virtual host is ignored: there is only one.
     pub fn read(frame: &Frame<'_>) -> Result<Self, Fault> {
         let accepted = frame.header("accept-version");
@@ -47,8 +52,8 @@ impl Hello {
                 password: text("passcode"),
             },
             client_id: text("client-id"),
-            names_versions: accepted.is_some(),
-            wish: match frame.header("heart-beat") {
+            has_accept_version: accepted.is_some(),
+            requested: match frame.header("heart-beat") {
                 Some(header) if version >= Version::V1_1 => {
                     Some(RequestedHeartBeat::parse(header)?)
                 }
@@ -59,24 +64,25 @@ impl Hello {
     }
 
     /// Writes CONNECTED and starts the heart-beats it promises.
-    pub fn welcome(
+    pub fn accept(
         &self,
         options: &Options,
         session: &str,
         now: Now,
         out: &mut BytesMut,
     ) -> HeartBeat {
-        let (heart_beat, announced) = HeartBeat::agree(options, self.version, self.wish, now);
+        let (heart_beat, announced) =
+            HeartBeat::negotiate(options, self.version, self.requested, now);
         let mut head = HeadWriter::new(out, ServerCommand::Connected, self.version);
-        if self.names_versions {
+        if self.has_accept_version {
             head.text("version", self.version.name());
         }
         head.text("session", session);
         if self.version >= Version::V1_1 && !options.server_header_disabled {
             head.text("server", &options.server);
         }
-        if let Some(request) = &self.request_id {
-            head.text("response-id", request);
+        if let Some(id) = &self.request_id {
+            head.text("response-id", id);
         }
         if let Some((sends, expects)) = announced {
             head.pair("heart-beat", sends, expects);
@@ -85,6 +91,28 @@ impl Hello {
         out.put_slice(FRAME_END);
         heart_beat
     }
+}
+
+/// Reads the first frame and asks the login modules.
+pub(crate) fn begin(frame: &Frame<'_>, out: &mut Outbound) -> Result<ConnectRequest, Fault> {
+    if !matches!(frame.command, ClientCommand::Connect | ClientCommand::Stomp) {
+        return Err(Fault::violation(
+            "STOMP 1.2 §Connecting",
+            "AMQ339008: Connection has not been established.",
+            format!(
+                "The first frame is to be CONNECT, not {}.",
+                frame.command.name()
+            ),
+        ));
+    }
+    let request = ConnectRequest::read(frame)?;
+    out.login = Some(Login {
+        credentials: request.credentials.clone(),
+        exchanged: None,
+        takes_over: None,
+        ticket: LOGIN,
+    });
+    Ok(request)
 }
 
 fn negotiate(accepted: &str) -> Result<Version, Fault> {

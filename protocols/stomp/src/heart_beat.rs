@@ -57,32 +57,32 @@ pub(crate) struct HeartBeat {
     ttl: Option<Duration>,
     /// How long the broker may be silent.
     interval: Option<Duration>,
-    heard: Instant,
-    spoken: Instant,
+    last_received: Instant,
+    last_sent: Instant,
 }
 
 impl HeartBeat {
     /// What is agreed with a client, and the two numbers for CONNECTED if it gave two.
-    pub fn agree(
+    pub fn negotiate(
         options: &Options,
         version: Version,
-        wish: Option<RequestedHeartBeat>,
+        requested: Option<RequestedHeartBeat>,
         now: Now,
     ) -> (Self, Option<(u64, u64)>) {
         let mut agreed = Self {
             ttl: options.connection_ttl,
             interval: None,
-            heard: now.monotonic,
-            spoken: now.monotonic,
+            last_received: now.monotonic,
+            last_sent: now.monotonic,
         };
-        let Some(wish) = wish.filter(|_| version >= Version::V1_1) else {
+        let Some(requested) = requested.filter(|_| version >= Version::V1_1) else {
             return (agreed, None);
         };
-        if wish.can_send > 0 {
-            agreed.ttl = Some(ttl_of(options, wish.can_send));
+        if requested.can_send > 0 {
+            agreed.ttl = Some(ttl_of(options, requested.can_send));
         }
-        if wish.wants > 0 {
-            agreed.interval = Some(Duration::from_millis(wish.wants).max(SERVER_INTERVAL_MIN));
+        if requested.wants > 0 {
+            agreed.interval = Some(Duration::from_millis(requested.wants).max(SERVER_INTERVAL_MIN));
         }
         let expected = agreed.ttl.map_or(0, |ttl| {
             scale(millis(ttl), 1000, options.heart_beat_to_ttl_thousandths)
@@ -94,18 +94,18 @@ impl HeartBeat {
     }
 
     /// Something arrived, whatever it was [1.2 §Heart-beating].
-    pub fn heard(&mut self, now: Now) {
-        self.heard = now.monotonic;
+    pub fn received(&mut self, now: Now) {
+        self.last_received = now.monotonic;
     }
 
     /// Something was sent.
-    pub fn spoken(&mut self, now: Now) {
-        self.spoken = now.monotonic;
+    pub fn sent(&mut self, now: Now) {
+        self.last_sent = now.monotonic;
     }
 
     /// When something must be done. A client that is not being read is not expected to be heard.
     pub fn deadline(&self, reading: bool) -> Option<Instant> {
-        let silence = self.silence_ends().filter(|_| reading);
+        let silence = self.ttl_deadline().filter(|_| reading);
         [silence, self.beat_due()].into_iter().flatten().min()
     }
 
@@ -116,18 +116,18 @@ impl HeartBeat {
 
     /// How long the client was allowed to be silent, if it was silent for longer.
     pub fn overdue(&self, now: Now) -> Option<Duration> {
-        let end = self.silence_ends()?;
+        let end = self.ttl_deadline()?;
         (end <= now.monotonic).then_some(self.ttl?)
     }
 
-    fn silence_ends(&self) -> Option<Instant> {
-        Some(self.heard.after(self.ttl?))
+    fn ttl_deadline(&self) -> Option<Instant> {
+        Some(self.last_received.after(self.ttl?))
     }
 
     /// A tenth early, so that a timer that is a little late still keeps the promise.
     fn beat_due(&self) -> Option<Instant> {
         let interval = self.interval?;
-        Some(self.spoken.after(interval - interval / 10))
+        Some(self.last_sent.after(interval - interval / 10))
     }
 }
 

@@ -20,14 +20,17 @@
 
 mod body;
 pub mod codec;
+mod compat;
 mod connection;
 mod convert;
+mod deferred;
 mod delivery;
 mod destination;
+mod download;
+mod failover;
 mod fault;
 mod handshake;
 mod heart_beat;
-mod held;
 mod options;
 mod receipt;
 mod refusal;

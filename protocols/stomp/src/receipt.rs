@@ -54,7 +54,7 @@ impl Receipts {
     }
 
     /// A ticket only if a receipt is owed: other commands need no answer.
-    pub fn ticket_if_asked(&mut self, receipt: Option<&str>) -> Option<Ticket> {
+    pub fn ticket_if_requested(&mut self, receipt: Option<&str>) -> Option<Ticket> {
         receipt.map(|_| self.ticket(receipt))
     }
 

@@ -17,14 +17,14 @@ use hind_model::time::Now;
 use crate::body::{self, Content};
 use crate::codec::{ClientCommand, Frame, Version};
 use crate::convert::{self, SendHead};
+use crate::deferred::DeferredCommands;
 use crate::delivery;
 use crate::destination::LastDestination;
 use crate::fault::Fault;
-use crate::held::Held;
 use crate::options::Options;
 use crate::receipt::Receipts;
 use crate::refusal;
-use crate::subscription::{Answer, Subscription, Subscriptions};
+use crate::subscription::{Acknowledgement, Subscription, Subscriptions};
 use crate::transaction::Transactions;
 use crate::upload::Upload;
 
@@ -48,7 +48,7 @@ pub(crate) struct Session {
     /// The SEND whose body is arriving.
     upload: Option<Upload>,
     /// While producers wait: its SENDs, and what comes behind them.
-    pub held: Held,
+    pub deferred: DeferredCommands,
     /// How many large bodies have begun to move, in either direction.
     transfers: u64,
     /// The next `amqMessageId`.
@@ -80,7 +80,7 @@ impl Session {
             transactions: Transactions::default(),
             last_destination: LastDestination::default(),
             upload: None,
-            held: Held::default(),
+            deferred: DeferredCommands::default(),
             transfers: 0,
             message_id: first_message_id,
         }
@@ -90,7 +90,7 @@ impl Session {
     pub fn frame(&mut self, now: Now, frame: Frame<'_>, out: &mut Outbound) -> Result<(), Fault> {
         match frame.command {
             ClientCommand::Send => self.send(now, frame, out),
-            ClientCommand::Ack | ClientCommand::Nack => self.answer(&frame, out),
+            ClientCommand::Ack | ClientCommand::Nack => self.acknowledge(&frame, out),
             ClientCommand::Subscribe => self.subscribe(&frame, out),
             ClientCommand::Unsubscribe => self.unsubscribe(&frame, out),
             ClientCommand::Begin => self.begin(&frame, out),
@@ -138,7 +138,7 @@ impl Session {
             retain: false,
             packet: None,
             upload: None,
-            ticket: self.receipts.ticket_if_asked(head.receipt),
+            ticket: self.receipts.ticket_if_requested(head.receipt),
         };
         if follows {
             self.transfers += 1;
@@ -149,10 +149,10 @@ impl Session {
         } else if send.message.address == self.options.management_address {
             // An operator must be able to inspect and purge the queues that block producers.
             let request = Command::Send(SESSION, send);
-            self.held.behind_sends(request, size, &mut out.commands);
+            self.deferred.push_ordered(request, size, &mut out.commands);
         } else {
             let send = Command::Send(SESSION, send);
-            self.held.send(send, size, &mut out.commands);
+            self.deferred.send(send, size, &mut out.commands);
         }
         Ok(())
     }
@@ -183,18 +183,18 @@ impl Session {
         self.upload.is_some()
     }
 
-    fn answer(&mut self, frame: &Frame<'_>, out: &mut Outbound) -> Result<(), Fault> {
+    fn acknowledge(&mut self, frame: &Frame<'_>, out: &mut Outbound) -> Result<(), Fault> {
         if frame.command == ClientCommand::Nack && self.version == Version::V1_0 {
             return Err(Fault::unsupported_command("NACK", "STOMP 1.0 has no NACK."));
         }
         let transaction = self
             .transactions
             .of(frame.command, frame.header("transaction"))?;
-        let mut answer = self
+        let mut ack = self
             .subscriptions
-            .answer(frame, self.version, transaction)?;
-        answer.settle.ticket = self.receipts.ticket_if_asked(frame.header("receipt"));
-        settle(&answer, out);
+            .acknowledge(frame, self.version, transaction)?;
+        ack.settle.ticket = self.receipts.ticket_if_requested(frame.header("receipt"));
+        settle(&ack, out);
         Ok(())
     }
 
@@ -204,8 +204,8 @@ impl Session {
                 .open(frame, &self.options, self.client_id.as_deref(), SESSION)?;
         open.ticket = self.receipts.ticket(frame.header("receipt"));
         let open = Command::Consumer(consumer, ConsumerCommand::Open(Box::new(open)));
-        self.held
-            .behind_sends(open, frame.size(), &mut out.commands);
+        self.deferred
+            .push_ordered(open, frame.size(), &mut out.commands);
         Ok(())
     }
 
@@ -218,25 +218,25 @@ impl Session {
             // With a queue to delete the receipt stands for both, and the second comes last.
             let ticket = match removal.queue {
                 Some(_) => None,
-                None => self.receipts.ticket_if_asked(receipt.take()),
+                None => self.receipts.ticket_if_requested(receipt.take()),
             };
             let close = Command::Consumer(consumer, ConsumerCommand::Close(ticket));
-            self.ask_behind(self.held.opens(Some(consumer)), close, out);
+            self.issue(self.deferred.opens(Some(consumer)), close, out);
         }
         if let Some(queue) = removal.queue {
             let ticket = self.receipts.ticket(receipt);
             let delete = ResourceCommand::DeleteQueue { queue };
             // A subscription that waits may be its own.
             let delete = Command::Resource(SESSION, delete, ticket);
-            self.ask_behind(self.held.opens(None), delete, out);
+            self.issue(self.deferred.opens(None), delete, out);
         }
         Ok(())
     }
 
     /// Asks for something at once, or after the SENDs that wait.
-    fn ask_behind(&mut self, sends: bool, command: Command, out: &mut Outbound) {
+    fn issue(&mut self, sends: bool, command: Command, out: &mut Outbound) {
         if sends {
-            self.held.behind_sends(command, 0, &mut out.commands);
+            self.deferred.push_ordered(command, 0, &mut out.commands);
         } else {
             out.commands.push(command);
         }
@@ -251,12 +251,12 @@ impl Session {
 
     fn end(&mut self, frame: &Frame<'_>, out: &mut Outbound) -> Result<(), Fault> {
         let (transaction, sends) = self.transactions.end(frame)?;
-        let ticket = self.receipts.ticket_if_asked(frame.header("receipt"));
+        let ticket = self.receipts.ticket_if_requested(frame.header("receipt"));
         let command = match frame.command {
             ClientCommand::Commit => TransactionCommand::Commit(ticket),
             _ => TransactionCommand::Rollback(ticket),
         };
-        self.ask_behind(sends, Command::Transaction(transaction, command), out);
+        self.issue(sends, Command::Transaction(transaction, command), out);
         Ok(())
     }
 
@@ -299,7 +299,7 @@ impl Session {
             return;
         };
         delivery::write(delivery, subscription, self.version, &mut out.bytes);
-        went_out(subscription, delivery, out);
+        record_sent(subscription, delivery, out);
     }
 
     /// Begins to send a message whose body comes from a file or is converted; nothing, if its subscription is closed.
@@ -341,7 +341,7 @@ impl Session {
     }
 
     /// A message is not sent: the engine is to look at it again.
-    pub fn give_back(&mut self, delivery: &Delivery, out: &mut Outbound) {
+    pub fn release_delivery(&mut self, delivery: &Delivery, out: &mut Outbound) {
         if self.subscriptions.of(delivery.consumer).is_some() {
             let settle = Settle {
                 deliveries: Deliveries::One(delivery.delivery),
@@ -359,7 +359,7 @@ impl Session {
     /// All of a message has gone out.
     pub fn delivered(&mut self, delivery: &Delivery, out: &mut Outbound) {
         if let Some(subscription) = self.subscriptions.of(delivery.consumer) {
-            went_out(subscription, delivery, out);
+            record_sent(subscription, delivery, out);
         }
     }
 
@@ -397,12 +397,12 @@ impl Session {
     }
 
     /// It has subscriptions: what it acknowledges may be what producers wait for.
-    pub fn consumes(&self) -> bool {
+    pub fn has_subscriptions(&self) -> bool {
         !self.subscriptions.is_empty()
     }
 
     /// Nothing is left to be answered.
-    pub fn is_answered(&self) -> bool {
+    pub fn is_drained(&self) -> bool {
         self.receipts.is_empty()
     }
 
@@ -413,8 +413,8 @@ impl Session {
 }
 
 /// Asks for what an answer comes to. Credit stands behind the last of a run of answers, once for all of them.
-fn settle(answer: &Answer, out: &mut Outbound) {
-    let consumer = answer.consumer;
+fn settle(ack: &Acknowledgement, out: &mut Outbound) {
+    let consumer = ack.consumer;
     let before = match out.commands.last() {
         Some(Command::Consumer(of, ConsumerCommand::Credit(credit))) if *of == consumer => {
             Some(*credit)
@@ -424,9 +424,9 @@ fn settle(answer: &Answer, out: &mut Outbound) {
     if before.is_some() {
         out.commands.pop();
     }
-    let settle = ConsumerCommand::Settle(answer.settle);
+    let settle = ConsumerCommand::Settle(ack.settle);
     out.commands.push(Command::Consumer(consumer, settle));
-    let credit = match (before, answer.credit) {
+    let credit = match (before, ack.credit) {
         (Some(before), Some(credit)) => Some(Credit {
             messages: before.messages.saturating_add(credit.messages),
             bytes: before.bytes.saturating_add(credit.bytes),
@@ -440,14 +440,14 @@ fn settle(answer: &Answer, out: &mut Outbound) {
 }
 
 /// A message has gone out: the client will answer for it, or it counts as consumed.
-fn went_out(subscription: &mut Subscription, delivery: &Delivery, out: &mut Outbound) {
+fn record_sent(subscription: &mut Subscription, delivery: &Delivery, out: &mut Outbound) {
     let bytes = delivery.message.whole_size();
     if !subscription.is_auto() {
         subscription.sent(delivery.delivery, delivery.message.id, bytes);
         return;
     }
     accept_up_to(delivery, out);
-    if let Some(credit) = subscription.sent_for_good(bytes) {
+    if let Some(credit) = subscription.auto_acknowledged(bytes) {
         give_credit(delivery.consumer, credit, out);
     }
 }

@@ -64,7 +64,7 @@ impl Window {
 
     /// Credit to give again for what was answered for: at once. The message it brings carries TCP's acknowledgement to a
     /// client that would otherwise hold its next small ACK back until that has come (Nagle).
-    fn give_back(self, settled: Settled) -> Option<Credit> {
+    fn replenish(self, settled: Settled) -> Option<Credit> {
         let credit = match self {
             Self::Unlimited => return None,
             Self::OneAtATime => Credit {
@@ -81,8 +81,8 @@ impl Window {
 
     /// Credit to give again for a message that needs no answer. Bytes are collected up to a quarter of the window: the
     /// other three quarters keep messages coming, and the engine is asked less often.
-    fn give_back_in_bulk(&mut self, settled: Settled) -> Option<Credit> {
-        let credit = self.give_back(settled)?;
+    fn replenish_in_bulk(&mut self, settled: Settled) -> Option<Credit> {
+        let credit = self.replenish(settled)?;
         match self {
             Self::Unlimited | Self::OneAtATime => Some(credit),
             Self::Bytes { size, returned } => {
@@ -122,14 +122,14 @@ impl Subscription {
     }
 
     /// A message of `bytes` was sent and counts as consumed; credit to give again.
-    pub fn sent_for_good(&mut self, bytes: u64) -> Option<Credit> {
+    pub fn auto_acknowledged(&mut self, bytes: u64) -> Option<Credit> {
         self.window
-            .give_back_in_bulk(Settled { messages: 1, bytes })
+            .replenish_in_bulk(Settled { messages: 1, bytes })
     }
 
     /// A message of `bytes` is gone before it was sent; credit to give again.
     pub fn lost(&mut self, bytes: u64) -> Option<Credit> {
-        self.window.give_back(Settled { messages: 1, bytes })
+        self.window.replenish(Settled { messages: 1, bytes })
     }
 
     /// An answer for a message: what to tell the engine, and credit to give again.
@@ -155,13 +155,13 @@ impl Subscription {
             transaction,
             ticket: None,
         };
-        Some((settle, self.window.give_back(settled)))
+        Some((settle, self.window.replenish(settled)))
     }
 }
 
 /// What an ACK or NACK comes to.
 #[derive(Debug)]
-pub(crate) struct Answer {
+pub(crate) struct Acknowledgement {
     /// Whose deliveries.
     pub consumer: ConsumerId,
     /// Which, and what became of them. The ticket is the caller's to set.
@@ -271,27 +271,27 @@ impl Subscriptions {
     }
 
     /// ACK or NACK [1.2 §ACK, §NACK].
-    pub fn answer(
+    pub fn acknowledge(
         &mut self,
         frame: &Frame<'_>,
         version: Version,
         transaction: Option<TransactionId>,
-    ) -> Result<Answer, Fault> {
-        let id = self.answered_id(frame, version)?;
+    ) -> Result<Acknowledgement, Fault> {
+        let id = self.acknowledged_id(frame, version)?;
         let outcome = match frame.command {
             ClientCommand::Nack => Outcome::Failed,
             _ => Outcome::Accepted,
         };
-        numbers(id)
+        parse_message_id(id)
             .and_then(|(consumer, message)| {
                 let subscription = self.by_consumer.get_mut(&consumer)?;
                 let (settle, credit) = subscription.settle(message, outcome, transaction)?;
-                Some(Answer { consumer, settle, credit })
+                Some(Acknowledgement { consumer, settle, credit })
             })
             .ok_or_else(|| {
                 Fault::violation(
                     "STOMP 1.2 §ACK",
-                    format!("AMQ339025: failed to ack because no message with id: {}", shown(id)),
+                    format!("AMQ339025: failed to ack because no message with id: {}", truncated(id)),
                     "No message with that id waits for an answer: it was never sent, is answered for, belongs to a \
                      subscription that is closed, or its subscription is in ack mode auto.",
                 )
@@ -299,7 +299,7 @@ impl Subscriptions {
     }
 
     /// The message an ACK or NACK speaks of: in 1.2 by the `ack` header it was sent with, before by `message-id`.
-    fn answered_id<'a>(&self, frame: &Frame<'a>, version: Version) -> Result<&'a str, Fault> {
+    fn acknowledged_id<'a>(&self, frame: &Frame<'a>, version: Version) -> Result<&'a str, Fault> {
         const MISSING: &str = "AMQ339039: No id header in ACK/NACK frame.";
         if version >= Version::V1_2 {
             return frame
@@ -325,13 +325,14 @@ impl Subscriptions {
     }
 
     fn check_subscription(&self, id: &str, named: &str) -> Result<(), Fault> {
-        let sent_to = numbers(id).and_then(|(consumer, _)| self.by_consumer.get(&consumer));
+        let sent_to =
+            parse_message_id(id).and_then(|(consumer, _)| self.by_consumer.get(&consumer));
         match sent_to {
             Some(subscription) if subscription.id != named => Err(Fault::violation(
                 "STOMP 1.1 §ACK",
                 format!(
                     "AMQ339026: subscription id {} does not match {}",
-                    shown(named),
+                    truncated(named),
                     subscription.id
                 ),
                 "The message was sent to another subscription.",
@@ -468,7 +469,7 @@ fn default_id(destination: &str) -> String {
 }
 
 /// `<consumer>,<message>`, as message ids are written.
-fn numbers(id: &str) -> Option<(ConsumerId, MessageId)> {
+fn parse_message_id(id: &str) -> Option<(ConsumerId, MessageId)> {
     let (consumer, message) = id.split_once(',')?;
     Some((
         ConsumerId(consumer.parse().ok()?),
@@ -494,11 +495,11 @@ fn missing_id(version: Version) -> Fault {
 fn not_subscribed(what: &str) -> Fault {
     Fault::violation(
         "STOMP 1.2 §UNSUBSCRIBE",
-        format!("AMQ339017: Error unsubscribing {}", shown(what)),
+        format!("AMQ339017: Error unsubscribing {}", truncated(what)),
         "There is no such subscription on this connection.",
     )
 }
 
-fn shown(text: &str) -> String {
+fn truncated(text: &str) -> String {
     text.chars().take(128).collect()
 }

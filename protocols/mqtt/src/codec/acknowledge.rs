@@ -32,8 +32,8 @@ impl<'a> Acknowledge<'a> {
             }
             cursor.end()?;
             let reason = Reason::from_code(code).filter(|reason| match kind {
-                Kind::PubRel | Kind::PubComp => reason.is_of_release(),
-                _ => reason.is_of_publish(),
+                Kind::PubRel | Kind::PubComp => reason.is_valid_in_pubrel(),
+                _ => reason.is_valid_in_puback(),
             });
             read.reason = reason.ok_or(Malformed::protocol(
                 "MQTT 5.0 §2.4",

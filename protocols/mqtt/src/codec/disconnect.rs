@@ -37,7 +37,7 @@ impl Disconnect {
             )
             .silently();
             read.reason = Reason::from_code(code)
-                .filter(|reason| reason.is_of_leaving())
+                .filter(|reason| reason.is_valid_in_disconnect())
                 .ok_or(wrong)?;
         }
         cursor.end()?;

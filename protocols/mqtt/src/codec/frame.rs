@@ -14,7 +14,7 @@ pub struct Limits {
 impl Limits {
     /// What a client may send before it is let in: a will of full length with all that belongs to it, but no more than
     /// ten thousand half-finished CONNECTs may take of the memory.
-    pub const STRANGER: Self = Self { packet: 256 * 1024 };
+    pub const BEFORE_LOGIN: Self = Self { packet: 256 * 1024 };
 }
 
 /// What a packet is, by the first four bits.

@@ -34,7 +34,8 @@ pub use property::{Carrier, Property, PropertyBlock};
 pub use publish::{Payload, Publish};
 pub use reason::Reason;
 pub use subscribe::{RetainHandling, Subscribe, SubscribeEntry, Unsubscribe};
-pub use text::{FilterParts, filter_parts};
+
+pub use crate::shared_subscription::{FilterParts, filter_parts};
 
 /// A version of the protocol, oldest first.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

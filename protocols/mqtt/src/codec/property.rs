@@ -135,7 +135,7 @@ impl<'a> PropertyBlock<'a> {
 impl<'a> Property<'a> {
     fn read(cursor: &mut Cursor<'a>) -> Result<Self, Malformed> {
         Ok(match cursor.variable()? {
-            0x01 => Self::PayloadFormatIndicator(truth(cursor)?),
+            0x01 => Self::PayloadFormatIndicator(boolean(cursor)?),
             0x02 => Self::MessageExpiryInterval(cursor.four_bytes()?),
             0x03 => Self::ContentType(cursor.text()?),
             0x08 => Self::ResponseTopic(cursor.name()?),
@@ -146,22 +146,22 @@ impl<'a> Property<'a> {
             0x13 => Self::ServerKeepAlive(cursor.two_bytes()?),
             0x15 => Self::AuthenticationMethod(cursor.name()?),
             0x16 => Self::AuthenticationData(cursor.binary()?),
-            0x17 => Self::RequestProblemInformation(truth(cursor)?),
+            0x17 => Self::RequestProblemInformation(boolean(cursor)?),
             0x18 => Self::WillDelayInterval(cursor.four_bytes()?),
-            0x19 => Self::RequestResponseInformation(truth(cursor)?),
+            0x19 => Self::RequestResponseInformation(boolean(cursor)?),
             0x1a => Self::ResponseInformation(cursor.text()?),
             0x1c => Self::ServerReference(cursor.text()?),
             0x1f => Self::ReasonString(cursor.text()?),
             0x21 => Self::ReceiveMaximum(cursor.two_bytes()?),
             0x22 => Self::TopicAliasMaximum(cursor.two_bytes()?),
             0x23 => Self::TopicAlias(cursor.two_bytes()?),
-            0x24 => Self::MaximumQos(truth(cursor)?),
-            0x25 => Self::RetainAvailable(truth(cursor)?),
+            0x24 => Self::MaximumQos(boolean(cursor)?),
+            0x25 => Self::RetainAvailable(boolean(cursor)?),
             0x26 => Self::UserProperty(cursor.text()?, cursor.text()?),
             0x27 => Self::MaximumPacketSize(cursor.four_bytes()?),
-            0x28 => Self::WildcardSubscriptionAvailable(truth(cursor)?),
-            0x29 => Self::SubscriptionIdentifierAvailable(truth(cursor)?),
-            0x2a => Self::SharedSubscriptionAvailable(truth(cursor)?),
+            0x28 => Self::WildcardSubscriptionAvailable(boolean(cursor)?),
+            0x29 => Self::SubscriptionIdentifierAvailable(boolean(cursor)?),
+            0x2a => Self::SharedSubscriptionAvailable(boolean(cursor)?),
             _ => {
                 return Err(Malformed::packet(
                     "MQTT 5.0 §2.2.2.2",
@@ -241,7 +241,7 @@ impl<'a> Property<'a> {
     }
 }
 
-fn truth(cursor: &mut Cursor<'_>) -> Result<bool, Malformed> {
+fn boolean(cursor: &mut Cursor<'_>) -> Result<bool, Malformed> {
     match cursor.byte()? {
         0 => Ok(false),
         1 => Ok(true),

@@ -133,7 +133,7 @@ impl Reason {
     }
 
     /// PUBACK and PUBREC may say it [MQTT-3.4.2-1].
-    pub const fn is_of_publish(self) -> bool {
+    pub const fn is_valid_in_puback(self) -> bool {
         matches!(
             self,
             Self::Success
@@ -149,12 +149,12 @@ impl Reason {
     }
 
     /// PUBREL and PUBCOMP may say it [MQTT-3.6.2-1].
-    pub const fn is_of_release(self) -> bool {
+    pub const fn is_valid_in_pubrel(self) -> bool {
         matches!(self, Self::Success | Self::PacketIdentifierNotFound)
     }
 
     /// A client's DISCONNECT may say it [MQTT-3.14.2-1].
-    pub const fn is_of_leaving(self) -> bool {
+    pub const fn is_valid_in_disconnect(self) -> bool {
         matches!(
             self,
             Self::Success

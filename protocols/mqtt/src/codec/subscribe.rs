@@ -103,7 +103,7 @@ fn entry(filter: &str, options: u8, version: Version) -> Result<SubscribeEntry<'
         return Ok(plain);
     }
     let no_local = options & 0b100 != 0;
-    if no_local && filter_parts(filter).share.is_some() {
+    if no_local && !filter_parts(filter).allows_no_local() {
         return Err(Malformed::protocol(
             "MQTT-3.8.3-4",
             "a shared subscription asks for no local messages",

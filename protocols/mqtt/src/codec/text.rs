@@ -2,6 +2,7 @@
 //! Text, topics and filters: what may stand in them.
 
 use super::Malformed;
+use crate::shared_subscription;
 
 /// UTF-8 without U+0000 [MQTT-1.5.4-1, MQTT-1.5.4-2]; surrogates are no UTF-8.
 pub(super) fn text(bytes: &[u8]) -> Result<&str, Malformed> {
@@ -49,53 +50,13 @@ pub(super) fn topic(topic: &str) -> Result<&str, Malformed> {
     Ok(topic)
 }
 
-/// A topic filter, taken apart.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct FilterParts<'a> {
-    /// The name of the share, if it is a shared subscription.
-    pub share: Option<&'a str>,
-    /// The filter that topics are matched with.
-    pub filter: &'a str,
-}
-
-/// Takes a valid filter apart: `$share/{name}/{filter}` is a shared subscription [MQTT 5.0 §4.8.2].
-pub fn filter_parts(text: &str) -> FilterParts<'_> {
-    let shared = text
-        .strip_prefix("$share/")
-        .and_then(|it| it.split_once('/'));
-    match shared {
-        Some((share, filter)) => FilterParts {
-            share: Some(share),
-            filter,
-        },
-        None => FilterParts {
-            share: None,
-            filter: text,
-        },
-    }
-}
-
 /// A filter to subscribe to: at least one character [MQTT-4.7.3-1], `#` alone at the end [MQTT-4.7.1-1] and `+` alone in
 /// its level [MQTT-4.7.1-2]; a share has a name without wildcards [MQTT-4.8.2-1, MQTT-4.8.2-2].
 pub(super) fn filter(text: &str) -> Result<&str, Malformed> {
-    if text == "$share" || text.starts_with("$share/") {
-        let parts = filter_parts(text);
-        let Some(share) = parts.share else {
-            return Err(Malformed::packet(
-                "MQTT-4.8.2-2",
-                "a shared subscription has no filter",
-            ));
-        };
-        if share.is_empty() || share.bytes().any(|byte| matches!(byte, b'+' | b'#')) {
-            return Err(Malformed::packet(
-                "MQTT-4.8.2-1",
-                "a share has no name, or one with wildcards",
-            ));
-        }
-        plain_filter(parts.filter)?;
-        return Ok(text);
-    }
-    plain_filter(text)
+    let parts = shared_subscription::parse(text)
+        .map_err(|invalid| Malformed::packet(invalid.clause, invalid.detail))?;
+    plain_filter(parts.filter)?;
+    Ok(text)
 }
 
 fn plain_filter(text: &str) -> Result<&str, Malformed> {

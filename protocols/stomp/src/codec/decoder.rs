@@ -71,9 +71,9 @@ enum Stage {
     /// The body and its NUL.
     Body,
     /// That somebody takes the frame.
-    Taken,
+    FrameReady,
     /// That somebody takes the head of a frame whose body is to be streamed.
-    HeadTaken,
+    HeadReady,
     /// More of a streamed body, and its NUL.
     Streaming,
 }
@@ -82,7 +82,7 @@ impl Decoder {
     /// A decoder for a client of whom nothing is known yet.
     pub fn new() -> Self {
         Self {
-            limits: Limits::STRANGER,
+            limits: Limits::BEFORE_LOGIN,
             version: Version::V1_0,
             stage: Stage::Frame,
             scanned: 0,
@@ -116,7 +116,7 @@ impl Decoder {
                 Stage::Command => self.read_command(input)?,
                 Stage::Headers => self.read_headers(input)?,
                 Stage::Body => self.read_body(input)?,
-                Stage::Taken | Stage::HeadTaken => return Ok(Found::Frame),
+                Stage::FrameReady | Stage::HeadReady => return Ok(Found::Frame),
                 Stage::Streaming => return self.stream(input),
             };
             if !progress {
@@ -137,7 +137,7 @@ impl Decoder {
 
     /// The body of the frame that waits follows in parts.
     pub fn body_follows(&self) -> bool {
-        self.stage == Stage::HeadTaken
+        self.stage == Stage::HeadReady
     }
 
     /// The frame that [`poll`](Self::poll) found.
@@ -146,8 +146,8 @@ impl Decoder {
     /// If it did not find one.
     pub fn take(&mut self) -> Frame<'_> {
         let body_follows = match self.stage {
-            Stage::Taken => false,
-            Stage::HeadTaken => true,
+            Stage::FrameReady => false,
+            Stage::HeadReady => true,
             other => panic!("a frame is taken after poll found it, not in {other:?}"),
         };
         self.stage = match body_follows {

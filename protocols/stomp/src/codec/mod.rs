@@ -32,7 +32,7 @@ pub struct Limits {
 impl Limits {
     /// What a client may say before it is let in: enough for any CONNECT with a token for a passcode, too little to
     /// fill the broker's memory with from ten thousand sockets.
-    pub const STRANGER: Self = Self {
+    pub const BEFORE_LOGIN: Self = Self {
         headers: 64,
         line: 16 * 1024,
         head: 32 * 1024,
@@ -42,7 +42,7 @@ impl Limits {
     };
 
     /// What a client may say once it is let in. No body is given out before it is whole.
-    pub const fn guest(body: usize) -> Self {
+    pub const fn after_login(body: usize) -> Self {
         Self {
             headers: 1000,
             line: 64 * 1024,

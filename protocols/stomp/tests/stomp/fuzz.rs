@@ -379,7 +379,7 @@ fn the_decoder_alone_takes_anything_in_any_version() {
                 let version = [Version::V1_0, Version::V1_1, Version::V1_2][random.below(3)];
                 decoder.agree(
                     version,
-                    Limits::guest(1000).streaming(random.below(30), 1000),
+                    Limits::after_login(1000).streaming(random.below(30), 1000),
                 );
                 let mut input = BytesMut::new();
                 for piece in octets.chunks(1 + random.below(100)) {

@@ -70,13 +70,13 @@ impl Decoder {
             input.split_to(length).freeze()
         };
         input.advance(1);
-        self.stage = Stage::Taken;
+        self.stage = Stage::FrameReady;
         Ok(true)
     }
 
     /// The head is to be taken now, and the body then follows in parts.
     fn announce(&mut self) -> bool {
-        self.stage = Stage::HeadTaken;
+        self.stage = Stage::HeadReady;
         self.scanned = 0;
         self.streamed = 0;
         true

@@ -10,16 +10,16 @@ use hind_model::id::ConsumerId;
 /// whatever means something else after them: the end of a transaction with messages, a subscription (it is not to be
 /// given what was sent before it), and the end of that subscription.
 ///
-/// *Limits*: [`Held::BYTES`] of frames, but for what only ends something that is held.
+/// *Limits*: [`DeferredCommands::BYTES`] of frames, but for what only ends something that is held.
 #[derive(Debug, Default)]
-pub(crate) struct Held {
+pub(crate) struct DeferredCommands {
     /// Producers wait.
-    waits: bool,
+    is_blocked: bool,
     commands: Vec<Command>,
     bytes: usize,
 }
 
-impl Held {
+impl DeferredCommands {
     /// So many bytes are held at most, what a message takes beside its own bytes counted; then the client is not read any
     /// further.
     const BYTES: usize = 64 * 1024;
@@ -27,7 +27,7 @@ impl Held {
 
     /// From now on SENDs wait.
     pub fn begin(&mut self) {
-        self.waits = true;
+        self.is_blocked = true;
     }
 
     /// They wait no longer: everything that did, in order.
@@ -36,7 +36,7 @@ impl Held {
     }
 
     /// Whether a frame of that size may be added.
-    pub fn has_room(&self, bytes: usize) -> bool {
+    pub fn has_capacity(&self, bytes: usize) -> bool {
         self.bytes + bytes + Self::OVERHEAD <= Self::BYTES
     }
 
@@ -47,14 +47,14 @@ impl Held {
 
     /// A SEND, from a frame of that size: waits if producers do.
     pub fn send(&mut self, command: Command, bytes: usize, out: &mut Vec<Command>) {
-        match self.waits {
+        match self.is_blocked {
             true => self.keep(command, bytes),
             false => out.push(command),
         }
     }
 
     /// What is not to be done before the SENDs that wait.
-    pub fn behind_sends(&mut self, command: Command, bytes: usize, out: &mut Vec<Command>) {
+    pub fn push_ordered(&mut self, command: Command, bytes: usize, out: &mut Vec<Command>) {
         match self.is_empty() {
             true => out.push(command),
             false => self.keep(command, bytes),

@@ -9,17 +9,17 @@ use hind_model::id::DownloadId;
 use hind_model::protocol::{Download, Outbound};
 use hind_model::time::Now;
 
-use super::{Connection, State};
 use crate::codec::FRAME_END;
+use crate::connection::{Connection, State};
 use crate::fault::Fault;
 
 impl Connection {
     /// A frame has begun to go out and has not ended.
-    pub(super) fn is_speaking(&self) -> bool {
+    pub(crate) fn is_mid_frame(&self) -> bool {
         self.download.as_ref().is_some_and(Download::has_begun)
     }
 
-    pub(super) fn deliver(&mut self, delivery: Delivery, out: &mut Outbound) {
+    pub(crate) fn deliver(&mut self, delivery: Delivery, out: &mut Outbound) {
         let State::Connected(session) = &mut self.state else {
             return;
         };
@@ -32,7 +32,7 @@ impl Connection {
 
     /// The event has to wait until the message that is on its way has gone. So has what was done after something refused:
     /// the client is not to take its receipt for a yes to all before.
-    pub(super) fn waits(&self, event: &Event) -> bool {
+    pub(crate) fn must_defer(&self, event: &Event) -> bool {
         let refused = |event: &Event| matches!(event, Event::Refused(..));
         if matches!(event, Event::Done(_)) && self.waiting.iter().any(refused) {
             return true;
@@ -44,15 +44,15 @@ impl Connection {
             )
     }
 
-    pub(super) fn window(&mut self, now: Now, id: DownloadId, window: Bytes, out: &mut Outbound) {
+    pub(crate) fn window(&mut self, now: Now, id: DownloadId, window: Bytes, out: &mut Outbound) {
         let Some(download) = self.download.as_mut().filter(|download| download.is(id)) else {
             return;
         };
-        if let (State::AwaitingLastAnswers(_), Some(heart_beat)) =
+        if let (State::AwaitingLastReplies(_), Some(heart_beat)) =
             (&self.state, &mut self.heart_beat)
         {
             // It takes what it is sent: windows come only when there is room for them.
-            heart_beat.heard(now);
+            heart_beat.received(now);
         }
         let Some(part) = download.convert(window, &mut out.commands) else {
             return;
@@ -61,7 +61,7 @@ impl Connection {
             let delivery = &download.delivery;
             let wanted = match &mut self.state {
                 State::Connected(session) if delivery.message.is_expired(now.wall) => {
-                    session.give_back(delivery, out);
+                    session.release_delivery(delivery, out);
                     false
                 }
                 State::Connected(session) => session.write_head(download.converted(), out),
@@ -86,7 +86,7 @@ impl Connection {
         }
     }
 
-    pub(super) fn download_failed(&mut self, now: Now, id: DownloadId, out: &mut Outbound) {
+    pub(crate) fn download_failed(&mut self, now: Now, id: DownloadId, out: &mut Outbound) {
         let Some(download) = self.download.as_ref().filter(|download| download.is(id)) else {
             return;
         };
@@ -104,7 +104,7 @@ impl Connection {
     /// The message that was on its way has gone: what waited for that.
     fn next_message(&mut self, now: Now, out: &mut Outbound) {
         self.download = None;
-        while let Some(segment) = self.aside.pop() {
+        while let Some(segment) = self.buffered_output.pop() {
             out.bytes.payload(&segment);
         }
         while self.download.is_none()
@@ -115,30 +115,30 @@ impl Connection {
                 (Event::Deliver(delivery), State::Connected(session))
                     if delivery.message.is_expired(now.wall) =>
                 {
-                    session.give_back(&delivery, out);
+                    session.release_delivery(&delivery, out);
                 }
-                (event, _) => self.deal_with(now, event, out),
+                (event, _) => self.handle_event(now, event, out),
             }
         }
-        self.close_if_answered(out);
+        self.close_if_drained(out);
     }
 
     /// Carries something out that may speak while a frame is going out: what it says is put aside.
-    pub(super) fn aside<R>(
+    pub(crate) fn buffering_output<R>(
         &mut self,
         out: &mut Outbound,
         act: impl FnOnce(&mut Self, &mut Outbound) -> R,
     ) -> R {
-        if !self.is_speaking() {
+        if !self.is_mid_frame() {
             return act(self, out);
         }
-        let before = mem::replace(&mut out.bytes, mem::take(&mut self.aside));
+        let before = mem::replace(&mut out.bytes, mem::take(&mut self.buffered_output));
         let result = act(self, out);
-        let said = mem::replace(&mut out.bytes, before);
+        let output = mem::replace(&mut out.bytes, before);
         if matches!(self.state, State::Closed) {
             return result;
         }
-        self.aside = said;
+        self.buffered_output = output;
         result
     }
 }

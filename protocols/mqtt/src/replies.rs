@@ -11,7 +11,7 @@ use crate::codec::{self, Kind, Reason, Version};
 
 /// A packet that is owed.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum Owed {
+pub(crate) enum Reply {
     /// PUBACK for a message of the client.
     PubAck(u16),
     /// PUBREC for a message of the client.
@@ -21,29 +21,29 @@ pub(crate) enum Owed {
     /// PUBCOMP for a message of the client.
     PubComp(u16),
     /// SUBACK.
-    SubAck(Box<Grants>),
+    SubAck(Box<FilterResults>),
     /// UNSUBACK.
-    UnsubAck(Box<Grants>),
+    UnsubAck(Box<FilterResults>),
     /// Nothing: it was the broker's own doing, for a consumer.
-    Nothing(ConsumerId),
+    Silent(ConsumerId),
 }
 
 /// What becomes of each filter of a SUBSCRIBE or UNSUBSCRIBE.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Grants {
+pub(crate) struct FilterResults {
     /// Of the packet.
     pub packet_id: u16,
     /// In the order of the filters.
-    pub filters: SmallVec<[Grant; 2]>,
+    pub filters: SmallVec<[FilterResult; 2]>,
 }
 
 /// What becomes of one filter.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Grant {
+pub(crate) struct FilterResult {
     /// What will be said, if nothing goes wrong.
     pub reason: Reason,
     /// What the engine is asked for.
-    pub about: About,
+    pub operation: Operation,
     /// What the engine answers with, if it is asked.
     pub ticket: Option<Ticket>,
 }
@@ -54,22 +54,22 @@ pub(crate) struct Grant {
 /// gaps over all entries. An entry goes out when none of its own tickets is unanswered, and none of any entry before it
 /// [MQTT-4.6.0-2, MQTT-4.6.0-3, MQTT-4.6.0-4].
 #[derive(Debug, Default)]
-pub(crate) struct Answers {
+pub(crate) struct Replies {
     entries: VecDeque<Entry>,
     next: u64,
 }
 
 #[derive(Debug)]
 struct Entry {
-    owed: Owed,
+    reply: Reply,
     reason: Reason,
-    unanswered: u16,
+    pending: u16,
     first: u64,
 }
 
 /// What an answer is about.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum About {
+pub(crate) enum Operation {
     /// A message of the client.
     Publish,
     /// A later step of a message of QoS 2, in either direction.
@@ -80,9 +80,9 @@ pub(crate) enum About {
     Unsubscription(ConsumerId),
 }
 
-impl Answers {
+impl Replies {
     /// So many packets may be owed; then nothing further is read until some have gone out.
-    const OWED: usize = 4096;
+    const PENDING_MAX: usize = 4096;
 
     /// The next ticket to be given away; whoever takes it owes a packet next.
     pub fn ticket(&mut self) -> Ticket {
@@ -91,43 +91,45 @@ impl Answers {
     }
 
     /// A packet is owed from now on, for the last so many tickets; without any, when those before it have gone.
-    pub fn owe(&mut self, owed: Owed, reason: Reason, tickets: u16) {
+    pub fn enqueue(&mut self, reply: Reply, reason: Reason, tickets: u16) {
         self.entries.push_back(Entry {
-            owed,
+            reply,
             reason,
-            unanswered: tickets,
+            pending: tickets,
             first: self.next - u64::from(tickets),
         });
     }
 
     /// The engine has answered. `refused` says what is to be said instead, if it did not do what was asked; it is told what
     /// that was.
-    pub fn answered(
+    pub fn resolve(
         &mut self,
         ticket: Ticket,
-        refused: impl FnOnce(About) -> Option<Reason>,
-    ) -> Option<About> {
+        refused: impl FnOnce(Operation) -> Option<Reason>,
+    ) -> Option<Operation> {
         let after = self
             .entries
             .partition_point(|entry| entry.first <= ticket.0);
         // An entry without tickets begins where the next one does.
-        let waiting = |entry: &&mut Entry| entry.unanswered > 0;
+        let waiting = |entry: &&mut Entry| entry.pending > 0;
         let entry = self.entries.range_mut(..after).rev().find(waiting)?;
-        entry.unanswered -= 1;
-        let (about, said) = match &mut entry.owed {
-            Owed::SubAck(grants) | Owed::UnsubAck(grants) => {
-                let asked = |grant: &&mut Grant| grant.ticket == Some(ticket);
-                let grant = grants.filters.iter_mut().find(asked)?;
-                (grant.about, &mut grant.reason)
+        entry.pending -= 1;
+        let (operation, code) = match &mut entry.reply {
+            Reply::SubAck(results) | Reply::UnsubAck(results) => {
+                let asked = |result: &&mut FilterResult| result.ticket == Some(ticket);
+                let result = results.filters.iter_mut().find(asked)?;
+                (result.operation, &mut result.reason)
             }
-            Owed::Nothing(consumer) => (About::Subscription(*consumer, true), &mut entry.reason),
-            Owed::PubAck(_) | Owed::PubRec(_) => (About::Publish, &mut entry.reason),
-            Owed::PubRel(_) | Owed::PubComp(_) => (About::Exchange, &mut entry.reason),
+            Reply::Silent(consumer) => {
+                (Operation::Subscription(*consumer, true), &mut entry.reason)
+            }
+            Reply::PubAck(_) | Reply::PubRec(_) => (Operation::Publish, &mut entry.reason),
+            Reply::PubRel(_) | Reply::PubComp(_) => (Operation::Exchange, &mut entry.reason),
         };
-        if let Some(reason) = refused(about) {
-            *said = reason;
+        if let Some(reason) = refused(operation) {
+            *code = reason;
         }
-        Some(about)
+        Some(operation)
     }
 
     /// Writes what is ready. `sent` is told of each packet.
@@ -135,13 +137,13 @@ impl Answers {
         &mut self,
         version: Version,
         out: &mut BytesMut,
-        mut sent: impl FnMut(&Owed, Reason),
+        mut sent: impl FnMut(&Reply, Reason),
     ) {
         while let Some(entry) = self.entries.front()
-            && entry.unanswered == 0
+            && entry.pending == 0
         {
             entry.put(version, out);
-            sent(&entry.owed, entry.reason);
+            sent(&entry.reply, entry.reason);
             self.entries.pop_front();
         }
         if self.entries.is_empty() && self.entries.capacity() > 64 {
@@ -151,7 +153,7 @@ impl Answers {
 
     /// So much is owed that nothing further is to be read.
     pub fn is_full(&self) -> bool {
-        self.entries.len() >= Self::OWED
+        self.entries.len() >= Self::PENDING_MAX
     }
 }
 
@@ -159,25 +161,25 @@ impl Entry {
     fn put(&self, version: Version, out: &mut BytesMut) {
         let mut acknowledge =
             |kind, packet_id| codec::acknowledge(kind, packet_id, self.reason, version, out);
-        match &self.owed {
-            Owed::PubAck(id) => acknowledge(Kind::PubAck, *id),
-            Owed::PubRec(id) => acknowledge(Kind::PubRec, *id),
-            Owed::PubRel(id) => acknowledge(Kind::PubRel, *id),
-            Owed::PubComp(id) => acknowledge(Kind::PubComp, *id),
-            Owed::SubAck(grants) => {
-                codec::sub_ack(grants.packet_id, &grants.reasons(), version, out)
+        match &self.reply {
+            Reply::PubAck(id) => acknowledge(Kind::PubAck, *id),
+            Reply::PubRec(id) => acknowledge(Kind::PubRec, *id),
+            Reply::PubRel(id) => acknowledge(Kind::PubRel, *id),
+            Reply::PubComp(id) => acknowledge(Kind::PubComp, *id),
+            Reply::SubAck(results) => {
+                codec::sub_ack(results.packet_id, &results.reasons(), version, out)
             }
-            Owed::UnsubAck(grants) => {
-                codec::unsub_ack(grants.packet_id, &grants.reasons(), version, out);
+            Reply::UnsubAck(results) => {
+                codec::unsub_ack(results.packet_id, &results.reasons(), version, out);
             }
-            Owed::Nothing(_) => {}
+            Reply::Silent(_) => {}
         }
     }
 }
 
-impl Grants {
+impl FilterResults {
     fn reasons(&self) -> SmallVec<[Reason; 16]> {
-        self.filters.iter().map(|grant| grant.reason).collect()
+        self.filters.iter().map(|result| result.reason).collect()
     }
 }
 
@@ -185,52 +187,55 @@ impl Grants {
 mod tests {
     use super::*;
 
-    fn written(answers: &mut Answers) -> Vec<u8> {
+    fn written(replies: &mut Replies) -> Vec<u8> {
         let mut out = BytesMut::new();
-        answers.write(Version::V5, &mut out, |_, _| {});
+        replies.write(Version::V5, &mut out, |_, _| {});
         out.to_vec()
     }
 
     #[test]
     fn mqtt_4_6_0_2_answers_go_out_in_the_order_of_what_they_answer() {
-        let mut answers = Answers::default();
-        let first = answers.ticket();
-        answers.owe(Owed::PubAck(1), Reason::Success, 1);
-        answers.owe(Owed::PubRec(2), Reason::NotAuthorized, 0);
-        let third = answers.ticket();
-        answers.owe(Owed::PubComp(3), Reason::Success, 1);
-        assert!(answers.answered(third, |_| None).is_some());
-        assert_eq!(written(&mut answers), [0_u8; 0]);
-        let refused = answers.answered(first, |_| Some(Reason::QuotaExceeded));
-        assert_eq!(refused, Some(About::Publish));
+        let mut replies = Replies::default();
+        let first = replies.ticket();
+        replies.enqueue(Reply::PubAck(1), Reason::Success, 1);
+        replies.enqueue(Reply::PubRec(2), Reason::NotAuthorized, 0);
+        let third = replies.ticket();
+        replies.enqueue(Reply::PubComp(3), Reason::Success, 1);
+        assert!(replies.resolve(third, |_| None).is_some());
+        assert_eq!(written(&mut replies), [0_u8; 0]);
+        let refused = replies.resolve(first, |_| Some(Reason::QuotaExceeded));
+        assert_eq!(refused, Some(Operation::Publish));
         let all = [0x40, 3, 0, 1, 0x97, 0x50, 3, 0, 2, 0x87, 0x70, 2, 0, 3];
-        assert_eq!(written(&mut answers), all);
+        assert_eq!(written(&mut replies), all);
     }
 
     #[test]
     fn mqtt_3_8_4_6_a_suback_waits_for_all_of_its_filters() {
-        let mut answers = Answers::default();
-        let grant = |reason, consumer, ticket| Grant {
+        let mut replies = Replies::default();
+        let result = |reason, consumer, ticket| FilterResult {
             reason,
-            about: About::Subscription(ConsumerId(consumer), true),
+            operation: Operation::Subscription(ConsumerId(consumer), true),
             ticket,
         };
-        let tickets = [answers.ticket(), answers.ticket()];
+        let tickets = [replies.ticket(), replies.ticket()];
         let filters = SmallVec::from_slice(&[
-            grant(Reason::GrantedQos1, 1, Some(tickets[0])),
-            grant(Reason::TopicFilterInvalid, 2, None),
-            grant(Reason::GrantedQos2, 3, Some(tickets[1])),
+            result(Reason::GrantedQos1, 1, Some(tickets[0])),
+            result(Reason::TopicFilterInvalid, 2, None),
+            result(Reason::GrantedQos2, 3, Some(tickets[1])),
         ]);
-        let grants = Grants {
+        let results = FilterResults {
             packet_id: 7,
             filters,
         };
-        answers.owe(Owed::SubAck(Box::new(grants)), Reason::Success, 2);
-        let about = answers.answered(tickets[1], |_| Some(Reason::NotAuthorized));
-        assert_eq!(about, Some(About::Subscription(ConsumerId(3), true)));
-        assert_eq!(written(&mut answers), [0_u8; 0]);
-        assert!(answers.answered(tickets[0], |_| None).is_some());
-        assert_eq!(written(&mut answers), [0x90, 6, 0, 7, 0, 1, 0x8f, 0x87]);
-        assert!(answers.answered(tickets[0], |_| None).is_none());
+        replies.enqueue(Reply::SubAck(Box::new(results)), Reason::Success, 2);
+        let operation = replies.resolve(tickets[1], |_| Some(Reason::NotAuthorized));
+        assert_eq!(
+            operation,
+            Some(Operation::Subscription(ConsumerId(3), true))
+        );
+        assert_eq!(written(&mut replies), [0_u8; 0]);
+        assert!(replies.resolve(tickets[0], |_| None).is_some());
+        assert_eq!(written(&mut replies), [0x90, 6, 0, 7, 0, 1, 0x8f, 0x87]);
+        assert!(replies.resolve(tickets[0], |_| None).is_none());
     }
 }

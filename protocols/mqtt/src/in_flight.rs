@@ -26,7 +26,7 @@ struct Received {
     /// Of topic and payload.
     digest: u64,
     /// How often it came again without saying so.
-    unmarked: u8,
+    repeats_without_dup: u8,
 }
 
 impl Inbound {
@@ -48,7 +48,7 @@ impl Inbound {
             }
             let received = Received {
                 digest,
-                unmarked: 0,
+                repeats_without_dup: 0,
             };
             self.received.insert(publish.packet_id, received);
         } else {
@@ -83,13 +83,13 @@ impl Received {
         if dup {
             return Ok(());
         }
-        self.unmarked = if self.digest == digest {
-            self.unmarked + 1
+        self.repeats_without_dup = if self.digest == digest {
+            self.repeats_without_dup + 1
         } else {
             0
         };
         self.digest = digest;
-        if self.unmarked > 1 {
+        if self.repeats_without_dup > 1 {
             let what = "a message is sent again and again without being marked as a duplicate";
             return Err(Fault::violation(
                 Reason::ProtocolError,
