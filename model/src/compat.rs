@@ -39,3 +39,21 @@ impl crate::topology::Topology {
         self.failover_candidate()
     }
 }
+
+impl crate::message::Original {
+    #[deprecated(note = "use with_properties_in_place")]
+    #[must_use]
+    pub fn lending(self, lends_properties: bool) -> Self {
+        self.with_properties_in_place(lends_properties)
+    }
+
+    #[deprecated(note = "use has_properties_in_place")]
+    pub const fn lends_properties(&self) -> bool {
+        self.has_properties_in_place()
+    }
+
+    #[deprecated(note = "use section_boundaries")]
+    pub fn seams(&self) -> &[u8] {
+        self.section_boundaries()
+    }
+}

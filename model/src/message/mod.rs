@@ -285,7 +285,10 @@ impl Message {
             properties.push(name, value);
         }
         Self {
-            original: self.original.clone().map(|it| it.lending(false)),
+            original: self
+                .original
+                .clone()
+                .map(|it| it.with_properties_in_place(false)),
             properties: properties.finish(),
             ..self.clone()
         }

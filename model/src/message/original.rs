@@ -20,9 +20,9 @@ pub struct Original {
     /// The length of the annotations in bytes.
     annotations: u32,
     head: u32,
-    seams: u32,
+    boundaries: u32,
     is_whole: bool,
-    lends_properties: bool,
+    has_properties_in_place: bool,
 }
 
 impl Original {
@@ -40,17 +40,17 @@ impl Original {
     ///
     /// `boundaries` has one entry for each section but the last: its length (u64, little-endian), then the bytes
     /// between it and the content of the next section, preceded by their length (u8).
-    pub fn in_parts(annotations: &[u8], head: &[u8], tail: &[u8], seams: &[u8]) -> Self {
-        Self::of([annotations, head, tail], seams, false)
+    pub fn in_parts(annotations: &[u8], head: &[u8], tail: &[u8], boundaries: &[u8]) -> Self {
+        Self::of([annotations, head, tail], boundaries, false)
     }
 
     /// `around` is the annotations, the head and the tail.
-    fn of(around: [&[u8]; 3], seams: &[u8], is_whole: bool) -> Self {
+    fn of(around: [&[u8]; 3], boundaries: &[u8], is_whole: bool) -> Self {
         let length = |part: &[u8]| u32::try_from(part.len()).expect("what is read is below 4 GiB");
         let [annotations, head, tail] = around;
-        let size = annotations.len() + head.len() + tail.len() + seams.len();
+        let size = annotations.len() + head.len() + tail.len() + boundaries.len();
         let mut parts = SmallVec::with_capacity(size);
-        for part in [annotations, head, tail, seams] {
+        for part in [annotations, head, tail, boundaries] {
             if !part.is_empty() {
                 parts.extend_from_slice(part);
             }
@@ -59,28 +59,28 @@ impl Original {
             parts,
             annotations: length(annotations),
             head: length(head),
-            seams: length(seams),
+            boundaries: length(boundaries),
             is_whole,
-            lends_properties: false,
+            has_properties_in_place: false,
         }
     }
 
     /// Sets whether application properties are read from this encoding. `false`: the message has none, or all are
     /// copied into its [`Properties`](super::Properties).
     #[must_use]
-    pub fn lending(mut self, lends_properties: bool) -> Self {
-        self.lends_properties = lends_properties;
+    pub fn with_properties_in_place(mut self, has_properties_in_place: bool) -> Self {
+        self.has_properties_in_place = has_properties_in_place;
         self
     }
 
     /// Whether application properties are read from this encoding.
-    pub const fn lends_properties(&self) -> bool {
-        self.lends_properties
+    pub const fn has_properties_in_place(&self) -> bool {
+        self.has_properties_in_place
     }
 
     /// The application properties that are read from this encoding.
     pub fn properties(&self) -> ApplicationProperties<'_> {
-        match self.lends_properties {
+        match self.has_properties_in_place {
             true => ApplicationProperties::of(self.head()),
             false => ApplicationProperties::default(),
         }
@@ -101,7 +101,8 @@ impl Original {
     pub(super) fn set_expiry(&mut self, expiration: u64) {
         if let Some(head) = with_expiry(self.head(), expiration) {
             let around = [self.annotations(), &head, self.tail()];
-            *self = Self::of(around, self.seams(), self.is_whole).lending(self.lends_properties);
+            *self = Self::of(around, self.section_boundaries(), self.is_whole)
+                .with_properties_in_place(self.has_properties_in_place);
         }
     }
 
@@ -111,17 +112,17 @@ impl Original {
         around: &[u8],
         annotations: u32,
         head: u32,
-        seams: &[u8],
+        boundaries: &[u8],
         is_whole: bool,
     ) -> Option<Self> {
-        let (annotations, behind) = around.split_at_checked(annotations as usize)?;
-        let (head, tail) = behind.split_at_checked(head as usize)?;
-        Some(Self::of([annotations, head, tail], seams, is_whole))
+        let (annotations, rest) = around.split_at_checked(annotations as usize)?;
+        let (head, tail) = rest.split_at_checked(head as usize)?;
+        Some(Self::of([annotations, head, tail], boundaries, is_whole))
     }
 
     /// The annotations, the head and the tail as one slice.
     pub fn around(&self) -> &[u8] {
-        &self.parts[..self.parts.len() - self.seams as usize]
+        &self.parts[..self.parts.len() - self.boundaries as usize]
     }
 
     /// The encoded `message-annotations` section; empty if there is none.
@@ -140,8 +141,8 @@ impl Original {
     }
 
     /// The bytes between the `data` sections of the body; see [`Original::in_parts`].
-    pub fn seams(&self) -> &[u8] {
-        &self.parts[self.parts.len() - self.seams as usize..]
+    pub fn section_boundaries(&self) -> &[u8] {
+        &self.parts[self.parts.len() - self.boundaries as usize..]
     }
 
     /// Whether the head is the whole bare message, and the stored body is a conversion for other protocols.
@@ -206,9 +207,9 @@ impl fmt::Debug for Original {
             .field("annotations", &self.annotations())
             .field("head", &self.head())
             .field("tail", &self.tail())
-            .field("seams", &self.seams())
+            .field("boundaries", &self.section_boundaries())
             .field("is_whole", &self.is_whole())
-            .field("lends_properties", &self.lends_properties)
+            .field("has_properties_in_place", &self.has_properties_in_place)
             .finish()
     }
 }

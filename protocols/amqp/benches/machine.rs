@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a message costs on its way through the whole machine, in and out, with what a host does around it: nanoseconds, the
-//! best of several rounds. Compare runs on one machine only.
+//! The time that the state machine takes to receive or send a message, including the host's buffer handling: the best
+//! of several rounds, in nanoseconds. Compare runs on one machine only.
 //!
-//! `cargo bench -p hind-amqp --bench machine` runs all; a word behind `--` picks those that contain it.
+//! `cargo bench -p hind-amqp --bench machine` runs all cases; a word after `--` selects those that contain it.
 #![allow(
     clippy::disallowed_methods,
     clippy::print_stdout,
@@ -28,9 +28,9 @@ use hind_model::protocol::{Connection as _, Outbound};
 use hind_model::security::user::Identity;
 use hind_model::time::Now;
 
-/// Many, and each of them short: the best is one that nobody interrupted.
+/// Many short rounds, so that the best one ran without interruption.
 const ROUNDS: usize = 400;
-/// Messages of one read, and of one turn.
+/// The messages per read and per turn.
 const BATCH: usize = 50;
 
 fn main() {
@@ -165,7 +165,7 @@ impl Client {
         self.machine.event(Now::default(), event, &mut self.out);
     }
 
-    /// Every question of the machine is answered by yes.
+    /// Completes every command of the state machine.
     fn answers_all(&mut self) {
         let commands = std::mem::take(&mut self.out.commands);
         for command in commands {
@@ -185,7 +185,7 @@ impl Client {
         self.drains();
     }
 
-    /// The host takes what there is.
+    /// Consumes the output, as the host does.
     fn drains(&mut self) {
         while let Some(segment) = self.out.bytes.pop() {
             black_box(&segment);
@@ -193,7 +193,7 @@ impl Client {
     }
 }
 
-/// A message, with what a client of JMS adds to it and six properties.
+/// An encoded message; with `jms`, it has a JMS client's annotations and six properties.
 fn payload(size: usize, jms: bool) -> BytesMut {
     let mut payload = BytesMut::new();
     let mut out = Encoder::new(&mut payload);

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Links on their way to being attached: what the engine is asked for each, step by step, and what its client is told
-//! [AMQP 2.6.3].
+//! Attaching a link: the sequence of engine requests between the client's attach frame and the broker's [AMQP 2.6.3].
 
 mod answer;
 
@@ -28,88 +27,89 @@ use crate::resume;
 use crate::sender::{RequestedCredit, Sender};
 use crate::subscription;
 use crate::terminus::{Node, wanted_routing};
-use crate::ticket::Asked;
-pub(crate) use answer::say_refused;
+use crate::ticket::Request;
+pub(crate) use answer::send_refusal;
 
-/// A filter for what enters a queue that nothing passes: an address that is made for a topic has to have a queue.
-const NOTHING: &str = "_AMQX=-1";
+/// A filter that no message passes. A dynamic topic is created together with a queue, which must stay empty.
+const MATCH_NOTHING: &str = "_AMQX=-1";
 
-/// A link that its client wants and the engine has not granted yet.
+/// A link that the client has attached and the engine has not set up yet.
 #[derive(Debug)]
 pub(crate) struct Attaching {
-    /// The attach frame's performative, read again for the answer.
-    said: Bytes,
+    /// The encoded attach performative, which is decoded again for the reply.
+    encoded: Bytes,
     step: Step,
-    /// Credit that came with it.
-    pub wish: Option<RequestedCredit>,
-    /// It has been detached since: whether with its terminus.
-    pub leaves: Option<bool>,
-    /// The transaction that its messages are to be acquired in.
+    /// The credit that the client has granted meanwhile.
+    pub requested: Option<RequestedCredit>,
+    /// Set if the client has detached the link meanwhile, to the frame's `closed` flag.
+    pub detached: Option<bool>,
+    /// The transaction in which the link's messages are to be acquired.
     pub acquires: Option<TransactionId>,
-    /// What its client has done wrong meanwhile.
+    /// A violation by the client meanwhile, which is reported after the broker's attach.
     pub fault: Option<Fault>,
-    /// Of a node that was made for it.
+    /// The address of the dynamic node that was created for the link.
     dynamic: Option<Arc<str>>,
-    /// How long its terminus is to outlive it, if it is.
+    /// How long the terminus is retained after a detach, if the link can be resumed.
     expiry: Option<Expiry>,
-    /// What the engine has found there.
+    /// The state of the retained terminus.
     pub resumed: Option<Resumed>,
 }
 
-/// What the engine is doing for a link.
+/// The engine request whose reply the link waits for.
 #[derive(Debug)]
 enum Step {
-    /// It makes sure that messages can be sent to the node.
+    /// Checking that messages can be sent to the node.
     Target(Node),
-    /// It takes up the target that was kept for the link.
-    KeptTarget(Node),
-    /// It makes a node for its messages.
+    /// Resuming the retained target.
+    RetainedTarget(Node),
+    /// Creating a dynamic node to send to.
     DynamicTarget(Node),
-    /// It makes one for its consumer.
+    /// Creating a dynamic node to consume from.
     DynamicSource(Box<ConsumerOpen>),
-    /// It looks a subscription up.
+    /// Looking up a subscription by the link's name.
     Lookup(Box<ConsumerOpen>),
-    /// It says which kinds of routing the address has that this consumer wants one of.
+    /// Querying the routing types of the address, to check the requested one.
     Address(Box<ConsumerOpen>),
-    /// It opens the consumer; `true`: its subscription may be replaced, if it says something else.
+    /// Opening the consumer. `true`: a subscription with the same name and another definition may be replaced.
     Open(Box<ConsumerOpen>, bool),
-    /// It says what the subscription is that stands in the way of this consumer.
+    /// Querying the subscription that conflicts with this consumer.
     Compare(Box<ConsumerOpen>),
-    /// It deletes that.
+    /// Deleting that subscription.
     Replace(Box<ConsumerOpen>),
 }
 
-/// A link that is attached now.
+/// The broker's endpoint of a link that has just been attached.
 #[derive(Debug)]
 pub(crate) enum Attached {
     Sender(Box<Sender>),
     Receiver(Box<Receiver>),
 }
 
-/// Where a link is.
+/// Identifies the broker's endpoint of a link within its connection.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Place {
+pub(crate) struct Endpoint {
     pub channel: u16,
     pub session: SessionId,
-    /// As the broker calls it.
+    /// The broker's handle.
     pub handle: u32,
 }
 
-impl Place {
-    /// What the engine calls a consumer here.
+impl Endpoint {
+    /// The engine's id for the link's consumer: the channel in the upper half and the handle in the lower.
     pub fn consumer(self) -> ConsumerId {
         ConsumerId(u64::from(self.channel) << 32 | u64::from(self.handle))
     }
 
-    /// The next step of the link here.
-    pub fn asked(self) -> Asked {
-        Asked::Link(self.channel, self.handle)
+    /// The request for the link's next attach or detach step.
+    pub fn request(self) -> Request {
+        Request::Link(self.channel, self.handle)
     }
 }
 
-/// Somebody sends on a link on which he may not, or not yet.
-pub(crate) fn overrun(handle: u32) -> Fault {
-    let detail = "a message came on a link on which none may be sent";
+/// The fault for a transfer on a link on which the client may not send, or not yet.
+pub(crate) fn unexpected_transfer(handle: u32) -> Fault {
+    let detail =
+        "a transfer arrived on a link on which the client is not the sender or has no credit yet";
     let condition = condition::TRANSFER_LIMIT_EXCEEDED;
     Fault::violation(Scope::Link(handle), condition, "AMQP 2.6.7", detail)
 }
@@ -120,22 +120,22 @@ fn invalid(handle: u32, clause: &'static str, detail: &'static str) -> Fault {
 }
 
 impl Attaching {
-    /// A client wants a link.
+    /// Starts to attach a link. Also returns the attached link if no engine request is needed.
     ///
     /// # Errors
-    /// It asks for something that there is not.
+    /// The attach frame is invalid, or its terminus is not available.
     pub fn begin(
-        said: &[u8],
+        encoded: &[u8],
         attach: &codec::Attach<'_>,
-        place: Place,
+        endpoint: Endpoint,
         cx: &mut Context<'_>,
     ) -> Result<(Self, Option<Attached>), Fault> {
-        check(attach, place.handle)?;
+        check(attach, endpoint.handle)?;
         let mut attaching = Self {
-            said: Bytes::copy_from_slice(said),
+            encoded: Bytes::copy_from_slice(encoded),
             step: Step::Target(Node::named("", cx.options)),
-            wish: None,
-            leaves: None,
+            requested: None,
+            detached: None,
             acquires: None,
             fault: None,
             dynamic: None,
@@ -143,36 +143,36 @@ impl Attaching {
             resumed: None,
         };
         match attach.role {
-            Role::Sender => attaching.begin_receiver(attach, place, cx)?,
-            Role::Receiver => attaching.begin_sender(attach, place, cx)?,
+            Role::Sender => attaching.begin_receiver(attach, endpoint, cx)?,
+            Role::Receiver => attaching.begin_sender(attach, endpoint, cx)?,
         }
         let attached = match &attaching.step {
-            Step::Target(node) if node.address.is_empty() => attaching.done(place, cx),
+            Step::Target(node) if node.address.is_empty() => attaching.done(endpoint, cx),
             _ => None,
         };
         Ok((attaching, attached))
     }
 
-    /// The client will send.
+    /// The client is the sender.
     fn begin_receiver(
         &mut self,
         attach: &codec::Attach<'_>,
-        place: Place,
+        endpoint: Endpoint,
         cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
         if attach.initial_delivery_count.is_none() {
-            let detail = "a sender does not say where it counts from";
+            let detail = "the attach frame of a sender has no initial-delivery-count";
             return Err(invalid(
-                place.handle,
+                endpoint.handle,
                 "AMQP 2.7.3 initial-delivery-count",
                 detail,
             ));
         }
         let Some(TargetOrCoordinator::Target(target)) = &attach.target else {
-            // It asks for one that is remembered [AMQP 2.6.3], and none is.
-            let detail = "a sender has no target";
+            // A null target asks to recover a link [AMQP 2.6.3], which is not supported for targets.
+            let detail = "the attach frame of a sender has no target; name one, or use a target without an address";
             return Err(Fault::refused(
-                Scope::Link(place.handle),
+                Scope::Link(endpoint.handle),
                 condition::NOT_FOUND,
                 detail,
             ));
@@ -182,7 +182,7 @@ impl Attaching {
             target.address,
             target.dynamic_node_properties,
         );
-        if self.makes_node(dynamic, &target.capabilities, place, cx)? {
+        if self.create_dynamic_node(dynamic, &target.capabilities, endpoint, cx)? {
             let node = Node {
                 address: self.dynamic.clone().unwrap_or_default(),
                 routing: wanted_routing(&target.capabilities).or(Some(RoutingType::Anycast)),
@@ -192,34 +192,34 @@ impl Attaching {
             return Ok(());
         }
         if let Some(address) = target.address {
-            let node = Node::read(address, &target.capabilities, cx.options, place.handle)?;
+            let node = Node::read(address, &target.capabilities, cx.options, endpoint.handle)?;
             if !node.address.is_empty() {
                 let probe = ResourceCommand::Target {
                     address: Arc::clone(&node.address),
                     routing: node.routing,
                 };
-                cx.resource(place.session, probe, place.asked());
+                cx.submit_resource(endpoint.session, probe, endpoint.request());
             }
             self.step = Step::Target(node);
         }
         Ok(())
     }
 
-    /// The client will receive.
+    /// The client is the receiver.
     fn begin_sender(
         &mut self,
         attach: &codec::Attach<'_>,
-        place: Place,
+        endpoint: Endpoint,
         cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
-        let mut open = Box::new(consumer(attach, place));
+        let mut open = Box::new(consumer(attach, endpoint));
         let Some(source) = &attach.source else {
             let queue = subscription::recovered(attach, cx);
             self.step = Step::Lookup(open);
-            cx.resource(
-                place.session,
+            cx.submit_resource(
+                endpoint.session,
                 ResourceCommand::QueryQueue { queue },
-                place.asked(),
+                endpoint.request(),
             );
             return Ok(());
         };
@@ -233,7 +233,7 @@ impl Attaching {
             source.address,
             source.dynamic_node_properties,
         );
-        if self.makes_node(dynamic, &source.capabilities, place, cx)? {
+        if self.create_dynamic_node(dynamic, &source.capabilities, endpoint, cx)? {
             open.address = self.dynamic.clone().unwrap_or_default();
             open.subscription = match wanted_routing(&source.capabilities) {
                 Some(RoutingType::Multicast) => Subscription::Temporary,
@@ -243,43 +243,43 @@ impl Attaching {
             return Ok(());
         }
         let Some(address) = source.address else {
-            let detail = "a source has neither an address nor asks for one";
-            return Err(invalid(place.handle, "AMQP 3.5.3 address", detail));
+            let detail = "the source has no address and is not dynamic";
+            return Err(invalid(endpoint.handle, "AMQP 3.5.3 address", detail));
         };
-        let node = Node::read(address, &source.capabilities, cx.options, place.handle)?;
+        let node = Node::read(address, &source.capabilities, cx.options, endpoint.handle)?;
         open.address = node.address;
         open.routing = node.routing;
         open.priority = priority(attach).or(node.priority).unwrap_or(0);
         open.no_local = Filters::of(source).no_local;
         open.subscription = subscription::of(attach, source, cx);
         if !matches!(open.subscription, Subscription::Temporary) {
-            // Who subscribes does not look on.
+            // A named subscription always consumes, even with the distribution mode `copy`.
             open.browse = false;
         }
         if open.routing.is_some() && !open.address.contains(QUALIFIER) {
             let address = Arc::clone(&open.address);
             let query = ResourceCommand::QueryAddress { address };
-            cx.resource(place.session, query, place.asked());
+            cx.submit_resource(endpoint.session, query, endpoint.request());
             self.step = Step::Address(open);
         } else {
-            self.open(open, true, place, cx);
+            self.open(open, true, endpoint, cx);
         }
         Ok(())
     }
 
-    /// Makes a node if the client wants one of its own. Whether it does.
-    fn makes_node(
+    /// Creates a dynamic node if the terminus asks for one, and returns whether it does.
+    fn create_dynamic_node(
         &mut self,
         (is_wanted, address, properties): (bool, Option<Value<'_>>, Option<Map<'_>>),
         capabilities: &Symbols<'_>,
-        place: Place,
+        endpoint: Endpoint,
         cx: &mut Context<'_>,
     ) -> Result<bool, Fault> {
         if !is_wanted {
-            let detail = "properties of a node that nobody asks for";
+            let detail = "dynamic-node-properties is set on a terminus that is not dynamic";
             return match properties {
                 Some(_) => Err(invalid(
-                    place.handle,
+                    endpoint.handle,
                     "AMQP 3.5.3 dynamic-node-properties",
                     detail,
                 )),
@@ -287,10 +287,10 @@ impl Attaching {
             };
         }
         if address.is_some() {
-            let detail = "the address of a dynamic node is the broker's to give";
-            return Err(invalid(place.handle, "AMQP 3.5.3 address", detail));
+            let detail = "a dynamic terminus must not have an address; the broker assigns it";
+            return Err(invalid(endpoint.handle, "AMQP 3.5.3 address", detail));
         }
-        let name: Arc<str> = cx.new_name().into();
+        let name: Arc<str> = cx.new_node_name().into();
         let routing = wanted_routing(capabilities).unwrap_or(RoutingType::Anycast);
         let create = CreateQueue {
             queue: Arc::clone(&name),
@@ -298,7 +298,7 @@ impl Attaching {
             routing: Some(routing),
             filter: match routing {
                 RoutingType::Anycast => String::new(),
-                RoutingType::Multicast => NOTHING.to_owned(),
+                RoutingType::Multicast => MATCH_NOTHING.to_owned(),
             },
             durable: false,
             temporary: true,
@@ -308,7 +308,7 @@ impl Attaching {
         };
         self.dynamic = Some(name);
         let create = ResourceCommand::CreateQueue(Box::new(create));
-        cx.resource(place.session, create, place.asked());
+        cx.submit_resource(endpoint.session, create, endpoint.request());
         Ok(true)
     }
 
@@ -316,62 +316,69 @@ impl Attaching {
         &mut self,
         open: Box<ConsumerOpen>,
         may_replace: bool,
-        place: Place,
+        endpoint: Endpoint,
         cx: &mut Context<'_>,
     ) {
-        // Who browses takes nothing that could be kept for him.
+        // A browser acquires no messages, so there is no state to retain.
         match self.expiry.filter(|_| !open.browse) {
-            Some(expiry) => self.resume(End::Source(open.clone()), expiry, place, cx),
-            None => cx.ask_of(place.consumer(), ConsumerCommand::Open(open.clone())),
+            Some(expiry) => self.resume(End::Source(open.clone()), expiry, endpoint, cx),
+            None => cx.submit_consumer(endpoint.consumer(), ConsumerCommand::Open(open.clone())),
         }
         self.step = Step::Open(open, may_replace);
     }
 
-    fn resume(&self, end: End, expiry: Expiry, place: Place, cx: &mut Context<'_>) {
-        resume::ask(&read(&self.said), self.said.len(), end, expiry, place, cx);
+    fn resume(&self, end: End, expiry: Expiry, endpoint: Endpoint, cx: &mut Context<'_>) {
+        resume::request(
+            &read(&self.encoded),
+            self.encoded.len(),
+            end,
+            expiry,
+            endpoint,
+            cx,
+        );
     }
 
-    /// The engine has done the last step. The link, if that was all.
-    pub fn done(&mut self, place: Place, cx: &mut Context<'_>) -> Option<Attached> {
+    /// Continues after the engine has completed the current step. Returns the link if that was the last step.
+    pub fn done(&mut self, endpoint: Endpoint, cx: &mut Context<'_>) -> Option<Attached> {
         let step = std::mem::replace(&mut self.step, Step::Target(Node::named("", cx.options)));
         match step {
             Step::Target(node) if let Some(expiry) = self.expiry => {
-                self.resume(End::Target(Arc::clone(&node.address)), expiry, place, cx);
-                self.step = Step::KeptTarget(node);
+                self.resume(End::Target(Arc::clone(&node.address)), expiry, endpoint, cx);
+                self.step = Step::RetainedTarget(node);
                 None
             }
-            Step::Target(node) | Step::KeptTarget(node) | Step::DynamicTarget(node) => {
-                Some(self.receiver(node, place, cx))
+            Step::Target(node) | Step::RetainedTarget(node) | Step::DynamicTarget(node) => {
+                Some(self.receiver(node, endpoint, cx))
             }
             Step::Address(open) => {
-                self.open(open, true, place, cx);
+                self.open(open, true, endpoint, cx);
                 None
             }
             Step::DynamicSource(open)
             | Step::Lookup(open)
             | Step::Compare(open)
             | Step::Replace(open) => {
-                self.open(open, false, place, cx);
+                self.open(open, false, endpoint, cx);
                 None
             }
-            Step::Open(open, _) => Some(self.sender(&open, place, cx)),
+            Step::Open(open, _) => Some(self.sender(&open, endpoint, cx)),
         }
     }
 
-    /// The engine says what there is under the name of a subscription.
+    /// Continues with the engine's description of a subscription's queue.
     ///
     /// # Errors
-    /// There is nothing to be taken up again, or somebody else has it.
-    pub fn found(
+    /// The subscription to recover does not exist, or the one to replace has consumers or is configured in broker.xml.
+    pub fn queue_queried(
         &mut self,
         queue: &QueueFacts,
-        place: Place,
+        endpoint: Endpoint,
         cx: &mut Context<'_>,
     ) -> Result<Option<Attached>, Fault> {
         match &mut self.step {
             Step::Lookup(_) if !queue.exists => {
                 return Err(Fault::refused(
-                    Scope::Link(place.handle),
+                    Scope::Link(endpoint.handle),
                     condition::NOT_FOUND,
                     format!("Unknown subscription link: {}", queue.name),
                 ));
@@ -383,38 +390,38 @@ impl Attaching {
             Step::Compare(open) if queue.exists => {
                 if queue.consumers > 0 || queue.configured {
                     return Err(Fault::refused(
-                        Scope::Link(place.handle),
+                        Scope::Link(endpoint.handle),
                         condition::RESOURCE_LOCKED,
                         "Unable to recreate subscription, consumers already exist",
                     ));
                 }
-                let container = &cx.terms.container_id;
+                let container = &cx.remote_open.container_id;
                 let (selector, no_local) = no_local::split(&queue.filter, container);
                 if (selector, no_local) != (&*open.selector, open.no_local)
                     || queue.address != open.address
                 {
-                    // In JMS whoever subscribes under the same name to something else has a new subscription.
+                    // In JMS, subscribing under the same name with another topic or selector replaces the subscription.
                     let delete = ResourceCommand::DeleteQueue {
                         queue: Arc::clone(&queue.name),
                     };
-                    cx.resource(place.session, delete, place.asked());
+                    cx.submit_resource(endpoint.session, delete, endpoint.request());
                     self.step = Step::Replace(open.clone());
                     return Ok(None);
                 }
             }
             _ => {}
         }
-        Ok(self.done(place, cx))
+        Ok(self.done(endpoint, cx))
     }
 
-    /// The engine says what an address is.
+    /// Continues with the engine's description of the source's address.
     ///
     /// # Errors
-    /// It is not of the kind that the client asks for.
-    pub fn described(
+    /// The address does not support the requested routing type.
+    pub fn address_queried(
         &mut self,
         address: &AddressFacts,
-        place: Place,
+        endpoint: Endpoint,
         cx: &mut Context<'_>,
     ) -> Result<Option<Attached>, Fault> {
         if let Step::Address(open) = &self.step
@@ -431,21 +438,22 @@ impl Attaching {
                 "Address {} is not configured for {kind} support",
                 open.address
             );
-            let scope = Scope::Link(place.handle);
+            let scope = Scope::Link(endpoint.handle);
             return Err(Fault::refused(scope, condition::ILLEGAL_STATE, detail));
         }
-        Ok(self.done(place, cx))
+        Ok(self.done(endpoint, cx))
     }
 
-    /// The engine has refused the last step. Whether there is another way.
-    pub fn refused(&mut self, refusal: &Refusal, place: Place, cx: &mut Context<'_>) -> bool {
+    /// Handles a refusal of the current step. Returns `true` if attaching continues, by examining a conflicting
+    /// subscription.
+    pub fn refused(&mut self, refusal: &Refusal, endpoint: Endpoint, cx: &mut Context<'_>) -> bool {
         let (Step::Open(open, true), Refusal::SubscriptionInUse(queue)) = (&self.step, refusal)
         else {
             return false;
         };
         let queue = Arc::clone(queue);
         let query = ResourceCommand::QueryQueue { queue };
-        cx.resource(place.session, query, place.asked());
+        cx.submit_resource(endpoint.session, query, endpoint.request());
         self.step = Step::Compare(open.clone());
         true
     }
@@ -454,35 +462,35 @@ impl Attaching {
     pub fn is_receiver(&self) -> bool {
         matches!(
             self.step,
-            Step::Target(_) | Step::KeptTarget(_) | Step::DynamicTarget(_)
+            Step::Target(_) | Step::RetainedTarget(_) | Step::DynamicTarget(_)
         )
     }
 
-    /// Why the client does not have it.
-    pub fn explain(&self, refusal: &Refusal) -> String {
-        refusal::of_link(refusal, matches!(self.step, Step::Target(_)))
+    /// The error description for a refusal of the current step.
+    pub fn describe_refusal(&self, refusal: &Refusal) -> String {
+        refusal::description(refusal, matches!(self.step, Step::Target(_)))
     }
 }
 
-fn read(said: &[u8]) -> codec::Attach<'_> {
-    match Performative::read(said) {
+fn read(encoded: &[u8]) -> codec::Attach<'_> {
+    match Performative::read(encoded) {
         Ok((Performative::Attach(attach), _)) => attach,
         _ => unreachable!("the same bytes have been read as an attach before"),
     }
 }
 
-/// Values that are no choice.
+/// Checks the fields that have a restricted set of values.
 fn check(attach: &codec::Attach<'_>, handle: u32) -> Result<(), Fault> {
     if attach.snd_settle_mode.is_some_and(|mode| mode > 2) {
-        let detail = "there is no such settle mode of a sender";
+        let detail = "snd-settle-mode is not 0 (unsettled), 1 (settled) or 2 (mixed)";
         return Err(invalid(handle, "AMQP 2.8.2", detail));
     }
     if attach.rcv_settle_mode.is_some_and(|mode| mode > 1) {
-        let detail = "there is no such settle mode of a receiver";
+        let detail = "rcv-settle-mode is not 0 (first) or 1 (second)";
         return Err(invalid(handle, "AMQP 2.8.3", detail));
     }
     if resume::expiry(attach).is_some() && !resume::is_readable(attach) {
-        let detail = "a key of the unsettled map is no delivery-tag";
+        let detail = "a key of the unsettled map is not a binary delivery-tag";
         return Err(invalid(handle, "AMQP 2.7.3 unsettled", detail));
     }
     let source = attach.source.as_ref().and_then(|source| source.durable);
@@ -491,14 +499,18 @@ fn check(attach: &codec::Attach<'_>, handle: u32) -> Result<(), Fault> {
         _ => None,
     };
     if source.max(target).is_some_and(|durable| durable > 2) {
-        return Err(invalid(handle, "AMQP 3.5.5", "there is no such durability"));
+        return Err(invalid(
+            handle,
+            "AMQP 3.5.5",
+            "the durable field of a terminus is not 0, 1 or 2",
+        ));
     }
     Ok(())
 }
 
-fn consumer(attach: &codec::Attach<'_>, place: Place) -> ConsumerOpen {
+fn consumer(attach: &codec::Attach<'_>, endpoint: Endpoint) -> ConsumerOpen {
     ConsumerOpen {
-        session: place.session,
+        session: endpoint.session,
         address: Arc::from(""),
         routing: None,
         subscription: Subscription::Existing,
@@ -508,17 +520,17 @@ fn consumer(attach: &codec::Attach<'_>, place: Place) -> ConsumerOpen {
         priority: 0,
         credit: Credit::messages(0),
         settling: match attach.snd_settle_mode {
-            // One that turns out too long has to be on its queue still.
+            // A message that exceeds the limit must still be on its queue when that is detected.
             Some(1) if message_size_max(attach).is_none() => Settling::BySending,
             _ => Settling::ByDelivery,
         },
         retained: false,
         kept: None,
-        ticket: place.asked().ticket(),
+        ticket: endpoint.request().ticket(),
     }
 }
 
-/// There are clients that name the highest number there is for "any".
+/// The client's limit. Some clients send the largest possible number for "no limit".
 fn message_size_max(attach: &codec::Attach<'_>) -> Option<u64> {
     attach
         .max_message_size

@@ -12,7 +12,7 @@ use hind_model::message::{Body, Kind, Message, Value};
 use hind_model::protocol::{CoreText, Transcoder};
 
 use crate::codec::{self, Descriptor, Encoder};
-use crate::delivery::Rest;
+use crate::delivery::Remainder;
 use crate::native;
 use crate::native::streaming::{Compound, Object};
 use crate::section_boundaries::SectionBoundaries;
@@ -45,7 +45,7 @@ pub(crate) fn transcoder(message: &Message) -> Option<Box<dyn Transcoder>> {
 /// Appends the body, or the head of its section if the body follows from memory or streams.
 ///
 /// A body that is not in memory has been converted if it [`needs_conversion`].
-pub(crate) fn write<'a>(message: &'a Message, out: &mut Encoder<'_>) -> Rest<'a> {
+pub(crate) fn write<'a>(message: &'a Message, out: &mut Encoder<'_>) -> Remainder<'a> {
     let former = former_section(message);
     let was = |encoding: Encoding| former == Some(encoding as i64);
     let length = usize::try_from(message.body.len()).unwrap_or(usize::MAX);
@@ -60,7 +60,7 @@ pub(crate) fn write<'a>(message: &'a Message, out: &mut Encoder<'_>) -> Rest<'a>
         out.descriptor(if is_value { VALUE } else { DATA });
         out.binary_head(length.min(SECTION_MAX));
     };
-    let rest = Rest {
+    let rest = Remainder {
         body: inline,
         tail: None,
     };
@@ -103,7 +103,7 @@ pub(crate) fn write<'a>(message: &'a Message, out: &mut Encoder<'_>) -> Rest<'a>
         _ => false,
     };
     if is_written {
-        return Rest::default();
+        return Remainder::default();
     }
     out.truncate(start);
     bytes_head(length, out);
@@ -134,11 +134,11 @@ fn former_section(message: &Message) -> Option<i64> {
 }
 
 /// The section boundaries of a streamed body: the length of each part but the last, and the bytes that follow that part.
-pub(crate) fn seams(message: &Message) -> VecDeque<(u64, Bytes)> {
+pub(crate) fn boundaries(message: &Message) -> VecDeque<(u64, Bytes)> {
     if let Some(original) = &message.original {
-        return SectionBoundaries::read(original.seams());
+        return SectionBoundaries::read(original.section_boundaries());
     }
-    let mut seams = VecDeque::new();
+    let mut boundaries = VecDeque::new();
     let mut left = match message.kind {
         Kind::Map | Kind::Stream => 0,
         _ => message.body.len(),
@@ -150,7 +150,7 @@ pub(crate) fn seams(message: &Message) -> VecDeque<(u64, Bytes)> {
         let mut out = Encoder::new(&mut head);
         out.descriptor(DATA);
         out.binary_head(next);
-        seams.push_back((SECTION_MAX as u64, head.freeze()));
+        boundaries.push_back((SECTION_MAX as u64, head.freeze()));
     }
-    seams
+    boundaries
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The sessions of an open connection, by the channels that each end gives them [AMQP 2.5.1].
+//! The sessions of an open connection, by local and remote channel number [AMQP 2.5.1].
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -13,68 +13,69 @@ use hind_model::security::user::Identity;
 use hind_model::time::{Instant, Now};
 
 use crate::codec::{Begin, End, Performative, Transfer};
-use crate::context::{Context, Names, say};
+use crate::context::{Context, IdGenerator, write_frame};
 use crate::fault::{Fault, Scope, condition};
-use crate::open::Terms;
+use crate::open::RemoteOpen;
 use crate::options::Options;
 use crate::partial_budget::PartialBudget;
 use crate::payload::Payload;
 use crate::session::Session;
-use crate::ticket::Asked;
+use crate::ticket::Request;
 use crate::transactions::{self, Ended, Transactions};
 
-/// So many sessions may a client have.
+/// The most sessions that one connection may have.
 const SESSIONS: usize = 10_000;
 
-/// Everything that belongs to a client that has opened its connection.
+/// The sessions of an open connection and the state that they share. It routes frames and engine events to them.
 #[derive(Debug)]
 pub(crate) struct Channels {
     options: Arc<Options>,
     identity: Identity,
-    pub terms: Terms,
-    /// The highest channel that the client takes.
+    pub remote_open: RemoteOpen,
+    /// The highest channel number that the client accepts.
     channel_max: u16,
     transactions: Transactions,
-    names: Names,
-    alarm: Option<Instant>,
+    ids: IdGenerator,
+    drain_deadline: Option<Instant>,
     partial_budget: PartialBudget,
-    /// By the broker's channels.
+    /// Indexed by the broker's channel number.
     all: Vec<Option<Channel>>,
-    /// Those by the client's.
+    /// Maps the client's channel numbers to the broker's.
     remote: BTreeMap<u16, u16>,
     /// The client's channel and the frame of a transfer that waits for credit (see [`Session::is_early`]). No further
     /// frame is read meanwhile.
     early: Option<(u16, Bytes)>,
 }
 
-/// What is on a channel.
+/// The state of the session on a channel [AMQP 2.5.5].
 #[derive(Debug)]
 enum Channel {
     Open(Box<Session>),
-    /// The client has ended its session, and the engine is not done with it. `true`: then the client is to be answered.
+    /// The client has ended the session, and the engine has not closed it yet. `true`: the broker's end frame is still
+    /// due.
     Ending(bool),
-    /// The broker has, and the client has not answered: what comes is for nobody [AMQP 2.5.4]. `true`: the engine is done with
-    /// it.
-    Broken(bool),
+    /// The broker has ended the session and discards frames until the client's end [AMQP 2.5.4]. `true`: the engine has
+    /// closed it.
+    Discarding(bool),
 }
 
 impl Channels {
-    /// None yet, of that user.
+    /// A connection without sessions.
     pub fn new(
         options: Arc<Options>,
         identity: Identity,
-        terms: Terms,
+        remote_open: RemoteOpen,
         channel_max: Option<u16>,
         seed: u64,
     ) -> Self {
         Self {
             options,
             identity,
-            terms,
+            remote_open,
             channel_max: channel_max.unwrap_or(u16::MAX),
             transactions: Transactions::default(),
-            names: Names::new(seed),
-            alarm: None,
+            ids: IdGenerator::new(seed),
+            drain_deadline: None,
             partial_budget: PartialBudget::default(),
             all: Vec::new(),
             remote: BTreeMap::new(),
@@ -82,8 +83,8 @@ impl Channels {
         }
     }
 
-    /// Somebody has something to say on an open channel.
-    fn on<T>(
+    /// Calls `act` with the session on `channel`, if it is open, and then completes the transactions that have ended.
+    fn with_session<T>(
         &mut self,
         channel: u16,
         now: Now,
@@ -96,25 +97,27 @@ impl Channels {
         let mut cx = Context {
             now,
             options: &self.options,
-            terms: &self.terms,
+            remote_open: &self.remote_open,
             transactions: &mut self.transactions,
-            names: &mut self.names,
-            alarm: &mut self.alarm,
+            ids: &mut self.ids,
+            drain_deadline: &mut self.drain_deadline,
             partial_budget: &self.partial_budget,
             out,
         };
         let done = act(session, &mut cx);
         if self.transactions.have_ended() {
-            self.conclude(now, out);
+            self.complete_transactions(now, out);
         }
         Some(done)
     }
 
-    /// Transactions have ended: the sessions hear of it that have worked in them.
-    fn conclude(&mut self, now: Now, out: &mut Outbound) {
+    /// Notifies the sessions that have deliveries in transactions that have ended.
+    fn complete_transactions(&mut self, now: Now, out: &mut Outbound) {
         for Ended { id, end, channels } in self.transactions.take_ended() {
             for channel in channels {
-                self.on(channel, now, out, |it, cx| it.conclude(id, end, cx));
+                self.with_session(channel, now, out, |it, cx| {
+                    it.transaction_ended(id, end, cx)
+                });
             }
             if let transactions::End::RolledBack(ticket) = end {
                 let undo = TransactionCommand::Rollback(Some(ticket));
@@ -123,10 +126,10 @@ impl Channels {
         }
     }
 
-    /// The client says something on one of its channels.
+    /// Handles a frame on the client's channel `remote`.
     ///
     /// # Errors
-    /// The connection is to end.
+    /// A fault that closes the connection.
     pub fn frame(
         &mut self,
         now: Now,
@@ -140,7 +143,7 @@ impl Channels {
             return self.begin(now, remote, begin, out);
         }
         let Some(channel) = self.remote.get(&remote).copied() else {
-            let detail = format!("no session has begun on channel {remote}");
+            let detail = format!("a frame arrived on channel {remote}, which has no session");
             return Err(Fault::violation(
                 Scope::Connection,
                 condition::ILLEGAL_STATE,
@@ -149,7 +152,7 @@ impl Channels {
             ));
         };
         if let Performative::End(_) = performative {
-            // It may begin another one there without waiting for the answer [AMQP 2.5.5].
+            // The client may reuse the channel without waiting for the reply [AMQP 2.5.5].
             self.remote.remove(&remote);
             self.end(now, channel, out);
             return Ok(());
@@ -160,7 +163,7 @@ impl Channels {
             self.early = Some((remote, Bytes::copy_from_slice(frame)));
             return Ok(());
         }
-        let end = self.on(channel, now, out, |session, cx| {
+        let end = self.with_session(channel, now, out, |session, cx| {
             session.frame(performative, frame, payload, cx)
         });
         match end {
@@ -210,7 +213,7 @@ impl Channels {
             ))
         };
         if begin.remote_channel.is_some() {
-            let detail = "a begin answers one that was never said";
+            let detail = "a begin frame has a remote-channel, but the broker has begun no session";
             return refused(
                 condition::INVALID_FIELD,
                 "AMQP 2.7.2 remote-channel",
@@ -218,7 +221,7 @@ impl Channels {
             );
         }
         if self.remote.contains_key(&remote) {
-            let detail = "a session begins on a channel that has one";
+            let detail = "a begin frame arrived on a channel that already has a session";
             return refused(condition::ILLEGAL_STATE, "AMQP 2.5.5", detail);
         }
         let free = self.all.iter().position(Option::is_none);
@@ -226,17 +229,17 @@ impl Channels {
         let channel = u16::try_from(free).ok();
         let channel = channel.filter(|it| *it <= self.channel_max && free < SESSIONS);
         let Some(channel) = channel else {
-            let detail = "the client takes no more sessions, or the broker does not";
+            let detail = "no channel is free: the client's channel-max or the broker's limit of 10000 sessions is reached";
             return refused(condition::NOT_ALLOWED, "AMQP 2.7.1 channel-max", detail);
         };
         let identity = self.identity.clone();
         let mut cx = Context {
             now,
             options: &self.options,
-            terms: &self.terms,
+            remote_open: &self.remote_open,
             transactions: &mut self.transactions,
-            names: &mut self.names,
-            alarm: &mut self.alarm,
+            ids: &mut self.ids,
+            drain_deadline: &mut self.drain_deadline,
             partial_budget: &self.partial_budget,
             out,
         };
@@ -249,16 +252,16 @@ impl Channels {
         Ok(())
     }
 
-    /// The client ends a session.
+    /// Handles the client's end frame.
     fn end(&mut self, now: Now, channel: u16, out: &mut Outbound) {
-        let asked = Asked::End(channel);
-        self.on(channel, now, out, |session, cx| {
-            session.end(Some(asked), cx)
+        let request = Request::End(channel);
+        self.with_session(channel, now, out, |session, cx| {
+            session.end(Some(request), cx)
         });
         match self.all.get_mut(usize::from(channel)) {
             Some(slot @ Some(Channel::Open(_))) => *slot = Some(Channel::Ending(true)),
-            Some(slot @ Some(Channel::Broken(false))) => *slot = Some(Channel::Ending(false)),
-            Some(Some(Channel::Broken(true))) => self.free(channel),
+            Some(slot @ Some(Channel::Discarding(false))) => *slot = Some(Channel::Ending(false)),
+            Some(Some(Channel::Discarding(true))) => self.free(channel),
             _ => {}
         }
     }
@@ -272,7 +275,7 @@ impl Channels {
         }
     }
 
-    /// Ends what a fault is about.
+    /// Detaches the link or ends the session that a fault concerns. A fault of the connection is returned.
     fn fault(
         &mut self,
         now: Now,
@@ -282,20 +285,20 @@ impl Channels {
     ) -> Result<(), Fault> {
         match fault.scope {
             Scope::Link(handle) => {
-                self.on(channel, now, out, |session, cx| {
-                    session.break_link(handle, &fault, cx);
+                self.with_session(channel, now, out, |session, cx| {
+                    session.close_link(handle, &fault, cx);
                 });
                 Ok(())
             }
             Scope::Session => {
-                let asked = Some(Asked::End(channel));
-                self.on(channel, now, out, |session, cx| session.end(asked, cx));
+                let request = Some(Request::End(channel));
+                self.with_session(channel, now, out, |session, cx| session.end(request, cx));
                 let end = End {
                     error: Some(fault.error()),
                 };
-                say(channel, &end, out.bytes.head());
+                write_frame(channel, &end, out.bytes.head());
                 if let Some(slot) = self.all.get_mut(usize::from(channel)) {
-                    *slot = Some(Channel::Broken(false));
+                    *slot = Some(Channel::Discarding(false));
                 }
                 Ok(())
             }
@@ -303,64 +306,64 @@ impl Channels {
         }
     }
 
-    /// The engine has answered something that was asked on a channel.
+    /// Handles the engine's reply to a request of a session.
     pub fn answered(
         &mut self,
         now: Now,
-        asked: Asked,
+        request: Request,
         answer: Result<Option<Box<Answer>>, Refusal>,
         out: &mut Outbound,
     ) {
-        let Some(channel) = asked.channel() else {
+        let Some(channel) = request.channel() else {
             return;
         };
-        if let Asked::End(_) = asked {
+        if let Request::End(_) = request {
             return self.ended(channel, out);
         }
-        if let Asked::Discharge(..) = asked {
+        if let Request::Discharge(..) = request {
             self.transactions.answered(answer.is_ok());
-            self.conclude(now, out);
+            self.complete_transactions(now, out);
         }
-        self.on(channel, now, out, |session, cx| match answer {
-            Ok(answer) => session.done(asked, answer, cx),
-            Err(refusal) => session.refused(asked, &refusal, cx),
+        self.with_session(channel, now, out, |session, cx| match answer {
+            Ok(answer) => session.done(request, answer, cx),
+            Err(refusal) => session.refused(request, &refusal, cx),
         });
         self.retry_early(now, out);
     }
 
-    /// The engine is done with a session: nothing that it still had to say of it can be taken for a word on the next one.
+    /// The engine has closed a session and sends no more events for it, so its channel can be reused.
     fn ended(&mut self, channel: u16, out: &mut Outbound) {
         match self.all.get_mut(usize::from(channel)) {
             Some(Some(Channel::Ending(is_awaited))) => {
                 if *is_awaited {
-                    say(channel, &End { error: None }, out.bytes.head());
+                    write_frame(channel, &End { error: None }, out.bytes.head());
                 }
                 self.free(channel);
             }
-            Some(Some(Channel::Broken(is_done))) => *is_done = true,
+            Some(Some(Channel::Discarding(is_done))) => *is_done = true,
             _ => {}
         }
     }
 
-    /// The engine has something for one of the sessions. The upper half of every number that they give it is the channel.
+    /// Routes an engine event to its session. The upper half of each consumer, upload and download id is the channel.
     pub fn event(&mut self, now: Now, event: Event, out: &mut Outbound) {
         let of = |number: u64| (number >> 32) as u16;
         match event {
             Event::Deliver(delivery) => {
                 let channel = of(delivery.consumer.0);
-                self.on(channel, now, out, |it, cx| it.deliver(delivery, cx));
+                self.with_session(channel, now, out, |it, cx| it.deliver(delivery, cx));
             }
             Event::Uploaded(id, bytes) => {
-                self.on(of(id.0), now, out, |it, _| it.written(id, bytes));
+                self.with_session(of(id.0), now, out, |it, _| it.written(id, bytes));
             }
             Event::Window(id, window) => {
-                self.on(of(id.0), now, out, |it, cx| it.window(id, window, cx));
+                self.with_session(of(id.0), now, out, |it, cx| it.window(id, window, cx));
             }
             Event::DownloadFailed(id) => {
-                self.on(of(id.0), now, out, |it, cx| it.download_failed(id, cx));
+                self.with_session(of(id.0), now, out, |it, cx| it.download_failed(id, cx));
             }
             Event::Detached(consumer, refusal) => {
-                self.on(of(consumer.0), now, out, |it, cx| {
+                self.with_session(of(consumer.0), now, out, |it, cx| {
                     it.detached(consumer, &refusal, cx);
                 });
                 self.retry_early(now, out);
@@ -369,41 +372,45 @@ impl Channels {
         }
     }
 
-    /// When a client may have taken too long to give credit back.
+    /// The earliest time at which a drain may time out.
     pub fn deadline(&self) -> Option<Instant> {
-        self.alarm
+        self.drain_deadline
     }
 
-    /// Detaches the links whose clients have.
+    /// Detaches the links whose drain has timed out.
     pub fn expire(&mut self, now: Now, out: &mut Outbound) {
-        if self.alarm.take_if(|at| *at <= now.monotonic).is_none() {
+        if self
+            .drain_deadline
+            .take_if(|at| *at <= now.monotonic)
+            .is_none()
+        {
             return;
         }
         for channel in 0..self.all.len() {
             let channel = u16::try_from(channel).unwrap_or(u16::MAX);
-            self.on(channel, now, out, Session::expire);
+            self.with_session(channel, now, out, Session::expire);
         }
         self.retry_early(now, out);
     }
 
-    /// Nothing is to be read for now.
+    /// Whether reading from the client must pause.
     pub fn must_wait(&self) -> bool {
         let must_wait = |channel: &Channel| match channel {
             Channel::Open(session) => session.must_wait(),
-            Channel::Ending(_) | Channel::Broken(_) => false,
+            Channel::Ending(_) | Channel::Discarding(_) => false,
         };
-        // Asked before and after every word: what is waited for holds a share of the hoard.
+        // Called around every frame and event, so it must be cheap: only a partial message can make a session wait.
         self.early.is_some()
             || !self.partial_budget.is_empty() && self.all.iter().flatten().any(must_wait)
     }
 
-    /// The client closes everything. Answered when all that it has said before is done.
+    /// Handles the client's close frame. The engine replies when all earlier commands are complete.
     pub fn close(&mut self, now: Now, out: &mut Outbound) {
         for channel in 0..self.all.len() {
             let channel = u16::try_from(channel).unwrap_or(u16::MAX);
-            self.on(channel, now, out, |session, cx| session.end(None, cx));
+            self.with_session(channel, now, out, |session, cx| session.end(None, cx));
         }
-        let close = SessionCommand::Close(Some(Asked::Close.ticket()));
+        let close = SessionCommand::Close(Some(Request::Close.ticket()));
         out.commands.push(Command::Session(SessionId(0), close));
     }
 }

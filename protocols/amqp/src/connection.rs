@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The machine of one connection: what it waits for, and who deals with what arrives [AMQP 2.4].
+//! The state machine of one connection: it reads frames, dispatches them and engine events, and closes [AMQP 2.4].
 
 mod login;
 
@@ -21,84 +21,87 @@ use crate::channels::Channels;
 use crate::codec::{
     self, Close, ErrorCondition, Frame, FrameKind, Performative, ProtocolHeader, Symbol,
 };
-use crate::context::say;
+use crate::context::write_frame;
 use crate::failover;
 use crate::fault::{Fault, Scope, condition};
-use crate::idle::Idle;
-use crate::open::{self, Terms};
+use crate::idle::IdleTimeout;
+use crate::open::{self, RemoteOpen};
 use crate::options::Options;
 use crate::payload::Payload;
-use crate::ticket::Asked;
+use crate::ticket::Request;
 
-/// The session of the connection itself: its number is lower than those of all channels.
-const OWN: SessionId = SessionId(0);
-/// What two connections of one container are known by.
+/// The engine session of the connection itself. The session on channel `n` has the id `n + 1`.
+const CONNECTION_SESSION: SessionId = SessionId(0);
+/// The metadata key by which the engine detects two connections of one container.
 const CONTAINER: &str = "amqp-container-id";
 /// How long a client may take to answer a close.
-const PARTING: Duration = Duration::from_secs(2);
-/// The largest frame of somebody who is not let in yet, in bytes: names and passwords may be longer than the 512 of the
-/// specification, and Artemis takes as much.
-const STRANGER: usize = 4096;
+const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
+/// The largest frame before the connection is open, in bytes. The specification's 512 are too few for long names and
+/// passwords; Artemis has the same limit.
+const HANDSHAKE_FRAME_MAX: usize = 4096;
 
 /// One AMQP connection.
 ///
 /// Bytes and events go in, bytes and commands come out; see [`protocol::Connection`] for the contract.
 ///
-/// Producers have credit, which the engine gives when there is room: so nothing is held back while it blocks them, and a client
-/// that sends and consumes over one connection can always go on acknowledging.
+/// Producers are throttled by link credit, not by pausing the socket, so a client that sends and consumes on one
+/// connection can still acknowledge while an address is full.
 ///
-/// *Limits*: frames as announced; sessions, links and transactions by their numbers; what is under way to the client by its
-/// credit and its session's window; what comes from it by the credit that it was given.
+/// *Limits*: frames are bounded by `max-frame-size`; sessions, links and transactions by count; outgoing messages by
+/// the client's credit and session window; incoming messages by the broker's credit.
 #[derive(Debug)]
 pub struct Connection {
     options: Arc<Options>,
-    /// What the broker calls itself as a container: the same before and after a fail-over.
+    /// The broker's container id, which stays the same after a failover.
     node_id: Arc<str>,
     seed: u64,
     state: State,
-    /// Where the node is served, if it has more than one broker.
+    /// Which broker is active, if the node has more than one.
     topology: Option<Arc<Topology>>,
-    idle: Option<Idle>,
-    /// The broker's open frame has gone out.
+    idle: Option<IdleTimeout>,
+    /// Whether the broker has sent its open frame.
     has_opened: bool,
-    /// What was left in the input: more than that is something heard.
+    /// The length of the input after the last call. A longer input means that the client is not idle.
     unread: usize,
 }
 
 /// What the connection waits for.
 #[derive(Debug)]
 enum State {
-    /// The first eight bytes.
+    /// The protocol header.
     AwaitingHeader,
-    /// The mechanism by which the client logs in, or its next word in the exchange that has begun.
+    /// `sasl-init` if `None`; otherwise `sasl-response`, for an exchange or for PLAIN.
     AwaitingSasl(Option<Option<Box<dyn Exchange>>>),
-    /// The login modules' answer. With SASL there is perhaps a last word, else the header waits for it.
-    AwaitingLogin(Entrance),
-    /// The header behind SASL. `None`: the node is not served here, and nobody was asked who it is.
+    /// The result of the login.
+    AwaitingLogin(LoginKind),
+    /// The AMQP header after SASL. `None`: another broker is active, so the client was not authenticated.
     AwaitingSecondHeader(Option<Identity>),
     /// The open frame.
     AwaitingOpen(Option<Identity>),
-    /// The engine's word that nobody else has the container's name.
+    /// The engine's confirmation that the container id is available.
     AwaitingContainer(Box<Channels>),
     /// Frames and events.
     Open(Box<Channels>),
-    /// The client has closed: the answers to what came before it.
+    /// The client has closed: the engine's replies to all earlier commands.
     AwaitingLastAnswers,
-    /// The broker has closed, and the client has not answered.
-    Parting { until: Instant, why: String },
-    /// Nothing any more.
+    /// The broker has closed: the client's close frame, or the timeout.
+    CloseSent { until: Instant, why: String },
+    /// Nothing; the connection is closed.
     Closed,
 }
 
-/// How a client has come to be asked who it is.
+/// How the login in progress was started.
 #[derive(Debug)]
-enum Entrance {
+enum LoginKind {
+    /// By SASL, with the `additional-data` for a successful outcome.
     Sasl(Option<Bytes>),
-    Bare,
+    /// By a plain AMQP header, without credentials.
+    WithoutSasl,
 }
 
 impl Connection {
-    /// A connection to that node that has just been accepted. `seed` is unpredictable, for the names of temporary queues.
+    /// A connection to the node `node_id` that has just been accepted. `seed` must be unpredictable: the names of
+    /// temporary queues derive from it.
     pub fn new(options: Arc<Options>, node_id: Arc<str>, seed: u64) -> Self {
         Self {
             options,
@@ -112,7 +115,7 @@ impl Connection {
         }
     }
 
-    fn is_elsewhere(&self) -> bool {
+    fn is_passive(&self) -> bool {
         self.topology.as_ref().is_some_and(|it| !it.is_here)
     }
 
@@ -126,16 +129,21 @@ impl Connection {
             match &self.state {
                 State::AwaitingHeader | State::AwaitingSecondHeader(_) => {
                     let Some(header) = input.first_chunk() else {
-                        // What begins otherwise is nothing that the rest could make good.
+                        // Fail early if the first bytes cannot be the start of a header.
                         let is_amqp = b"AMQP".starts_with(&input[..input.len().min(4)]);
-                        return if is_amqp { Ok(()) } else { self.no_header(out) };
+                        return if is_amqp {
+                            Ok(())
+                        } else {
+                            self.refuse_header(out)
+                        };
                     };
                     let header = ProtocolHeader::read(*header);
                     let _ = input.split_to(ProtocolHeader::LENGTH);
                     self.header(header, out)?;
                 }
                 State::AwaitingSasl(_) => {
-                    let Some(frame) = next_frame(input, FrameKind::Sasl, STRANGER)? else {
+                    let Some(frame) = next_frame(input, FrameKind::Sasl, HANDSHAKE_FRAME_MAX)?
+                    else {
                         return Ok(());
                     };
                     self.sasl(frame.body, out)?;
@@ -149,7 +157,7 @@ impl Connection {
                         return Ok(());
                     }
                 }
-                State::Parting { .. } => {
+                State::CloseSent { .. } => {
                     self.discard(input, out);
                     return Ok(());
                 }
@@ -161,17 +169,17 @@ impl Connection {
         }
     }
 
-    /// Deals with the next frame; `false`: it has not come whole.
+    /// Handles the next frame. Returns `false` if it is incomplete.
     fn read_frame(&mut self, now: Now, input: &mut BytesMut, out: &mut Outbound) -> bool {
         let max = match self.state {
             State::Open(_) => self.options.frame_size_max as usize,
-            _ => STRANGER,
+            _ => HANDSHAKE_FRAME_MAX,
         };
         let end = match next_frame(input, FrameKind::Amqp, max) {
             Ok(None) => return false,
             Ok(Some(frame)) if frame.length < Payload::SHARED => {
                 let length = frame.length;
-                let end = self.frame(now, frame.channel, Payload::passing(frame.body), out);
+                let end = self.frame(now, frame.channel, Payload::unshared(frame.body), out);
                 input.advance(length);
                 end
             }
@@ -192,15 +200,15 @@ impl Connection {
         true
     }
 
-    /// What comes when the broker has closed is for nobody, but for the answer [AMQP 2.4.6].
+    /// Discards all frames except the client's close, after the broker has sent its own [AMQP 2.4.6].
     fn discard(&mut self, input: &mut BytesMut, out: &mut Outbound) {
         let max = self.options.frame_size_max as usize;
-        while let State::Parting { .. } = self.state {
+        while let State::CloseSent { .. } = self.state {
             match Frame::next(input, max) {
                 Ok(Some(frame)) => {
-                    let (length, said) = (frame.length, Performative::read(frame.body));
-                    if let Ok((Performative::Close(_), _)) = said {
-                        self.part(out);
+                    let (length, performative) = (frame.length, Performative::read(frame.body));
+                    if let Ok((Performative::Close(_), _)) = performative {
+                        self.finish_close(out);
                     }
                     input.advance(length);
                 }
@@ -210,9 +218,9 @@ impl Connection {
         }
     }
 
-    /// The client has answered the broker's close, or has had its time.
-    fn part(&mut self, out: &mut Outbound) {
-        if let State::Parting { why, .. } = mem::replace(&mut self.state, State::Closed) {
+    /// Closes the socket after the client's close frame or the timeout.
+    fn finish_close(&mut self, out: &mut Outbound) {
+        if let State::CloseSent { why, .. } = mem::replace(&mut self.state, State::Closed) {
             out.close = Some(Closing::Refused(why));
         }
     }
@@ -225,7 +233,7 @@ impl Connection {
         out: &mut Outbound,
     ) -> Result<(), Fault> {
         if body.is_empty() {
-            // It only says that it is there.
+            // An empty frame is a heartbeat.
             return Ok(());
         }
         let (performative, rest) = Performative::read(body.bytes())?;
@@ -241,7 +249,7 @@ impl Connection {
         match (&mut self.state, &performative) {
             (State::AwaitingOpen(_), Performative::Open(open)) => {
                 if channel != 0 {
-                    let detail = "open comes on channel 0 alone";
+                    let detail = "the open frame arrived on a channel other than 0";
                     let condition = condition::FRAMING_ERROR;
                     let scope = Scope::Connection;
                     return Err(Fault::violation(scope, condition, "AMQP 2.4.1", detail));
@@ -256,29 +264,29 @@ impl Connection {
                 }
                 Ok(())
             }
-            (State::Open(_), Performative::Open(_)) => illegal("a connection is opened twice"),
+            (State::Open(_), Performative::Open(_)) => illegal("a second open frame arrived"),
             (State::Open(channels), performative) => {
                 let payload = body.part(rest);
                 channels.frame(now, channel, performative, &body, payload, out)
             }
-            _ => illegal("the first frame is to be open"),
+            _ => illegal("the first frame is not an open frame"),
         }
     }
 
     fn open(&mut self, open: &codec::Open<'_>, now: Now, out: &mut Outbound) -> Result<(), Fault> {
-        let terms = Terms::read(open)?;
+        let remote_open = RemoteOpen::read(open)?;
         let State::AwaitingOpen(identity) = mem::replace(&mut self.state, State::Closed) else {
             return Ok(());
         };
-        self.idle = Some(Idle::new(
+        self.idle = Some(IdleTimeout::new(
             self.options.idle_time_out,
-            terms.idle_time_out,
+            remote_open.idle_time_out,
             now,
         ));
-        let Some(identity) = identity.filter(|_| !self.is_elsewhere()) else {
-            if terms.follows_redirects() {
-                self.say_open(Some(&terms), true, out);
-                self.leave(now, out);
+        let Some(identity) = identity.filter(|_| !self.is_passive()) else {
+            if remote_open.follows_redirects() {
+                self.send_open(Some(&remote_open), true, out);
+                self.redirect(now, out);
             } else {
                 self.drop_client(out);
             }
@@ -286,37 +294,46 @@ impl Connection {
         };
         let session = SessionCommand::Open {
             identity: identity.clone(),
-            client_id: Some(Arc::clone(&terms.container_id)),
+            client_id: Some(Arc::clone(&remote_open.container_id)),
         };
-        out.commands.push(Command::Session(OWN, session));
+        out.commands
+            .push(Command::Session(CONNECTION_SESSION, session));
         let metadata = Metadata {
             key: CONTAINER.into(),
-            value: Arc::clone(&terms.container_id),
-            unique: terms.is_sole,
-            ticket: Some(Asked::Container.ticket()),
+            value: Arc::clone(&remote_open.container_id),
+            unique: remote_open.is_sole,
+            ticket: Some(Request::Container.ticket()),
         };
         let metadata = SessionCommand::Metadata(Box::new(metadata));
-        out.commands.push(Command::Session(OWN, metadata));
+        out.commands
+            .push(Command::Session(CONNECTION_SESSION, metadata));
         let options = Arc::clone(&self.options);
-        let channels = Channels::new(options, identity, terms, open.channel_max, self.seed);
+        let channels = Channels::new(options, identity, remote_open, open.channel_max, self.seed);
         self.state = State::AwaitingContainer(Box::new(channels));
         Ok(())
     }
 
-    fn say_open(&mut self, terms: Option<&Terms>, failed: bool, out: &mut Outbound) {
+    fn send_open(&mut self, remote_open: Option<&RemoteOpen>, failed: bool, out: &mut Outbound) {
         self.has_opened = true;
         let topology = self.topology.as_deref();
         let bytes = out.bytes.head();
-        open::write(&self.options, &self.node_id, topology, terms, failed, bytes);
+        open::write(
+            &self.options,
+            &self.node_id,
+            topology,
+            remote_open,
+            failed,
+            bytes,
+        );
     }
 
-    /// Whether nobody else has the container's name.
-    fn admitted(&mut self, now: Now, refusal: Option<&Refusal>, out: &mut Outbound) {
+    /// Sends the open frame once the engine has checked the container id, and a close frame if the id is refused.
+    fn container_checked(&mut self, now: Now, refusal: Option<&Refusal>, out: &mut Outbound) {
         let State::AwaitingContainer(channels) = mem::replace(&mut self.state, State::Closed)
         else {
             return;
         };
-        self.say_open(Some(&channels.terms), refusal.is_some(), out);
+        self.send_open(Some(&channels.remote_open), refusal.is_some(), out);
         let Some(refusal) = refusal else {
             self.state = State::Open(channels);
             return;
@@ -328,45 +345,47 @@ impl Connection {
         );
         let error = ErrorCondition {
             condition: Symbol(condition::INVALID_FIELD),
-            description: Some("the container id is in use"),
+            description: Some(
+                "another connection uses this container id, and sole-connection-for-container was requested",
+            ),
             info: Some(info),
         };
         self.close(now, error, refusal.to_string(), out);
     }
 
-    /// Tells the client that it has to go, and where to.
-    fn leave(&mut self, now: Now, out: &mut Outbound) {
-        let next = self.elsewhere();
+    /// Closes the connection with a redirect to the active broker, if one is known.
+    fn redirect(&mut self, now: Now, out: &mut Outbound) {
+        let next = self.active_broker();
         let mut info = BytesMut::new();
-        let error = failover::farewell(next.as_deref(), &self.options, &mut info);
-        self.close(now, error, self.whereabouts(), out);
+        let error = failover::redirect_error(next.as_deref(), &self.options, &mut info);
+        self.close(now, error, self.inactive_reason(), out);
     }
 
-    /// Ends the connection without the close that [AMQP 2.4.3] asks for, as if the broker had died: whoever does not follow redirects
-    /// finds its next address by that alone. After an open proton begins anew with the first one; after a close it does not look
-    /// at the socket any more, and waits until it misses the broker.
+    /// Closes the socket without the close frame of [AMQP 2.4.3], as if the broker had died. Only then does a client
+    /// that does not follow redirects try its next address: after an open frame Proton starts again with the first
+    /// address, and after a close frame it ignores the socket until its idle timeout.
     fn drop_client(&mut self, out: &mut Outbound) {
-        out.close = Some(Closing::Refused(self.whereabouts()));
+        out.close = Some(Closing::Refused(self.inactive_reason()));
         self.state = State::Closed;
     }
 
-    fn elsewhere(&self) -> Option<Arc<str>> {
+    fn active_broker(&self) -> Option<Arc<str>> {
         self.topology.as_ref()?.redirect_target().cloned()
     }
 
-    fn whereabouts(&self) -> String {
-        match self.elsewhere() {
-            Some(next) => format!("the node is served by {next}"),
-            None => "the broker does not serve".to_owned(),
+    fn inactive_reason(&self) -> String {
+        match self.active_broker() {
+            Some(next) => format!("this broker is not active; clients should connect to {next}"),
+            None => "this broker is stopping or not active, and knows no active broker".to_owned(),
         }
     }
 
     fn fail(&mut self, now: Now, fault: &Fault, out: &mut Outbound) {
-        if matches!(self.state, State::Closed | State::Parting { .. }) {
+        if matches!(self.state, State::Closed | State::CloseSent { .. }) {
             return;
         }
         if !self.has_opened {
-            self.say_open(None, false, out);
+            self.send_open(None, false, out);
         }
         let why = match fault.as_violation() {
             Some(violation) => violation.to_string(),
@@ -377,52 +396,54 @@ impl Connection {
 
     fn close(&mut self, now: Now, error: ErrorCondition<'_>, why: String, out: &mut Outbound) {
         let close = Close { error: Some(error) };
-        say(0, &close, out.bytes.head());
-        let until = now.monotonic.after(PARTING);
-        self.state = State::Parting { until, why };
+        write_frame(0, &close, out.bytes.head());
+        let until = now.monotonic.after(CLOSE_TIMEOUT);
+        self.state = State::CloseSent { until, why };
     }
 
     fn answered(
         &mut self,
         now: Now,
-        asked: Asked,
+        request: Request,
         answer: Result<Option<Box<Answer>>, Refusal>,
         out: &mut Outbound,
     ) {
-        match (asked, &mut self.state) {
-            (Asked::Login, _) => {
+        match (request, &mut self.state) {
+            (Request::Login, _) => {
                 if let Err(refusal) = answer {
-                    self.not_logged_in(&refusal, out);
+                    self.login_refused(&refusal, out);
                 }
             }
-            (Asked::Container, _) => self.admitted(now, answer.err().as_ref(), out),
-            (Asked::Close, State::AwaitingLastAnswers) => {
-                say(0, &Close { error: None }, out.bytes.head());
+            (Request::Container, _) => self.container_checked(now, answer.err().as_ref(), out),
+            (Request::Close, State::AwaitingLastAnswers) => {
+                write_frame(0, &Close { error: None }, out.bytes.head());
                 self.state = State::Closed;
                 out.close = Some(Closing::Orderly);
             }
-            (asked, State::Open(channels)) => channels.answered(now, asked, answer, out),
+            (request, State::Open(channels)) => channels.answered(now, request, answer, out),
             _ => {}
         }
     }
 
-    fn deal_with(&mut self, now: Now, event: Event, out: &mut Outbound) {
+    fn handle_event(&mut self, now: Now, event: Event, out: &mut Outbound) {
         match event {
             Event::LoggedIn(_, identity) => self.logged_in(now, identity, out),
-            Event::Done(ticket) => self.answered(now, Asked::of(ticket), Ok(None), out),
+            Event::Done(ticket) => self.answered(now, Request::of(ticket), Ok(None), out),
             Event::Answer(ticket, answer) => {
-                self.answered(now, Asked::of(ticket), Ok(Some(answer)), out);
+                self.answered(now, Request::of(ticket), Ok(Some(answer)), out);
             }
             Event::Refused(Some(ticket), refusal) => {
-                self.answered(now, Asked::of(ticket), Err(refusal), out);
+                self.answered(now, Request::of(ticket), Err(refusal), out);
             }
             Event::Topology(topology) => self.topology = Some(topology),
             Event::Stopping => match &self.state {
-                State::Closed | State::Parting { .. } => {}
-                State::Open(channels) if channels.terms.follows_redirects() => self.leave(now, out),
+                State::Closed | State::CloseSent { .. } => {}
+                State::Open(channels) if channels.remote_open.follows_redirects() => {
+                    self.redirect(now, out)
+                }
                 _ => self.drop_client(out),
             },
-            // Of client sessions, which AMQP has none of; and producers are held back by their credit.
+            // These concern MQTT sessions or blocking; AMQP producers are throttled by credit.
             Event::Refused(None, _)
             | Event::Attached(..)
             | Event::TakenOver
@@ -436,16 +457,16 @@ impl Connection {
         }
     }
 
-    fn note_spoken(&mut self, now: Now, before: usize, out: &Outbound) {
+    fn note_output(&mut self, now: Now, before: usize, out: &Outbound) {
         if let Some(idle) = &mut self.idle
             && out.bytes.len() > before
         {
-            idle.spoken(now);
+            idle.sent(now);
         }
     }
 }
 
-/// The next frame of the input, if it is there.
+/// The next frame, which must be of type `kind`; `None` if it is incomplete.
 fn next_frame(
     input: &[u8],
     kind: FrameKind,
@@ -457,7 +478,10 @@ fn next_frame(
     };
     let frame = Frame::next(input, max).map_err(|it| wrong(it.clause, it.detail))?;
     if frame.is_some_and(|frame| frame.kind != kind) {
-        let detail = "a frame is of a type that is not spoken now";
+        let detail = match kind {
+            FrameKind::Amqp => "a SASL frame arrived where an AMQP frame is expected",
+            FrameKind::Sasl => "an AMQP frame arrived before the SASL exchange was complete",
+        };
         return Err(wrong("AMQP 2.3.1", detail));
     }
     Ok(frame)
@@ -470,11 +494,11 @@ impl protocol::Connection for Connection {
         input: &mut BytesMut,
         out: &mut Outbound,
     ) -> Result<(), PeerViolation> {
-        let said = out.bytes.len();
+        let output_before = out.bytes.len();
         if let Some(idle) = &mut self.idle
             && input.len() > self.unread
         {
-            idle.heard(now);
+            idle.received(now);
         }
         let result = self.read(now, input, out);
         if result.is_err() {
@@ -484,27 +508,27 @@ impl protocol::Connection for Connection {
             input.clear();
         }
         self.unread = input.len();
-        self.note_spoken(now, said, out);
+        self.note_output(now, output_before, out);
         result
     }
 
     fn event(&mut self, now: Now, event: Event, out: &mut Outbound) {
-        let (said, was_paused) = (out.bytes.len(), self.paused());
-        self.deal_with(now, event, out);
-        self.note_spoken(now, said, out);
-        // Nobody listened while the socket was not read.
+        let (output_before, was_paused) = (out.bytes.len(), self.paused());
+        self.handle_event(now, event, out);
+        self.note_output(now, output_before, out);
+        // The time during which the socket was not read does not count as the client's idle time.
         if was_paused
             && !self.paused()
             && let Some(idle) = &mut self.idle
         {
-            idle.heard(now);
+            idle.received(now);
         }
     }
 
     fn deadline(&self) -> Option<Instant> {
         match &self.state {
             State::Closed => None,
-            State::Parting { until, .. } => Some(*until),
+            State::CloseSent { until, .. } => Some(*until),
             state => {
                 let idle = (self.idle.as_ref()).and_then(|idle| idle.deadline(!self.paused()));
                 let drain = match state {
@@ -517,9 +541,9 @@ impl protocol::Connection for Connection {
     }
 
     fn expire(&mut self, now: Now, out: &mut Outbound) {
-        if let State::Parting { until, .. } = &self.state {
+        if let State::CloseSent { until, .. } = &self.state {
             if *until <= now.monotonic {
-                self.part(out);
+                self.finish_close(out);
             }
             return;
         }
@@ -533,9 +557,9 @@ impl protocol::Connection for Connection {
         if matches!(self.state, State::Closed) {
             return;
         }
-        if idle.must_speak(now) {
+        if idle.is_heartbeat_due(now) {
             Frame::write(FrameKind::Amqp, 0, out.bytes.head(), |_| {});
-            idle.spoken(now);
+            idle.sent(now);
         }
         if is_read && let Some(ttl) = idle.overdue(now) {
             let detail = format!(

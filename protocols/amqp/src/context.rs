@@ -12,61 +12,61 @@ use hind_model::uuid::Uuid;
 use rustc_hash::FxHasher;
 
 use crate::codec::{Composite, Encoder, Frame, FrameKind};
-use crate::open::Terms;
+use crate::open::RemoteOpen;
 use crate::options::Options;
 use crate::partial_budget::PartialBudget;
-use crate::ticket::Asked;
+use crate::ticket::Request;
 use crate::transactions::Transactions;
 
 /// The time, options and output buffers of one call of the state machine.
 pub(crate) struct Context<'a> {
     pub now: Now,
     pub options: &'a Options,
-    /// What the client has said of itself.
-    pub terms: &'a Terms,
+    /// The parameters of the client's open frame.
+    pub remote_open: &'a RemoteOpen,
     pub transactions: &'a mut Transactions,
-    pub names: &'a mut Names,
-    /// When to look whether clients have given back the credit that they were to.
-    pub alarm: &'a mut Option<Instant>,
-    /// What messages hold that are still arriving.
+    pub ids: &'a mut IdGenerator,
+    /// The earliest time at which a drain may time out.
+    pub drain_deadline: &'a mut Option<Instant>,
+    /// The memory that incomplete messages hold.
     pub partial_budget: &'a PartialBudget,
     pub out: &'a mut Outbound,
 }
 
-/// Names that nobody else has, nor can guess.
+/// Generates the names of dynamic nodes and the ids of uploads and downloads.
 #[derive(Debug)]
-pub(crate) struct Names {
+pub(crate) struct IdGenerator {
     seed: u64,
-    made: u64,
+    names: u64,
     bodies: u32,
 }
 
-impl Names {
-    /// `seed` is unpredictable.
+impl IdGenerator {
+    /// `seed` must be unpredictable.
     pub fn new(seed: u64) -> Self {
         Self {
             seed,
-            made: 0,
+            names: 0,
             bodies: 0,
         }
     }
 
-    /// A number for a body on its way, in or out, with its channel in the upper half. The next session there does not have those
-    /// of the last one again: what was asked about them may still be answered.
-    pub fn next_body(&mut self, channel: u16) -> u64 {
+    /// An id for an upload or download, with the channel in the upper half. The next session on a channel does not
+    /// reuse the ids of the previous one, for which events may still arrive.
+    pub fn next_body_id(&mut self, channel: u16) -> u64 {
         self.bodies = self.bodies.wrapping_add(1);
         u64::from(channel) << 32 | u64::from(self.bodies)
     }
 
-    /// The next one, in the form of a random UUID, as Artemis names such queues.
+    /// A unique name in the form of a random UUID, as Artemis names temporary queues.
     fn next(&mut self) -> String {
-        self.made += 1;
+        self.names += 1;
         let half = |salt: u64| {
             let mut hasher = FxHasher::default();
             hasher.write_u64(self.seed);
-            hasher.write_u64(self.made);
+            hasher.write_u64(self.names);
             hasher.write_u64(salt);
-            // Its last step: every bit of what went in decides about every bit.
+            // The finalizer of SplitMix64: each input bit affects every output bit.
             let mut bits = hasher.finish().wrapping_mul(0x9e37_79b9_7f4a_7c15);
             bits = (bits ^ bits >> 30).wrapping_mul(0xbf58_476d_1ce4_e5b9);
             bits = (bits ^ bits >> 27).wrapping_mul(0x94d0_49bb_1331_11eb);
@@ -78,39 +78,44 @@ impl Names {
 }
 
 impl Context<'_> {
-    /// The links are looked at then, or before.
+    /// Schedules a check for timed-out drains no later than `at`.
     pub fn wake_at(&mut self, at: Instant) {
-        *self.alarm = Some(self.alarm.map_or(at, |before| before.min(at)));
+        *self.drain_deadline = Some(self.drain_deadline.map_or(at, |before| before.min(at)));
     }
 
-    /// A name that nobody else has.
-    pub fn new_name(&mut self) -> String {
-        self.names.next()
+    /// A unique name for a dynamic node.
+    pub fn new_node_name(&mut self) -> String {
+        self.ids.next()
     }
 
-    /// Says something on a channel.
-    pub fn say<'p>(&mut self, channel: u16, performative: &impl Composite<'p>) {
-        say(channel, performative, self.out.bytes.head());
+    /// Sends a performative to the client.
+    pub fn send<'p>(&mut self, channel: u16, performative: &impl Composite<'p>) {
+        write_frame(channel, performative, self.out.bytes.head());
     }
 
-    /// Asks the engine.
-    pub fn ask(&mut self, command: Command) {
+    /// Submits a command to the engine.
+    pub fn submit(&mut self, command: Command) {
         self.out.commands.push(command);
     }
 
-    /// Asks it something about a consumer.
-    pub fn ask_of(&mut self, consumer: ConsumerId, command: ConsumerCommand) {
-        self.ask(Command::Consumer(consumer, command));
+    /// Submits a command for a consumer.
+    pub fn submit_consumer(&mut self, consumer: ConsumerId, command: ConsumerCommand) {
+        self.submit(Command::Consumer(consumer, command));
     }
 
-    /// Asks it something about an address or a queue.
-    pub fn resource(&mut self, session: SessionId, command: ResourceCommand, asked: Asked) {
-        self.ask(Command::Resource(session, command, asked.ticket()));
+    /// Submits a command for an address or a queue.
+    pub fn submit_resource(
+        &mut self,
+        session: SessionId,
+        command: ResourceCommand,
+        request: Request,
+    ) {
+        self.submit(Command::Resource(session, command, request.ticket()));
     }
 }
 
 /// Appends a frame with a performative and no payload.
-pub(crate) fn say<'p>(channel: u16, performative: &impl Composite<'p>, out: &mut BytesMut) {
+pub(crate) fn write_frame<'p>(channel: u16, performative: &impl Composite<'p>, out: &mut BytesMut) {
     Frame::write(FrameKind::Amqp, channel, out, |out| {
         performative.write(&mut Encoder::new(out));
     });

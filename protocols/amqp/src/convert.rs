@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Message of AMQP → engine message. The way back is in `delivery`.
+//! Converts an incoming AMQP message to an engine message. [`delivery`](crate::delivery) has the other direction.
 //!
-//! The bare message stays as it came: a body that is one run of bytes or text lies in it as a slice, and only what others
-//! could not read otherwise, maps and lists, is translated beside it. What the broker acts on is copied into properties, by the
-//! names that Artemis gives them; the other application properties are read from the message when somebody asks for them.
+//! The bare message is kept unchanged. A binary or string body is a slice of it; maps and lists are also converted to
+//! Core's layout for other protocols. What the broker acts on is copied into properties with Artemis's names; the other
+//! application properties are decoded on demand.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -33,7 +33,7 @@ pub(crate) use hind_model::message::content::JAVA_OBJECT;
 /// The property for `subject`.
 pub(crate) const TYPE: &str = "JMSType";
 
-/// Annotations that speak to brokers and clients of JMS [Artemis manual, AMQP; JMS mapping of AMQP].
+/// The message annotations that brokers and JMS clients interpret [Artemis manual, AMQP; JMS mapping of AMQP].
 pub(crate) mod annotation {
     pub const KIND: &str = "x-opt-jms-msg-type";
     pub const DESTINATION: &str = "x-opt-jms-dest";
@@ -43,7 +43,7 @@ pub(crate) mod annotation {
     pub const DELIVERY_DELAY: &str = "x-opt-delivery-delay";
 }
 
-/// What the annotations of a message say to brokers, read in one pass.
+/// The values of the annotations that the broker interprets, read in one pass.
 #[derive(Clone, Copy, Debug, Default)]
 struct Annotations {
     kind: Option<i64>,
@@ -52,7 +52,7 @@ struct Annotations {
     routing: Option<i64>,
     delivery_time: Option<i64>,
     delivery_delay: Option<i64>,
-    /// There are others, which become properties.
+    /// The message has other annotations, which become properties.
     has_others: bool,
 }
 
@@ -63,15 +63,15 @@ impl Annotations {
             return all;
         };
         for (name, value) in pairs(map) {
-            match all.place(name) {
-                Some(place) => *place = integer(&value),
+            match all.slot(name) {
+                Some(slot) => *slot = integer(&value),
                 None => all.has_others = true,
             }
         }
         all
     }
 
-    fn place(&mut self, name: &str) -> Option<&mut Option<i64>> {
+    fn slot(&mut self, name: &str) -> Option<&mut Option<i64>> {
         Some(match name {
             annotation::KIND => &mut self.kind,
             annotation::DESTINATION => &mut self.destination,
@@ -84,45 +84,45 @@ impl Annotations {
     }
 }
 
-/// Where the messages of a link go.
+/// The destination of a link's messages.
 #[derive(Clone, Debug)]
 pub(crate) enum Target {
-    /// There.
+    /// The node that the link's target names.
     Node(Node),
-    /// Each says so itself.
+    /// An anonymous relay: the `to` field of each message.
     Anonymous,
 }
 
-/// Why a message is not taken.
+/// Why a message cannot be converted.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) enum Unfit {
-    /// It cannot be read.
+pub(crate) enum InvalidMessage {
+    /// Its encoding is invalid.
     Malformed(Malformed),
-    /// It does not say where it goes, and nothing else does.
-    Nowhere,
+    /// It was sent to an anonymous relay without a `to` field.
+    MissingAddress,
 }
 
-impl From<Malformed> for Unfit {
+impl From<Malformed> for InvalidMessage {
     fn from(malformed: Malformed) -> Self {
         Self::Malformed(malformed)
     }
 }
 
-/// A message that has come whole.
+/// Converts a complete message. Also returns the routing type that its sender asks for.
 ///
 /// # Errors
-/// It is none, or has no address.
+/// The message is malformed or has no address.
 pub(crate) fn message(
     encoded: Payload<'_>,
     target: &Target,
     options: &Options,
     now: Now,
-) -> Result<(Arc<Message>, Option<RoutingType>), Unfit> {
+) -> Result<(Arc<Message>, Option<RoutingType>), InvalidMessage> {
     let mut sections = Sections::default();
     sections.fill(&encoded)?;
-    let said = Annotations::of(&sections);
-    let (mut message, routing) = addressed(&sections, said, target, options, now)?;
-    let (kind, body) = body(&sections, said);
+    let known = Annotations::of(&sections);
+    let (mut message, routing) = addressed(&sections, known, target, options, now)?;
+    let (kind, body) = body(&sections, known);
     message.kind = kind;
     let (annotations, bare) = (sections.annotations, sections.bare);
     let original = match body {
@@ -136,35 +136,38 @@ pub(crate) fn message(
             Original::whole(annotations, bare)
         }
     };
-    message.original = Some(original.lending(sections.application_properties.is_some()));
+    message.original =
+        Some(original.with_properties_in_place(sections.application_properties.is_some()));
     Ok((Arc::new(message), routing))
 }
 
-/// Everything but the body.
+/// Converts everything except the body.
 ///
 /// # Errors
-/// It has no address.
+/// The message has no address.
 pub(crate) fn envelope(
     sections: &Sections<'_>,
     target: &Target,
     options: &Options,
     now: Now,
-) -> Result<(Message, Option<RoutingType>), Unfit> {
+) -> Result<(Message, Option<RoutingType>), InvalidMessage> {
     addressed(sections, Annotations::of(sections), target, options, now)
 }
 
 fn addressed(
     sections: &Sections<'_>,
-    said: Annotations,
+    known: Annotations,
     target: &Target,
     options: &Options,
     now: Now,
-) -> Result<(Message, Option<RoutingType>), Unfit> {
+) -> Result<(Message, Option<RoutingType>), InvalidMessage> {
     let (address, routing) = match target {
         Target::Node(node) => (Arc::clone(&node.address), node.routing),
-        Target::Anonymous => named(sections, said, options).ok_or(Unfit::Nowhere)?,
+        Target::Anonymous => {
+            named(sections, known, options).ok_or(InvalidMessage::MissingAddress)?
+        }
     };
-    let routing = routing.or(match said.routing {
+    let routing = routing.or(match known.routing {
         Some(0) => Some(RoutingType::Multicast),
         Some(1) => Some(RoutingType::Anycast),
         _ => None,
@@ -180,27 +183,27 @@ fn addressed(
     message.timestamp = millis(properties.and_then(|it| it.creation_time)).unwrap_or(0);
     let expires = millis(properties.and_then(|it| it.absolute_expiry_time)).filter(|at| *at > 0);
     message.expiration = match header.and_then(|header| header.ttl) {
-        // As in Artemis, the time that the client has named counts before one that is worked out here.
+        // As in Artemis, `absolute-expiry-time` takes precedence over `ttl`.
         Some(ttl @ 1..) if expires.is_none() => now.wall + u64::from(ttl),
         _ => expires.unwrap_or(0),
     };
     let id = properties.and_then(|properties| properties.message_id);
     message.user_id = id.map(|id| text(&id).into_owned().into());
-    message.properties = engine_properties(sections, said, options, now);
+    message.properties = engine_properties(sections, known, options, now);
     Ok((message, routing))
 }
 
-/// Where a message says that it goes.
+/// The address and routing type from the message's `to` field and annotations.
 fn named(
     sections: &Sections<'_>,
-    said: Annotations,
+    known: Annotations,
     options: &Options,
 ) -> Option<(Arc<str>, Option<RoutingType>)> {
     let Some(Value::String(to)) = sections.properties.as_ref()?.to else {
         return None;
     };
     let node = Node::named(to, options);
-    let routing = match said.destination {
+    let routing = match known.destination {
         Some(0 | 2) => Some(RoutingType::Anycast),
         Some(1 | 3) => Some(RoutingType::Multicast),
         _ => node.routing,
@@ -227,14 +230,14 @@ fn integer(value: &Value<'_>) -> Option<i64> {
 
 fn engine_properties(
     sections: &Sections<'_>,
-    said: Annotations,
+    known: Annotations,
     options: &Options,
     now: Now,
 ) -> message::Properties {
     let mut builder = PropertiesBuilder::default();
-    annotations(sections, said, now, &mut builder);
+    annotations(sections, known, now, &mut builder);
     if let Some(properties) = &sections.properties {
-        standard(properties, said, &mut builder);
+        standard(properties, known, &mut builder);
     }
     if sections.application_properties.is_some() {
         for (name, encoded) in ApplicationProperties::of(sections.bare).unread() {
@@ -243,7 +246,7 @@ fn engine_properties(
             }
         }
     }
-    if matches!(sections.body, Body::Value(Value::Null)) && said.kind == Some(5) {
+    if matches!(sections.body, Body::Value(Value::Null)) && known.kind == Some(5) {
         builder.push(TEXT_IS_NULL, message::Value::Null);
     }
     builder.finish()
@@ -251,21 +254,21 @@ fn engine_properties(
 
 fn annotations(
     sections: &Sections<'_>,
-    said: Annotations,
+    known: Annotations,
     now: Now,
     builder: &mut PropertiesBuilder,
 ) {
-    let delay = said.delivery_delay.filter(|delay| *delay > 0);
+    let delay = known.delivery_delay.filter(|delay| *delay > 0);
     let delayed = delay.map(|delay| now.wall.cast_signed().saturating_add(delay));
-    if let Some(at) = said.delivery_time.or(delayed) {
+    if let Some(at) = known.delivery_time.or(delayed) {
         builder.push(SCHEDULED_DELIVERY, message::Value::Long(at));
     }
-    let Some(annotations) = sections.message_annotations.filter(|_| said.has_others) else {
+    let Some(annotations) = sections.message_annotations.filter(|_| known.has_others) else {
         return;
     };
     let mut encoded = BytesMut::new();
     for (name, value) in pairs(&annotations) {
-        if Annotations::default().place(name).is_none() {
+        if Annotations::default().slot(name).is_none() {
             encoded.clear();
             Encoder::new(&mut encoded).value(&value);
             push(&format!("{ANNOTATION}{name}"), &encoded, builder);
@@ -273,13 +276,13 @@ fn annotations(
     }
 }
 
-/// What has a place of its own in AMQP.
-fn standard(properties: &Properties<'_>, said: Annotations, builder: &mut PropertiesBuilder) {
+/// Copies the standard AMQP properties to the properties that Artemis uses for them.
+fn standard(properties: &Properties<'_>, known: Annotations, builder: &mut PropertiesBuilder) {
     if let Some(subject) = properties.subject {
         builder.push(TYPE, message::Value::Text(subject));
     }
     if let Some(Value::String(address)) = properties.reply_to {
-        let kind = said.reply_to.and_then(ReplyKind::from_number);
+        let kind = known.reply_to.and_then(ReplyKind::from_number);
         let scheme = kind.map_or("", ReplyKind::prefix);
         let reply_to = format!("{scheme}{address}");
         builder.push(REPLY_TO, message::Value::Text(&reply_to));
@@ -293,7 +296,7 @@ fn standard(properties: &Properties<'_>, said: Annotations, builder: &mut Proper
         }
         None => {}
     }
-    // Of a plain text the message's own id says all.
+    // An id that is a plain string needs no property: `user_id` has it.
     if let Some(Cow::Owned(id)) = properties.message_id.map(|id| ids::write(&id)) {
         builder.push(NATIVE_MESSAGE_ID, message::Value::Text(&id));
     }
@@ -316,7 +319,7 @@ fn standard(properties: &Properties<'_>, said: Annotations, builder: &mut Proper
     }
 }
 
-/// Adds a property with this encoded value, if it is of a type that others know.
+/// Adds a property with this encoded value, if other protocols have a type for it.
 fn push(name: &str, encoded: &[u8], builder: &mut PropertiesBuilder) {
     if let Some(value) = application::simple(encoded) {
         builder.push(name, value);
@@ -325,7 +328,7 @@ fn push(name: &str, encoded: &[u8], builder: &mut PropertiesBuilder) {
     }
 }
 
-/// A single value as text, as somebody would write it.
+/// The text of a primitive value; empty for null, decimals and compound values.
 pub(crate) fn text<'a>(value: &Value<'a>) -> Cow<'a, str> {
     match *value {
         Value::String(text) | Value::Symbol(text) => Cow::Borrowed(text),
@@ -349,15 +352,15 @@ pub(crate) fn text<'a>(value: &Value<'a>) -> Cow<'a, str> {
     }
 }
 
-/// A body for those who do not speak AMQP.
+/// The body that consumers of other protocols receive.
 enum Content<'a> {
-    /// It stands in the message like that.
+    /// A part of the encoded message.
     Slice(&'a [u8]),
-    /// It does not.
+    /// A converted copy.
     Translated(Bytes),
 }
 
-fn body<'a>(sections: &Sections<'a>, said: Annotations) -> (Kind, Content<'a>) {
+fn body<'a>(sections: &Sections<'a>, known: Annotations) -> (Kind, Content<'a>) {
     let content_type = sections
         .properties
         .as_ref()
@@ -380,7 +383,7 @@ fn body<'a>(sections: &Sections<'a>, said: Annotations) -> (Kind, Content<'a>) {
         Body::Value(Value::Binary(data)) => bytes(data),
         Body::Value(Value::String(text)) => (Kind::Text, Content::Slice(text.as_bytes())),
         Body::Value(Value::Null) => {
-            let is_text = said.kind == Some(5);
+            let is_text = known.kind == Some(5);
             let kind = if is_text { Kind::Text } else { Kind::Default };
             (kind, Content::Translated(Bytes::new()))
         }
@@ -392,7 +395,7 @@ fn body<'a>(sections: &Sections<'a>, said: Annotations) -> (Kind, Content<'a>) {
     }
 }
 
-/// A body that is one value, in the words of others.
+/// Converts an `amqp-value` body for other protocols.
 fn translated<'a>(value: &Value<'_>) -> (Kind, Content<'a>) {
     let native = match value {
         Value::Map(map) => native::map_to_core(map).map(|body| (Kind::Map, body)),
@@ -401,7 +404,7 @@ fn translated<'a>(value: &Value<'_>) -> (Kind, Content<'a>) {
         single => Some((Kind::Text, Bytes::from(text(single).into_owned()))),
     };
     let (kind, body) = native.unwrap_or_else(|| {
-        // Whoever is given it can at least pass it on.
+        // Core has no such type. The consumer gets the AMQP encoding as bytes, and can at least forward it.
         let mut encoded = BytesMut::new();
         Encoder::new(&mut encoded).value(value);
         (Kind::Bytes, encoded.freeze())
@@ -409,7 +412,7 @@ fn translated<'a>(value: &Value<'_>) -> (Kind, Content<'a>) {
     (kind, Content::Translated(body))
 }
 
-/// The pairs of a map that has a name for each.
+/// The entries of a map whose keys are symbols or strings.
 pub(crate) fn pairs<'a>(map: &Map<'a>) -> impl Iterator<Item = (&'a str, Value<'a>)> {
     let all = map.iter().map_while(Result::ok);
     all.filter_map(|(key, value)| match key {

@@ -1,55 +1,55 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The link on which a client begins and ends transactions [AMQP 4.1 to 4.3].
+//! The control link, on which a client declares and discharges transactions [AMQP 4.1 to 4.3].
 
 use std::collections::BTreeSet;
 
 use hind_model::id::TransactionId;
 
-use crate::attach::Place;
+use crate::attach::Endpoint;
 use crate::codec::{
     self, Body, Composite, Coordinator as Capabilities, Declare, DeliveryState, Discharge, Flow,
     Outcome, Role, Sections, Symbols, TargetOrCoordinator, Transfer, Value,
 };
 use crate::context::Context;
 use crate::fault::{Fault, Scope, condition};
-use crate::settle::say_outcome;
-use crate::ticket::Asked;
+use crate::settle::send_outcome;
+use crate::ticket::Request;
 use crate::transactions;
 
-/// What a coordinator can do: all that there is [AMQP 4.5.7] but to take part in somebody else's.
+/// All capabilities of [AMQP 4.5.7] except distributed and promotable transactions.
 const CAPABILITIES: [&str; 3] = [
     "amqp:local-transactions",
     "amqp:multi-txns-per-ssn",
     "amqp:multi-ssns-per-txn",
 ];
 
-/// Requests that may be under way.
+/// The link credit for requests.
 const CREDIT: u32 = 100;
 
-/// One that is attached.
+/// The broker's endpoint of a control link.
 #[derive(Debug)]
 pub(crate) struct Coordinator {
     count: u32,
-    /// What that was when the client was last given credit.
-    told: u32,
-    /// Begun here, and to be undone when it goes [AMQP 4.1].
+    /// The delivery count when credit was last granted.
+    granted_at: u32,
+    /// The open transactions that were declared on this link. They roll back when it detaches [AMQP 4.1].
     declared: BTreeSet<TransactionId>,
-    knows_rejected: bool,
+    supports_rejected: bool,
     /// Without `rejected`: the `delivery-id` of each discharge that the engine has not answered.
     discharging: BTreeSet<u32>,
 }
 
 impl Coordinator {
-    /// Attaches one, and tells the client so.
-    pub fn attach(attach: &codec::Attach<'_>, place: Place, cx: &mut Context<'_>) -> Self {
+    /// Attaches a control link and sends the broker's attach frame.
+    pub fn attach(attach: &codec::Attach<'_>, endpoint: Endpoint, cx: &mut Context<'_>) -> Self {
         let outcomes = attach.source.as_ref().map(|source| &source.outcomes.0);
         let count = attach.initial_delivery_count.unwrap_or(0);
         let coordinator = Self {
             count,
-            told: count,
+            granted_at: count,
             declared: BTreeSet::new(),
             discharging: BTreeSet::new(),
-            knows_rejected: outcomes.is_none_or(|outcomes| {
+            supports_rejected: outcomes.is_none_or(|outcomes| {
                 outcomes.is_empty() || outcomes.contains(&"amqp:rejected:list")
             }),
         };
@@ -57,7 +57,7 @@ impl Coordinator {
             capabilities: Symbols(CAPABILITIES.to_vec()),
         };
         let answer = codec::Attach {
-            handle: place.handle,
+            handle: endpoint.handle,
             role: Role::Receiver,
             target: Some(TargetOrCoordinator::Coordinator(capabilities)),
             unsettled: None,
@@ -68,11 +68,11 @@ impl Coordinator {
             properties: None,
             ..attach.clone()
         };
-        cx.say(place.channel, &answer);
+        cx.send(endpoint.channel, &answer);
         coordinator
     }
 
-    /// What the client is told of its credit, which is always the same.
+    /// The link's flow state. The credit is always [`CREDIT`].
     pub fn state(&self, handle: u32) -> Flow<'static> {
         Flow {
             handle: Some(handle),
@@ -82,29 +82,29 @@ impl Coordinator {
         }
     }
 
-    /// What the client is told when it has used up half of its credit.
-    pub fn more_credit(&mut self, handle: u32) -> Option<Flow<'static>> {
-        let is_low = self.count.wrapping_sub(self.told) >= CREDIT / 2;
+    /// The flow state that renews the credit, once half of it is used.
+    pub fn renew_credit(&mut self, handle: u32) -> Option<Flow<'static>> {
+        let is_low = self.count.wrapping_sub(self.granted_at) >= CREDIT / 2;
         is_low.then(|| {
-            self.told = self.count;
+            self.granted_at = self.count;
             self.state(handle)
         })
     }
 
-    /// A request. `arriving`: the transactions of messages that have not come whole.
+    /// Handles a declare or discharge. `arriving`: the transactions that have an incomplete message.
     ///
     /// # Errors
-    /// It cannot be answered by an outcome.
+    /// The request fails in a way that a `rejected` outcome cannot report.
     pub fn transfer(
         &mut self,
         transfer: &Transfer<'_>,
         payload: &[u8],
         arriving: &[TransactionId],
-        place: Place,
+        endpoint: Endpoint,
         cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
         self.count = self.count.wrapping_add(1);
-        let scope = Scope::Link(place.handle);
+        let scope = Scope::Link(endpoint.handle);
         let Some(number) = transfer.delivery_id else {
             let detail = "the first transfer of a message has no delivery-id";
             let clause = "AMQP 2.7.5 delivery-id";
@@ -116,7 +116,7 @@ impl Coordinator {
             ));
         };
         if transfer.settled {
-            let detail = "a request to a coordinator is settled before it is answered";
+            let detail = "a declare or discharge must not be sent settled";
             let clause = "AMQP 4.2";
             return Err(Fault::violation(
                 scope,
@@ -125,13 +125,13 @@ impl Coordinator {
                 detail,
             ));
         }
-        match self.request(transfer, payload, arriving, number, place, cx) {
+        match self.request(transfer, payload, arriving, number, endpoint, cx) {
             Ok(()) => Ok(()),
             Err(fault)
-                if self.knows_rejected && fault.condition != condition::TRANSACTION_ROLLBACK =>
+                if self.supports_rejected && fault.condition != condition::TRANSACTION_ROLLBACK =>
             {
                 let rejected = DeliveryState::Outcome(Outcome::Rejected(Some(fault.error())));
-                say_outcome(place.channel, number, true, &rejected, cx);
+                send_outcome(endpoint.channel, number, true, &rejected, cx);
                 Ok(())
             }
             Err(fault) => Err(fault),
@@ -144,63 +144,68 @@ impl Coordinator {
         payload: &[u8],
         arriving: &[TransactionId],
         number: u32,
-        place: Place,
+        endpoint: Endpoint,
         cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
-        let refused =
-            |condition, detail| Err(Fault::refused(Scope::Link(place.handle), condition, detail));
+        let refused = |condition, detail| {
+            Err(Fault::refused(
+                Scope::Link(endpoint.handle),
+                condition,
+                detail,
+            ))
+        };
         if transfer.state.is_some() || transfer.more {
             let detail =
-                "a request to a coordinator is part of a transaction, or of several frames";
+                "a declare or discharge must be a single transfer without a delivery state";
             return refused(condition::NOT_ALLOWED, detail);
         }
         let Body::Value(Value::Described(request)) = Sections::read(payload)?.body else {
             return refused(
                 condition::NOT_ALLOWED,
-                "a coordinator takes declare and discharge",
+                "a message to a coordinator must be a declare or a discharge",
             );
         };
         match request.descriptor.code() {
             Some(Declare::CODE) => {
                 if Declare::of(&request)?.global_id.is_some() {
-                    let detail = "distributed transactions are not spoken of in AMQP here";
+                    let detail = "distributed transactions are not supported over AMQP; declare without a global-id";
                     return refused(condition::NOT_IMPLEMENTED, detail);
                 }
-                let Some((id, begin)) = cx.transactions.declare(place.session) else {
+                let Some((id, begin)) = cx.transactions.declare(endpoint.session) else {
                     return refused(
                         condition::RESOURCE_LIMIT_EXCEEDED,
-                        "too many transactions are open",
+                        "the connection has reached its limit of 1000 open transactions; discharge one first",
                     );
                 };
-                cx.ask(begin);
+                cx.submit(begin);
                 self.declared.insert(id);
                 let name = transactions::name(id);
                 let declared = DeliveryState::Outcome(Outcome::Declared(&name));
-                say_outcome(place.channel, number, true, &declared, cx);
+                send_outcome(endpoint.channel, number, true, &declared, cx);
                 Ok(())
             }
             Some(Discharge::CODE) => {
                 let discharge = Discharge::of(&request)?;
                 let Some(id) = cx.transactions.named(discharge.txn_id) else {
-                    return Err(transactions::unknown(Scope::Link(place.handle)));
+                    return Err(transactions::unknown(Scope::Link(endpoint.handle)));
                 };
                 if !discharge.fail && arriving.contains(&id) {
-                    // This ends the link, and with it all that was declared there [AMQP 4.4.1].
-                    let detail = "a message of the transaction has not come whole";
+                    // This detaches the link, which rolls back all transactions declared on it [AMQP 4.4.1].
+                    let detail = "the transaction was rolled back: it was discharged while one of its messages was incomplete";
                     return refused(condition::TRANSACTION_ROLLBACK, detail);
                 }
                 self.declared.remove(&id);
-                if !self.knows_rejected {
+                if !self.supports_rejected {
                     self.discharging.insert(number);
                 }
-                let ticket = Asked::Discharge(place.channel, number).ticket();
+                let ticket = Request::Discharge(endpoint.channel, number).ticket();
                 let end = cx.transactions.discharge(id, discharge.fail, ticket);
                 cx.out.commands.extend(end);
                 Ok(())
             }
             _ => refused(
                 condition::NOT_ALLOWED,
-                "a coordinator takes declare and discharge",
+                "a message to a coordinator must be a declare or a discharge",
             ),
         }
     }
@@ -211,10 +216,10 @@ impl Coordinator {
         self.discharging.remove(&number)
     }
 
-    /// The link goes: what has been begun on it and not ended is undone.
-    pub fn leave(&mut self, cx: &mut Context<'_>) {
+    /// Rolls back the open transactions of a link that detaches.
+    pub fn roll_back_declared(&mut self, cx: &mut Context<'_>) {
         for id in std::mem::take(&mut self.declared) {
-            cx.out.commands.extend(cx.transactions.lose(id));
+            cx.out.commands.extend(cx.transactions.roll_back(id));
         }
     }
 }

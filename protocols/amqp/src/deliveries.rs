@@ -1,21 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Deliveries that are not settled, in one direction of a session, by the numbers that their sender gives them.
+//! The unsettled deliveries in one direction of a session, by `delivery-id`.
 
 use std::collections::VecDeque;
 
-/// What is known of each delivery.
+/// A queue of per-delivery state, ordered by `delivery-id`.
 ///
-/// Numbers count up by one and go round [AMQP 2.8.7, 2.8.10], and so are compared by how far they are from the oldest.
+/// Ids are serial numbers that wrap around [AMQP 2.8.7, 2.8.10], so they are compared by their distance from the
+/// oldest.
 ///
-/// *Invariant*: of a long list at least half is there: a delivery that is never settled keeps itself in memory and nothing
-/// else.
+/// *Invariant*: in a long queue at least half of the slots are occupied, so a delivery that is never settled does not
+/// keep the slots of later ones in memory.
 #[derive(Debug)]
-pub(crate) struct Deliveries<T> {
+pub(crate) struct Unsettled<T> {
     slots: VecDeque<(u32, Option<T>)>,
     open: usize,
 }
 
-impl<T> Default for Deliveries<T> {
+impl<T> Default for Unsettled<T> {
     fn default() -> Self {
         Self {
             slots: VecDeque::new(),
@@ -24,25 +25,25 @@ impl<T> Default for Deliveries<T> {
     }
 }
 
-impl<T> Deliveries<T> {
-    /// From this length on settled ones in the middle are cleared out.
+impl<T> Unsettled<T> {
+    /// Above this length, empty slots in the middle are removed.
     const LONG: usize = 64;
 
-    /// Whether a number may follow: it has to be higher than the last one.
+    /// Whether `number` is later than the last id in the queue.
     pub fn may_follow(&self, number: u32) -> bool {
         let distance = |(last, _): &(u32, Option<T>)| number.wrapping_sub(*last);
         let last = self.slots.back().map(distance);
         last.is_none_or(|distance| (1..=u32::MAX / 2).contains(&distance))
     }
 
-    /// Another one, whose number may follow.
+    /// Adds a delivery whose id [may follow](Self::may_follow).
     pub fn push(&mut self, number: u32, of: T) {
         debug_assert!(self.may_follow(number));
         self.slots.push_back((number, Some(of)));
         self.open += 1;
     }
 
-    /// Where the first is that is not before this number.
+    /// The index of the first slot whose id is not before `number`.
     fn at(&self, number: u32) -> usize {
         let Some((oldest, _)) = self.slots.front() else {
             return 0;
@@ -52,7 +53,7 @@ impl<T> Deliveries<T> {
             // Before all of them.
             return 0;
         }
-        // They follow on each other, unless some were cleared out.
+        // Ids are consecutive unless slots were removed.
         match self.slots.get(distance as usize) {
             Some((there, _)) if *there == number => distance as usize,
             _ => self
@@ -61,19 +62,19 @@ impl<T> Deliveries<T> {
         }
     }
 
-    /// What is known of one.
+    /// The state of one delivery.
     pub fn get_mut(&mut self, number: u32) -> Option<&mut T> {
         let at = self.at(number);
         let (there, of) = self.slots.get_mut(at)?;
         of.as_mut().filter(|_| *there == number)
     }
 
-    /// All that are there.
+    /// The states of all deliveries.
     pub fn iter_mut(&mut self) -> impl Iterator<Item = &mut T> {
         self.slots.iter_mut().filter_map(|(_, of)| of.as_mut())
     }
 
-    /// Takes those from `first` to `last` out, one after the other, of which `wanted` says so.
+    /// Removes the deliveries from `first` to `last` for which `wanted` is true, and passes them to `taken` in order.
     pub fn take(
         &mut self,
         first: u32,
@@ -99,20 +100,20 @@ impl<T> Deliveries<T> {
             }
             at += 1;
         }
-        self.clear_out();
+        self.remove_empty_slots();
     }
 
-    /// Takes one out.
+    /// Removes one delivery.
     pub fn take_one(&mut self, number: u32) -> Option<T> {
         let at = self.at(number);
         let (there, slot) = self.slots.get_mut(at)?;
         let taken = slot.take_if(|_| *there == number)?;
         self.open -= 1;
-        self.clear_out();
+        self.remove_empty_slots();
         Some(taken)
     }
 
-    /// Takes out all of which `is_over` says so. The numbers of the last ones may be used again.
+    /// Removes all deliveries for which `is_over` is true. The ids of removed deliveries at the end may be reused.
     pub fn forget(&mut self, mut is_over: impl FnMut(u32, &mut T) -> bool) {
         for (number, slot) in &mut self.slots {
             if slot.take_if(|of| is_over(*number, of)).is_some() {
@@ -122,10 +123,10 @@ impl<T> Deliveries<T> {
         while let Some((_, None)) = self.slots.back() {
             self.slots.pop_back();
         }
-        self.clear_out();
+        self.remove_empty_slots();
     }
 
-    fn clear_out(&mut self) {
+    fn remove_empty_slots(&mut self) {
         while let Some((_, None)) = self.slots.front() {
             self.slots.pop_front();
         }
@@ -139,7 +140,7 @@ impl<T> Deliveries<T> {
 mod tests {
     use super::*;
 
-    fn taken(deliveries: &mut Deliveries<u32>, first: u32, last: u32) -> Vec<u32> {
+    fn taken(deliveries: &mut Unsettled<u32>, first: u32, last: u32) -> Vec<u32> {
         let mut all = Vec::new();
         deliveries.take(
             first,
@@ -154,8 +155,8 @@ mod tests {
     }
 
     #[test]
-    fn amqp_2_8_10_deliveries_are_settled_by_ranges_that_may_go_round() {
-        let mut deliveries = Deliveries::default();
+    fn amqp_2_8_10_deliveries_are_settled_by_ranges_that_may_wrap() {
+        let mut deliveries = Unsettled::default();
         let start = u32::MAX - 3;
         for number in 0..10 {
             let number = start.wrapping_add(number);
@@ -174,15 +175,15 @@ mod tests {
     }
 
     #[test]
-    fn one_that_stays_keeps_no_others_in_memory() {
-        let mut deliveries = Deliveries::default();
+    fn an_unsettled_delivery_does_not_keep_later_slots_in_memory() {
+        let mut deliveries = Unsettled::default();
         for number in 0..100_000 {
             deliveries.push(number, number);
             if number > 0 {
                 assert_eq!(deliveries.take_one(number), Some(number));
             }
         }
-        assert!(deliveries.slots.len() <= Deliveries::<u32>::LONG);
+        assert!(deliveries.slots.len() <= Unsettled::<u32>::LONG);
         deliveries.push(100_000, 100_000);
         assert_eq!(taken(&mut deliveries, 0, 200_000), [0, 100_000]);
     }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Engine message → message of AMQP. The way in is in `convert`.
+//! Encodes an engine message for an AMQP consumer. [`convert`](crate::convert) has the other direction.
 //!
-//! What came by AMQP goes out as it came, but for its header, added annotations and the address and expiry of a copy. Everything else
-//! is put together from properties and body, as Artemis and the JMS mapping of AMQP have it.
+//! A message that arrived over AMQP is sent unchanged, except for its header, added annotations, and the address and
+//! expiry of a copy. Any other message is built from its properties and body, following Artemis and the JMS mapping of
+//! AMQP.
 
 use bytes::{Bytes, BytesMut};
 use hind_model::event::Delivery;
@@ -26,24 +27,24 @@ use crate::ids::Id;
 const MESSAGE_ANNOTATIONS: Descriptor<'static> = Descriptor::Code(0x72);
 const APPLICATION_PROPERTIES: Descriptor<'static> = Descriptor::Code(0x74);
 
-/// What follows on the part of a message that has been written.
+/// The parts of a message that follow the bytes that [`write`] has appended.
 #[derive(Clone, Copy, Debug, Default)]
-pub(crate) struct Rest<'a> {
-    /// The body, if it lies in memory and is not written yet.
+pub(crate) struct Remainder<'a> {
+    /// The body, if it is in memory and has not been written.
     pub body: Option<&'a Bytes>,
-    /// What stands behind it.
+    /// The bytes after the body.
     pub tail: Option<&'a [u8]>,
 }
 
-impl Rest<'_> {
-    /// How long it is, in bytes.
+impl Remainder<'_> {
+    /// The length in bytes.
     pub fn len(&self) -> usize {
         self.body.map_or(0, Bytes::len) + self.tail.map_or(0, <[u8]>::len)
     }
 }
 
-/// Appends a delivery up to its body.
-pub(crate) fn write<'a>(delivery: &'a Delivery, now: Now, out: &mut BytesMut) -> Rest<'a> {
+/// Appends a message up to the content of its body.
+pub(crate) fn write<'a>(delivery: &'a Delivery, now: Now, out: &mut BytesMut) -> Remainder<'a> {
     let message = &*delivery.message;
     header(delivery, now, out);
     match &message.original {
@@ -51,9 +52,9 @@ pub(crate) fn write<'a>(delivery: &'a Delivery, now: Now, out: &mut BytesMut) ->
             annotations(message, original, out);
             head(message, original, out);
             if original.is_whole() {
-                return Rest::default();
+                return Remainder::default();
             }
-            Rest {
+            Remainder {
                 body: message.body.inline(),
                 tail: Some(original.tail()).filter(|tail| !tail.is_empty()),
             }
@@ -62,13 +63,16 @@ pub(crate) fn write<'a>(delivery: &'a Delivery, now: Now, out: &mut BytesMut) ->
     }
 }
 
-/// How long a delivery is as it is sent, in bytes.
+/// The encoded length of a message in bytes.
 pub(crate) fn length(delivery: &Delivery, now: Now) -> u64 {
     let mut head = BytesMut::new();
     let rest = write(delivery, now, &mut head);
     let in_file = delivery.message.body.large().map_or(0, |large| {
-        let seams = body::seams(&delivery.message).into_iter();
-        large.size + seams.map(|(_, seam)| seam.len() as u64).sum::<u64>()
+        let boundaries = body::boundaries(&delivery.message).into_iter();
+        large.size
+            + boundaries
+                .map(|(_, boundary)| boundary.len() as u64)
+                .sum::<u64>()
     });
     (head.len() + rest.len()) as u64 + in_file
 }
@@ -99,19 +103,19 @@ fn header(delivery: &Delivery, now: Now, out: &mut BytesMut) {
             delivery_count: None,
         };
     if is_durable_alone {
-        // Most are: the same as the codec writes.
+        // Fast path for the most common header, with the bytes that the codec would write.
         out.extend_from_slice(&[0, 0x53, 0x70, 0xc0, 2, 1, 0x41]);
     } else {
         header.write(&mut Encoder::new(out));
     }
 }
 
-/// The annotations that a message came with, and what has been found out since.
+/// Appends the sender's annotations and those that the broker has added.
 fn annotations(message: &Message, original: &Original, out: &mut BytesMut) {
     if message.properties.is_empty() {
         return out.extend_from_slice(original.annotations());
     }
-    let found_out: SmallVec<[(&str, Value<'_>); 4]> = message
+    let added: SmallVec<[(&str, Value<'_>); 4]> = message
         .properties
         .iter()
         .filter_map(|(name, value)| {
@@ -119,31 +123,32 @@ fn annotations(message: &Message, original: &Original, out: &mut BytesMut) {
             known.map(|(_, annotation)| (*annotation, value))
         })
         .collect();
-    if found_out.is_empty() {
+    if added.is_empty() {
         out.extend_from_slice(original.annotations());
         return;
     }
     let read = Sections::read(original.annotations());
-    let came = read.ok().and_then(|sections| sections.message_annotations);
-    let came = came.unwrap_or_default();
-    let is_old = |name: &str| found_out.iter().any(|(new, _)| *new == name);
-    let kept = || pairs(&came).filter(|(name, _)| !is_old(name));
+    let original_map = read.ok().and_then(|sections| sections.message_annotations);
+    let original_map = original_map.unwrap_or_default();
+    let is_old = |name: &str| added.iter().any(|(new, _)| *new == name);
+    let kept = || pairs(&original_map).filter(|(name, _)| !is_old(name));
     let mut out = Encoder::new(out);
     out.descriptor(MESSAGE_ANNOTATIONS);
-    out.map(2 * (kept().count() + found_out.len()), |out| {
+    out.map(2 * (kept().count() + added.len()), |out| {
         for (name, value) in kept() {
             out.value(&codec::Value::Symbol(name));
             out.value(&value);
         }
-        for (name, value) in &found_out {
+        for (name, value) in &added {
             out.value(&codec::Value::Symbol(name));
             out.value(&amqp_value(*value));
         }
     });
 }
 
-/// What stands before the body. A dead-lettered, expired, moved or diverted copy is a new message, as in Artemis: it names
-/// its new address and its own expiry time. Clients would discard a dead letter that still had the original's.
+/// Appends the bare message up to its body. A dead-lettered, expired, moved or diverted copy is a new message, as in
+/// Artemis: it names its new address and its own expiry time. Clients would discard a dead letter that still had the
+/// original's.
 fn head(message: &Message, original: &Original, out: &mut BytesMut) {
     let properties = message
         .is_copy()
@@ -179,9 +184,9 @@ fn amqp_value(value: Value<'_>) -> codec::Value<'_> {
     }
 }
 
-/// The properties of a message by the places that AMQP has for them.
+/// The properties of a message, sorted into the AMQP sections and fields that carry them.
 #[derive(Default)]
-struct Sorted<'a> {
+struct MappedProperties<'a> {
     annotations: SmallVec<[(&'a str, codec::Value<'a>); 8]>,
     application: SmallVec<[(&'a str, codec::Value<'a>); 12]>,
     native_id: Option<Id<'a>>,
@@ -196,23 +201,23 @@ struct Sorted<'a> {
     user: Option<&'a str>,
 }
 
-impl<'a> Sorted<'a> {
+impl<'a> MappedProperties<'a> {
     fn of(message: &'a Message) -> Self {
-        let mut sorted = Self::default();
+        let mut mapped = Self::default();
         let kind = body::jms_type(message);
-        sorted
+        mapped
             .annotations
             .push((annotation::KIND, codec::Value::Byte(kind)));
         if let Some(routing) = message.asked_routing() {
             let destination = codec::Value::Byte(i8::from(routing == 0));
-            sorted
+            mapped
                 .annotations
                 .push((annotation::DESTINATION, destination));
         }
         for (name, value) in message.all_properties() {
-            sorted.add(name, value, message);
+            mapped.add(name, value, message);
         }
-        sorted
+        mapped
     }
 
     fn add(&mut self, name: &'a str, value: Value<'a>, message: &Message) {
@@ -275,39 +280,39 @@ impl<'a> Sorted<'a> {
     }
 }
 
-/// A message that came by another protocol.
-fn translated<'a>(message: &'a Message, out: &mut BytesMut) -> Rest<'a> {
-    let sorted = Sorted::of(message);
+/// Appends a message that arrived over another protocol.
+fn translated<'a>(message: &'a Message, out: &mut BytesMut) -> Remainder<'a> {
+    let mapped = MappedProperties::of(message);
     let mut out = Encoder::new(out);
     out.descriptor(MESSAGE_ANNOTATIONS);
-    write_map(&sorted.annotations, codec::Value::Symbol, &mut out);
+    write_map(&mapped.annotations, codec::Value::Symbol, &mut out);
     let string = |text: &'a str| codec::Value::String(text);
     let content_type = match message.kind {
         Kind::Object => Some(JAVA_OBJECT),
-        _ => sorted.content_type,
+        _ => mapped.content_type,
     };
     let millis = |at: u64| (at > 0).then(|| at.cast_signed());
     let symbol = |text: &'a str| text.is_ascii().then_some(Symbol(text));
-    let native_id = sorted.native_id.as_ref().map(Id::value);
+    let native_id = mapped.native_id.as_ref().map(Id::value);
     let properties = Properties {
         message_id: native_id.or(message.user_id.as_deref().map(string)),
-        user_id: sorted.user.map(str::as_bytes),
+        user_id: mapped.user.map(str::as_bytes),
         to: Some(string(&message.address)),
-        subject: sorted.subject,
-        reply_to: sorted.reply_to.map(string),
-        correlation_id: sorted.correlation_id.as_ref().map(Id::value),
+        subject: mapped.subject,
+        reply_to: mapped.reply_to.map(string),
+        correlation_id: mapped.correlation_id.as_ref().map(Id::value),
         content_type: content_type.and_then(symbol),
-        content_encoding: sorted.content_encoding.and_then(symbol),
+        content_encoding: mapped.content_encoding.and_then(symbol),
         absolute_expiry_time: millis(message.expiration),
         creation_time: millis(message.timestamp),
-        group_id: sorted.group_id,
-        group_sequence: sorted.group_sequence,
-        reply_to_group_id: sorted.reply_to_group_id,
+        group_id: mapped.group_id,
+        group_sequence: mapped.group_sequence,
+        reply_to_group_id: mapped.reply_to_group_id,
     };
     properties.write(&mut out);
-    if !sorted.application.is_empty() {
+    if !mapped.application.is_empty() {
         out.descriptor(APPLICATION_PROPERTIES);
-        write_map(&sorted.application, codec::Value::String, &mut out);
+        write_map(&mapped.application, codec::Value::String, &mut out);
     }
     body::write(message, &mut out)
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Clients of a node that another broker serves, or will: where they are to go [AMQP 2.8.16 redirect].
+//! Tells clients where the active broker or its backup is [AMQP 2.8.16 redirect].
 
 use bytes::BytesMut;
 use hind_model::topology::host_and_port;
@@ -8,9 +8,10 @@ use crate::codec::{Encoder, ErrorCondition, Items, Map, Symbol, Value};
 use crate::fault::condition;
 use crate::options::Options;
 
-/// Where another broker is as clients read it, written to `out`. `None`: the address is none.
+/// Encodes a broker's address into `out`, as a redirect or `failover-server-list` has it. `None`: the address is
+/// invalid.
 ///
-/// A client that has come under TLS goes nowhere that is not said to have it.
+/// A client that connected with TLS follows it only if the scheme is `amqps`.
 pub(crate) fn server<'a>(
     address: &str,
     options: &Options,
@@ -30,8 +31,8 @@ pub(crate) fn server<'a>(
     Some(pairs(&all, out))
 }
 
-/// Why a connection is closed whose client has done nothing wrong.
-pub(crate) fn farewell<'a>(
+/// The error that closes a connection because this broker is not active: a redirect to `next`, or a forced close.
+pub(crate) fn redirect_error<'a>(
     next: Option<&str>,
     options: &Options,
     info: &'a mut BytesMut,
@@ -39,18 +40,22 @@ pub(crate) fn farewell<'a>(
     match next.and_then(|next| server(next, options, info)) {
         Some(server) => ErrorCondition {
             condition: Symbol(condition::REDIRECT),
-            description: Some("another broker is active"),
+            description: Some(
+                "this broker is not active; reconnect to the broker that the error's info names",
+            ),
             info: Some(server),
         },
         None => ErrorCondition {
             condition: Symbol(condition::FORCED),
-            description: Some("the broker is stopping, or does not serve"),
+            description: Some(
+                "this broker is stopping or not active; reconnect later or to another broker",
+            ),
             info: None,
         },
     }
 }
 
-/// A map of these, which is written to `out`.
+/// Encodes a map with symbol keys into `out`.
 pub(crate) fn pairs<'a>(pairs: &[(&str, Value<'_>)], out: &'a mut BytesMut) -> Map<'a> {
     let mut encoder = Encoder::new(out);
     for (name, value) in pairs {

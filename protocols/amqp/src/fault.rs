@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What was wrong, and what ends because of it: the link, its session or the connection [AMQP 2.8.14 to 2.8.18].
+//! An error for the peer, and whether it ends a link, a session or the connection [AMQP 2.8.14 to 2.8.18].
 
 use bytes::BytesMut;
 use hind_model::protocol::PeerViolation;
@@ -7,7 +7,7 @@ use hind_model::protocol::PeerViolation;
 use crate::codec::{Encoder, ErrorCondition, Items, Malformed, Map, Symbol, Value};
 use crate::delivery_tag::DeliveryTag;
 
-/// The names by which peers know what went wrong [AMQP 2.8.15 to 2.8.18, 4.5.8].
+/// The error conditions [AMQP 2.8.15 to 2.8.18, 4.5.8].
 pub(crate) mod condition {
     pub const DETACH_FORCED: &str = "amqp:link:detach-forced";
     /// Not in the specification: what Artemis calls a failed commit.
@@ -35,34 +35,34 @@ pub(crate) mod condition {
     pub const UNAUTHORIZED_ACCESS: &str = "amqp:unauthorized-access";
 }
 
-/// What ends because of a fault.
+/// The endpoint that a fault ends.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Scope {
-    /// All of it.
+    /// The connection.
     Connection,
-    /// The session on whose channel it was said.
+    /// The session on whose channel the frame arrived.
     Session,
-    /// The link of this handle there.
+    /// The link with this local handle in that session.
     Link(u32),
 }
 
-/// An error that the peer is told.
+/// An error that is reported to the peer.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Fault {
-    /// What ends.
+    /// The endpoint that ends.
     pub scope: Scope,
-    /// Its name.
+    /// One of [`condition`].
     pub condition: &'static str,
-    /// For people.
+    /// The text for the client's user and for the log.
     pub description: String,
-    /// The clause that the peer has broken, if it has.
+    /// The clause that the peer has violated, if any.
     pub clause: Option<&'static str>,
     /// The only entry of the error's `info` map, encoded.
     info: Option<Box<[u8]>>,
 }
 
 impl Fault {
-    /// The peer has broken a rule.
+    /// The peer has violated the protocol.
     pub fn violation(
         scope: Scope,
         condition: &'static str,
@@ -78,7 +78,7 @@ impl Fault {
         }
     }
 
-    /// The peer is refused something that it may ask for.
+    /// The broker refuses a request that the protocol allows.
     pub fn refused(scope: Scope, condition: &'static str, description: impl Into<String>) -> Self {
         Self {
             scope,
@@ -90,7 +90,7 @@ impl Fault {
     }
 
     /// Names the delivery that caused the error, as an anonymous relay must [ANONTERM 2.2.2].
-    pub fn naming(self, tag: Option<DeliveryTag>) -> Self {
+    pub fn with_tag(self, tag: Option<DeliveryTag>) -> Self {
         let info = tag.map(|tag| {
             let mut entry = BytesMut::new();
             let mut encoder = Encoder::new(&mut entry);
@@ -101,7 +101,7 @@ impl Fault {
         Self { info, ..self }
     }
 
-    /// As it is sent.
+    /// The error as it is sent.
     pub fn error(&self) -> ErrorCondition<'_> {
         ErrorCondition {
             condition: Symbol(self.condition),
@@ -110,7 +110,7 @@ impl Fault {
         }
     }
 
-    /// For the log, if the peer has broken a rule.
+    /// The violation for the log, if this is one.
     pub fn as_violation(&self) -> Option<PeerViolation> {
         self.clause.map(|clause| PeerViolation {
             clause,
@@ -119,7 +119,7 @@ impl Fault {
     }
 }
 
-/// Bytes that cannot be read end the connection: nobody knows what else they would have said.
+/// A malformed frame closes the connection, because its effect on the session and link state is unknown.
 impl From<Malformed> for Fault {
     fn from(malformed: Malformed) -> Self {
         Self::violation(

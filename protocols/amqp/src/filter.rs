@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Which messages a client wants of a source: the filters that are known here [AMQP 3.5.8, registered filters of Apache].
+//! The supported filters of a source: JMS selectors and no-local [AMQP 3.5.8, registered filters of Apache].
 
 use bytes::BytesMut;
 use hind_model::selector::no_local;
@@ -12,24 +12,25 @@ const SELECTOR_NAME: Descriptor<'static> = Descriptor::Name(SELECTOR_KEY);
 const NO_LOCAL: Descriptor<'static> = Descriptor::Code(0x0000_468c_0000_0003);
 const NO_LOCAL_NAME: Descriptor<'static> = Descriptor::Name(NO_LOCAL_KEY);
 
-/// How clients of JMS call them, and Artemis does.
+/// The symbolic descriptors, which are also the default keys in a filter set.
 const SELECTOR_KEY: &str = "apache.org:selector-filter:string";
 const NO_LOCAL_KEY: &str = "apache.org:no-local-filter:list";
 
-/// What of a filter set is known. The rest is not in the answer, and so the client knows.
+/// The supported entries of a filter set. The broker's attach omits the others, which tells the client that they do not
+/// apply.
 #[derive(Clone, Copy, Default, Debug)]
 pub(crate) struct Filters<'a> {
     /// A JMS selector.
     pub selector: Option<&'a str>,
-    /// The name that the client has given each, for the answer.
+    /// The client's key for the selector, which the reply repeats.
     selector_key: Option<&'a str>,
-    /// Nothing that its own connection has sent.
+    /// Exclude the messages of the consumer's own connection.
     pub no_local: bool,
     no_local_key: Option<&'a str>,
 }
 
 impl<'a> Filters<'a> {
-    /// Those of a source.
+    /// Reads the filter set of a source.
     pub fn of(source: &Source<'a>) -> Self {
         let mut filters = Self::default();
         let Some(map) = source.filter else {
@@ -50,7 +51,7 @@ impl<'a> Filters<'a> {
         filters
     }
 
-    /// What a queue with this filter lets in, to a client of that container.
+    /// The filters that a queue's filter expression stands for, for a client of `container`.
     pub fn of_queue(filter: &'a str, container: &str) -> Self {
         let (selector, no_local) = no_local::split(filter, container);
         Self {
@@ -60,7 +61,7 @@ impl<'a> Filters<'a> {
         }
     }
 
-    /// Appends them as pairs of a map, whose count is returned.
+    /// Appends the filters as map entries, and returns the number of keys plus values.
     pub fn write(&self, out: &mut BytesMut) -> usize {
         let mut out = Encoder::new(out);
         let mut count = 0;

@@ -1,59 +1,59 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How long each end may be silent [AMQP 2.4.5].
+//! The idle timeouts of both peers [AMQP 2.4.5].
 
 use std::time::Duration;
 
 use hind_model::time::{Instant, Now};
 
-/// When the client must have been heard, and when it must hear.
+/// Tracks when the client times out and when the broker must send a heartbeat.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Idle {
-    heard: Instant,
-    spoken: Instant,
-    /// How long the client may be silent; it was told half of it.
-    silence_max: Option<Duration>,
-    /// How long the broker is: half of what it may be.
+pub(crate) struct IdleTimeout {
+    last_received: Instant,
+    last_sent: Instant,
+    /// The broker's idle timeout. The open frame announces half of it.
+    timeout: Option<Duration>,
+    /// The heartbeat interval: half of the client's idle timeout.
     interval: Option<Duration>,
 }
 
-impl Idle {
-    /// With what each end has said.
-    pub fn new(silence_max: Option<Duration>, client: Option<Duration>, now: Now) -> Self {
+impl IdleTimeout {
+    /// Starts both timers, from the broker's and the client's idle timeout.
+    pub fn new(timeout: Option<Duration>, client: Option<Duration>, now: Now) -> Self {
         Self {
-            heard: now.monotonic,
-            spoken: now.monotonic,
-            silence_max,
+            last_received: now.monotonic,
+            last_sent: now.monotonic,
+            timeout,
             interval: client.map(|client| client / 2),
         }
     }
 
-    /// The client has said something.
-    pub fn heard(&mut self, now: Now) {
-        self.heard = now.monotonic;
+    /// Records that bytes have arrived from the client.
+    pub fn received(&mut self, now: Now) {
+        self.last_received = now.monotonic;
     }
 
-    /// The broker has.
-    pub fn spoken(&mut self, now: Now) {
-        self.spoken = now.monotonic;
+    /// Records that bytes were sent to the client.
+    pub fn sent(&mut self, now: Now) {
+        self.last_sent = now.monotonic;
     }
 
-    /// When one of the two must have said something. `is_read`: the client's silence counts.
+    /// The next timeout or heartbeat. The client cannot time out unless its socket `is_read`.
     pub fn deadline(&self, is_read: bool) -> Option<Instant> {
-        let heard = self.silence_max.filter(|_| is_read);
-        let heard = heard.map(|silence| self.heard.after(silence));
-        let spoken = self.interval.map(|interval| self.spoken.after(interval));
-        heard.into_iter().chain(spoken).min()
+        let expiry = self.timeout.filter(|_| is_read);
+        let expiry = expiry.map(|timeout| self.last_received.after(timeout));
+        let heartbeat = self.interval.map(|interval| self.last_sent.after(interval));
+        expiry.into_iter().chain(heartbeat).min()
     }
 
-    /// Whether the broker has to say something now.
-    pub fn must_speak(&self, now: Now) -> bool {
-        let due = self.interval.map(|interval| self.spoken.after(interval));
+    /// Whether a heartbeat is due.
+    pub fn is_heartbeat_due(&self, now: Now) -> bool {
+        let due = self.interval.map(|interval| self.last_sent.after(interval));
         due.is_some_and(|due| due <= now.monotonic)
     }
 
-    /// How long the client could have been silent, if that is over.
+    /// The broker's idle timeout, if the client has exceeded it.
     pub fn overdue(&self, now: Now) -> Option<Duration> {
-        let silence = self.silence_max?;
-        (self.heard.after(silence) <= now.monotonic).then_some(silence)
+        let timeout = self.timeout?;
+        (self.last_received.after(timeout) <= now.monotonic).then_some(timeout)
     }
 }

@@ -1,6 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Ids of messages are of four types [AMQP 3.2.11]; other protocols know texts. JMS has texts that say which type it was, so that
-//! an answer in another protocol repeats the id of its request (AMQP Binding for JMS 1.0, 3.2.1.1).
+//! Converts message ids and correlation ids between AMQP's four types [AMQP 3.2.11] and the text that other protocols
+//! use.
+//!
+//! The text names the type (AMQP Binding for JMS 1.0, 3.2.1.1), so a reply over another protocol repeats the id of its
+//! request.
 
 use std::borrow::Cow;
 
@@ -8,10 +11,10 @@ use hind_model::uuid::Uuid;
 
 use crate::codec::Value;
 
-/// What such texts begin with, before the type and a colon.
+/// The prefix of a text that names its type. The type and a colon follow.
 const ENCODED: &str = "ID:AMQP_";
 
-/// An id that was a text, as what it is in AMQP.
+/// An id with its AMQP type, parsed from text.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Id<'a> {
     Text(&'a str),
@@ -21,7 +24,7 @@ pub(crate) enum Id<'a> {
 }
 
 impl<'a> Id<'a> {
-    /// Reads a text. One that only looks as if it said a type stays as it is.
+    /// Parses a text. One with an unknown type or an invalid value stays a string.
     pub fn read(text: &'a str) -> Self {
         let encoded = text.strip_prefix(ENCODED);
         let Some((kind, rest)) = encoded.and_then(|text| text.split_once(':')) else {
@@ -37,7 +40,7 @@ impl<'a> Id<'a> {
         read.unwrap_or(Self::Text(text))
     }
 
-    /// How it stands in a message.
+    /// The id as an AMQP value.
     pub fn value(&self) -> Value<'_> {
         match self {
             Self::Text(text) => Value::String(text),
@@ -80,7 +83,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn amqp_3_2_11_ids_come_back_as_they_went() {
+    fn amqp_3_2_11_ids_of_every_type_round_trip_through_text() {
         let uuid = *b"0123456789abcdef";
         for (id, text) in [
             (Value::String("x"), "x"),

@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-//! AMQP 1.0 (OASIS Standard, 29 October 2012) as a pure connection machine.
+//! The AMQP 1.0 protocol (OASIS Standard, 29 October 2012) as a pure state machine.
 //!
 //! ```text
-//! bytes ─▶ codec::Frame ─▶ connection (headers, sasl, open, idle)
-//!                             └─ channels ─▶ session ─┬─ attach ─▶ receiver │ sender │ coordinator
-//!                                                     ├─ arriving: transfers ─▶ convert ─▶ Send ─▶ outcome
-//!                                                     └─ leaving:  Delivery ─▶ delivery ─▶ outbox ─▶ transfers
+//! bytes ─▶ codec::Frame ─▶ connection ─▶ handshake (headers, sasl, open)
+//!                             └─ channels ─▶ session ─┬─ links: attach ─▶ receiver │ sender │ coordinator
+//!                                                     ├─ incoming: transfers ─▶ convert ─▶ Send ─▶ outcome
+//!                                                     └─ outgoing: Delivery ─▶ delivery ─▶ outbox ─▶ transfers
 //!
-//! large messages:  partial ─▶ engine       engine ─▶ windows ─▶ outbox
+//! large messages:  partial ─▶ upload ─▶ engine       engine ─▶ windows ─▶ outbox
 //! ```
 //!
-//! Reading order: [`Connection`], then the nouns. *Receiver* and *sender* are the broker's ends of a link: a client's producer
-//! meets a receiver. What Artemis adds (capabilities, annotations, names of subscriptions) follows its manual's chapter AMQP.
+//! Start reading at [`Connection`]. *Receiver* and *sender* are the broker's link endpoints: a client's producer
+//! attaches to a receiver. Artemis's additions (capabilities, annotations, names of subscriptions) follow the AMQP
+//! chapter of its manual.
 #![forbid(unsafe_code)]
 
 mod attach;

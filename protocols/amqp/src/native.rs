@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Bodies of map, stream and object messages: values of AMQP ↔ the layout of Artemis's Core protocol, in which the engine
-//! keeps them whatever protocol they came by.
+//! Converts the bodies of map, stream and object messages between AMQP values and Core's layout, in which the engine
+//! stores them for all protocols.
 //!
 //! ```text
 //! map     0, or 1, i32 count and for each: key, tag, value
 //! stream  tag, value, … until the body ends
 //! object  i32 length, what Java serialized; nothing at all if there is no object
 //! ```
-//! Numbers are big-endian. Text is a simple string in a map; in a stream, a byte that says whether there is any, then a Java
-//! string. What follows a whole map or object is left alone, as Artemis's clients do.
+//! Numbers are big-endian. Text is a simple string in a map; in a stream it is a byte that is 0 for null, then a Java
+//! string. Bytes after a complete map or object are ignored, as by Artemis's clients.
 
 pub(crate) mod streaming;
 mod text;
@@ -30,10 +30,10 @@ const DOUBLE: u8 = 9;
 const TEXT: u8 = 10;
 const CHAR: u8 = 11;
 
-/// What Java makes of no object. Clients of AMQP cannot read an object message without any bytes.
+/// Java's serialization of `null`. AMQP clients cannot read an object message with an empty body.
 const NO_OBJECT: &[u8] = &[0xac, 0xed, 0, 5, b'p'];
 
-/// A map of AMQP as Core lays out the body of a map message; `None`: it holds a key or value that Core has no type for.
+/// Converts a map to the body of a map message; `None` if Core has no type for a key or value.
 pub(crate) fn map_to_core(map: &Map<'_>) -> Option<Bytes> {
     if map.0.count == 0 {
         return Some(Bytes::from_static(&[0]));
@@ -51,7 +51,7 @@ pub(crate) fn map_to_core(map: &Map<'_>) -> Option<Bytes> {
     finished(out)
 }
 
-/// A list of AMQP as Core lays out the body of a stream message; `None`: it holds a value that Core has no type for.
+/// Converts a list to the body of a stream message; `None` if Core has no type for a value.
 pub(crate) fn list_to_core(items: &Items<'_>) -> Option<Bytes> {
     let mut out = Vec::with_capacity(2 * items.encoded.len());
     for value in items.iter() {
@@ -60,14 +60,14 @@ pub(crate) fn list_to_core(items: &Items<'_>) -> Option<Bytes> {
     finished(out)
 }
 
-/// What Java serialized as Core lays out the body of an object message; `None`: it is longer than Core can say.
+/// Converts a serialized Java object to the body of an object message; `None` if it is too long for Core.
 pub(crate) fn object_to_core(serialized: &[u8]) -> Option<Bytes> {
     let mut out = Vec::with_capacity(4 + serialized.len());
     put_block(serialized, &mut out)?;
     finished(out)
 }
 
-/// Appends the body of a map message as a map of AMQP; `false` and nothing appended: it is none.
+/// Appends the body of a map message as an AMQP map. Returns `false` and appends nothing if it is malformed.
 pub(crate) fn core_to_map(body: &[u8], out: &mut Encoder<'_>) -> bool {
     whole_or_nothing(body, out, |from, out| {
         let count = read_count(from)?;
@@ -82,7 +82,7 @@ pub(crate) fn core_to_map(body: &[u8], out: &mut Encoder<'_>) -> bool {
     })
 }
 
-/// Appends the body of a stream message as a list of AMQP; `false` and nothing appended: it is none.
+/// Appends the body of a stream message as an AMQP list. Returns `false` and appends nothing if it is malformed.
 pub(crate) fn core_to_list(body: &[u8], out: &mut Encoder<'_>) -> bool {
     whole_or_nothing(body, out, |from, out| {
         let mut written = Some(());
@@ -98,7 +98,7 @@ pub(crate) fn core_to_list(body: &[u8], out: &mut Encoder<'_>) -> bool {
     })
 }
 
-/// What Java serialized, from the body of an object message; `None`: it is none.
+/// The serialized Java object in the body of an object message; `None` if the body is malformed.
 pub(crate) fn core_to_object(mut body: &[u8]) -> Option<&[u8]> {
     if body.is_empty() {
         return Some(NO_OBJECT);
@@ -109,7 +109,7 @@ pub(crate) fn core_to_object(mut body: &[u8]) -> Option<&[u8]> {
     }
 }
 
-/// The two ways in which values are written.
+/// The kind of body. Maps and streams encode null, booleans and text differently.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Layout {
     Map,
@@ -117,7 +117,7 @@ enum Layout {
 }
 
 impl Layout {
-    /// Appends a value behind its tag; `None`: Core has no type for it.
+    /// Appends a value with its tag; `None` if Core has no type for it.
     fn put(self, value: Value<'_>, out: &mut Vec<u8>) -> Option<()> {
         match value.to_java_type() {
             Value::Null if self == Self::Stream => out.put_slice(&[TEXT, 0]),
@@ -144,7 +144,7 @@ impl Layout {
         Some(())
     }
 
-    /// Appends the next value as one of AMQP; `None`: there is none, or no whole one.
+    /// Converts the next value to AMQP and appends it; `None` if it is malformed or incomplete.
     fn read(self, from: &mut &[u8], out: &mut Encoder<'_>) -> Option<()> {
         let text;
         let value = match u8::from_be_bytes(read_array(from)?) {
@@ -197,14 +197,14 @@ impl Layout {
     }
 }
 
-/// Runs `write` over a body; takes back what it appended unless it got to its end.
+/// Runs `write` over a body, and removes what it has appended if it fails.
 fn whole_or_nothing<'a>(
     mut body: &'a [u8],
     out: &mut Encoder<'_>,
     write: impl FnOnce(&mut &'a [u8], &mut Encoder<'_>) -> Option<()>,
 ) -> bool {
     let start = out.len();
-    // No body of Core is longer; and so what AMQP makes of it keeps below 4 GiB.
+    // A Core body is below 2 GiB, which keeps its AMQP form below 4 GiB.
     let is_whole = i32::try_from(body.len()).is_ok() && write(&mut body, out).is_some();
     if !is_whole {
         out.truncate(start);
@@ -212,7 +212,7 @@ fn whole_or_nothing<'a>(
     is_whole
 }
 
-/// The body without room to spare: it may be kept for long. `None`: it is longer than Core can say.
+/// The body without spare capacity, because it may be queued for long. `None` if it is too long for Core.
 fn finished(body: Vec<u8>) -> Option<Bytes> {
     i32::try_from(body.len()).ok()?;
     Some(body.into_boxed_slice().into())
@@ -230,7 +230,7 @@ fn put_block(bytes: &[u8], out: &mut Vec<u8>) -> Option<()> {
     Some(())
 }
 
-/// How many entries a map has, which are no more than its bytes have room for.
+/// Reads the number of entries of a map; `None` if the remaining bytes cannot hold that many.
 fn read_count(from: &mut &[u8]) -> Option<usize> {
     /// An empty key and a null.
     const LEAST: usize = 5;
@@ -274,7 +274,7 @@ mod tests {
         \0\0\0\x02c\0\x0b\0x\
         \0\0\0\x04s\0t\0\x0a\0\0\0\x06s\0t\0r\0\
         \0\0\0\x02b\0\x02\x01";
-    /// The same.
+    /// Recorded likewise.
     const STREAM: &[u8] = b"\x02\xff\x03\x01\x05\0\x02\x0b\0x\x06\0\0\0\x03\x07\0\0\0\0\0\0\0\x04\
         \x08\x40\xa0\0\0\x09\x40\x18\0\0\0\0\0\0\
         \x0a\x01\0\0\0\x03\0s\0t\0r\
@@ -300,7 +300,7 @@ mod tests {
     }
 
     #[test]
-    fn a_recorded_map_reads_as_one_of_amqp_and_comes_back_the_same() {
+    fn a_recorded_core_map_round_trips_through_amqp() {
         let bytes = encoded(|out| core_to_map(MAP, out)).expect("a map");
         let Ok(Value::Map(map)) = Value::read(&bytes) else {
             panic!("{bytes:?}");
@@ -324,7 +324,7 @@ mod tests {
     }
 
     #[test]
-    fn a_recorded_stream_reads_as_a_list_of_amqp_and_comes_back_the_same() {
+    fn a_recorded_core_stream_round_trips_through_an_amqp_list() {
         let bytes = encoded(|out| core_to_list(STREAM, out)).expect("a stream");
         let Ok(Value::List(list)) = Value::read(&bytes) else {
             panic!("{bytes:?}");
@@ -349,7 +349,7 @@ mod tests {
     }
 
     #[test]
-    fn what_java_has_no_type_for_becomes_the_nearest_or_nothing() {
+    fn a_type_that_java_lacks_becomes_the_nearest_one_or_is_refused() {
         let uuid = *b"\x12\x34\x56\x78\x9a\xbc\xde\xf0\x01\x02\x03\x04\x05\x06\x07\x08";
         let rows = [
             (Value::Ubyte(127), Some(Value::Byte(127))),
@@ -387,7 +387,7 @@ mod tests {
     }
 
     #[test]
-    fn keys_are_texts_or_symbols() {
+    fn a_map_key_that_is_not_a_string_or_symbol_is_refused() {
         for key in [Value::Null, Value::Int(1), Value::Binary(b"a")] {
             let map = [key, Value::Null];
             assert_eq!(map_to_core(&Map(items(&map, &mut BytesMut::new()))), None);
@@ -405,7 +405,7 @@ mod tests {
     }
 
     #[test]
-    fn an_object_is_what_java_made_of_it() {
+    fn an_object_body_holds_the_serialized_bytes_after_their_length() {
         let body = object_to_core(b"\xac\xed\0\x05t\0\x01a").expect("short enough");
         assert_eq!(body[..], *b"\0\0\0\x08\xac\xed\0\x05t\0\x01a");
         assert_eq!(core_to_object(&body), Some(&body[4..]));
@@ -417,18 +417,18 @@ mod tests {
     }
 
     #[test]
-    fn a_body_that_was_cut_is_none_and_leaves_nothing_behind() {
+    fn a_truncated_body_is_refused_and_appends_nothing() {
         for end in 0..MAP.len() {
             assert_eq!(encoded(|out| core_to_map(&MAP[..end], out)), None, "{end}");
         }
-        // A stream has no count: it may end behind each of its values.
+        // A stream has no count, so it may end after any value.
         let wholes = (0..=STREAM.len())
             .filter(|end| encoded(|out| core_to_list(&STREAM[..*end], out)).is_some());
         assert_eq!(wholes.count(), 13);
     }
 
     #[test]
-    fn any_byte_may_be_wrong() {
+    fn a_body_with_any_byte_changed_is_refused_or_gives_valid_amqp() {
         type Write = fn(&[u8], &mut Encoder<'_>) -> bool;
         let bodies: [(_, Write); 2] = [(MAP, core_to_map), (STREAM, core_to_list)];
         for (body, write) in bodies {
@@ -444,7 +444,7 @@ mod tests {
     }
 
     #[test]
-    fn a_count_or_length_that_the_bytes_do_not_have_costs_nothing() {
+    fn a_count_or_length_beyond_the_body_is_refused() {
         for body in [
             &b"\x01\x7f\xff\xff\xff\0\0\0\0\0"[..],
             b"\x01\xff\xff\xff\xff\0\0\0\0\0",

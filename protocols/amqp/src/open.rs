@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The open frame: who speaks, and what each end can bear [AMQP 2.4.1, 2.7.1].
+//! The open frames: the client's parameters, and the broker's limits, capabilities and failover list
+//! [AMQP 2.4.1, 2.7.1].
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -8,43 +9,43 @@ use bytes::BytesMut;
 use hind_model::topology::Topology;
 
 use crate::codec::{self, Encoder, Items, Map, Symbols, Value};
-use crate::context::say;
+use crate::context::write_frame;
 use crate::failover;
 use crate::fault::{Fault, Scope, condition};
 use crate::options::Options;
 
-/// The client wants to be the only one of its container.
+/// The capability by which a client asks to be the only connection of its container.
 const SOLE_CONNECTION: &str = "sole-connection-for-container";
-/// What the broker can do, in Artemis's order and letters: clients compare.
+/// The offered capabilities, in Artemis's order and spelling, which clients compare.
 const OFFERED: [&str; 4] = [
     SOLE_CONNECTION,
     "DELAYED_DELIVERY",
     "SHARED-SUBS",
     "ANONYMOUS-RELAY",
 ];
-/// Says before anything else that the connection will be closed.
+/// The connection property which announces that a close frame follows at once.
 const FAILED: &str = "amqp:connection-establishment-failed";
 
-/// What a client has said of itself.
+/// The parameters of the client's open frame.
 #[derive(Clone, Debug)]
-pub(crate) struct Terms {
-    /// Its name.
+pub(crate) struct RemoteOpen {
+    /// The client's container id, which serves as its client id.
     pub container_id: Arc<str>,
-    /// The largest frame that it takes, in bytes.
+    /// The largest frame that the client accepts, in bytes.
     pub frame_size_max: usize,
-    /// After so long without a frame it gives the broker up.
+    /// The client closes the connection after this time without a frame.
     pub idle_time_out: Option<Duration>,
-    /// Nobody else may have its name.
+    /// No other connection may have the same container id.
     pub is_sole: bool,
     /// Its `product` is the Qpid JMS client.
     pub is_qpid_jms: bool,
 }
 
-impl Terms {
+impl RemoteOpen {
     /// Reads an open frame.
     ///
     /// # Errors
-    /// It says less than everybody has to bear.
+    /// Its `max-frame-size` is below the minimum of the specification.
     pub fn read(open: &codec::Open<'_>) -> Result<Self, Fault> {
         let frame_size_max = open.max_frame_size.unwrap_or(u32::MAX);
         if frame_size_max < Options::FRAME_SIZE_MIN {
@@ -66,8 +67,8 @@ impl Terms {
         })
     }
 
-    /// Whether the client goes where `amqp:connection:redirect` tells it, and knows that a close may follow the open at once. Qpid's
-    /// JMS client does, which wants to be the only one of its container; proton gives up.
+    /// Whether the client follows `amqp:connection:redirect` and expects that a close may follow the open at once. Qpid
+    /// JMS does, and is recognised by its request for a sole connection; Proton gives up.
     pub const fn follows_redirects(&self) -> bool {
         self.is_sole
     }
@@ -78,7 +79,7 @@ pub(crate) fn write(
     options: &Options,
     node_id: &str,
     topology: Option<&Topology>,
-    client: Option<&Terms>,
+    client: Option<&RemoteOpen>,
     failed: bool,
     out: &mut BytesMut,
 ) {
@@ -101,8 +102,8 @@ pub(crate) fn write(
         true => topology.backup.as_ref(),
         false => topology.failover_candidate(),
     });
-    let mut place = BytesMut::new();
-    if let Some(server) = next.and_then(|next| failover::server(next, options, &mut place)) {
+    let mut server_map = BytesMut::new();
+    if let Some(server) = next.and_then(|next| failover::server(next, options, &mut server_map)) {
         Encoder::new(&mut servers).value(&Value::Map(server));
         let list = Items {
             count: 1,
@@ -111,7 +112,7 @@ pub(crate) fn write(
         pair("failover-server-list", Value::List(list));
     }
     let fits = |length: usize| client.is_none_or(|client| length + 300 < client.frame_size_max);
-    let said = fits(properties.len() + node_id.len());
+    let has_properties = fits(properties.len() + node_id.len());
     let open = codec::Open {
         container_id: node_id,
         hostname: None,
@@ -122,11 +123,11 @@ pub(crate) fn write(
         incoming_locales: Symbols::default(),
         offered_capabilities: Symbols(OFFERED.to_vec()),
         desired_capabilities: Symbols::default(),
-        // The client may take no more than 512 bytes [AMQP 2.4.1].
-        properties: said.then_some(Map(Items {
+        // The client's frames may be as small as 512 bytes [AMQP 2.4.1].
+        properties: has_properties.then_some(Map(Items {
             count,
             encoded: &properties,
         })),
     };
-    say(0, &open, out);
+    write_frame(0, &open, out);
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What may follow `?` in an acceptor's URI for AMQP (manual, chapters AMQP and Configuring Transports).
+//! The AMQP parameters of an acceptor's URI (manual, chapters AMQP and Configuring Transports).
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -7,26 +7,26 @@ use std::time::Duration;
 use hind_model::protocol::options::{self, BadOption, prefixes, truth};
 use hind_model::security::exchange::Method;
 
-/// How one acceptor serves AMQP.
+/// The AMQP settings of one acceptor.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// `amqpCredits`: messages that a sender may have under way.
+    /// `amqpCredits`: the link credit of a producer, in messages.
     pub credits: u32,
-    /// `amqpLowCredits`: when it is given credit again.
+    /// `amqpLowCredits`: the remaining credit at which it is renewed.
     pub low_credits: u32,
-    /// `amqpMinLargeMessageSize` in bytes: from this size on the body of a message goes to a file of its own. `None` (below
-    /// zero): none does.
+    /// `amqpMinLargeMessageSize` in bytes: from this size on, a message's body is stored in a file of its own. `None`
+    /// (a negative value): never.
     pub large_message_bytes_min: Option<u64>,
     /// `amqpDuplicateDetection`: messages with an `_AMQ_DUPL_ID` that was seen before are dropped.
     pub duplicate_detection: bool,
-    /// `amqpIdleTimeout`, else the broker's `connection-ttl-override`, else one minute: how long a client may be silent.
-    /// `None`: for ever.
+    /// `amqpIdleTimeout`, else the broker's `connection-ttl-override`, else one minute: how long a client may send
+    /// nothing. `None`: no limit.
     pub idle_time_out: Option<Duration>,
-    /// `amqpUseModifiedForTransientDeliveryErrors`: what cannot be taken for now is `modified`, not `rejected`.
+    /// `amqpUseModifiedForTransientDeliveryErrors`: a transient refusal has the outcome `modified`, not `rejected`.
     pub modified_for_transient_errors: bool,
-    /// `amqpDrainOnTransientDeliveryErrors`: a client gives its credit back when a message of it has found its address full.
+    /// `amqpDrainOnTransientDeliveryErrors`: a producer's credit is drained when its address is full.
     pub drain_when_full: bool,
-    /// `amqpLinkQuiesceTimeout`: how long it may take for that before its link is detached. `None` (0 or below): for ever.
+    /// `amqpLinkQuiesceTimeout`: how long a drain may take before the link is detached. `None` (0 or below): no limit.
     pub drain_time_out: Option<Duration>,
     /// `amqpTreatRejectAsUnmodifiedDeliveryFailed`: `rejected` counts as a failed attempt; else the message goes to the
     /// dead-letter address at once.
@@ -39,15 +39,15 @@ pub struct Options {
     pub anycast_prefixes: Vec<Arc<str>>,
     /// `multicastPrefix`: addresses that begin with one of these are multicast.
     pub multicast_prefixes: Vec<Arc<str>>,
-    /// `amqp-use-core-subscription-naming`; the host's to set.
+    /// `amqp-use-core-subscription-naming`. Set by the host.
     pub core_subscription_names: bool,
-    /// What the open frame says that the broker is, and which version; the host's to set.
+    /// The `product` and `version` in the open frame. Set by the host.
     pub product: (String, String),
-    /// The other broker of a pair is reached under TLS, as its connector says; the host's to set.
+    /// Whether the connector to the other broker of a pair uses TLS. Set by the host.
     pub peer_has_tls: bool,
-    /// The largest message that is held in memory, in bytes; the host's to set.
+    /// The limit for the incomplete messages that one connection holds in memory, in bytes. Set by the host.
     pub small_message_bytes_max: usize,
-    /// Ways to log in by an exchange; the host's to set.
+    /// The challenge-response SASL mechanisms, such as SCRAM. Set by the host.
     pub methods: Vec<Arc<dyn Method>>,
 }
 
@@ -78,10 +78,10 @@ impl Default for Options {
 }
 
 impl Options {
-    /// The least that anybody has to take as a frame, in bytes [AMQP 2.4.1].
+    /// The smallest allowed `max-frame-size`, in bytes [AMQP 2.4.1].
     pub const FRAME_SIZE_MIN: u32 = 512;
 
-    /// The mechanisms that are known.
+    /// The supported SASL mechanisms.
     const MECHANISMS: [&'static str; 5] = [
         "PLAIN",
         "ANONYMOUS",
@@ -90,7 +90,7 @@ impl Options {
         "SCRAM-SHA-512",
     ];
 
-    /// The keys that mean something here.
+    /// The URI parameters that [`Options::parse`] reads.
     pub const KEYS: [&'static str; 13] = [
         "amqpCredits",
         "amqpLowCredits",
@@ -107,11 +107,10 @@ impl Options {
         "multicastPrefix",
     ];
 
-    /// The options of an acceptor with these parameters. Keys of other protocols and of the transport are passed over:
-    /// whether a key is known at all is the configuration's question.
+    /// Parses an acceptor's URI parameters. Other keys are ignored; the configuration reports those that nothing reads.
     ///
     /// # Errors
-    /// The first value that makes no sense, with its key.
+    /// The first invalid value, with its key.
     pub fn parse<'a>(
         parameters: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> Result<Self, BadOption> {
@@ -163,7 +162,7 @@ impl Options {
     }
 }
 
-/// `None`: there is none.
+/// Parses milliseconds; `None` for 0 or below.
 fn time_out(value: &str) -> Result<Option<Duration>, &'static str> {
     let millis: i64 = value.parse().map_err(|_| "a number of milliseconds")?;
     let millis = u64::try_from(millis).unwrap_or(0);

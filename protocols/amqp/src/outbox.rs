@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Transfers to the client: as many as it has room for in its session, none larger than it takes [AMQP 2.5.6, 2.6.14].
+//! Sends a session's transfers, within the client's incoming window and `max-frame-size` [AMQP 2.5.6, 2.6.14].
 
 use std::collections::VecDeque;
 
@@ -14,85 +14,85 @@ use crate::context::Context;
 use crate::settle::decide;
 use crate::{body, delivery, transactions};
 
-/// What a transfer needs beside its payload at most, in bytes.
+/// The most bytes that a transfer frame needs besides its payload.
 const HEAD_MAX: usize = 96;
-/// What goes out of a body is copied into frames up to this length.
+/// The length of a frame header in bytes.
 const FRAME_HEAD: usize = 8;
 
-/// What is on its way to the client in one session.
+/// The outgoing transfers of one session. It sends one message at a time, and queues the others.
 #[derive(Debug)]
 pub(crate) struct Outbox {
     channel: u16,
-    /// Number of the next transfer (`next-outgoing-id`).
+    /// The id of the next transfer (`next-outgoing-id`).
     next_transfer: u32,
-    /// Number of the next delivery (`delivery-id`).
+    /// The id of the next delivery (`delivery-id`).
     next_delivery: u32,
-    /// Transfers that the client still has room for.
+    /// The number of transfers that the client can still receive (`remote-incoming-window`).
     window: u32,
-    /// The message that goes out in parts, or has to wait for room.
+    /// The message that is being sent in several transfers, or waits for the window.
     current: Option<Box<Sending>>,
-    /// What comes behind it. Bounded by the credit of the links.
-    waiting: VecDeque<Next>,
+    /// What is queued after it. Bounded by the credit of the links.
+    waiting: VecDeque<Queued>,
 }
 
-/// What has to wait for its turn.
+/// An entry of the outbox's queue.
 #[derive(Debug)]
-pub(crate) enum Next {
+pub(crate) enum Queued {
     Message(Delivery),
-    /// The word that the link of this handle has stopped, as its client wished.
+    /// The flow frame which confirms that the link with this handle has drained or stopped.
     Stopped(u32),
 }
 
-/// On whose behalf a message is sent.
+/// What the transfer frames of one delivery state, and how its body is produced.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub(crate) struct Way {
-    /// The link's.
+pub(crate) struct TransferFields {
+    /// The broker's handle of the link.
     pub handle: u32,
-    /// It needs no answer.
+    /// The delivery is sent settled.
     pub is_settled: bool,
-    /// It is acquired in this transaction.
+    /// The transaction in which the message is acquired.
     pub transaction: Option<TransactionId>,
-    /// Its `delivery-tag`, if that has to hold beyond the session; else it is its number.
+    /// The `delivery-tag` on a link that can be resumed. Otherwise the tag is the `delivery-id`.
     pub tag: Option<[u8; 16]>,
-    /// It has gone out under that tag before, and goes again from its first byte [AMQP 3.4.6].
+    /// The message was sent under this tag before, and is sent again from its first byte [AMQP 3.4.6].
     pub is_resumed: bool,
-    /// Its body streams through a conversion.
+    /// The body streams through a conversion.
     pub is_converted: bool,
 }
 
-/// A message that goes out in parts.
+/// A message that is sent in several transfers, or waits for the window.
 #[derive(Debug)]
 struct Sending {
-    way: Way,
+    fields: TransferFields,
     number: u32,
     has_begun: bool,
     /// Its body is being measured for a conversion, so its head cannot be written yet.
     is_measuring: bool,
-    /// The rest of it does not follow.
-    is_lost: bool,
-    /// What may go out, in order.
+    /// The delivery is to be aborted.
+    is_aborted: bool,
+    /// The bytes that can be sent, in order.
     ready: VecDeque<Bytes>,
-    /// The body comes from a file.
+    /// Set if the body streams from a file or through a conversion.
     download: Option<Download>,
-    /// What of it has come and is not looked at yet.
+    /// The parts of the body that have been read and are not in `ready` yet.
     windows: VecDeque<Bytes>,
-    /// What stands between its parts; the first length is what is left of the first part.
-    seams: VecDeque<(u64, Bytes)>,
-    /// What stands behind the body.
+    /// The boundaries between the body's sections. The first length is what remains of the current section.
+    boundaries: VecDeque<(u64, Bytes)>,
+    /// The bytes after the body.
     tail: Option<Bytes>,
 }
 
-/// What has become of a message.
+/// The result of [`Outbox::send`], with the `delivery-id`.
 #[derive(Debug)]
 pub(crate) enum Sent {
-    /// It has gone out under this number.
+    /// The message was sent in one transfer.
     Whole(u32),
-    /// It goes out in parts, or later; its number is known.
+    /// The message is sent in several transfers, or later.
     Begun(u32),
 }
 
 impl Outbox {
-    /// One for a session on this channel, whose client has room for so many transfers.
+    /// An empty outbox. `window` is the `incoming-window` of the client's begin frame.
     pub fn new(channel: u16, window: u32) -> Self {
         Self {
             channel,
@@ -104,16 +104,16 @@ impl Outbox {
         }
     }
 
-    /// Number of the next transfer.
+    /// The id of the next transfer.
     pub fn next_transfer(&self) -> u32 {
         self.next_transfer
     }
 
-    /// The client says what it has seen, if anything, and how many more it has room for from there.
-    pub fn has_room(&mut self, next_incoming: Option<u32>, window: u32) {
+    /// Updates the window from the `next-incoming-id` and `incoming-window` of the client's flow frame.
+    pub fn update_window(&mut self, next_incoming: Option<u32>, window: u32) {
         let limit = next_incoming.unwrap_or(0).wrapping_add(window);
         let room = limit.wrapping_sub(self.next_transfer);
-        // What is under way may already be more than it has room for.
+        // The transfers in flight may already exceed a window that the client has reduced.
         self.window = if room > u32::MAX / 2 && window < u32::MAX / 2 {
             0
         } else {
@@ -121,24 +121,24 @@ impl Outbox {
         };
     }
 
-    /// Nothing else can go out now.
+    /// Whether a new message would have to be queued.
     pub fn is_busy(&self) -> bool {
         self.current.is_some() || !self.waiting.is_empty()
     }
 
-    /// Whether a message of that link is the next to go out, and no part of it has.
-    pub fn has_to_begin(&self, handle: u32) -> bool {
+    /// Whether the current message belongs to this link, and none of it has been sent.
+    pub fn is_waiting_to_begin(&self, handle: u32) -> bool {
         let current = self.current.as_ref();
-        current.is_some_and(|it| it.way.handle == handle && !it.has_begun)
+        current.is_some_and(|it| it.fields.handle == handle && !it.has_begun)
     }
 
-    /// It has to wait.
-    pub fn wait(&mut self, next: Next) {
+    /// Adds an entry to the queue.
+    pub fn wait(&mut self, next: Queued) {
         self.waiting.push_back(next);
     }
 
-    /// The next of those that wait, if its turn has come.
-    pub fn next_waiting(&mut self) -> Option<Next> {
+    /// Takes the first entry of the queue, unless a message is still being sent.
+    pub fn next_waiting(&mut self) -> Option<Queued> {
         match self.current {
             Some(_) => None,
             None => self.waiting.pop_front(),
@@ -146,39 +146,45 @@ impl Outbox {
     }
 
     /// Sends a message, or begins to.
-    pub fn send(&mut self, delivery: Delivery, way: Way, cx: &mut Context<'_>) -> Sent {
+    pub fn send(
+        &mut self,
+        delivery: Delivery,
+        fields: TransferFields,
+        cx: &mut Context<'_>,
+    ) -> Sent {
         let number = self.next_delivery;
         self.next_delivery = number.wrapping_add(1);
-        if !way.is_converted && self.window > 0 && self.send_whole(&delivery, way, number, cx) {
+        if !fields.is_converted && self.window > 0 && self.send_whole(&delivery, fields, number, cx)
+        {
             return Sent::Whole(number);
         }
         let mut sending = Sending {
-            way,
+            fields,
             number,
             has_begun: false,
-            is_measuring: way.is_converted,
-            is_lost: false,
+            is_measuring: fields.is_converted,
+            is_aborted: false,
             ready: VecDeque::new(),
             download: None,
             windows: VecDeque::new(),
-            seams: VecDeque::new(),
+            boundaries: VecDeque::new(),
             tail: None,
         };
-        if way.is_converted {
-            let id = DownloadId(cx.names.next_body(self.channel));
+        if fields.is_converted {
+            let id = DownloadId(cx.ids.next_body_id(self.channel));
             let transcoder = body::transcoder(&delivery.message);
             let commands = &mut cx.out.commands;
             sending.download = Some(Download::converting(id, delivery, transcoder, commands));
         } else {
             sending.prepare(&delivery, cx);
             if let Some(body) = delivery.message.body.large() {
-                let id = DownloadId(cx.names.next_body(self.channel));
+                let id = DownloadId(cx.ids.next_body_id(self.channel));
                 let commands = &mut cx.out.commands;
                 sending.download = Some(Download::begin(id, delivery, body, commands));
             }
         }
         self.current = Some(Box::new(sending));
-        self.go_on(cx);
+        self.pump(cx);
         Sent::Begun(number)
     }
 
@@ -186,18 +192,18 @@ impl Outbox {
     fn send_whole(
         &mut self,
         delivery: &Delivery,
-        way: Way,
+        fields: TransferFields,
         number: u32,
         cx: &mut Context<'_>,
     ) -> bool {
         if delivery.message.body.inline().is_none() {
             return false;
         }
-        let frame_max = cx.terms.frame_size_max;
+        let frame_max = cx.remote_open.frame_size_max;
         let head = cx.out.bytes.head();
         let start = head.len();
         frame_head(self.channel, head);
-        transfer(way, number, true, false, head);
+        transfer(fields, number, true, false, head);
         let rest = delivery::write(delivery, cx.now, head);
         let length = head.len() - start + rest.len();
         if length > frame_max {
@@ -220,8 +226,8 @@ impl Outbox {
         self.window = self.window.saturating_sub(1);
     }
 
-    /// Takes the next window of a body; [`Outbox::go_on`] sends it. If the window ends the measuring of a converted message,
-    /// the result is the link's handle and the message's length in bytes.
+    /// Takes the next window of a body; [`Outbox::pump`] sends it. If the window ends the measuring of a converted
+    /// message, the result is the link's handle and the message's length in bytes.
     pub fn window(
         &mut self,
         id: DownloadId,
@@ -237,31 +243,31 @@ impl Outbox {
         }
         let converted = download.converted().clone();
         sending.prepare(&converted, cx);
-        Some((sending.way.handle, delivery::length(&converted, cx.now)))
+        Some((sending.fields.handle, delivery::length(&converted, cx.now)))
     }
 
-    /// A body cannot be read on: the client is told, as soon as it has room for that, that nothing more comes. The number of
-    /// its delivery.
+    /// Aborts the delivery whose body cannot be read, as soon as the window allows. Returns its `delivery-id`.
     pub fn fail(&mut self, id: DownloadId) -> Option<u32> {
         let sending = self.current.as_mut()?;
         sending.download.take_if(|download| download.is(id))?;
-        sending.is_lost = true;
+        sending.is_aborted = true;
         Some(sending.number)
     }
 
-    /// A transaction is undone: the same for a message that was acquired in it and has not gone out whole [AMQP 4.4.3].
+    /// Aborts the current delivery if it was acquired in a transaction that has rolled back [AMQP 4.4.3]. Returns its
+    /// `delivery-id`.
     pub fn abort(&mut self, transaction: TransactionId, cx: &mut Context<'_>) -> Option<u32> {
         let sending = self.current.as_mut();
-        let sending = sending.filter(|it| it.way.transaction == Some(transaction))?;
+        let sending = sending.filter(|it| it.fields.transaction == Some(transaction))?;
         if let Some(download) = sending.download.take() {
-            cx.ask(download.close());
+            cx.submit(download.close());
         }
-        sending.is_lost = true;
+        sending.is_aborted = true;
         Some(sending.number)
     }
 
-    /// Sends what can be sent of the message that goes out in parts.
-    pub fn go_on(&mut self, cx: &mut Context<'_>) {
+    /// Sends as much of the current message as is ready and fits into the window.
+    pub fn pump(&mut self, cx: &mut Context<'_>) {
         while self.window > 0
             && let Some(sending) = &mut self.current
         {
@@ -275,29 +281,29 @@ impl Outbox {
         }
     }
 
-    /// The session is over: nothing more is read for it.
+    /// Stops the current download, because the session has ended.
     pub fn close(&mut self, cx: &mut Context<'_>) {
         let current = self.current.take();
         if let Some(download) = current.and_then(|sending| sending.download) {
-            cx.ask(download.close());
+            cx.submit(download.close());
         }
     }
 
-    /// A link is gone: nothing more goes out on it.
+    /// Drops everything that is queued or in progress for a link that has detached.
     pub fn forget(&mut self, handle: u32, is_of: impl Fn(&Delivery) -> bool, cx: &mut Context<'_>) {
         self.waiting.retain(|next| match next {
-            Next::Message(delivery) => !is_of(delivery),
-            Next::Stopped(link) => *link != handle,
+            Queued::Message(delivery) => !is_of(delivery),
+            Queued::Stopped(link) => *link != handle,
         });
-        let Some(sending) = self.current.take_if(|it| it.way.handle == handle) else {
+        let Some(sending) = self.current.take_if(|it| it.fields.handle == handle) else {
             return;
         };
         if !sending.has_begun {
-            // The client has not seen its number, and takes no gap.
+            // The client has not seen this `delivery-id`, and accepts no gap.
             self.next_delivery = sending.number;
         }
         if let Some(download) = &sending.download {
-            cx.ask(download.close());
+            cx.submit(download.close());
         }
     }
 }
@@ -311,27 +317,27 @@ impl Sending {
         self.ready.extend(rest.body.cloned());
         self.tail = rest.tail.map(Bytes::copy_from_slice);
         match delivery.message.body.large() {
-            Some(_) => self.seams = body::seams(&delivery.message),
+            Some(_) => self.boundaries = body::boundaries(&delivery.message),
             None => self.ready.extend(self.tail.take()),
         }
     }
 
-    /// Appends the next transfer. `None`: there is nothing to be sent yet; `true`: it is the last one.
+    /// Appends the next transfer, and returns whether it is the last. `None`: nothing is ready.
     fn write(&mut self, channel: u16, cx: &mut Context<'_>) -> Option<bool> {
-        if self.is_lost {
-            // Also if nothing of it has gone out: clients take no gap between the numbers of deliveries.
+        if self.is_aborted {
+            // Also if nothing has been sent yet: clients accept no gap between delivery ids.
             let aborted = Transfer {
                 aborted: true,
                 ..Transfer::default()
             };
             let number = (!self.has_begun).then_some(self.number);
             Frame::write(FrameKind::Amqp, channel, cx.out.bytes.head(), |out| {
-                self.way.write(number, &aborted, out)
+                self.fields.write(number, &aborted, out)
             });
             return Some(true);
         }
-        self.look_ahead(cx);
-        let room = cx.terms.frame_size_max - HEAD_MAX;
+        self.refill(cx);
+        let room = cx.remote_open.frame_size_max - HEAD_MAX;
         let mut parts = Vec::new();
         let mut length = 0;
         while length < room
@@ -343,7 +349,7 @@ impl Sending {
             }
             length += part.len();
             parts.push(part);
-            self.look_ahead(cx);
+            self.refill(cx);
         }
         let is_last = self.ready.is_empty() && self.is_read();
         if length == 0 && !is_last {
@@ -352,7 +358,7 @@ impl Sending {
         let head = cx.out.bytes.head();
         let start = head.len();
         frame_head(channel, head);
-        transfer(self.way, self.number, !self.has_begun, !is_last, head);
+        transfer(self.fields, self.number, !self.has_begun, !is_last, head);
         frame_length(start, head.len() - start + length, head);
         self.has_begun = true;
         for part in &parts {
@@ -361,26 +367,26 @@ impl Sending {
         Some(is_last)
     }
 
-    /// All of it has gone out. A body that is read keeps its message on the queue until somebody settles it, which a client
-    /// does not for whom messages are settled.
+    /// Completes the delivery. A streamed message stays on its queue until it is settled, so the broker itself accepts
+    /// one that it has sent settled.
     fn end(self, cx: &mut Context<'_>) {
-        let is_due = self.way.is_settled && self.way.transaction.is_none();
+        let is_due = self.fields.is_settled && self.fields.transaction.is_none();
         if let Some(Download { delivery, .. }) = self.download.filter(|_| is_due)
             && delivery.delivery != DeliveryId(0)
         {
             let accept = decide(delivery.delivery, Outcome::Accepted, None);
-            cx.ask_of(delivery.consumer, accept);
+            cx.submit_consumer(delivery.consumer, accept);
         }
     }
 
-    /// Nothing more comes from the file.
+    /// Whether the whole body has been read and moved to `ready`.
     fn is_read(&self) -> bool {
         let is_over = |download: &Download| download.is_over();
         self.windows.is_empty() && self.tail.is_none() && self.download.as_ref().is_none_or(is_over)
     }
 
-    /// Takes the next window in hand when nothing else is ready, so that no more are asked for than go out.
-    fn look_ahead(&mut self, cx: &mut Context<'_>) {
+    /// Moves the next window to `ready` when that is empty, so that the body is read no faster than it is sent.
+    fn refill(&mut self, cx: &mut Context<'_>) {
         let Some(download) = &mut self.download else {
             return;
         };
@@ -388,7 +394,7 @@ impl Sending {
             && let Some(mut window) = self.windows.pop_front()
         {
             download.pass(&window, &mut cx.out.commands);
-            while let Some((left, _)) = self.seams.front_mut() {
+            while let Some((left, _)) = self.boundaries.front_mut() {
                 if *left > window.len() as u64 {
                     *left -= window.len() as u64;
                     break;
@@ -396,7 +402,7 @@ impl Sending {
                 let part = window.split_to(*left as usize);
                 self.ready.push_back(part);
                 self.ready
-                    .extend(self.seams.pop_front().map(|(_, between)| between));
+                    .extend(self.boundaries.pop_front().map(|(_, between)| between));
             }
             self.ready.push_back(window);
             if download.is_over() {
@@ -407,8 +413,9 @@ impl Sending {
     }
 }
 
-impl Way {
-    /// Appends a transfer that says what `part` says, and all of this; `number` on the first of a message.
+impl TransferFields {
+    /// Appends a transfer with these fields and the flags of `part`. `number` is set for the first transfer of a
+    /// delivery.
     #[cold]
     fn write(&self, number: Option<u32>, part: &Transfer<'_>, out: &mut BytesMut) {
         let short = number.unwrap_or(0).to_be_bytes();
@@ -448,24 +455,26 @@ fn frame_head(channel: u16, out: &mut BytesMut) {
 
 fn frame_length(start: usize, length: usize, out: &mut BytesMut) {
     debug_assert!(length >= FRAME_HEAD);
-    let length = u32::try_from(length).expect("no frame is longer than the client can say");
+    let length =
+        u32::try_from(length).expect("a frame is no longer than max-frame-size, which is a u32");
     out[start..start + 4].copy_from_slice(&length.to_be_bytes());
 }
 
-/// Appends the performative; the payload follows. Only the first of a message says which one it is. Put together here,
-/// because there is one for each message: the numbers take four bytes each.
-fn transfer(way: Way, number: u32, is_first: bool, more: bool, out: &mut BytesMut) {
+/// Appends a transfer performative; the payload follows. Only the first transfer of a delivery has its id and tag.
+///
+/// This runs for every message, so the common case is encoded by hand, with four bytes for each number.
+fn transfer(fields: TransferFields, number: u32, is_first: bool, more: bool, out: &mut BytesMut) {
     const NUMBER: u8 = 0x70;
     const NULL: u8 = 0x40;
-    if way.transaction.is_some() || way.tag.is_some() {
+    if fields.transaction.is_some() || fields.tag.is_some() {
         let part = Transfer {
             more,
             ..Transfer::default()
         };
-        return way.write(is_first.then_some(number), &part, out);
+        return fields.write(is_first.then_some(number), &part, out);
     }
     let truth = |truth| if truth { 0x41 } else { 0x42 };
-    let [a, b, c, d] = way.handle.to_be_bytes();
+    let [a, b, c, d] = fields.handle.to_be_bytes();
     let [e, f, g, h] = number.to_be_bytes();
     out.put_slice(&[0, 0x53, 0x14, 0xc0]);
     if is_first {
@@ -476,7 +485,7 @@ fn transfer(way: Way, number: u32, is_first: bool, more: bool, out: &mut BytesMu
     } else {
         out.put_slice(&[11, 6, NUMBER, a, b, c, d, NULL, NULL, NULL]);
     }
-    out.put_slice(&[truth(way.is_settled), truth(more)]);
+    out.put_slice(&[truth(fields.is_settled), truth(more)]);
 }
 
 #[cfg(test)]
@@ -485,20 +494,20 @@ mod tests {
     use crate::codec::Performative;
 
     #[test]
-    fn amqp_2_7_5_the_transfers_that_are_put_together_here_are_some() {
+    fn amqp_2_7_5_hand_encoded_transfers_decode_to_their_fields() {
         for (is_first, is_settled, more) in [
             (true, false, true),
             (true, true, false),
             (false, false, true),
         ] {
-            let way = Way {
+            let fields = TransferFields {
                 handle: 0x0102_0304,
                 is_settled,
-                ..Way::default()
+                ..TransferFields::default()
             };
             let mut out = BytesMut::new();
             frame_head(7, &mut out);
-            transfer(way, 0x0506_0708, is_first, more, &mut out);
+            transfer(fields, 0x0506_0708, is_first, more, &mut out);
             let length = out.len();
             frame_length(0, length, &mut out);
             let frame = Frame::next(&out, 512)
@@ -506,7 +515,7 @@ mod tests {
                 .expect("a whole one");
             let (read, rest) = Performative::read(frame.body).expect("a performative");
             let expected = Transfer {
-                handle: way.handle,
+                handle: fields.handle,
                 delivery_id: is_first.then_some(0x0506_0708),
                 delivery_tag: is_first.then_some(&[5, 6, 7, 8]),
                 message_format: is_first.then_some(0),

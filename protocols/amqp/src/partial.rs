@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A message that arrives in several transfers; a long body goes to a file as it comes [AMQP 2.6.14].
+//! A message that arrives in several transfers [AMQP 2.6.14].
 
 use bytes::{Bytes, BytesMut};
 use hind_model::address::routing_type::RoutingType;
@@ -10,12 +10,12 @@ use hind_model::protocol::UploadWindow;
 
 use crate::codec::{BodyHead, Sections, Transfer};
 use crate::context::Context;
-use crate::convert::{self, JAVA_OBJECT, Target, Unfit};
+use crate::convert::{self, InvalidMessage, JAVA_OBJECT, Target};
 use crate::partial_budget::Share;
 use crate::section_boundaries::SectionBoundaries;
-use crate::ticket::Asked;
+use crate::ticket::Request;
 
-/// A message of which not all has come.
+/// An incoming message whose last transfer has not arrived, or whose body is still being stored.
 #[derive(Debug)]
 pub(crate) struct Partial {
     /// Its `delivery-id`.
@@ -24,42 +24,42 @@ pub(crate) struct Partial {
     pub tag: Box<[u8]>,
     /// Its `message-format`.
     pub format: u32,
-    /// One of its transfers has said that it needs no answer.
+    /// One of its transfers had `settled` set.
     pub is_settled: bool,
-    /// It is sent in this transaction.
+    /// The transaction in which it is posted.
     pub transaction: Option<TransactionId>,
-    /// What has come of it.
+    /// The bytes that have arrived.
     pub content: Content,
-    /// How much of that is in memory.
+    /// Its share of the connection's memory budget.
     pub share: Share,
 }
 
 impl Partial {
-    /// The rest of a message of which nothing is wanted.
-    pub fn unwanted(transfer: &Transfer<'_>) -> Box<Self> {
+    /// A message whose remaining transfers are discarded.
+    pub fn discarded(transfer: &Transfer<'_>) -> Box<Self> {
         Box::new(Self {
             number: transfer.delivery_id.unwrap_or(0),
             tag: transfer.delivery_tag.unwrap_or_default().into(),
             format: transfer.message_format.unwrap_or(0),
             is_settled: true,
             transaction: None,
-            content: Content::Refused,
+            content: Content::Discarded,
             share: Share::default(),
         })
     }
 
-    /// The rest of it is for nobody.
+    /// Discards the message and its remaining transfers.
     pub fn refuse(&mut self) {
-        self.content = Content::Refused;
+        self.content = Content::Discarded;
         self.share = Share::default();
     }
 
-    /// All of it has come, and the engine has yet to say that its body is on the disk, or that there is none.
+    /// Whether the last transfer has arrived, and the engine has yet to confirm or refuse the upload.
     pub fn has_ended(&self) -> bool {
         matches!(&self.content, Content::Upload(upload) if upload.window.has_ended())
     }
 
-    /// Nothing more comes of it.
+    /// Aborts the upload, if there is one.
     pub fn abort(&self, cx: &mut Context<'_>) {
         if let Content::Upload(upload) = &self.content {
             upload.abort(cx);
@@ -67,15 +67,15 @@ impl Partial {
     }
 }
 
-/// What has come of a message.
+/// Where the bytes of a partial message go.
 #[derive(Debug)]
 pub(crate) enum Content {
-    /// All of it is here.
+    /// Into a buffer.
     Memory(BytesMut),
-    /// Its body goes to a file.
+    /// The body goes to a file.
     Upload(Box<Upload>),
-    /// It has been refused, and the rest is for nobody.
-    Refused,
+    /// Nowhere: the message has been refused.
+    Discarded,
 }
 
 /// A message whose body goes to a file while it arrives.
@@ -84,43 +84,43 @@ pub(crate) struct Upload {
     pub window: UploadWindow,
     message: Message,
     routing: Option<RoutingType>,
-    /// What stands before the body.
+    /// The bare message up to the content of the body.
     head: Bytes,
     annotations: Bytes,
-    /// How long the section is whose content arrives, and what of it has not come, in bytes.
+    /// The length of the current body section and how much of it is outstanding, in bytes.
     section: (u64, u64),
-    /// It is a data section, on which others may follow.
+    /// It is a `data` section, so more may follow.
     is_data: bool,
-    /// What has come behind it.
-    behind: BytesMut,
-    seams: SectionBoundaries,
+    /// The bytes that have arrived after the current section.
+    trailing: BytesMut,
+    boundaries: SectionBoundaries,
 }
 
 impl Upload {
-    /// What stands behind a body stays in memory: so many bytes of it at most.
-    const BEHIND_MAX: usize = 4 << 20;
+    /// The limit for the bytes after the body, which stay in memory.
+    const TRAILING_MAX: usize = 4 << 20;
 
-    /// Begins one for a message of which this has come, if its body is one run of bytes or text.
+    /// Starts an upload from the first bytes of a message. `None`: the body has not begun, or cannot be streamed.
     ///
     /// # Errors
-    /// What stands before the body cannot be read, or does not say where the message goes.
+    /// The sections before the body are malformed, or the message has no address.
     pub fn begin(
-        came: &mut BytesMut,
+        received: &mut BytesMut,
         target: &Target,
         id: UploadId,
         session: SessionId,
-        asked: Asked,
+        request: Request,
         cx: &mut Context<'_>,
-    ) -> Result<Option<Box<Self>>, Unfit> {
-        let Some(body) = BodyHead::find(came) else {
+    ) -> Result<Option<Box<Self>>, InvalidMessage> {
+        let Some(body) = BodyHead::find(received) else {
             return Ok(None);
         };
-        let head = Bytes::copy_from_slice(&came[..body.content]);
+        let head = Bytes::copy_from_slice(&received[..body.content]);
         let sections = Sections::read(&head[..body.section])?;
         let content_type = sections.properties.as_ref();
         let content_type = content_type.and_then(|it| it.content_type.as_ref());
         if content_type.is_some_and(|content_type| content_type.0 == JAVA_OBJECT) {
-            // To others it is something else than the bytes.
+            // Core's layout of an object differs from these bytes.
             return Ok(None);
         }
         let (mut message, routing) = convert::envelope(&sections, target, cx.options, cx.now)?;
@@ -134,8 +134,8 @@ impl Upload {
         };
         let annotations = head.slice_ref(sections.annotations);
         let window = UploadWindow::new(id);
-        cx.ask(window.begin(session, &message, routing, Some(asked.ticket())));
-        let rest = came.split_off(body.content).freeze();
+        cx.submit(window.begin(session, &message, routing, Some(request.ticket())));
+        let rest = received.split_off(body.content).freeze();
         let mut upload = Box::new(Self {
             window,
             message,
@@ -144,14 +144,14 @@ impl Upload {
             annotations,
             section: (body.length, body.length),
             is_data: body.is_data,
-            behind: BytesMut::new(),
-            seams: SectionBoundaries::default(),
+            trailing: BytesMut::new(),
+            boundaries: SectionBoundaries::default(),
         });
         upload.append(rest, cx);
         Ok(Some(upload))
     }
 
-    /// More of the message has come. `false`: it has too many sections, or too much stands behind them.
+    /// Appends the payload of a transfer. `false`: the message has too many sections, or too many bytes after them.
     pub fn append(&mut self, mut payload: Bytes, cx: &mut Context<'_>) -> bool {
         while !payload.is_empty() {
             let (whole, left) = self.section;
@@ -159,18 +159,18 @@ impl Upload {
                 let length = usize::try_from(left).unwrap_or(usize::MAX);
                 let part = payload.split_to(length.min(payload.len()));
                 self.section.1 -= part.len() as u64;
-                cx.ask(self.window.append(part));
+                cx.submit(self.window.append(part));
                 continue;
             }
-            if self.behind.len() + payload.len() > Self::BEHIND_MAX {
+            if self.trailing.len() + payload.len() > Self::TRAILING_MAX {
                 return false;
             }
-            self.behind.extend_from_slice(&payload);
+            self.trailing.extend_from_slice(&payload);
             payload = Bytes::new();
             if let Some(next) = self.next_section() {
-                let mut between = std::mem::take(&mut self.behind);
+                let mut between = std::mem::take(&mut self.trailing);
                 payload = between.split_off(next.content).freeze();
-                if !self.seams.push(whole, &between) {
+                if !self.boundaries.push(whole, &between) {
                     return false;
                 }
                 self.section = (next.length, next.length);
@@ -179,39 +179,40 @@ impl Upload {
         true
     }
 
-    /// What of it stays in memory until the end, in bytes.
+    /// The bytes that stay in memory until the upload ends.
     pub fn held(&self) -> usize {
-        self.head.len() + self.behind.len()
+        self.head.len() + self.trailing.len()
     }
 
-    /// Another data section that has begun.
+    /// The `data` section that follows the current one, if its head has arrived.
     fn next_section(&self) -> Option<BodyHead> {
-        let next = BodyHead::find(&self.behind).filter(|_| self.is_data)?;
+        let next = BodyHead::find(&self.trailing).filter(|_| self.is_data)?;
         (next.is_data && !next.is_text && next.section == 0).then_some(next)
     }
 
-    /// That was all.
-    pub fn end(&mut self, asked: Asked, cx: &mut Context<'_>) {
-        cx.ask(self.window.end(self.message.durable, asked.ticket()));
+    /// Ends the upload after the last transfer.
+    pub fn end(&mut self, request: Request, cx: &mut Context<'_>) {
+        cx.submit(self.window.end(self.message.durable, request.ticket()));
     }
 
-    /// Whether all that its sections promise has come, and what follows them can be read.
+    /// Whether the last body section is complete, and the bytes after it are valid sections.
     pub fn is_whole(&self) -> bool {
-        self.section.1 == 0 && Sections::read(&self.behind).is_ok()
+        self.section.1 == 0 && Sections::read(&self.trailing).is_ok()
     }
 
-    /// Nothing is to be sent with it.
+    /// Aborts the upload; the engine deletes the file.
     pub fn abort(&self, cx: &mut Context<'_>) {
-        cx.ask(self.window.abort());
+        cx.submit(self.window.abort());
     }
 
-    /// The body is on the disk: what is sent.
+    /// The command that sends the message, once its body is on disk.
     pub fn finish(self) -> Send {
         let mut message = self.message;
-        let seams = self.seams.finish();
-        let original = Original::in_parts(&self.annotations, &self.head, &self.behind, &seams);
+        let boundaries = self.boundaries.finish();
+        let original =
+            Original::in_parts(&self.annotations, &self.head, &self.trailing, &boundaries);
         let has_properties = ApplicationProperties::of(&self.head).size() > 0;
-        message.original = Some(original.lending(has_properties));
+        message.original = Some(original.with_properties_in_place(has_properties));
         Send {
             message: message.into(),
             retain: false,

@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicUsize, Ordering};
 #[derive(Clone, Default, Debug)]
 pub(crate) struct PartialBudget(Arc<AtomicUsize>);
 
-/// What of it is one message's; given back when that is dropped.
+/// One message's share of the budget, which is released on drop.
 #[derive(Default, Debug)]
 pub(crate) struct Share {
     partial_budget: PartialBudget,
@@ -16,7 +16,7 @@ pub(crate) struct Share {
 }
 
 impl PartialBudget {
-    /// Nothing yet, for a message that begins.
+    /// An empty share for a new message.
     pub fn share(&self) -> Share {
         let partial_budget = self.clone();
         Share {
@@ -25,17 +25,17 @@ impl PartialBudget {
         }
     }
 
-    /// Nothing is arriving, or as good as nothing.
+    /// Whether no message holds any bytes.
     pub fn is_empty(&self) -> bool {
         self.0.load(Ordering::Relaxed) == 0
     }
 }
 
 impl Share {
-    /// The message holds so much now. `false`: with the others that is more than `max`.
+    /// Resizes the share to `bytes`. Returns `false` and changes nothing if all shares together would exceed `max`.
     pub fn hold(&mut self, bytes: usize, max: usize) -> bool {
         let PartialBudget(all) = &self.partial_budget;
-        // Only the connection itself counts here, in one thread at a time.
+        // Only one connection uses the counter, from one thread at a time.
         let others = all.load(Ordering::Relaxed) - self.bytes;
         let fits = others + bytes <= max;
         if fits {

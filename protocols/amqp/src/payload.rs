@@ -1,42 +1,42 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a frame holds, read where it arrived.
+//! The bytes of a frame, borrowed from the input buffer.
 
 use std::ops::Deref;
 
 use bytes::Bytes;
 
-/// Bytes of a frame that is being read. They are gone when it is: whoever wants some for longer keeps them.
+/// Bytes of the frame that is being handled. [`Payload::keep`] makes a part of them outlive the frame.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Payload<'a> {
     bytes: &'a [u8],
-    /// What they lie in, if it can be shared.
+    /// The buffer that holds them, if it can be shared.
     buffer: Option<&'a Bytes>,
 }
 
 impl<'a> Payload<'a> {
-    /// From this length on a part is kept as a slice of what was read; below, it is copied to its exact size, so that a message
-    /// that waits on a queue does not keep a buffer of 64 KiB in memory. Of a frame that is shorter nothing is worth sharing.
+    /// The length from which a part is kept as a slice of the input buffer. A shorter one is copied, so that a small
+    /// queued message does not keep a buffer of 64 KiB in memory.
     pub const SHARED: usize = 16 * 1024;
 
-    /// Of a short frame.
-    pub const fn passing(bytes: &'a [u8]) -> Self {
+    /// Bytes whose buffer cannot be shared.
+    pub const fn unshared(bytes: &'a [u8]) -> Self {
         Self {
             bytes,
             buffer: None,
         }
     }
 
-    /// All of it, for as long as the frame is there.
+    /// The bytes, with the lifetime of the frame.
     pub const fn bytes(self) -> &'a [u8] {
         self.bytes
     }
 
-    /// A part of it.
+    /// A sub-slice of the same buffer.
     pub const fn part(self, bytes: &'a [u8]) -> Self {
         Self { bytes, ..self }
     }
 
-    /// Some of its bytes, for good.
+    /// An owned handle to `part`, which must lie within these bytes.
     pub fn keep(self, part: &[u8]) -> Bytes {
         match self.buffer {
             Some(buffer) if part.len() >= Self::SHARED => buffer.slice_ref(part),
@@ -67,14 +67,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn only_what_is_long_keeps_the_buffer_that_it_was_read_into() {
+    fn only_a_long_part_shares_the_input_buffer() {
         let buffer = Bytes::from(vec![7; 2 * Payload::SHARED]);
         let payload = Payload::from(&buffer);
         let (long, short) = (&buffer[1..], &buffer[..100]);
         assert_eq!(payload.keep(long).as_ptr(), long.as_ptr());
         assert_ne!(payload.keep(short).as_ptr(), short.as_ptr());
-        let passing = Payload::passing(&buffer);
-        assert_ne!(passing.keep(long).as_ptr(), long.as_ptr());
-        assert_eq!(passing.keep(long), long);
+        let unshared = Payload::unshared(&buffer);
+        assert_ne!(unshared.keep(long).as_ptr(), long.as_ptr());
+        assert_eq!(unshared.keep(long), long);
     }
 }

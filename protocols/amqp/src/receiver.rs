@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A link on which the broker receives: where its messages go, and the credit for them [AMQP 2.6.7].
+//! The broker's receiving endpoint of a link: its target and the producer's credit [AMQP 2.6.7].
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,7 +9,7 @@ use hind_model::id::{SessionId, TransactionId};
 use hind_model::terminus::{Tag, TerminusCommand};
 use hind_model::time::Instant;
 
-use crate::attach::Place;
+use crate::attach::Endpoint;
 use crate::codec::{Flow, Transfer};
 use crate::context::Context;
 use crate::convert::Target;
@@ -17,89 +17,89 @@ use crate::delivery_tag::DeliveryTag;
 use crate::fault::{Fault, Scope, condition};
 use crate::options::Options;
 use crate::partial::Partial;
-use crate::ticket::Asked;
+use crate::ticket::Request;
 
-/// Bytes that the messages may come to for which a client has credit: with larger ones it gets less of it.
+/// The bytes that a link's credit may stand for. A link with large messages gets less credit.
 const CREDIT_BYTES: u64 = 16 * 1024 * 1024;
 
-/// One that is attached.
+/// An attached link on which the client sends.
 #[derive(Debug)]
 pub(crate) struct Receiver {
-    /// Where its messages go.
+    /// The destination of its messages.
     pub target: Target,
-    /// The client is to settle after the broker (`rcv-settle-mode` second).
-    pub is_second: bool,
-    /// `rejected` is among the outcomes that its client knows.
-    pub knows_rejected: bool,
-    /// `modified`, likewise.
-    pub knows_modified: bool,
+    /// `rcv-settle-mode` is `second`: the broker settles only after the client has.
+    pub settles_second: bool,
+    /// The client's source supports the outcome `rejected`.
+    pub supports_rejected: bool,
+    /// The client's source supports the outcome `modified`.
+    pub supports_modified: bool,
     /// A temporary node that is deleted when the link is closed.
     pub dynamic: Option<Arc<str>>,
-    /// The message that is arriving in parts.
+    /// The message that is arriving in several transfers.
     pub partial: Option<Box<Partial>>,
     /// On an anonymous relay, the tag of the latest delivery.
     pub relayed: Option<DeliveryTag>,
-    /// Its target outlives it.
-    pub remembered: Option<Remembered>,
-    /// Messages that have come (`delivery-count`).
+    /// Set if the target is retained after a detach, so that the link can be resumed.
+    pub retained: Option<RetainedTags>,
+    /// The link's `delivery-count`.
     count: u32,
     credit: u32,
-    /// Messages that have come and are not answered.
+    /// The number of messages that have arrived and are not settled.
     unanswered: u32,
-    /// The engine has been asked whether there is room for more.
-    asked: bool,
-    /// About how long a message is here, in bytes.
-    typical: u64,
-    /// The client is to give its credit back. By then, if there is a limit.
+    /// A request for address capacity is pending at the engine.
+    awaits_capacity: bool,
+    /// A moving average of the message length in bytes.
+    average_length: u64,
+    /// Set while the link is being drained, with the deadline if there is one.
     drain: Option<Option<Instant>>,
-    /// The address that was full last.
+    /// The address that last refused a message because it was full.
     full: Option<Arc<str>>,
 }
 
 /// The tags that the engine remembers for a link that can be resumed [AMQP 2.6.13].
 #[derive(Debug, Default)]
-pub(crate) struct Remembered {
-    /// Of the message that is arriving.
+pub(crate) struct RetainedTags {
+    /// The tag of the message that is arriving.
     pub arriving: Option<Tag>,
-    /// Of those that have come, by their `delivery-id`.
+    /// The tags of the unsettled messages, by `delivery-id`.
     pub unsettled: BTreeMap<u32, Tag>,
-    /// Of those that were accepted over an earlier link, and have no `delivery-id` yet.
+    /// The tags that were accepted over an earlier link and have not been resumed yet.
     pub resumable: BTreeSet<Tag>,
-    /// There are more of those than the client could be told: it may send nothing new.
+    /// The broker's unsettled map did not fit into its attach frame, so the client may send no new message.
     pub is_incomplete: bool,
 }
 
 impl Receiver {
-    /// One without credit, whose client has counted that far.
+    /// A link without credit. `count` is the client's `initial-delivery-count`.
     pub fn new(target: Target, count: u32) -> Self {
         Self {
             target,
-            is_second: false,
-            knows_rejected: true,
-            knows_modified: true,
+            settles_second: false,
+            supports_rejected: true,
+            supports_modified: true,
             dynamic: None,
             partial: None,
             relayed: None,
-            remembered: None,
+            retained: None,
             count,
             credit: 0,
             unanswered: 0,
-            asked: false,
-            typical: 0,
+            awaits_capacity: false,
+            average_length: 0,
             drain: None,
             full: None,
         }
     }
 
-    /// A message begins to arrive.
+    /// Accounts for the first transfer of a new message.
     ///
     /// # Errors
-    /// There was no credit for it, or older ones have to be settled first.
+    /// The link has no credit, or its unsettled map is incomplete.
     pub fn begin(&mut self, transfer: &Transfer<'_>, handle: u32) -> Result<(), Fault> {
-        if let Some(remembered) = &mut self.remembered {
-            if remembered.is_incomplete {
+        if let Some(retained) = &mut self.retained {
+            if retained.is_incomplete {
                 let clause = "AMQP 2.7.3 incomplete-unsettled";
-                let detail = "a new message came while the unsettled map is incomplete";
+                let detail = "a new delivery arrived while the unsettled map is incomplete; settle the resumed ones and reattach";
                 return Err(Fault::violation(
                     Scope::Link(handle),
                     condition::ILLEGAL_STATE,
@@ -107,14 +107,14 @@ impl Receiver {
                     detail,
                 ));
             }
-            remembered.arriving = transfer.delivery_tag.map(Tag::from);
+            retained.arriving = transfer.delivery_tag.map(Tag::from);
         }
         let Some(credit) = self.credit.checked_sub(1) else {
             return Err(Fault::violation(
                 Scope::Link(handle),
                 condition::TRANSFER_LIMIT_EXCEEDED,
                 "AMQP 2.6.7",
-                "a message came for which there was no credit",
+                "a transfer arrived without link credit",
             ));
         };
         self.credit = credit;
@@ -128,80 +128,81 @@ impl Receiver {
     /// Whether a pre-settled message that cannot be routed detaches this link [ANONTERM 2.2.2]. In a transaction the
     /// failed commit reports the error instead, as in Artemis and Qpid Broker-J.
     pub fn reports_presettled(&self, transaction: Option<TransactionId>) -> bool {
-        matches!(self.target, Target::Anonymous) && (transaction.is_none() || !self.knows_rejected)
+        matches!(self.target, Target::Anonymous)
+            && (transaction.is_none() || !self.supports_rejected)
     }
 
-    /// A delivery is resumed under this number. Whether it is one that was accepted.
+    /// Accounts for a resumed delivery. Returns whether its tag was accepted over an earlier link.
     pub fn resume(&mut self, number: u32, tag: &[u8]) -> bool {
         // Clients differ on whether that needs credit.
         self.credit = self.credit.saturating_sub(1);
         self.count = self.count.wrapping_add(1);
-        let Some(remembered) = &mut self.remembered else {
+        let Some(retained) = &mut self.retained else {
             return false;
         };
-        let Some(tag) = remembered.resumable.take(tag) else {
+        let Some(tag) = retained.resumable.take(tag) else {
             return false;
         };
-        remembered.unsettled.insert(number, tag);
+        retained.unsettled.insert(number, tag);
         self.unanswered += 1;
         true
     }
 
-    /// Hands the message of this number to the engine, with a ticket if its result matters to the link.
+    /// Submits a message to the engine, with a ticket if its result matters to the link.
     pub fn send(
         &mut self,
         number: u32,
         is_settled: bool,
         mut send: Send,
-        place: Place,
+        endpoint: Endpoint,
         cx: &mut Context<'_>,
     ) {
         let is_awaited = !is_settled || self.reports_presettled(send.transaction);
-        send.ticket = is_awaited.then(|| Asked::Transfer(place.channel, number).ticket());
-        self.ask_for_room(place.channel, place.handle, place.session, cx);
-        if let Some(remembered) = &mut self.remembered
-            && let Some(tag) = remembered.arriving.take()
+        send.ticket = is_awaited.then(|| Request::Transfer(endpoint.channel, number).ticket());
+        self.renew_if_low(endpoint.channel, endpoint.handle, endpoint.session, cx);
+        if let Some(retained) = &mut self.retained
+            && let Some(tag) = retained.arriving.take()
             && !is_settled
             && send.transaction.is_none()
         {
-            remembered.unsettled.insert(number, tag.clone());
-            let send = TerminusCommand::Send(place.session, tag, Box::new(send));
-            return cx.ask(Command::Terminus(place.consumer(), send));
+            retained.unsettled.insert(number, tag.clone());
+            let send = TerminusCommand::Send(endpoint.session, tag, Box::new(send));
+            return cx.submit(Command::Terminus(endpoint.consumer(), send));
         }
-        cx.ask(Command::Send(place.session, send));
+        cx.submit(Command::Send(endpoint.session, send));
     }
 
-    /// The message of this number is settled: nobody will ask about its tag.
-    pub fn forget(&mut self, number: u32, place: Place, cx: &mut Context<'_>) {
-        let remembered = self.remembered.as_mut();
-        if let Some(tag) = remembered.and_then(|it| it.unsettled.remove(&number)) {
-            cx.ask(Command::Terminus(
-                place.consumer(),
+    /// Releases the tag of a settled delivery.
+    pub fn forget(&mut self, number: u32, endpoint: Endpoint, cx: &mut Context<'_>) {
+        let retained = self.retained.as_mut();
+        if let Some(tag) = retained.and_then(|it| it.unsettled.remove(&number)) {
+            cx.submit(Command::Terminus(
+                endpoint.consumer(),
                 TerminusCommand::Settle(tag),
             ));
         }
     }
 
-    /// A message of that length has come, and will be answered.
+    /// Accounts for a complete message of `length` bytes. `is_answered`: it will get an outcome.
     pub fn arrived(&mut self, length: u64, is_answered: bool) {
         self.unanswered += u32::from(is_answered);
-        self.typical = (7 * self.typical + length) / 8;
+        self.average_length = (7 * self.average_length + length) / 8;
     }
 
-    /// One of them is answered.
+    /// Accounts for a message that has been settled.
     pub fn answered(&mut self) {
         self.unanswered = self.unanswered.saturating_sub(1);
     }
 
-    /// How many messages may be under way.
+    /// The number of messages that may be in flight.
     fn window(&self, options: &Options) -> u32 {
-        let by_size = CREDIT_BYTES / self.typical.max(1);
+        let by_size = CREDIT_BYTES / self.average_length.max(1);
         let by_size = u32::try_from(by_size).unwrap_or(u32::MAX);
         options.credits.min(by_size.max(10))
     }
 
-    /// Asks for room if the client is to get more credit soon.
-    pub fn ask_for_room(
+    /// Asks the engine whether the address has capacity, if the credit is low. The reply renews the credit.
+    pub fn renew_if_low(
         &mut self,
         channel: u16,
         handle: u32,
@@ -215,36 +216,42 @@ impl Receiver {
             self.drain = None;
         }
         let left = u64::from(self.credit) + u64::from(self.unanswered);
-        // No window is larger than `credits`: while there is more than this, nothing need be worked out.
-        if self.asked || left > u64::from(cx.options.low_credits) {
+        // Fast path: no window exceeds `credits`, so no threshold exceeds `low_credits`.
+        if self.awaits_capacity || left > u64::from(cx.options.low_credits) {
             return;
         }
         let window = self.window(cx.options);
         let low =
             u64::from(window) * u64::from(cx.options.low_credits) / u64::from(cx.options.credits);
         if left <= low {
-            self.ask(channel, handle, session, cx);
+            self.request_capacity(channel, handle, session, cx);
         }
     }
 
-    fn ask(&mut self, channel: u16, handle: u32, session: SessionId, cx: &mut Context<'_>) {
-        self.asked = true;
+    fn request_capacity(
+        &mut self,
+        channel: u16,
+        handle: u32,
+        session: SessionId,
+        cx: &mut Context<'_>,
+    ) {
+        self.awaits_capacity = true;
         let address = match (self.full.take(), &self.target) {
             (Some(full), _) => full,
             (None, Target::Node(node)) => Arc::clone(&node.address),
-            // No place is full that is not named.
+            // An anonymous relay has no address to wait for.
             (None, Target::Anonymous) => Arc::from(""),
         };
-        let room = SessionCommand::Room {
+        let request = SessionCommand::Room {
             address,
             patient: true,
-            ticket: Asked::Room(channel, handle).ticket(),
+            ticket: Request::Capacity(channel, handle).ticket(),
         };
-        cx.ask(Command::Session(session, room));
+        cx.submit(Command::Session(session, request));
     }
 
-    /// A message was refused, because that address is full: its client is to give back what credit it has, and gets new credit
-    /// when there is room [AMQP 2.6.7]. Whether it has to be told.
+    /// Starts to drain the credit because the address `full` has refused a message [AMQP 2.6.7]. It is renewed when the
+    /// address has capacity. Returns whether a flow frame must be sent.
     pub fn drain(
         &mut self,
         full: &Arc<str>,
@@ -263,24 +270,24 @@ impl Receiver {
             cx.wake_at(until);
         }
         self.drain = Some(until);
-        // There are clients that do not answer: they, too, go on when there is room.
-        if !self.asked {
-            self.ask(channel, handle, session, cx);
+        // Some clients do not answer a drain. They too must continue when there is capacity.
+        if !self.awaits_capacity {
+            self.request_capacity(channel, handle, session, cx);
         }
         true
     }
 
     /// Whether the next message needs credit that the engine has been asked for.
     pub fn awaits_credit(&self) -> bool {
-        self.credit == 0 && self.asked && self.partial.is_none()
+        self.credit == 0 && self.awaits_capacity && self.partial.is_none()
     }
 
-    /// Whether the client is to give its credit back.
+    /// Whether the credit is being drained.
     pub fn is_draining(&self) -> bool {
         self.drain.is_some()
     }
 
-    /// Whether the client has had its time for that.
+    /// Whether the drain has timed out. If it has not, the next check is scheduled.
     pub fn is_overdue(&self, cx: &mut Context<'_>) -> bool {
         let Some(Some(until)) = self.drain else {
             return false;
@@ -292,7 +299,8 @@ impl Receiver {
         is_over
     }
 
-    /// The client has counted on without sending anything: so much credit it has given back [AMQP 2.6.7].
+    /// Applies the `delivery-count` of the client's flow frame. Advancing it without transfers uses up credit
+    /// [AMQP 2.6.7].
     pub fn counted(&mut self, count: Option<u32>) {
         let back = count.map_or(0, |count| count.wrapping_sub(self.count));
         if let Some(left) = self.credit.checked_sub(back) {
@@ -301,20 +309,20 @@ impl Receiver {
         }
     }
 
-    /// There is still no room, nor is there anything to wait for.
-    pub fn has_no_room(&mut self) {
-        self.asked = false;
+    /// The engine has refused the request for capacity.
+    pub fn capacity_refused(&mut self) {
+        self.awaits_capacity = false;
     }
 
-    /// There is room: the client gets its credit.
-    pub fn has_room(&mut self, options: &Options) {
-        self.asked = false;
+    /// Renews the credit, because the address has capacity.
+    pub fn grant_credit(&mut self, options: &Options) {
+        self.awaits_capacity = false;
         self.drain = None;
         let window = self.window(options);
         self.credit = self.credit.max(window.saturating_sub(self.unanswered));
     }
 
-    /// What the client is told of it.
+    /// The link's flow state.
     pub fn state(&self, handle: u32) -> Flow<'static> {
         Flow {
             handle: Some(handle),
@@ -326,11 +334,11 @@ impl Receiver {
     }
 }
 
-/// What the first part of a message has to say, and the others must not change [AMQP 2.7.5].
+/// Checks the fields that the first transfer of a delivery must have and later ones must not change [AMQP 2.7.5].
 pub(crate) fn check_part(
     transfer: &Transfer<'_>,
     partial: Option<&Partial>,
-    is_second: bool,
+    settles_second: bool,
     handle: u32,
 ) -> Result<(), Fault> {
     let wrong = |clause, detail| {
@@ -341,8 +349,8 @@ pub(crate) fn check_part(
             detail,
         ))
     };
-    if !transfer.settled && transfer.rcv_settle_mode == Some(1) && !is_second {
-        let detail = "a message asks for a settle mode that its link does not have";
+    if !transfer.settled && transfer.rcv_settle_mode == Some(1) && !settles_second {
+        let detail = "a transfer has rcv-settle-mode second on a link whose mode is first";
         return wrong("AMQP 2.7.5 rcv-settle-mode", detail);
     }
     if transfer
@@ -363,21 +371,21 @@ pub(crate) fn check_part(
         return Ok(());
     };
     if transfer.delivery_id.is_some_and(|id| id != partial.number) {
-        let detail = "a message has begun before the one before has ended";
+        let detail = "a new delivery-id arrived before the last transfer of the previous delivery";
         return wrong("AMQP 2.7.5 delivery-id", detail);
     }
     if transfer
         .delivery_tag
         .is_some_and(|tag| *tag != *partial.tag)
     {
-        let detail = "the parts of a message have different tags";
+        let detail = "the transfers of one delivery have different delivery-tags";
         return wrong("AMQP 2.7.5 delivery-tag", detail);
     }
     if transfer
         .message_format
         .is_some_and(|format| format != partial.format)
     {
-        let detail = "the parts of a message have different formats";
+        let detail = "the transfers of one delivery have different message-formats";
         return wrong("AMQP 2.7.5 message-format", detail);
     }
     Ok(())

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The engine's refusals as error conditions of AMQP: one table.
+//! Maps the engine's refusals to AMQP error conditions and descriptions.
 
 use hind_model::address::name::split_fqqn;
 use hind_model::event::Refusal;
 
 use crate::fault::condition;
 
-/// By which name a client knows why the engine has refused.
+/// The error condition for a refusal.
 pub(crate) fn condition(refusal: &Refusal) -> &'static str {
     match refusal {
         Refusal::NotAuthenticated { .. }
@@ -35,8 +35,8 @@ pub(crate) fn condition(refusal: &Refusal) -> &'static str {
     }
 }
 
-/// Why a link cannot be had, in the words of Artemis.
-pub(crate) fn of_link(refusal: &Refusal, is_target: bool) -> String {
+/// The description for a refused link or message, with Artemis's wording.
+pub(crate) fn description(refusal: &Refusal, is_target: bool) -> String {
     match refusal {
         Refusal::AddressMissing(address) if is_target => {
             format!("AMQ119002: target address {address} does not exist")
@@ -51,8 +51,8 @@ pub(crate) fn of_link(refusal: &Refusal, is_target: bool) -> String {
     }
 }
 
-/// Whether the same could be taken later.
-pub(crate) fn passes(refusal: &Refusal) -> bool {
+/// Whether the same request may succeed later.
+pub(crate) fn is_transient(refusal: &Refusal) -> bool {
     matches!(
         refusal,
         Refusal::AddressFull(_)

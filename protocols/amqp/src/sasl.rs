@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Logging in before anything else is said [AMQP 5.3].
+//! The SASL exchange: PLAIN, ANONYMOUS, EXTERNAL and challenge-response mechanisms [AMQP 5.3].
 
 use bytes::{Bytes, BytesMut};
 use hind_model::protocol::Login;
@@ -11,21 +11,23 @@ use crate::codec::{
     SaslPerformative, Symbols,
 };
 use crate::options::Options;
-use crate::ticket::Asked;
+use crate::ticket::Request;
 
-/// What follows on what a client has said.
+const NOT_OFFERED: &str =
+    "the client chose a mechanism that is not offered; see the acceptor's saslMechanisms";
+
+/// What follows a SASL frame of the client.
 #[derive(Debug)]
-pub(crate) enum Next {
-    /// It is to say more, in this exchange.
+pub(crate) enum NextStep {
+    /// A challenge was sent: wait for the response. `None` for PLAIN, which needs no state.
     Response(Option<Box<dyn Exchange>>),
-    /// The login modules are to say whether it is let in, and this is the last word to it if it is.
+    /// Pass the credentials to the login modules. The bytes are the `additional-data` for a successful outcome.
     Login(Box<Login>, Option<Bytes>),
-    /// It is not.
-    Refuse,
+    /// Authentication has failed, for this reason.
+    Refuse(&'static str),
 }
 
-/// The mechanisms offered here, in the configured order. Those that need an exchange are known only if the users have what it
-/// takes.
+/// The offered mechanisms, in the configured order. SCRAM is offered only if the host provides it.
 pub(crate) fn offered(options: &Options) -> Vec<&str> {
     let is_there = |name: &str| {
         !name.starts_with("SCRAM") || options.methods.iter().any(|method| method.name() == name)
@@ -39,76 +41,77 @@ pub(crate) fn offered(options: &Options) -> Vec<&str> {
     offered
 }
 
-/// Appends the mechanisms.
+/// Appends the `sasl-mechanisms` frame.
 pub(crate) fn write_mechanisms(options: &Options, out: &mut BytesMut) {
     let mechanisms = SaslMechanisms {
         sasl_server_mechanisms: Symbols(offered(options)),
     };
-    say(&mechanisms, out);
+    write_frame(&mechanisms, out);
 }
 
-/// Appends how it has ended.
-pub(crate) fn write_outcome(code: u8, last_word: Option<&[u8]>, out: &mut BytesMut) {
+/// Appends the `sasl-outcome` frame.
+pub(crate) fn write_outcome(code: u8, additional_data: Option<&[u8]>, out: &mut BytesMut) {
     let outcome = SaslOutcome {
         code,
-        additional_data: last_word,
+        additional_data,
     };
-    say(&outcome, out);
+    write_frame(&outcome, out);
 }
 
-fn say<'p>(performative: &impl Composite<'p>, out: &mut BytesMut) {
+fn write_frame<'p>(performative: &impl Composite<'p>, out: &mut BytesMut) {
     Frame::write(FrameKind::Sasl, 0, out, |out| {
         performative.write(&mut Encoder::new(out));
     });
 }
 
-/// The client has chosen a mechanism, or answered a challenge in the exchange that is going on. `None`: it may not say that
-/// now.
+/// Handles the client's `sasl-init` or `sasl-response`. `None`: the frame is not allowed in this state.
 pub(crate) fn step(
-    said: &SaslPerformative<'_>,
+    performative: &SaslPerformative<'_>,
     exchange: Option<Option<Box<dyn Exchange>>>,
     options: &Options,
     out: &mut BytesMut,
-) -> Option<Next> {
-    Some(match (said, exchange) {
+) -> Option<NextStep> {
+    Some(match (performative, exchange) {
         (SaslPerformative::SaslInit(init), None) => {
             let name = init.mechanism.0;
             if !offered(options).contains(&name) {
-                return Some(Next::Refuse);
+                return Some(NextStep::Refuse(NOT_OFFERED));
             }
             match name {
                 "ANONYMOUS" => login(Credentials::default(), None, None),
-                // Whoever wants to be somebody else than the certificate says is nobody.
+                // An authorization identity is refused: only the certificate names the user.
                 "EXTERNAL" => match init.initial_response {
                     None | Some([]) => {
                         login(Credentials::default(), Some(End::ByCertificate), None)
                     }
-                    Some(_) => Next::Refuse,
+                    Some(_) => {
+                        NextStep::Refuse("EXTERNAL does not accept an authorization identity")
+                    }
                 },
                 "PLAIN" => match init.initial_response {
                     Some(response) => plain(response),
                     None => challenge(&[], None, out),
                 },
                 _ => match options.methods.iter().find(|method| method.name() == name) {
-                    Some(method) => go_on(method.begin(), init.initial_response, out),
-                    None => Next::Refuse,
+                    Some(method) => advance(method.begin(), init.initial_response, out),
+                    None => NextStep::Refuse(NOT_OFFERED),
                 },
             }
         }
         (SaslPerformative::SaslResponse(response), Some(Some(exchange))) => {
-            go_on(exchange, Some(response.response), out)
+            advance(exchange, Some(response.response), out)
         }
         (SaslPerformative::SaslResponse(response), Some(None)) => plain(response.response),
         _ => return None,
     })
 }
 
-fn challenge(data: &[u8], exchange: Option<Box<dyn Exchange>>, out: &mut BytesMut) -> Next {
-    say(&SaslChallenge { challenge: data }, out);
-    Next::Response(exchange)
+fn challenge(data: &[u8], exchange: Option<Box<dyn Exchange>>, out: &mut BytesMut) -> NextStep {
+    write_frame(&SaslChallenge { challenge: data }, out);
+    NextStep::Response(exchange)
 }
 
-fn go_on(mut exchange: Box<dyn Exchange>, data: Option<&[u8]>, out: &mut BytesMut) -> Next {
+fn advance(mut exchange: Box<dyn Exchange>, data: Option<&[u8]>, out: &mut BytesMut) -> NextStep {
     match exchange.step(data) {
         Step::Continue(data) => challenge(&data, Some(exchange), out),
         Step::Accept { identity, data } => {
@@ -119,13 +122,13 @@ fn go_on(mut exchange: Box<dyn Exchange>, data: Option<&[u8]>, out: &mut BytesMu
             };
             login(credentials, Some(End::Proven(identity)), data)
         }
-        // Said by the login modules, which make whoever guesses wait.
+        // The login modules report the failure, because they delay repeated guesses.
         Step::Refuse => login(Credentials::default(), Some(End::Refuted), None),
     }
 }
 
-/// Whom it wants to act as, which is ignored, the user and the password, with NUL between them (RFC 4616).
-fn plain(response: &[u8]) -> Next {
+/// Parses a PLAIN response: authorization identity (ignored), user and password, separated by NUL (RFC 4616).
+fn plain(response: &[u8]) -> NextStep {
     let mut parts = response.split(|byte| *byte == 0);
     let (_, user, password) = (parts.next(), parts.next(), parts.next());
     let text = |part: Option<&[u8]>| String::from_utf8(part?.to_vec()).ok();
@@ -137,16 +140,20 @@ fn plain(response: &[u8]) -> Next {
             };
             login(credentials, None, None)
         }
-        _ => Next::Refuse,
+        _ => NextStep::Refuse("the PLAIN response is not a user and a password in UTF-8"),
     }
 }
 
-fn login(credentials: Credentials, exchanged: Option<End>, last_word: Option<Bytes>) -> Next {
+fn login(
+    credentials: Credentials,
+    exchanged: Option<End>,
+    additional_data: Option<Bytes>,
+) -> NextStep {
     let login = Login {
         credentials,
         exchanged,
         takes_over: None,
-        ticket: Asked::Login.ticket(),
+        ticket: Request::Login.ticket(),
     };
-    Next::Login(Box::new(login), last_word)
+    NextStep::Login(Box::new(login), additional_data)
 }

@@ -1,20 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What stands between the data sections of a message whose bytes go to a file as one: kept so that it can go out again as it
-//! came.
+//! The boundaries between the `data` sections of a large message. Their content is stored as one file, and the
+//! boundaries restore the original encoding.
 
 use std::collections::VecDeque;
 
 use bytes::{BufMut, Bytes, BytesMut};
 
-/// Collects them, in the layout of [`Original::in_parts`](hind_model::message::Original).
+/// Collects boundaries in the layout of [`Original::in_parts`](hind_model::message::Original::in_parts).
 #[derive(Debug, Default)]
 pub(crate) struct SectionBoundaries(BytesMut);
 
 impl SectionBoundaries {
-    /// So many bytes may they take: enough for a message of 1 GiB in sections of 16 KiB.
+    /// The limit in bytes: enough for a message of 1 GiB in sections of 16 KiB.
     const MAX: usize = 1 << 20;
 
-    /// Behind a part of that length stands this. `false`: there are too many, or it is too long.
+    /// Records the bytes `between` a section of `length` bytes and the next. `false`: they are too long, or the limit
+    /// is reached.
     pub fn push(&mut self, length: u64, between: &[u8]) -> bool {
         let Ok(size) = u8::try_from(between.len()) else {
             return false;
@@ -25,23 +26,23 @@ impl SectionBoundaries {
         self.0.len() <= Self::MAX
     }
 
-    /// All of them.
+    /// The encoded boundaries.
     pub fn finish(self) -> Bytes {
         self.0.freeze()
     }
 
-    /// The length of each part that has something behind it, and that.
+    /// Decodes boundaries: the length of each section but the last, and the bytes that follow it.
     pub fn read(encoded: &[u8]) -> VecDeque<(u64, Bytes)> {
-        let mut seams = VecDeque::new();
+        let mut boundaries = VecDeque::new();
         let mut rest = encoded;
-        while let Some((length, behind)) = rest.split_first_chunk()
-            && let Some((size, behind)) = behind.split_first()
-            && let Some((between, behind)) = behind.split_at_checked(usize::from(*size))
+        while let Some((length, after)) = rest.split_first_chunk()
+            && let Some((size, after)) = after.split_first()
+            && let Some((between, after)) = after.split_at_checked(usize::from(*size))
         {
-            seams.push_back((u64::from_le_bytes(*length), Bytes::copy_from_slice(between)));
-            rest = behind;
+            boundaries.push_back((u64::from_le_bytes(*length), Bytes::copy_from_slice(between)));
+            rest = after;
         }
-        seams
+        boundaries
     }
 }
 
@@ -50,17 +51,17 @@ mod tests {
     use super::*;
 
     #[test]
-    fn seams_come_back_as_they_went_in() {
-        let mut seams = SectionBoundaries::default();
-        assert!(seams.push(5, b"\0Su\xa0\x03"));
-        assert!(seams.push(1 << 40, b""));
-        assert!(!seams.push(1, &[0; 256]));
-        let seams = SectionBoundaries::read(&seams.finish());
+    fn section_boundaries_round_trip() {
+        let mut boundaries = SectionBoundaries::default();
+        assert!(boundaries.push(5, b"\0Su\xa0\x03"));
+        assert!(boundaries.push(1 << 40, b""));
+        assert!(!boundaries.push(1, &[0; 256]));
+        let boundaries = SectionBoundaries::read(&boundaries.finish());
         let expected = [
             (5, Bytes::from_static(b"\0Su\xa0\x03")),
             (1 << 40, Bytes::new()),
         ];
-        assert_eq!(seams, expected);
+        assert_eq!(boundaries, expected);
         assert_eq!(SectionBoundaries::read(&Bytes::from_static(b"broken")), []);
     }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A link on which the broker sends: a consumer, and the credit that its client gives it [AMQP 2.6.7].
+//! The broker's sending endpoint of a link: a consumer and the credit that its client grants [AMQP 2.6.7].
 
 use std::sync::Arc;
 
@@ -10,45 +10,45 @@ use hind_model::terminus::Tags;
 use crate::codec::{Flow, Value};
 use crate::context::Context;
 use crate::fault::{Fault, Scope};
-use crate::ticket::{Asked, Verdict};
+use crate::ticket::{OutcomeKind, Request};
 use crate::transactions;
 
-/// One that is attached.
+/// An attached link on which the client receives.
 #[derive(Debug)]
 pub(crate) struct Sender {
-    /// What the engine calls it.
+    /// The engine's id for the consumer.
     pub consumer: ConsumerId,
-    /// Messages go out settled.
+    /// Messages are sent settled.
     pub is_settled: bool,
-    /// What becomes of a delivery that its client settles without a word.
-    pub default_outcome: Verdict,
+    /// The outcome of a delivery that the client settles without one.
+    pub default_outcome: OutcomeKind,
     /// The queue that is deleted when the link is closed rather than detached.
     pub ends_with_link: Option<Arc<str>>,
-    /// The longest message that its client takes, in bytes as they are sent.
+    /// The client's `max-message-size`, in encoded bytes.
     pub message_size_max: Option<u64>,
     /// Messages are acquired in this transaction for as long as it is open [AMQP 4.4.3].
     pub acquires: Option<TransactionId>,
-    /// Its source outlives it: what that calls deliveries, and the last that had gone out before this link.
-    pub kept: Option<(Tags, DeliveryId)>,
-    /// Messages that have gone out, and credit that was used up (`delivery-count`).
+    /// Set if the source is retained after a detach: its delivery tags, and the last delivery sent before this link.
+    pub retained: Option<(Tags, DeliveryId)>,
+    /// The link's `delivery-count`: messages sent plus credit drained.
     count: u32,
-    /// Messages that may still go out; below zero if the client has taken back what was used already.
+    /// The remaining credit. It is negative if the client has revoked credit that was already used.
     left: i64,
     stop: Stop,
-    /// What the client has said since it has asked for that.
+    /// The latest flow that arrived while a drain or stop was in progress.
     next: Option<RequestedCredit>,
 }
 
-/// What the engine has to do before the client is told how things are.
+/// The progress of a drain or stop, which the broker confirms with a flow frame.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Stop {
     No,
-    /// It delivers what there is, because credit is to be used up.
+    /// The engine is delivering the available messages.
     Draining,
-    /// It has been told to deliver nothing more, and may still have.
+    /// The consumer's credit is set to zero; deliveries may still be on their way from the engine.
     Drained,
-    /// The same, but what is left of the credit stays.
-    Ebbing,
+    /// The client has reduced its credit and asked for an echo; deliveries may still be on their way from the engine.
+    Stopping,
 }
 
 /// The link credit that the client's latest flow frame has set.
@@ -61,7 +61,7 @@ pub(crate) struct RequestedCredit {
 }
 
 impl RequestedCredit {
-    /// What a flow says of its link; `None`: nothing that changes anything.
+    /// The link state of a flow frame; `None` if it has no `link-credit`.
     pub fn of(flow: &Flow<'_>) -> Option<Self> {
         Some(Self {
             count: flow.delivery_count,
@@ -73,16 +73,16 @@ impl RequestedCredit {
 }
 
 impl Sender {
-    /// One without credit.
+    /// A link without credit.
     pub fn new(consumer: ConsumerId) -> Self {
         Self {
             consumer,
             is_settled: false,
-            default_outcome: Verdict::Modified,
+            default_outcome: OutcomeKind::Modified,
             ends_with_link: None,
             message_size_max: None,
             acquires: None,
-            kept: None,
+            retained: None,
             count: 0,
             left: 0,
             stop: Stop::No,
@@ -90,63 +90,63 @@ impl Sender {
         }
     }
 
-    /// A message goes out.
+    /// Accounts for a message that is sent.
     pub fn sent(&mut self) {
         self.count = self.count.wrapping_add(1);
         self.left -= 1;
     }
 
-    /// What goes out from now on is acquired in this transaction, if the client has named one.
+    /// Acquires all later messages in `transaction`, if the client has named one.
     pub fn acquire(&mut self, transaction: Option<TransactionId>, cx: &mut Context<'_>) {
         if let Some(transaction) = transaction
             && self.acquires.replace(transaction).is_none()
             && self.is_settled
         {
             // A rollback has to find the messages on their queue.
-            cx.ask_of(self.consumer, ConsumerCommand::SettleByDelivery);
+            cx.submit_consumer(self.consumer, ConsumerCommand::SettleByDelivery);
         }
     }
 
-    /// The client gives credit, or takes it back. Whether it is to be told how things are now.
+    /// Applies the credit of a flow frame. Returns whether the link's state must be echoed now.
     ///
-    /// What it says counts from the messages that it has seen: those under way are of its credit already.
+    /// The credit counts from the messages that the client has seen, so those in flight have used some of it.
     pub fn flow(
         &mut self,
-        wish: RequestedCredit,
+        requested: RequestedCredit,
         channel: u16,
         handle: u32,
         cx: &mut Context<'_>,
     ) -> bool {
         if self.stop != Stop::No {
-            // Looked at when that has ended.
-            self.next = Some(wish);
+            // Applied when the drain or stop is complete.
+            self.next = Some(requested);
             return false;
         }
         // Counts are serial numbers, credit is not: all of its 32 bits count.
-        let unseen = self.count.wrapping_sub(wish.count.unwrap_or(0));
-        let left = i64::from(wish.credit) - i64::from(unseen.cast_signed());
+        let unseen = self.count.wrapping_sub(requested.count.unwrap_or(0));
+        let left = i64::from(requested.credit) - i64::from(unseen.cast_signed());
         let more = left - std::mem::replace(&mut self.left, left);
         if more != 0 {
-            give(self.consumer, more, cx);
+            add_credit(self.consumer, more, cx);
         }
-        if wish.drain || (wish.echo && more < 0) {
-            self.stop = if wish.drain {
+        if requested.drain || (requested.echo && more < 0) {
+            self.stop = if requested.drain {
                 Stop::Draining
             } else {
-                Stop::Ebbing
+                Stop::Stopping
             };
             flush(self.consumer, channel, handle, cx);
             return false;
         }
-        wish.echo
+        requested.echo
     }
 
-    /// Everything that there was has been delivered. Whether the client is to be told, behind all of that.
+    /// The engine has delivered all available messages. Returns whether the confirming flow frame is due after them.
     pub fn flushed(&mut self, channel: u16, handle: u32, cx: &mut Context<'_>) -> bool {
         if self.stop == Stop::Draining {
-            // What comes now is not to go out behind the answer.
+            // No message may follow the flow frame that confirms the drain.
             let none = ConsumerCommand::SetCredit(Credit::messages(0));
-            cx.ask_of(self.consumer, none);
+            cx.submit_consumer(self.consumer, none);
             flush(self.consumer, channel, handle, cx);
             self.stop = Stop::Drained;
             return false;
@@ -154,7 +154,7 @@ impl Sender {
         self.stop != Stop::No
     }
 
-    /// What the client is told then, and what it has said meanwhile.
+    /// Completes a drain or stop. Returns the state to send, and the client's flow that arrived meanwhile.
     pub fn stopped(&mut self, handle: u32) -> (Flow<'static>, Option<RequestedCredit>) {
         let is_drained = self.stop == Stop::Drained;
         if is_drained {
@@ -165,12 +165,12 @@ impl Sender {
         (self.state(is_drained, handle), self.next.take())
     }
 
-    /// Messages that may still go out.
+    /// The remaining credit.
     pub fn credit(&self) -> u32 {
         u32::try_from(self.left.max(0)).unwrap_or(u32::MAX)
     }
 
-    /// What the client is told of it.
+    /// The link's flow state.
     pub fn state(&self, drained: bool, handle: u32) -> Flow<'static> {
         Flow {
             handle: Some(handle),
@@ -186,7 +186,7 @@ impl Sender {
 /// The transaction that a flow names for the messages of its link [AMQP 4.4.3].
 ///
 /// # Errors
-/// It is not open.
+/// The transaction is not open.
 pub(crate) fn acquisition(
     flow: &Flow<'_>,
     handle: u32,
@@ -199,12 +199,12 @@ pub(crate) fn acquisition(
     }
 }
 
-fn give(consumer: ConsumerId, messages: i64, cx: &mut Context<'_>) {
+fn add_credit(consumer: ConsumerId, messages: i64, cx: &mut Context<'_>) {
     let credit = Credit { messages, bytes: 0 };
-    cx.ask_of(consumer, ConsumerCommand::Credit(credit));
+    cx.submit_consumer(consumer, ConsumerCommand::Credit(credit));
 }
 
 fn flush(consumer: ConsumerId, channel: u16, handle: u32, cx: &mut Context<'_>) {
-    let ticket = Asked::Drain(channel, handle).ticket();
-    cx.ask_of(consumer, ConsumerCommand::Flush(ticket));
+    let ticket = Request::Drain(channel, handle).ticket();
+    cx.submit_consumer(consumer, ConsumerCommand::Flush(ticket));
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! One session: its links by the handles that each end gives them, and what is said of them [AMQP 2.5, 2.6].
+//! One session: its links by local and remote handle, and the attach, flow and detach frames [AMQP 2.5, 2.6].
 
 mod arriving;
 mod enlisted;
@@ -17,84 +17,85 @@ use hind_model::security::user::Identity;
 use hind_model::terminus::TerminusCommand;
 use std::sync::Arc;
 
-use crate::attach::{self, Attached, Attaching, Place};
+use crate::attach::{self, Attached, Attaching, Endpoint};
 use crate::codec::{self, Begin, Detach, Flow, Performative, Role, Symbols, TargetOrCoordinator};
 use crate::context::Context;
 use crate::coordinator::Coordinator;
-use crate::deliveries::Deliveries;
+use crate::deliveries::Unsettled;
 use crate::delivery_tag::DeliveryTag;
 use crate::fault::{Fault, Scope, condition};
-use crate::outbox::{Next, Outbox};
+use crate::outbox::{Outbox, Queued};
 use crate::payload::Payload;
 use crate::receiver::Receiver;
 use crate::refusal;
 use crate::sender::{RequestedCredit, Sender, acquisition};
-use crate::settle::Accepted;
-use crate::ticket::Asked;
-use enlisted::Part;
+use crate::settle::AcceptedRange;
+use crate::ticket::Request;
+use enlisted::TransactionState;
 
 /// The highest handle that a client may use.
 const HANDLE_MAX: u32 = 65_535;
-/// Transfers that a client may send without hearing anything: it is told again long before it has.
+/// The session window in transfers, in both directions. Every flow frame renews it, long before it is used up.
 const WINDOW: u32 = i32::MAX as u32;
 
-/// One session.
+/// A session with its links and its unsettled deliveries.
 #[derive(Debug)]
 pub(crate) struct Session {
-    /// Its channel in the frames of the broker.
+    /// The broker's channel number.
     channel: u16,
-    /// What the engine calls it.
+    /// The engine's id for the session.
     id: SessionId,
-    /// Links by the broker's handles.
+    /// The links, indexed by the broker's handle.
     links: Vec<Option<Link>>,
-    /// Those by the client's.
+    /// Maps the client's handles to the broker's.
     handles: BTreeMap<u32, u32>,
     /// Handles that the client has detached and not used again; none is above [`HANDLE_MAX`].
     detached: BTreeSet<u32>,
-    /// The highest handle that the client takes.
+    /// The highest handle that the client accepts.
     handle_max: u32,
-    /// Number of the client's next transfer.
+    /// The id of the client's next transfer (`next-incoming-id`).
     next_incoming: u32,
-    /// Messages of the client that are not settled.
-    arrivals: Deliveries<Arrival>,
-    accepted: Accepted,
-    /// What goes to the client.
+    /// The unsettled deliveries from the client.
+    incoming: Unsettled<IncomingDelivery>,
+    accepted: AcceptedRange,
+    /// The transfers that are being sent to the client.
     outbox: Outbox,
-    /// What has gone, and is not settled.
-    unsettled: Deliveries<Departure>,
+    /// The unsettled deliveries to the client.
+    outgoing: Unsettled<OutgoingDelivery>,
 }
 
-/// What is attached under a handle.
+/// The state of the link that has a handle.
 #[derive(Debug)]
 enum Link {
     Attaching(Box<Attaching>),
     Sender(Box<Sender>),
     Receiver(Box<Receiver>),
     Coordinator(Box<Coordinator>),
-    /// The client has detached it, with its terminus or not, and the engine is not done with it. Then this queue goes.
-    Leaving(bool, Option<Arc<str>>),
-    /// The broker has detached it, and the client has not heard of that.
-    Broken,
+    /// The client has detached the link, and the engine has not finished. Holds the frame's `closed` flag and the queue
+    /// to delete next.
+    DetachReceived(bool, Option<Arc<str>>),
+    /// The broker has detached the link, and waits for the client's detach.
+    DetachSent,
 }
 
 impl Link {
-    /// Whether its terminus outlives it.
-    fn is_kept(&self) -> bool {
+    /// Whether the terminus is retained after a detach.
+    fn is_retained(&self) -> bool {
         match self {
-            Self::Sender(sender) => sender.kept.is_some(),
-            Self::Receiver(receiver) => receiver.remembered.is_some(),
+            Self::Sender(sender) => sender.retained.is_some(),
+            Self::Receiver(receiver) => receiver.retained.is_some(),
             _ => false,
         }
     }
 }
 
-/// A message of the client.
+/// An unsettled delivery from the client.
 #[derive(Clone, Copy, Debug)]
-struct Arrival {
-    /// Of its link, until the client settles it, or that is detached: another one may have the same then.
+struct IncomingDelivery {
+    /// The handle of its link. It is cleared when the client settles or the link detaches, because handles are reused.
     handle: Option<u32>,
     transaction: Option<TransactionId>,
-    /// It has its outcome, and the client is to settle it.
+    /// The broker has sent the outcome, and waits for the client to settle.
     is_answered: bool,
     /// The client sent it pre-settled, so it gets no disposition.
     is_settled: bool,
@@ -102,17 +103,17 @@ struct Arrival {
     relayed: Option<DeliveryTag>,
 }
 
-/// A message for the client.
+/// An unsettled delivery to the client.
 #[derive(Clone, Copy, Debug)]
-struct Departure {
+struct OutgoingDelivery {
     handle: u32,
     delivery: DeliveryId,
     message: MessageId,
-    part: Part,
+    txn_state: TransactionState,
 }
 
 impl Session {
-    /// A client begins a session.
+    /// Opens the engine session for the client's begin frame, and sends the reply.
     pub fn begin(
         channel: u16,
         remote_channel: u16,
@@ -123,9 +124,9 @@ impl Session {
         let id = SessionId(u64::from(channel) + 1);
         let open = SessionCommand::Open {
             identity,
-            client_id: Some(Arc::clone(&cx.terms.container_id)),
+            client_id: Some(Arc::clone(&cx.remote_open.container_id)),
         };
-        cx.ask(Command::Session(id, open));
+        cx.submit(Command::Session(id, open));
         let answer = Begin {
             remote_channel: Some(remote_channel),
             next_outgoing_id: 0,
@@ -136,7 +137,7 @@ impl Session {
             desired_capabilities: Symbols::default(),
             properties: None,
         };
-        cx.say(channel, &answer);
+        cx.send(channel, &answer);
         Self {
             channel,
             id,
@@ -145,15 +146,15 @@ impl Session {
             detached: BTreeSet::new(),
             handle_max: begin.handle_max.unwrap_or(u32::MAX),
             next_incoming: begin.next_outgoing_id,
-            arrivals: Deliveries::default(),
-            accepted: Accepted::default(),
+            incoming: Unsettled::default(),
+            accepted: AcceptedRange::default(),
             outbox: Outbox::new(channel, begin.incoming_window),
-            unsettled: Deliveries::default(),
+            outgoing: Unsettled::default(),
         }
     }
 
-    fn place(&self, handle: u32) -> Place {
-        Place {
+    fn endpoint(&self, handle: u32) -> Endpoint {
+        Endpoint {
             channel: self.channel,
             session: self.id,
             handle,
@@ -167,16 +168,16 @@ impl Session {
     /// The broker's handle for one of the client's.
     fn handle(&self, remote: u32) -> Result<u32, Fault> {
         self.handles.get(&remote).copied().ok_or_else(|| {
-            let detail = format!("no link is attached under the handle {remote}");
+            let detail = format!("a frame refers to handle {remote}, which has no attached link");
             let clause = "AMQP 2.8.17";
             Fault::violation(Scope::Session, condition::UNATTACHED_HANDLE, clause, detail)
         })
     }
 
-    /// The client says something on the session's channel. `payload` follows what it says, in the same frame.
+    /// Handles a frame on the session's channel. `payload` is the part of `frame` after the performative.
     ///
     /// # Errors
-    /// The link or the session is to end, or the connection.
+    /// A fault that ends a link, the session or the connection.
     pub fn frame(
         &mut self,
         performative: &Performative<'_>,
@@ -204,7 +205,7 @@ impl Session {
         cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
         if attach.handle > HANDLE_MAX {
-            let detail = "a handle is above handle-max";
+            let detail = "the handle of an attach frame exceeds the broker's handle-max of 65535";
             let clause = "AMQP 2.7.2 handle-max";
             let scope = Scope::Connection;
             return Err(Fault::violation(
@@ -215,7 +216,10 @@ impl Session {
             ));
         }
         if self.handles.contains_key(&attach.handle) {
-            let detail = format!("the handle {} is in use", attach.handle);
+            let detail = format!(
+                "an attach frame uses handle {}, which already has a link",
+                attach.handle
+            );
             let clause = "AMQP 2.7.3 handle";
             let scope = Scope::Session;
             return Err(Fault::violation(
@@ -229,7 +233,7 @@ impl Session {
         let free = free.unwrap_or(self.links.len());
         let handle = u32::try_from(free).unwrap_or(u32::MAX);
         if handle > self.handle_max {
-            let detail = "the client takes no more links";
+            let detail = "no handle is free: the client's handle-max for this session is reached";
             return Err(Fault::refused(
                 Scope::Session,
                 condition::NOT_ALLOWED,
@@ -241,16 +245,16 @@ impl Session {
         }
         self.handles.insert(attach.handle, handle);
         self.detached.remove(&attach.handle);
-        let place = self.place(handle);
+        let endpoint = self.endpoint(handle);
         if let (Role::Sender, Some(TargetOrCoordinator::Coordinator(_))) =
             (attach.role, &attach.target)
         {
-            let coordinator = Coordinator::attach(attach, place, cx);
-            self.say_flow(&coordinator.state(handle), cx);
+            let coordinator = Coordinator::attach(attach, endpoint, cx);
+            self.send_flow(&coordinator.state(handle), cx);
             self.links[free] = Some(Link::Coordinator(Box::new(coordinator)));
             return Ok(());
         }
-        match Attaching::begin(frame, attach, place, cx) {
+        match Attaching::begin(frame, attach, endpoint, cx) {
             Ok((attaching, attached)) => {
                 self.links[free] = Some(Link::Attaching(Box::new(attaching)));
                 if let Some(attached) = attached {
@@ -259,13 +263,13 @@ impl Session {
                 Ok(())
             }
             Err(fault) => {
-                attach::say_refused(attach, place, cx);
+                attach::send_refusal(attach, endpoint, cx);
                 Err(fault)
             }
         }
     }
 
-    /// The client has its link: what it has said meanwhile is looked at.
+    /// Installs an attached link, and applies the frames that the client has sent for it meanwhile.
     fn attached(&mut self, handle: u32, attached: Attached, cx: &mut Context<'_>) {
         let link = match attached {
             Attached::Sender(sender) => Link::Sender(sender),
@@ -279,42 +283,43 @@ impl Session {
         };
         let (channel, id) = (self.channel, self.id);
         if let Some(fault) = &attaching.fault {
-            self.break_link(handle, fault, cx);
-            if attaching.leaves.is_some() {
+            self.close_link(handle, fault, cx);
+            if attaching.detached.is_some() {
                 self.free(handle);
             }
             return;
         }
         match slot {
             Some(Link::Receiver(receiver)) => {
-                receiver.ask_for_room(channel, handle, id, cx);
+                receiver.renew_if_low(channel, handle, id, cx);
             }
             Some(Link::Sender(sender)) => {
                 sender.acquire(attaching.acquires, cx);
-                if let Some(wish) = attaching.wish
-                    && sender.flow(wish, channel, handle, cx)
+                if let Some(requested) = attaching.requested
+                    && sender.flow(requested, channel, handle, cx)
                 {
                     let state = sender.state(false, handle);
-                    self.say_flow(&state, cx);
+                    self.send_flow(&state, cx);
                 }
             }
             _ => {}
         }
-        if let Some(closed) = attaching.leaves {
-            self.leave(handle, closed, cx);
+        if let Some(closed) = attaching.detached {
+            self.detach_link(handle, closed, cx);
         }
     }
 
     fn flow(&mut self, flow: &Flow<'_>, cx: &mut Context<'_>) -> Result<(), Fault> {
         self.next_incoming = flow.next_outgoing_id;
         self.outbox
-            .has_room(flow.next_incoming_id, flow.incoming_window);
-        // go-amqp tops up credit behind its own detach. By [AMQP 2.7.4] that would cost it all its other links.
+            .update_window(flow.next_incoming_id, flow.incoming_window);
+        // go-amqp tops up credit after its own detach. Ending the session, as [AMQP 2.7.4] requires, would detach all
+        // its other links.
         let Some(remote) = flow.handle.filter(|it| !self.detached.contains(it)) else {
             if flow.echo {
-                self.say_flow(&Flow::default(), cx);
+                self.send_flow(&Flow::default(), cx);
             }
-            self.go_on(cx);
+            self.pump(cx);
             return Ok(());
         };
         let handle = self.handle(remote)?;
@@ -323,7 +328,7 @@ impl Session {
             Some(Link::Sender(sender)) => {
                 sender.acquire(acquisition(flow, handle, cx)?, cx);
                 let echo = match RequestedCredit::of(flow) {
-                    Some(wish) => sender.flow(wish, channel, handle, cx),
+                    Some(requested) => sender.flow(requested, channel, handle, cx),
                     None => flow.echo,
                 };
                 echo.then(|| sender.state(false, handle))
@@ -333,28 +338,30 @@ impl Session {
                     Ok(transaction) => attaching.acquires = transaction.or(attaching.acquires),
                     Err(fault) => attaching.fault = Some(fault),
                 }
-                attaching.wish = RequestedCredit::of(flow).or(attaching.wish);
+                attaching.requested = RequestedCredit::of(flow).or(attaching.requested);
                 None
             }
             Some(Link::Receiver(receiver)) => {
                 receiver.counted(flow.delivery_count);
-                receiver.ask_for_room(channel, handle, session, cx);
+                receiver.renew_if_low(channel, handle, session, cx);
                 flow.echo.then(|| receiver.state(handle))
             }
             Some(Link::Coordinator(coordinator)) => flow.echo.then(|| coordinator.state(handle)),
             _ => None,
         };
         if let Some(state) = state {
-            self.say_flow(&state, cx);
+            self.send_flow(&state, cx);
         }
-        self.go_on(cx);
+        self.pump(cx);
         Ok(())
     }
 
-    /// Tells the client how things are with a link, and with the session.
-    fn say_flow(&self, state: &Flow<'_>, cx: &mut Context<'_>) {
-        // A message that waits for room is counted already, and its client does not know of it.
-        let unseen = state.handle.is_some_and(|it| self.outbox.has_to_begin(it));
+    /// Sends a flow frame with the link state in `state` and the session's own.
+    fn send_flow(&self, state: &Flow<'_>, cx: &mut Context<'_>) {
+        // A message that waits for the session window is already counted, but the client has not seen it.
+        let unseen = state
+            .handle
+            .is_some_and(|it| self.outbox.is_waiting_to_begin(it));
         let unseen = u32::from(unseen);
         let flow = Flow {
             delivery_count: state.delivery_count.map(|it| it.wrapping_sub(unseen)),
@@ -365,38 +372,38 @@ impl Session {
             outgoing_window: WINDOW,
             ..state.clone()
         };
-        cx.say(self.channel, &flow);
+        cx.send(self.channel, &flow);
     }
 
-    /// Tells the client that what it has asked a link for is done, and goes on with what it has said since.
-    fn say_stopped(&mut self, handle: u32, cx: &mut Context<'_>) {
+    /// Confirms a drain or stop, and applies the client's flow that arrived meanwhile.
+    fn confirm_stop(&mut self, handle: u32, cx: &mut Context<'_>) {
         let channel = self.channel;
         let Some(Link::Sender(sender)) = self.link(handle) else {
             return;
         };
         let (state, next) = sender.stopped(handle);
-        let echo = next.is_some_and(|wish| sender.flow(wish, channel, handle, cx));
+        let echo = next.is_some_and(|requested| sender.flow(requested, channel, handle, cx));
         let echo = echo.then(|| sender.state(false, handle));
-        self.say_flow(&state, cx);
+        self.send_flow(&state, cx);
         if let Some(state) = echo {
-            self.say_flow(&state, cx);
+            self.send_flow(&state, cx);
         }
     }
 
     fn detach(&mut self, detach: &Detach<'_>, cx: &mut Context<'_>) -> Result<(), Fault> {
         let handle = self.handle(detach.handle)?;
-        // It may attach another link under it without waiting for the answer [AMQP 2.6.4].
+        // The client may reuse the handle without waiting for the reply [AMQP 2.6.4].
         self.handles.remove(&detach.handle);
         self.detached.insert(detach.handle);
         match self.link(handle) {
-            Some(Link::Attaching(attaching)) => attaching.leaves = Some(detach.closed),
-            Some(Link::Broken) => self.free(handle),
-            _ => self.leave(handle, detach.closed, cx),
+            Some(Link::Attaching(attaching)) => attaching.detached = Some(detach.closed),
+            Some(Link::DetachSent) => self.free(handle),
+            _ => self.detach_link(handle, detach.closed, cx),
         }
         Ok(())
     }
 
-    /// The handle may be used again.
+    /// Makes the broker's handle available again.
     fn free(&mut self, handle: u32) {
         if let Some(slot) = self.links.get_mut(handle as usize) {
             *slot = None;
@@ -406,40 +413,40 @@ impl Session {
         }
     }
 
-    /// The client detaches a link.
-    fn leave(&mut self, handle: u32, closed: bool, cx: &mut Context<'_>) {
+    /// Detaches a link at the client's request.
+    fn detach_link(&mut self, handle: u32, closed: bool, cx: &mut Context<'_>) {
         let Some(Some(mut link)) = self.links.get_mut(handle as usize).map(Option::take) else {
             return;
         };
         if let Link::Coordinator(coordinator) = &mut link {
-            coordinator.leave(cx);
+            coordinator.roll_back_declared(cx);
         }
         let dynamic = self.end_link(handle, &link, closed, cx);
-        // What was behind it in the session.
-        self.go_on(cx);
+        // Transfers of other links may have been queued after those of this link.
+        self.pump(cx);
         let queue = dynamic.filter(|_| closed);
-        let (id, asked) = (self.id, Asked::Link(self.channel, handle));
+        let (id, request) = (self.id, Request::Link(self.channel, handle));
         match link {
             Link::Sender(sender) => {
-                let close = ConsumerCommand::Close(Some(asked.ticket()));
-                cx.ask_of(sender.consumer, close);
+                let close = ConsumerCommand::Close(Some(request.ticket()));
+                cx.submit_consumer(sender.consumer, close);
             }
             _ if queue.is_some() => {
                 if let Some(queue) = queue {
-                    cx.resource(id, ResourceCommand::DeleteQueue { queue }, asked);
+                    cx.submit_resource(id, ResourceCommand::DeleteQueue { queue }, request);
                 }
-                self.links[handle as usize] = Some(Link::Leaving(closed, None));
+                self.links[handle as usize] = Some(Link::DetachReceived(closed, None));
                 return;
             }
             _ => {
-                self.say_detached(handle, closed, None, cx);
+                self.send_detach(handle, closed, None, cx);
                 return self.free(handle);
             }
         }
-        self.links[handle as usize] = Some(Link::Leaving(closed, queue));
+        self.links[handle as usize] = Some(Link::DetachReceived(closed, queue));
     }
 
-    /// Lets go of everything that a link has under way. A queue that goes if it is closed.
+    /// Releases the deliveries of a link that detaches. Returns the queue to delete if the link is closed.
     fn end_link(
         &mut self,
         handle: u32,
@@ -447,115 +454,124 @@ impl Session {
         closed: bool,
         cx: &mut Context<'_>,
     ) -> Option<Arc<str>> {
-        if link.is_kept() {
+        if link.is_retained() {
             let detach = TerminusCommand::Detach { closed };
-            cx.ask(Command::Terminus(self.place(handle).consumer(), detach));
+            cx.submit(Command::Terminus(self.endpoint(handle).consumer(), detach));
         }
         match link {
             Link::Sender(sender) => {
                 let consumer = sender.consumer;
                 let is_of = |delivery: &hind_model::event::Delivery| delivery.consumer == consumer;
                 self.outbox.forget(handle, is_of, cx);
-                self.unsettled
-                    .forget(|_, departure| departure.handle == handle);
+                self.outgoing
+                    .forget(|_, outgoing| outgoing.handle == handle);
                 sender.ends_with_link.clone()
             }
             Link::Receiver(receiver) => {
                 if let Some(partial) = &receiver.partial {
                     partial.abort(cx);
-                    self.arrivals.take_one(partial.number);
+                    self.incoming.take_one(partial.number);
                 }
-                // The others still have their outcome.
-                let is_of = |arrival: &Arrival| arrival.handle == Some(handle);
-                self.arrivals
-                    .forget(|_, arrival| is_of(arrival) && arrival.is_answered);
-                for arrival in self.arrivals.iter_mut().filter(|it| is_of(it)) {
-                    arrival.handle = None;
+                // Messages that the engine has not answered still get their outcome.
+                let is_of = |delivery: &IncomingDelivery| delivery.handle == Some(handle);
+                self.incoming
+                    .forget(|_, delivery| is_of(delivery) && delivery.is_answered);
+                for delivery in self.incoming.iter_mut().filter(|it| is_of(it)) {
+                    delivery.handle = None;
                 }
                 receiver.dynamic.clone()
             }
-            Link::Coordinator(_) | Link::Attaching(_) | Link::Leaving(..) | Link::Broken => None,
+            Link::Coordinator(_)
+            | Link::Attaching(_)
+            | Link::DetachReceived(..)
+            | Link::DetachSent => None,
         }
     }
 
-    fn say_detached(&self, handle: u32, closed: bool, fault: Option<&Fault>, cx: &mut Context<'_>) {
+    fn send_detach(&self, handle: u32, closed: bool, fault: Option<&Fault>, cx: &mut Context<'_>) {
         let detach = Detach {
             handle,
             closed,
             error: fault.map(Fault::error),
         };
-        cx.say(self.channel, &detach);
+        cx.send(self.channel, &detach);
     }
 
-    /// A link is detached by the broker, for what its client or somebody else has done.
-    pub fn break_link(&mut self, handle: u32, fault: &Fault, cx: &mut Context<'_>) {
-        self.cut_link(handle, fault, cx);
-        self.go_on(cx);
+    /// Closes a link with an error, and continues with the transfers of the other links.
+    pub fn close_link(&mut self, handle: u32, fault: &Fault, cx: &mut Context<'_>) {
+        self.detach_with_error(handle, fault, cx);
+        self.pump(cx);
     }
 
-    /// The same, for whoever goes on with the outbox himself.
-    fn cut_link(&mut self, handle: u32, fault: &Fault, cx: &mut Context<'_>) {
+    /// Closes a link with an error. The caller must pump the outbox.
+    fn detach_with_error(&mut self, handle: u32, fault: &Fault, cx: &mut Context<'_>) {
         let slot = self.links.get_mut(handle as usize).map(Option::take);
         if let Some(Some(mut link)) = slot {
             self.end_link(handle, &link, true, cx);
             match &mut link {
                 Link::Sender(sender) => {
-                    cx.ask_of(sender.consumer, ConsumerCommand::Close(None));
+                    cx.submit_consumer(sender.consumer, ConsumerCommand::Close(None));
                 }
-                Link::Coordinator(coordinator) => coordinator.leave(cx),
+                Link::Coordinator(coordinator) => coordinator.roll_back_declared(cx),
                 _ => {}
             }
         }
-        self.say_detached(handle, true, Some(fault), cx);
+        self.send_detach(handle, true, Some(fault), cx);
         if let Some(slot) = self.links.get_mut(handle as usize) {
-            *slot = Some(Link::Broken);
+            *slot = Some(Link::DetachSent);
         }
     }
 
-    /// The engine has done what was asked on this channel.
-    pub fn done(&mut self, asked: Asked, answer: Option<Box<Answer>>, cx: &mut Context<'_>) {
-        match asked {
-            Asked::Transfer(_, number) => self.taken(number, cx),
-            Asked::Room(_, handle) => {
+    /// Handles the successful reply to an engine request.
+    pub fn done(&mut self, request: Request, answer: Option<Box<Answer>>, cx: &mut Context<'_>) {
+        match request {
+            Request::Transfer(_, number) => self.message_accepted(number, cx),
+            Request::Capacity(_, handle) => {
                 if let Some(Link::Receiver(receiver)) = self.link(handle) {
-                    receiver.has_room(cx.options);
+                    receiver.grant_credit(cx.options);
                     let state = receiver.state(handle);
-                    self.say_flow(&state, cx);
+                    self.send_flow(&state, cx);
                 }
             }
-            Asked::Settle(_, number, verdict) => {
-                crate::settle::say_settled(self.channel, number, verdict, cx);
+            Request::Settle(_, number, kind) => {
+                crate::settle::send_settled(self.channel, number, kind, cx);
             }
-            Asked::Drain(channel, handle) => {
+            Request::Drain(channel, handle) => {
                 if let Some(Link::Sender(sender)) = self.link(handle)
                     && sender.flushed(channel, handle, cx)
                 {
                     match self.outbox.is_busy() {
-                        true => self.outbox.wait(Next::Stopped(handle)),
-                        false => self.say_stopped(handle, cx),
+                        true => self.outbox.wait(Queued::Stopped(handle)),
+                        false => self.confirm_stop(handle, cx),
                     }
                 }
             }
-            Asked::Discharge(_, number) => self.discharged(number, None, cx),
-            Asked::Upload(_, handle) => self.uploaded(handle, cx),
-            Asked::Link(_, handle) => self.link_done(handle, answer, cx),
-            Asked::End(_) | Asked::Login | Asked::Container | Asked::Close | Asked::Nothing => {}
+            Request::Discharge(_, number) => self.discharged(number, None, cx),
+            Request::Upload(_, handle) => self.uploaded(handle, cx),
+            Request::Link(_, handle) => self.link_done(handle, answer, cx),
+            Request::End(_)
+            | Request::Login
+            | Request::Container
+            | Request::Close
+            | Request::Nothing => {}
         }
     }
 
     fn link_done(&mut self, handle: u32, answer: Option<Box<Answer>>, cx: &mut Context<'_>) {
-        let place = self.place(handle);
+        let endpoint = self.endpoint(handle);
         let session = self.id;
         match self.link(handle) {
             Some(Link::Attaching(attaching)) => {
                 let end = match answer.map(|answer| *answer) {
-                    Some(Answer::Queue(queue)) => attaching.found(&queue, place, cx),
-                    Some(Answer::Address(address)) => attaching.described(&address, place, cx),
+                    Some(Answer::Queue(queue)) => attaching.queue_queried(&queue, endpoint, cx),
+                    Some(Answer::Address(address)) => {
+                        attaching.address_queried(&address, endpoint, cx)
+                    }
                     Some(Answer::Terminus(resumed)) => {
                         attaching.resumed = Some(resumed);
-                        Ok(attaching.done(place, cx))
+                        Ok(attaching.done(endpoint, cx))
                     }
-                    _ => Ok(attaching.done(place, cx)),
+                    _ => Ok(attaching.done(endpoint, cx)),
                 };
                 match end {
                     Ok(Some(attached)) => self.attached(handle, attached, cx),
@@ -563,70 +579,80 @@ impl Session {
                     Err(fault) => self.refuse_link(handle, &fault, cx),
                 }
             }
-            Some(Link::Leaving(closed, queue)) => {
+            Some(Link::DetachReceived(closed, queue)) => {
                 let closed = *closed;
                 if let Some(queue) = queue.take() {
                     let delete = ResourceCommand::DeleteQueue { queue };
-                    return cx.resource(session, delete, Asked::Link(place.channel, handle));
+                    return cx.submit_resource(
+                        session,
+                        delete,
+                        Request::Link(endpoint.channel, handle),
+                    );
                 }
-                self.say_detached(handle, closed, None, cx);
+                self.send_detach(handle, closed, None, cx);
                 self.free(handle);
             }
             _ => {}
         }
     }
 
-    /// A link cannot be had: it is answered all the same, and detached [AMQP 2.6.3].
+    /// Refuses a link: the broker must attach it first, and then detach it [AMQP 2.6.3].
     fn refuse_link(&mut self, handle: u32, fault: &Fault, cx: &mut Context<'_>) {
-        let place = self.place(handle);
+        let endpoint = self.endpoint(handle);
         if let Some(Link::Attaching(attaching)) = self.link(handle) {
-            let leaves = attaching.leaves.is_some();
-            attaching.refuse(place, cx);
-            self.break_link(handle, fault, cx);
-            if leaves {
+            let detached = attaching.detached.is_some();
+            attaching.refuse(endpoint, cx);
+            self.close_link(handle, fault, cx);
+            if detached {
                 self.free(handle);
             }
         }
     }
 
-    /// The engine has refused what was asked on this channel.
-    pub fn refused(&mut self, asked: Asked, refusal: &Refusal, cx: &mut Context<'_>) {
-        match asked {
-            Asked::Link(_, handle) => {
-                let place = self.place(handle);
+    /// Handles the refusal of an engine request.
+    pub fn refused(&mut self, request: Request, refusal: &Refusal, cx: &mut Context<'_>) {
+        match request {
+            Request::Link(_, handle) => {
+                let endpoint = self.endpoint(handle);
                 match self.link(handle) {
                     Some(Link::Attaching(attaching)) => {
-                        if !attaching.refused(refusal, place, cx) {
+                        if !attaching.refused(refusal, endpoint, cx) {
                             let scope = Scope::Link(handle);
                             let condition = refusal::condition(refusal);
-                            let fault =
-                                Fault::refused(scope, condition, attaching.explain(refusal));
+                            let fault = Fault::refused(
+                                scope,
+                                condition,
+                                attaching.describe_refusal(refusal),
+                            );
                             self.refuse_link(handle, &fault, cx);
                         }
                     }
-                    // A queue that somebody else uses now stays.
+                    // The queue was not deleted, for example because it has other consumers. The detach still
+                    // completes.
                     _ => self.link_done(handle, None, cx),
                 }
             }
-            Asked::Transfer(_, number) => self.not_taken(number, refusal, cx),
-            Asked::Discharge(_, number) => self.discharged(number, Some(refusal), cx),
-            Asked::Room(_, handle) => match self.link(handle) {
-                Some(Link::Receiver(receiver)) if receiver.is_draining() => receiver.has_no_room(),
-                // It may send: what then cannot be taken is refused message by message.
-                _ => self.done(asked, None, cx),
+            Request::Transfer(_, number) => self.message_refused(number, refusal, cx),
+            Request::Discharge(_, number) => self.discharged(number, Some(refusal), cx),
+            Request::Capacity(_, handle) => match self.link(handle) {
+                Some(Link::Receiver(receiver)) if receiver.is_draining() => {
+                    receiver.capacity_refused()
+                }
+                // Grant credit anyway; each message is then refused by itself.
+                _ => self.done(request, None, cx),
             },
-            Asked::Upload(_, handle) => self.upload_failed(handle, refusal, cx),
-            Asked::Drain(..)
-            | Asked::Settle(..)
-            | Asked::End(_)
-            | Asked::Login
-            | Asked::Container
-            | Asked::Close
-            | Asked::Nothing => {}
+            Request::Upload(_, handle) => self.upload_failed(handle, refusal, cx),
+            Request::Drain(..)
+            | Request::Settle(..)
+            | Request::End(_)
+            | Request::Login
+            | Request::Container
+            | Request::Close
+            | Request::Nothing => {}
         }
     }
 
-    /// Detaches the links whose clients have kept the credit for too long that they were to give back.
+    /// Detaches the links whose drain has timed out.
     pub fn expire(&mut self, cx: &mut Context<'_>) {
         for handle in 0..u32::try_from(self.links.len()).unwrap_or(u32::MAX) {
             if let Some(Link::Receiver(receiver)) = self.link(handle)
@@ -635,20 +661,20 @@ impl Session {
                 let detail = "Timed out waiting for remote sender to drain";
                 let scope = Scope::Link(handle);
                 let fault = Fault::refused(scope, condition::DETACH_FORCED, detail);
-                self.break_link(handle, &fault, cx);
+                self.close_link(handle, &fault, cx);
             }
         }
     }
 
-    /// The session ends: transactions that were begun in it are undone, and bodies on their way are given up, by the engine.
-    pub fn end(&mut self, asked: Option<Asked>, cx: &mut Context<'_>) {
+    /// Ends the session. The transactions that were declared in it roll back, and the engine aborts its uploads.
+    pub fn end(&mut self, request: Option<Request>, cx: &mut Context<'_>) {
         for link in self.links.iter_mut().flatten() {
             if let Link::Coordinator(coordinator) = link {
-                coordinator.leave(cx);
+                coordinator.roll_back_declared(cx);
             }
         }
         self.outbox.close(cx);
-        let close = SessionCommand::Close(asked.map(Asked::ticket));
-        cx.ask(Command::Session(self.id, close));
+        let close = SessionCommand::Close(request.map(Request::ticket));
+        cx.submit(Command::Session(self.id, close));
     }
 }

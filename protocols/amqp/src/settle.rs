@@ -1,66 +1,70 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What becomes of deliveries, said by either end [AMQP 2.7.6, 3.4].
+//! Outcomes: their meaning for the engine, and the broker's disposition frames [AMQP 2.7.6, 3.4].
 
 use bytes::BytesMut;
-use hind_model::command::{ConsumerCommand, Deliveries, Outcome as Fate, Settle};
+use hind_model::command::{ConsumerCommand, Deliveries, Outcome as EngineOutcome, Settle};
 use hind_model::id::{DeliveryId, TransactionId};
 
 use crate::codec::{DeliveryState, Disposition, Outcome, Role};
 use crate::context::Context;
 use crate::options::Options;
-use crate::ticket::Verdict;
+use crate::ticket::OutcomeKind;
 
-/// An outcome in the words of the engine.
+/// The client's outcome for a delivery, translated for the engine.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Ruling {
-    pub verdict: Verdict,
-    pub fate: Fate,
-    /// It is not to come to this link again.
-    pub not_here: bool,
+pub(crate) struct Settlement {
+    pub kind: OutcomeKind,
+    pub engine_outcome: EngineOutcome,
+    /// The message must not be redelivered on this link.
+    pub undeliverable_here: bool,
 }
 
-impl Ruling {
-    /// What an outcome comes to.
+impl Settlement {
+    /// Translates an outcome.
     pub fn of(outcome: &Outcome<'_>, options: &Options) -> Self {
-        let (verdict, fate) = match outcome {
-            Outcome::Accepted | Outcome::Declared(_) => (Verdict::Accepted, Fate::Accepted),
-            Outcome::Rejected(_) if options.reject_as_failed => (Verdict::Rejected, Fate::Failed),
-            Outcome::Rejected(_) => (Verdict::Rejected, Fate::Rejected),
-            Outcome::Released => (Verdict::Released, Fate::Released),
-            Outcome::Modified(modified) if modified.delivery_failed => {
-                (Verdict::Modified, Fate::Failed)
+        let (kind, engine_outcome) = match outcome {
+            Outcome::Accepted | Outcome::Declared(_) => {
+                (OutcomeKind::Accepted, EngineOutcome::Accepted)
             }
-            Outcome::Modified(_) => (Verdict::Modified, Fate::Released),
+            Outcome::Rejected(_) if options.reject_as_failed => {
+                (OutcomeKind::Rejected, EngineOutcome::Failed)
+            }
+            Outcome::Rejected(_) => (OutcomeKind::Rejected, EngineOutcome::Rejected),
+            Outcome::Released => (OutcomeKind::Released, EngineOutcome::Released),
+            Outcome::Modified(modified) if modified.delivery_failed => {
+                (OutcomeKind::Modified, EngineOutcome::Failed)
+            }
+            Outcome::Modified(_) => (OutcomeKind::Modified, EngineOutcome::Released),
         };
-        let not_here =
+        let undeliverable_here =
             matches!(outcome, Outcome::Modified(modified) if modified.undeliverable_here);
         Self {
-            verdict,
-            fate,
-            not_here,
+            kind,
+            engine_outcome,
+            undeliverable_here,
         }
     }
 
-    /// What becomes of a delivery that is settled without an outcome, on a link with this default.
-    pub fn by_default(verdict: Verdict) -> Self {
-        let fate = match verdict {
-            Verdict::Accepted => Fate::Accepted,
-            Verdict::Rejected => Fate::Rejected,
-            Verdict::Released => Fate::Released,
-            Verdict::Modified => Fate::Failed,
+    /// Translates a link's default outcome, for a delivery that is settled without one.
+    pub fn by_default(kind: OutcomeKind) -> Self {
+        let engine_outcome = match kind {
+            OutcomeKind::Accepted => EngineOutcome::Accepted,
+            OutcomeKind::Rejected => EngineOutcome::Rejected,
+            OutcomeKind::Released => EngineOutcome::Released,
+            OutcomeKind::Modified => EngineOutcome::Failed,
         };
         Self {
-            verdict,
-            fate,
-            not_here: false,
+            kind,
+            engine_outcome,
+            undeliverable_here: false,
         }
     }
 }
 
-/// What the broker decides about a delivery by itself: nobody waits for the answer.
+/// The command by which the broker itself settles a delivery. It needs no reply.
 pub(crate) fn decide(
     delivery: DeliveryId,
-    outcome: Fate,
+    outcome: EngineOutcome,
     transaction: Option<TransactionId>,
 ) -> ConsumerCommand {
     ConsumerCommand::Settle(Settle {
@@ -71,8 +75,8 @@ pub(crate) fn decide(
     })
 }
 
-/// Says what has become of a message that the client has sent.
-pub(crate) fn say_outcome(
+/// Sends the state of an incoming delivery.
+pub(crate) fn send_outcome(
     channel: u16,
     number: u32,
     is_settled: bool,
@@ -87,16 +91,16 @@ pub(crate) fn say_outcome(
         state: Some(state.clone()),
         batchable: false,
     };
-    cx.say(channel, &disposition);
+    cx.send(channel, &disposition);
 }
 
-/// Says that the broker has settled, too, what the client has given an outcome to.
-pub(crate) fn say_settled(channel: u16, number: u32, verdict: Verdict, cx: &mut Context<'_>) {
-    let outcome = match verdict {
-        Verdict::Accepted => Outcome::Accepted,
-        Verdict::Rejected => Outcome::Rejected(None),
-        Verdict::Released => Outcome::Released,
-        Verdict::Modified => Outcome::Modified(crate::codec::Modified {
+/// Settles an outgoing delivery with the outcome that the client has given it.
+pub(crate) fn send_settled(channel: u16, number: u32, kind: OutcomeKind, cx: &mut Context<'_>) {
+    let outcome = match kind {
+        OutcomeKind::Accepted => Outcome::Accepted,
+        OutcomeKind::Rejected => Outcome::Rejected(None),
+        OutcomeKind::Released => Outcome::Released,
+        OutcomeKind::Modified => Outcome::Modified(crate::codec::Modified {
             delivery_failed: false,
             undeliverable_here: false,
             message_annotations: None,
@@ -110,31 +114,31 @@ pub(crate) fn say_settled(channel: u16, number: u32, verdict: Verdict, cx: &mut 
         state: Some(DeliveryState::Outcome(outcome)),
         batchable: false,
     };
-    cx.say(channel, &disposition);
+    cx.send(channel, &disposition);
 }
 
-/// The end of the last frame that says that messages are accepted: the next one goes into it, as long as nothing has been
-/// said since.
+/// Accepts consecutive incoming deliveries in one disposition frame, by extending the range of the previous frame while
+/// that is still the end of the output.
 #[derive(Debug, Default)]
-pub(crate) struct Accepted {
+pub(crate) struct AcceptedRange {
     frame: Vec<u8>,
     last: u32,
 }
 
-impl Accepted {
-    /// Where the first and the last number stand, in bytes from the start of the frame: all are written with four bytes.
+impl AcceptedRange {
+    /// The offset of the field `last` in the frame. `first` and `last` are always encoded with four bytes.
     const LAST: usize = 8 + 3 + 3 + 1 + 5 + 1;
 
-    /// Says that a message of the client is accepted and settled.
-    pub fn say(&mut self, channel: u16, number: u32, out: &mut BytesMut) {
+    /// Accepts and settles an incoming delivery.
+    pub fn write(&mut self, channel: u16, number: u32, out: &mut BytesMut) {
         if number == self.last.wrapping_add(1)
             && !self.frame.is_empty()
             && out.ends_with(&self.frame)
         {
             let start = out.len() - self.frame.len();
-            let place = Self::LAST..Self::LAST + 4;
-            self.frame[place.clone()].copy_from_slice(&number.to_be_bytes());
-            out[start..][place].copy_from_slice(&number.to_be_bytes());
+            let field = Self::LAST..Self::LAST + 4;
+            self.frame[field.clone()].copy_from_slice(&number.to_be_bytes());
+            out[start..][field].copy_from_slice(&number.to_be_bytes());
             self.last = number;
             return;
         }
@@ -161,14 +165,14 @@ mod tests {
     use crate::codec::{Frame, Performative};
 
     #[test]
-    fn amqp_2_7_6_messages_that_follow_on_each_other_are_accepted_in_one_frame() {
+    fn amqp_2_7_6_consecutive_deliveries_are_accepted_in_one_frame() {
         let mut out = BytesMut::from(&b"before"[..]);
-        let mut accepted = Accepted::default();
+        let mut accepted = AcceptedRange::default();
         for number in [u32::MAX, 0, 1, 5, 6] {
-            accepted.say(3, number, &mut out);
+            accepted.write(3, number, &mut out);
         }
         out.extend_from_slice(&[0, 0, 0, 8, 2, 0, 0, 0]);
-        accepted.say(3, 7, &mut out);
+        accepted.write(3, 7, &mut out);
         let mut rest = &out[6..];
         let mut ranges = Vec::new();
         while !rest.is_empty() {
@@ -176,15 +180,19 @@ mod tests {
                 .expect("a frame")
                 .expect("a whole one");
             rest = &rest[frame.length..];
-            let Ok((Performative::Disposition(said), _)) = Performative::read(frame.body) else {
+            let Ok((Performative::Disposition(disposition), _)) = Performative::read(frame.body)
+            else {
                 continue;
             };
             assert_eq!(
-                (frame.channel, said.role, said.settled),
+                (frame.channel, disposition.role, disposition.settled),
                 (3, Role::Receiver, true)
             );
-            assert_eq!(said.state, Some(DeliveryState::Outcome(Outcome::Accepted)));
-            ranges.push((said.first, said.last));
+            assert_eq!(
+                disposition.state,
+                Some(DeliveryState::Outcome(Outcome::Accepted))
+            );
+            ranges.push((disposition.first, disposition.last));
         }
         let expected = [(u32::MAX, Some(1)), (5, Some(6)), (7, Some(7))];
         assert_eq!(ranges, expected);

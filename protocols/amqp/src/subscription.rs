@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The names that queues of subscriptions have: those that Artemis gives them, so that whoever comes from there finds his
-//! messages (manual, chapter AMQP, Topic Subscriptions).
+//! Maps a link to the queue of its topic subscription. The names are Artemis's, so that a subscriber finds its messages
+//! after a migration (manual, chapter AMQP, Topic Subscriptions).
 
 use std::sync::Arc;
 
@@ -10,12 +10,12 @@ use hind_model::command::Subscription;
 use crate::codec::{Attach, Source};
 use crate::context::Context;
 
-/// Several clients share it.
+/// The capability of a subscription that several links share.
 const SHARED: &str = "shared";
-/// Clients of other containers, too.
+/// The capability of a subscription that is shared across containers.
 const GLOBAL: &str = "global";
 
-/// What a link that receives from a topic is to have for a queue.
+/// The kind of subscription that a source asks for. It applies if the address is a topic.
 pub(crate) fn of(attach: &Attach<'_>, source: &Source<'_>, cx: &Context<'_>) -> Subscription {
     let can = |capability| source.capabilities.0.contains(&capability);
     let (shared, global) = (can(SHARED), can(GLOBAL));
@@ -36,7 +36,7 @@ pub(crate) fn of(attach: &Attach<'_>, source: &Source<'_>, cx: &Context<'_>) -> 
     }
 }
 
-/// The queue of a subscription that a client takes up again by its name.
+/// The queue of a subscription that the client recovers by its link name.
 pub(crate) fn recovered(attach: &Attach<'_>, cx: &Context<'_>) -> Arc<str> {
     let name = Name {
         link: attach.name,
@@ -47,7 +47,7 @@ pub(crate) fn recovered(attach: &Attach<'_>, cx: &Context<'_>) -> Arc<str> {
     name.queue(cx)
 }
 
-/// What a subscription is called by.
+/// The parts of a subscription's name.
 #[derive(Clone, Copy, Debug)]
 struct Name<'a> {
     link: &'a str,
@@ -58,9 +58,9 @@ struct Name<'a> {
 
 impl Name<'_> {
     fn queue(self, cx: &Context<'_>) -> Arc<str> {
-        let container = &*cx.terms.container_id;
+        let container = &*cx.remote_open.container_id;
         let container = Some(container).filter(|name| !name.is_empty() && !self.global);
-        // Several links of one subscription have numbers behind their name.
+        // The links of one shared subscription are told apart by a suffix after `|`.
         let bare = || self.link.split('|').next().unwrap_or(self.link);
         if cx.options.core_subscription_names {
             return subscription_name::core(container, bare(), !self.volatile).into();

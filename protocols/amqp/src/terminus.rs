@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a client says of the two ends of a link, in the words of the broker [AMQP 3.5].
+//! Translates the address and capabilities of a source or target to an address and a routing type [AMQP 3.5].
 
 use std::sync::Arc;
 
@@ -9,22 +9,22 @@ use crate::codec::{Symbols, Value};
 use crate::fault::{Fault, Scope, condition};
 use crate::options::Options;
 
-/// What may stand behind the address of a source.
+/// A parameter that may follow `?` in the address of a source.
 const PRIORITY: &str = "consumer-priority=";
 
-/// A node that somebody sends to or receives from.
+/// The address that a link sends to or receives from.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Node {
     /// The address or FQQN, without prefix.
     pub address: Arc<str>,
-    /// Asked for by a capability or a prefix.
+    /// The routing type that a capability or a prefix asks for.
     pub routing: Option<RoutingType>,
-    /// `consumer-priority` behind the address.
+    /// The `consumer-priority` parameter of the address.
     pub priority: Option<i8>,
 }
 
 impl Node {
-    /// What an address means on one acceptor.
+    /// Parses an address with the acceptor's prefixes.
     pub fn named(text: &str, options: &Options) -> Self {
         let (name, parameters) = text.split_once('?').unwrap_or((text, ""));
         let (name, routing) = without_prefix(name, options);
@@ -37,10 +37,10 @@ impl Node {
         }
     }
 
-    /// The same of the address that stands in a terminus.
+    /// Parses the address and capabilities of a terminus.
     ///
     /// # Errors
-    /// It is no text, or what it says of a consumer is none.
+    /// The address is not a string, or its `consumer-priority` is invalid.
     pub fn read(
         address: Value<'_>,
         capabilities: &Symbols<'_>,
@@ -52,12 +52,12 @@ impl Node {
                 Scope::Link(handle),
                 condition::INVALID_FIELD,
                 "AMQP 3.2.15",
-                "the address of a terminus is no string",
+                "the address of a terminus is not a string",
             ));
         };
         let mut node = Self::named(text, options);
         if node.priority.is_none() && text.contains(PRIORITY) {
-            let detail = "the consumer-priority of an address is no number from -128 to 127";
+            let detail = "the consumer-priority in the address is not a number from -128 to 127";
             let scope = Scope::Link(handle);
             return Err(Fault::refused(scope, condition::INVALID_FIELD, detail));
         }
@@ -66,7 +66,7 @@ impl Node {
     }
 }
 
-/// Cuts the longest matching prefix of the acceptor off.
+/// Strips the acceptor's longest matching prefix.
 fn without_prefix<'a>(name: &'a str, options: &Options) -> (&'a str, Option<RoutingType>) {
     let all = |prefixes: &'_ [Arc<str>], routing| {
         let matching = prefixes
@@ -87,7 +87,7 @@ fn without_prefix<'a>(name: &'a str, options: &Options) -> (&'a str, Option<Rout
     }
 }
 
-/// What the capabilities of a terminus say of its node.
+/// The routing type that the capabilities of a terminus ask for.
 pub(crate) fn wanted_routing(capabilities: &Symbols<'_>) -> Option<RoutingType> {
     capabilities
         .0

@@ -1,48 +1,49 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the engine has been asked: all of it fits into the ticket that it gives back, so that nothing has to be looked up.
+//! Engine requests, encoded in the ticket that comes back with the reply, so that no table of pending requests is
+//! needed.
 
 use hind_model::id::Ticket;
 
-/// Something that the engine answers.
+/// A request to the engine. The `u16` is the broker's channel; the `u32` is a handle or a `delivery-id`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Asked {
-    /// To let a user in.
+pub(crate) enum Request {
+    /// Authenticate the client.
     Login,
-    /// Whether nobody else has the container id.
+    /// Check that the container id is available.
     Container,
-    /// To close everything.
+    /// Close the connection.
     Close,
-    /// To close the session of this channel.
+    /// Close the session.
     End(u16),
-    /// The next step of the link of this handle, which knows which.
+    /// The next step of attaching or detaching the link with this handle.
     Link(u16, u32),
-    /// For room where the link of this handle sends to.
-    Room(u16, u32),
-    /// To give the link of this handle everything there is.
+    /// Wait for capacity at the target of the link with this handle.
+    Capacity(u16, u32),
+    /// Deliver all available messages to the link with this handle.
     Drain(u16, u32),
-    /// To write the body that arrives on the link of this handle.
+    /// Complete the upload on the link with this handle.
     Upload(u16, u32),
-    /// To take the message of this delivery.
+    /// Route and store the message of this incoming delivery.
     Transfer(u16, u32),
-    /// To settle this delivery so.
-    Settle(u16, u32, Verdict),
-    /// To end the transaction that this delivery speaks of.
+    /// Settle this outgoing delivery.
+    Settle(u16, u32, OutcomeKind),
+    /// End the transaction that this delivery on a control link discharges.
     Discharge(u16, u32),
-    /// Something whose end nobody waits for.
+    /// A ticket that stands for no request.
     Nothing,
 }
 
-/// The outcome that a delivery is settled with, without what is said beside it.
+/// The type of an outcome, without its fields.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
-pub(crate) enum Verdict {
+pub(crate) enum OutcomeKind {
     Accepted = 0,
     Rejected = 1,
     Released = 2,
     Modified = 3,
 }
 
-impl Verdict {
+impl OutcomeKind {
     const ALL: [Self; 4] = [
         Self::Accepted,
         Self::Rejected,
@@ -51,8 +52,9 @@ impl Verdict {
     ];
 }
 
-impl Asked {
-    /// Eight bits what, eight which outcome, sixteen the channel, the rest a handle or a delivery.
+impl Request {
+    /// Encodes the request. From the top: 8 bits for the variant, 8 for the outcome, 16 for the channel, 32 for the
+    /// handle or `delivery-id`.
     pub fn ticket(self) -> Ticket {
         let pack = |what: u64, channel: u16, number: u32| {
             Ticket(what << 56 | u64::from(channel) << 32 | u64::from(number))
@@ -64,19 +66,19 @@ impl Asked {
             Self::Close => pack(3, 0, 0),
             Self::End(channel) => pack(4, channel, 0),
             Self::Link(channel, handle) => pack(5, channel, handle),
-            Self::Room(channel, handle) => pack(6, channel, handle),
+            Self::Capacity(channel, handle) => pack(6, channel, handle),
             Self::Drain(channel, handle) => pack(7, channel, handle),
             Self::Upload(channel, handle) => pack(8, channel, handle),
             Self::Transfer(channel, delivery) => pack(9, channel, delivery),
             Self::Discharge(channel, delivery) => pack(10, channel, delivery),
-            Self::Settle(channel, delivery, verdict) => {
+            Self::Settle(channel, delivery, kind) => {
                 let Ticket(ticket) = pack(11, channel, delivery);
-                Ticket(ticket | (verdict as u64) << 48)
+                Ticket(ticket | (kind as u64) << 48)
             }
         }
     }
 
-    /// What a ticket stands for.
+    /// Decodes a ticket.
     pub fn of(Ticket(ticket): Ticket) -> Self {
         let number = ticket as u32;
         let channel = (ticket >> 32) as u16;
@@ -86,23 +88,27 @@ impl Asked {
             3 => Self::Close,
             4 => Self::End(channel),
             5 => Self::Link(channel, number),
-            6 => Self::Room(channel, number),
+            6 => Self::Capacity(channel, number),
             7 => Self::Drain(channel, number),
             8 => Self::Upload(channel, number),
             9 => Self::Transfer(channel, number),
             10 => Self::Discharge(channel, number),
-            11 => Self::Settle(channel, number, Verdict::ALL[(ticket >> 48 & 3) as usize]),
+            11 => Self::Settle(
+                channel,
+                number,
+                OutcomeKind::ALL[(ticket >> 48 & 3) as usize],
+            ),
             _ => Self::Nothing,
         }
     }
 
-    /// On which channel it was asked, if on one.
+    /// The channel of the request; `None` if it concerns the connection.
     pub fn channel(self) -> Option<u16> {
         match self {
             Self::Login | Self::Container | Self::Close | Self::Nothing => None,
             Self::End(channel)
             | Self::Link(channel, _)
-            | Self::Room(channel, _)
+            | Self::Capacity(channel, _)
             | Self::Drain(channel, _)
             | Self::Upload(channel, _)
             | Self::Transfer(channel, _)
@@ -117,22 +123,27 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_ticket_says_what_was_asked() {
-        let mut all = vec![Asked::Login, Asked::Container, Asked::Close, Asked::Nothing];
+    fn every_request_round_trips_through_its_ticket() {
+        let mut all = vec![
+            Request::Login,
+            Request::Container,
+            Request::Close,
+            Request::Nothing,
+        ];
         for (channel, number) in [(0, 0), (1, u32::MAX), (u16::MAX, 7)] {
             all.extend([
-                Asked::End(channel),
-                Asked::Link(channel, number),
-                Asked::Room(channel, number),
-                Asked::Drain(channel, number),
-                Asked::Upload(channel, number),
-                Asked::Transfer(channel, number),
-                Asked::Discharge(channel, number),
+                Request::End(channel),
+                Request::Link(channel, number),
+                Request::Capacity(channel, number),
+                Request::Drain(channel, number),
+                Request::Upload(channel, number),
+                Request::Transfer(channel, number),
+                Request::Discharge(channel, number),
             ]);
-            all.extend(Verdict::ALL.map(|verdict| Asked::Settle(channel, number, verdict)));
+            all.extend(OutcomeKind::ALL.map(|kind| Request::Settle(channel, number, kind)));
         }
-        for asked in all {
-            assert_eq!(Asked::of(asked.ticket()), asked);
+        for request in all {
+            assert_eq!(Request::of(request.ticket()), request);
         }
     }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The transactions that a connection has open, by the names that the broker has given them [AMQP 4.1].
+//! The open transactions of a connection, by the ids that the broker has assigned [AMQP 4.1].
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -11,9 +11,9 @@ use crate::fault::{Fault, Scope, condition};
 /// Open transactions. Any session of the connection may work in any of them.
 #[derive(Debug, Default)]
 pub(crate) struct Transactions {
-    /// With the channels of the sessions that have unsettled deliveries in each.
+    /// Each with the channels of the sessions that have unsettled deliveries in it.
     open: BTreeMap<TransactionId, BTreeSet<u16>>,
-    /// Those whose discharge the engine has yet to answer, which it does in this order.
+    /// The transactions whose discharge the engine has yet to answer, in the order of its replies.
     discharged: VecDeque<(TransactionId, BTreeSet<u16>)>,
     ended: Vec<Ended>,
     last: u64,
@@ -23,13 +23,14 @@ pub(crate) struct Transactions {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum End {
     Committed,
-    /// By its controller. The engine hears of it after the sessions, which first take out what stays with their clients.
+    /// Rolled back by its controller. The sessions are notified before the engine, so that they can first withdraw the
+    /// deliveries that stay with the client.
     RolledBack(Ticket),
     /// Its commit was refused, or its control link is gone.
-    Lost,
+    Aborted,
 }
 
-/// One of which sessions have yet to hear.
+/// A transaction that has ended, and the sessions that must be notified.
 #[derive(Debug)]
 pub(crate) struct Ended {
     pub id: TransactionId,
@@ -38,10 +39,10 @@ pub(crate) struct Ended {
 }
 
 impl Transactions {
-    /// So many may be open at once.
+    /// The most open transactions of one connection.
     const OPEN: usize = 1_000;
 
-    /// Begins one; `None`: too many are open.
+    /// Begins a transaction; `None` if too many are open.
     pub fn declare(&mut self, session: SessionId) -> Option<(TransactionId, Command)> {
         if self.open.len() >= Self::OPEN {
             return None;
@@ -49,30 +50,30 @@ impl Transactions {
         self.last += 1;
         let id = TransactionId(self.last);
         self.open.insert(id, BTreeSet::new());
-        // In Artemis, too, a time-out is for branches of distributed transactions alone.
+        // As in Artemis, the transaction timeout applies only to XA branches.
         let begin = TransactionCommand::BeginUntimed(session);
         Some((id, Command::Transaction(id, begin)))
     }
 
-    /// The one of that name, if it is open.
+    /// The open transaction with this `txn-id`.
     pub fn named(&self, name: &[u8]) -> Option<TransactionId> {
         let id = TransactionId(u64::from_be_bytes(name.try_into().ok()?));
         self.is_open(id).then_some(id)
     }
 
-    /// Whether there is still work in it.
+    /// Whether the transaction is declared and not yet discharged.
     pub fn is_open(&self, id: TransactionId) -> bool {
         self.open.contains_key(&id)
     }
 
-    /// The session of that channel is to hear how it ends.
+    /// Registers the session on `channel` to be notified when the transaction ends.
     pub fn enlist(&mut self, id: TransactionId, channel: u16) {
         if let Some(channels) = self.open.get_mut(&id) {
             channels.insert(channel);
         }
     }
 
-    /// Its controller ends one. What the engine is asked at once, if anything.
+    /// Discharges a transaction. Returns the commit command; a rollback is submitted after the sessions are notified.
     pub fn discharge(&mut self, id: TransactionId, fail: bool, ticket: Ticket) -> Option<Command> {
         let mut channels = self.open.remove(&id).unwrap_or_default();
         if fail {
@@ -89,36 +90,40 @@ impl Transactions {
     /// The engine has answered the oldest discharge.
     pub fn answered(&mut self, is_done: bool) {
         if let Some((id, channels)) = self.discharged.pop_front() {
-            let end = if is_done { End::Committed } else { End::Lost };
+            let end = if is_done {
+                End::Committed
+            } else {
+                End::Aborted
+            };
             self.ended.push(Ended { id, end, channels });
         }
     }
 
-    /// Undoes one whose control link is gone, if it is still open.
-    pub fn lose(&mut self, id: TransactionId) -> Option<Command> {
-        let (end, channels) = (End::Lost, self.open.remove(&id)?);
+    /// Rolls back a transaction whose control link has detached, if it is still open.
+    pub fn roll_back(&mut self, id: TransactionId) -> Option<Command> {
+        let (end, channels) = (End::Aborted, self.open.remove(&id)?);
         self.ended.push(Ended { id, end, channels });
         Some(Command::Transaction(id, TransactionCommand::Rollback(None)))
     }
 
-    /// Whether [`Transactions::take_ended`] has any.
+    /// Whether [`Transactions::take_ended`] would return any.
     pub fn have_ended(&self) -> bool {
         !self.ended.is_empty()
     }
 
-    /// Those that have ended since the last look.
+    /// Takes the transactions that have ended since the last call.
     pub fn take_ended(&mut self) -> Vec<Ended> {
         std::mem::take(&mut self.ended)
     }
 }
 
-/// What peers call it.
+/// The `txn-id` of a transaction.
 pub(crate) fn name(id: TransactionId) -> [u8; 8] {
     id.0.to_be_bytes()
 }
 
-/// A client names one that is not open.
+/// The fault for a `txn-id` that is not open.
 pub(crate) fn unknown(scope: Scope) -> Fault {
-    let detail = "no such transaction is open";
+    let detail = "the txn-id is unknown: the transaction was never declared on this connection, or has ended";
     Fault::refused(scope, condition::TRANSACTION_UNKNOWN, detail)
 }

@@ -483,7 +483,7 @@ mod tests {
     }
 
     #[test]
-    fn amqp_1_6_a_length_or_count_that_the_bytes_do_not_have_costs_nothing() {
+    fn amqp_1_6_invalid_sizes_counts_and_values_are_refused() {
         let rows: [&[u8]; 9] = [
             // Four billion nulls in five bytes, as an array and as a list.
             &[0xf0, 0, 0, 0, 5, 0xff, 0xff, 0xff, 0xff, 0x40],

@@ -220,7 +220,7 @@ mod tests {
     use crate::value::amqp::{Items, Map};
 
     #[test]
-    fn amqp_1_6_what_is_written_reads_as_it_was_in_the_shortest_form() {
+    fn amqp_1_6_values_round_trip_in_their_shortest_encoding() {
         let long = "x".repeat(300);
         let nulls = [0x40; 400];
         let rows: [(Value<'_>, usize); 24] = [

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The broker's attach: what the client has got of what it asked for [AMQP 2.6.3].
+//! The broker's attach frame, which states what the client has been granted [AMQP 2.6.3].
 
 use std::sync::Arc;
 
@@ -7,17 +7,17 @@ use bytes::BytesMut;
 use hind_model::address::name::QUALIFIER;
 use hind_model::command::{ConsumerOpen, Subscription};
 
-use super::{Attached, Attaching, Place, message_size_max, read};
+use super::{Attached, Attaching, Endpoint, message_size_max, read};
 use crate::codec::{
     self, Described, Descriptor, Items, Map, Outcome, Role, Source, Symbol, Symbols,
     TargetOrCoordinator, Value,
 };
 use crate::context::Context;
 use crate::filter::Filters;
-use crate::receiver::{Receiver, Remembered};
+use crate::receiver::{Receiver, RetainedTags};
 use crate::sender::Sender;
 use crate::terminus::Node;
-use crate::ticket::Verdict;
+use crate::ticket::OutcomeKind;
 use crate::{convert, resume};
 
 const OUTCOMES: [&str; 4] = [
@@ -27,35 +27,40 @@ const OUTCOMES: [&str; 4] = [
     "amqp:modified:list",
 ];
 
-/// What becomes of a delivery that is settled without a word, unless its client wants something else: it counts as an attempt,
-/// so that it does not come again for ever.
+/// The default outcome unless the client names another: `modified` with `delivery-failed`. It counts as a delivery
+/// attempt, so that the message is not redelivered for ever.
 const FAILED: Described<'static> = Described {
     descriptor: Descriptor::Code(0x27),
     encoded: &[0xc0, 2, 1, 0x41],
 };
-/// How long a node lives that is made for a link [AMQP 3.5.10].
+/// The lifetime policy of a dynamic node [AMQP 3.5.10].
 const DELETE_ON_CLOSE: Map<'static> = Map(Items {
     count: 2,
     encoded: b"\xa3\x0flifetime-policy\0\x53\x2b\x45",
 });
 
 impl Attaching {
-    /// Tells the client that it has its link, on which it sends.
-    pub(super) fn receiver(&self, node: Node, place: Place, cx: &mut Context<'_>) -> Attached {
-        let attach = read(&self.said);
+    /// Sends the broker's attach as the receiver, and returns the link.
+    pub(super) fn receiver(
+        &self,
+        node: Node,
+        endpoint: Endpoint,
+        cx: &mut Context<'_>,
+    ) -> Attached {
+        let attach = read(&self.encoded);
         let count = attach.initial_delivery_count.unwrap_or(0);
         let to = match node.address.is_empty() {
             true => convert::Target::Anonymous,
             false => convert::Target::Node(node),
         };
         let mut receiver = Receiver::new(to, count);
-        receiver.is_second = attach.rcv_settle_mode == Some(1);
+        receiver.settles_second = attach.rcv_settle_mode == Some(1);
         receiver.dynamic.clone_from(&self.dynamic);
         if let Some(source) = &attach.source
             && !source.outcomes.0.is_empty()
         {
-            receiver.knows_rejected = source.outcomes.0.contains(&OUTCOMES[1]);
-            receiver.knows_modified = source.outcomes.0.contains(&OUTCOMES[3]);
+            receiver.supports_rejected = source.outcomes.0.contains(&OUTCOMES[1]);
+            receiver.supports_modified = source.outcomes.0.contains(&OUTCOMES[3]);
         }
         let mut target = match &attach.target {
             Some(TargetOrCoordinator::Target(target)) => target.clone(),
@@ -65,10 +70,10 @@ impl Attaching {
         let (resumed, mut map) = (self.resumed.as_ref(), BytesMut::new());
         if let Some((resumed, expiry)) = resumed.zip(self.expiry) {
             (target.expiry_policy, target.timeout) = resume::granted(expiry);
-            receiver.remembered = Some(Remembered {
+            receiver.retained = Some(RetainedTags {
                 resumable: resumed.unsettled.iter().cloned().collect(),
                 is_incomplete: resumed.is_incomplete,
-                ..Remembered::default()
+                ..RetainedTags::default()
             });
         }
         if let Some(name) = &self.dynamic {
@@ -78,7 +83,7 @@ impl Attaching {
         let delayed = "DELAYED_DELIVERY";
         let offered = attach.desired_capabilities.0.contains(&delayed);
         let answer = codec::Attach {
-            handle: place.handle,
+            handle: endpoint.handle,
             role: Role::Receiver,
             target: Some(TargetOrCoordinator::Target(target)),
             unsettled: resumed.map(|it| resume::map(it, &Some(Outcome::Accepted), &mut map)),
@@ -90,19 +95,19 @@ impl Attaching {
             properties: None,
             ..attach.clone()
         };
-        cx.say(place.channel, &answer);
+        cx.send(endpoint.channel, &answer);
         Attached::Receiver(Box::new(receiver))
     }
 
-    /// Tells the client that it has its link, on which the broker sends.
+    /// Sends the broker's attach as the sender, and returns the link.
     pub(super) fn sender(
         &self,
         open: &ConsumerOpen,
-        place: Place,
+        endpoint: Endpoint,
         cx: &mut Context<'_>,
     ) -> Attached {
-        let attach = read(&self.said);
-        let mut sender = Sender::new(place.consumer());
+        let attach = read(&self.encoded);
+        let mut sender = Sender::new(endpoint.consumer());
         sender.is_settled = attach.snd_settle_mode == Some(1);
         sender.message_size_max = message_size_max(&attach);
         sender.ends_with_link = match &open.subscription {
@@ -119,18 +124,18 @@ impl Attaching {
         let (resumed, mut map) = (self.resumed.as_ref(), BytesMut::new());
         if let Some((resumed, expiry)) = resumed.zip(self.expiry) {
             (source.expiry_policy, source.timeout) = resume::granted(expiry);
-            sender.kept = Some((resumed.tags, resumed.last));
+            sender.retained = Some((resumed.tags, resumed.last));
         }
-        // A subscription that stays does so until somebody closes it [AMQP 3.5.6].
+        // A durable subscription lasts until its link is closed [AMQP 3.5.6].
         if let Subscription::Named { durable: true, .. } = open.subscription {
             source.expiry_policy = Some(Symbol("never"));
         }
         let outcome = source.default_outcome.get_or_insert(FAILED);
         sender.default_outcome = match outcome.descriptor.code() {
-            Some(0x24) => Verdict::Accepted,
-            Some(0x25) => Verdict::Rejected,
-            Some(0x26) => Verdict::Released,
-            _ => Verdict::Modified,
+            Some(0x24) => OutcomeKind::Accepted,
+            Some(0x25) => OutcomeKind::Rejected,
+            Some(0x26) => OutcomeKind::Released,
+            _ => OutcomeKind::Modified,
         };
         if let Some(name) = &self.dynamic {
             source.address = Some(Value::String(name));
@@ -138,7 +143,7 @@ impl Attaching {
         }
         let wanted = match &attach.source {
             Some(source) => Filters::of(source),
-            None => Filters::of_queue(&open.selector, &cx.terms.container_id),
+            None => Filters::of_queue(&open.selector, &cx.remote_open.container_id),
         };
         let count = wanted.write(&mut filter);
         source.filter = (count > 0).then_some(Map(Items {
@@ -146,9 +151,9 @@ impl Attaching {
             encoded: &filter,
         }));
         let mode = if open.browse { "copy" } else { "move" };
-        let known = |asked: &Symbol<'_>| matches!(asked.0, "copy" | "move");
-        let asked = source.distribution_mode.filter(known);
-        source.distribution_mode = asked.or(Some(Symbol(mode)));
+        let known = |requested: &Symbol<'_>| matches!(requested.0, "copy" | "move");
+        let requested = source.distribution_mode.filter(known);
+        source.distribution_mode = requested.or(Some(Symbol(mode)));
         if source.outcomes.0.is_empty() {
             source.outcomes = Symbols(OUTCOMES.to_vec());
         } else {
@@ -158,7 +163,7 @@ impl Attaching {
                 .retain(|outcome| OUTCOMES.contains(outcome));
         }
         let answer = codec::Attach {
-            handle: place.handle,
+            handle: endpoint.handle,
             role: Role::Sender,
             source: Some(source),
             unsettled: resumed.map(|it| resume::map(it, &None, &mut map)),
@@ -170,22 +175,21 @@ impl Attaching {
             properties: None,
             ..attach.clone()
         };
-        cx.say(place.channel, &answer);
+        cx.send(endpoint.channel, &answer);
         Attached::Sender(Box::new(sender))
     }
 
-    /// Tells the client that it does not have its link: by an answer without a terminus, on which a detach follows
-    /// [AMQP 2.6.3].
-    pub fn refuse(&self, place: Place, cx: &mut Context<'_>) {
-        say_refused(&read(&self.said), place, cx);
+    /// Refuses the link by an attach without the broker's terminus. A detach must follow [AMQP 2.6.3].
+    pub fn refuse(&self, endpoint: Endpoint, cx: &mut Context<'_>) {
+        send_refusal(&read(&self.encoded), endpoint, cx);
     }
 }
 
-/// An answer that gives nothing.
-pub(crate) fn say_refused(attach: &codec::Attach<'_>, place: Place, cx: &mut Context<'_>) {
+/// Sends an attach without the broker's terminus.
+pub(crate) fn send_refusal(attach: &codec::Attach<'_>, endpoint: Endpoint, cx: &mut Context<'_>) {
     let is_sender = attach.role == Role::Receiver;
     let answer = codec::Attach {
-        handle: place.handle,
+        handle: endpoint.handle,
         role: if is_sender {
             Role::Sender
         } else {
@@ -203,14 +207,14 @@ pub(crate) fn say_refused(attach: &codec::Attach<'_>, place: Place, cx: &mut Con
         properties: None,
         ..attach.clone()
     };
-    cx.say(place.channel, &answer);
+    cx.send(endpoint.channel, &answer);
 }
 
 fn queue_of(fqqn: &str) -> Option<Arc<str>> {
     fqqn.split_once(QUALIFIER).map(|(_, queue)| queue.into())
 }
 
-/// What a client is told of a subscription that it takes up again by its name alone, as in Artemis.
+/// The source of a subscription that the client recovers by its link name alone, as in Artemis.
 fn recovered_source(address: &str) -> Box<Source<'_>> {
     let address = address
         .split_once(QUALIFIER)

@@ -54,6 +54,12 @@ pub trait Field<'a>: Sized {
     fn write(&self, out: &mut Encoder<'_>) -> bool;
 }
 
+/// The error descriptions that name one field.
+pub(super) struct FieldErrors {
+    pub missing: &'static str,
+    pub invalid: &'static str,
+}
+
 /// Reads the fields of a list in order.
 pub(super) struct FieldReader<'a> {
     cursor: Cursor<'a>,
@@ -69,11 +75,10 @@ impl<'a> FieldReader<'a> {
     }
 
     /// Reads the next field. An omitted or null field has its default.
-    pub fn next<T: Field<'a>>(&mut self) -> Result<T, Malformed> {
-        const MISSING: Malformed =
-            Malformed::field("AMQP 1.4", "a mandatory field is missing or null");
+    pub fn next<T: Field<'a>>(&mut self, errors: &FieldErrors) -> Result<T, Malformed> {
+        let missing = || Malformed::field("AMQP 1.4", errors.missing);
         let Some(left) = self.left.checked_sub(1) else {
-            return T::unsaid().ok_or(MISSING);
+            return T::unsaid().ok_or_else(missing);
         };
         self.left = left;
         if let Some((read, length)) = T::glance(self.cursor.rest()) {
@@ -81,10 +86,8 @@ impl<'a> FieldReader<'a> {
             return Ok(read);
         }
         match Value::next(&mut self.cursor)? {
-            Value::Null => T::unsaid().ok_or(MISSING),
-            value => {
-                T::read(value).ok_or(Malformed::field("AMQP 1.4", "a field has the wrong type"))
-            }
+            Value::Null => T::unsaid().ok_or_else(missing),
+            value => T::read(value).ok_or_else(|| Malformed::field("AMQP 1.4", errors.invalid)),
         }
     }
 
@@ -148,7 +151,10 @@ macro_rules! composite {
             fn fields(items: $crate::codec::Items<'a>) -> Result<Self, $crate::codec::Malformed> {
                 let mut reader = $crate::codec::composite::FieldReader::new(items);
                 let read = Self {
-                    $($field: reader.next()?,)*
+                    $($field: reader.next(&$crate::codec::composite::FieldErrors {
+                        missing: concat!(stringify!($name), " lacks the mandatory field ", stringify!($field)),
+                        invalid: concat!(stringify!($name), " has an invalid value in the field ", stringify!($field)),
+                    })?,)*
                 };
                 reader.end()?;
                 Ok(read)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A connection before its open frame: protocol headers, SASL and the result of the login [AMQP 2.2, 5.3].
+//! The handshake of a connection: protocol headers, SASL, login and the exchange of open frames [AMQP 2.2, 2.4.1, 5.3].
 
 use std::mem;
 
@@ -9,21 +9,21 @@ use hind_model::protocol::{Close as Closing, Login, Outbound, PeerViolation};
 use hind_model::security::user::{Credentials, Identity};
 use hind_model::time::Now;
 
-use super::{Connection, Entrance, State};
+use super::{Connection, LoginKind, State};
 use crate::codec::{ProtocolHeader, ProtocolId, SaslPerformative};
-use crate::idle::Idle;
-use crate::sasl::{self, Next};
-use crate::ticket::Asked;
+use crate::idle::IdleTimeout;
+use crate::sasl::{self, NextStep};
+use crate::ticket::Request;
 
 impl Connection {
-    pub(super) fn no_header(&mut self, out: &mut Outbound) -> Result<(), PeerViolation> {
+    pub(super) fn refuse_header(&mut self, out: &mut Outbound) -> Result<(), PeerViolation> {
         out.bytes
             .head()
             .put_slice(&ProtocolHeader(ProtocolId::Amqp).bytes());
         self.state = State::Closed;
         Err(PeerViolation {
             clause: "AMQP 2.2",
-            detail: "the first bytes are no protocol header of AMQP 1.0".to_owned(),
+            detail: "the client did not send the expected AMQP 1.0 protocol header; check its protocol version and TLS setting".to_owned(),
         })
     }
 
@@ -41,14 +41,14 @@ impl Connection {
                 self.state = State::AwaitingSasl(None);
                 Ok(())
             }
-            (Some(ProtocolId::Amqp), State::AwaitingHeader) if !self.is_elsewhere() => {
+            (Some(ProtocolId::Amqp), State::AwaitingHeader) if !self.is_passive() => {
                 out.login = Some(Login {
                     credentials: Credentials::default(),
                     exchanged: None,
                     takes_over: None,
-                    ticket: Asked::Login.ticket(),
+                    ticket: Request::Login.ticket(),
                 });
-                self.state = State::AwaitingLogin(Entrance::Bare);
+                self.state = State::AwaitingLogin(LoginKind::WithoutSasl);
                 Ok(())
             }
             (Some(ProtocolId::Amqp), state) => {
@@ -62,21 +62,21 @@ impl Connection {
                 Ok(())
             }
             (Some(ProtocolId::Tls), _) => {
-                // TLS begins before anything is said here, or not at all.
-                self.point_to_sasl(out);
+                // TLS is negotiated by the acceptor, before any AMQP header.
+                let why = "the client asked for AMQP's TLS upgrade, which is not supported; connect with amqps";
+                self.require_sasl(why.to_owned(), out);
                 Ok(())
             }
-            _ => self.no_header(out),
+            _ => self.refuse_header(out),
         }
     }
 
-    /// The client is not let in as it is, and may try again by SASL [AMQP 2.2].
-    fn point_to_sasl(&mut self, out: &mut Outbound) {
+    /// Refuses the client with the SASL header, which tells it to reconnect with SASL [AMQP 2.2].
+    fn require_sasl(&mut self, why: String, out: &mut Outbound) {
         out.bytes
             .head()
             .put_slice(&ProtocolHeader(ProtocolId::Sasl).bytes());
         self.state = State::Closed;
-        let why = "the client has to log in by SASL".to_owned();
         out.close = Some(Closing::Refused(why));
     }
 
@@ -88,30 +88,30 @@ impl Connection {
         let State::AwaitingSasl(exchange) = mem::replace(&mut self.state, State::Closed) else {
             return Ok(());
         };
-        let (said, rest) = SaslPerformative::read(body).map_err(|it| wrong(it.detail))?;
+        let (performative, rest) = SaslPerformative::read(body).map_err(|it| wrong(it.detail))?;
         if !rest.is_empty() {
             return Err(wrong("a SASL frame has bytes after its performative"));
         }
         let bytes = out.bytes.head();
-        let next = sasl::step(&said, exchange, &self.options, bytes);
+        let next = sasl::step(&performative, exchange, &self.options, bytes);
         let next = next.ok_or_else(|| {
             wrong("a SASL frame is out of sequence, or one that only a server sends")
         })?;
         self.state = match next {
-            Next::Response(exchange) => State::AwaitingSasl(Some(exchange)),
-            Next::Login(..) if self.is_elsewhere() => {
-                // It will only be told where to go.
+            NextStep::Response(exchange) => State::AwaitingSasl(Some(exchange)),
+            NextStep::Login(..) if self.is_passive() => {
+                // The client is only going to be redirected, so it needs no login.
                 sasl::write_outcome(0, None, out.bytes.head());
                 State::AwaitingSecondHeader(None)
             }
-            Next::Login(login, last_word) => {
+            NextStep::Login(login, additional_data) => {
                 out.login = Some(*login);
-                State::AwaitingLogin(Entrance::Sasl(last_word))
+                State::AwaitingLogin(LoginKind::Sasl(additional_data))
             }
-            Next::Refuse => {
+            NextStep::Refuse(reason) => {
                 sasl::write_outcome(1, None, out.bytes.head());
-                let why = "the client could not log in: its mechanism or its response is none";
-                out.close = Some(Closing::Refused(why.to_owned()));
+                let why = format!("SASL authentication failed: {reason}");
+                out.close = Some(Closing::Refused(why));
                 State::Closed
             }
         };
@@ -119,17 +119,17 @@ impl Connection {
     }
 
     pub(super) fn logged_in(&mut self, now: Now, identity: Identity, out: &mut Outbound) {
-        let State::AwaitingLogin(entrance) = mem::replace(&mut self.state, State::Closed) else {
+        let State::AwaitingLogin(kind) = mem::replace(&mut self.state, State::Closed) else {
             return;
         };
         // The host's handshake timeout ends here. A pooled client may send its open frame much later.
-        self.idle = Some(Idle::new(self.options.idle_time_out, None, now));
-        self.state = match entrance {
-            Entrance::Sasl(last_word) => {
-                sasl::write_outcome(0, last_word.as_deref(), out.bytes.head());
+        self.idle = Some(IdleTimeout::new(self.options.idle_time_out, None, now));
+        self.state = match kind {
+            LoginKind::Sasl(additional_data) => {
+                sasl::write_outcome(0, additional_data.as_deref(), out.bytes.head());
                 State::AwaitingSecondHeader(Some(identity))
             }
-            Entrance::Bare => {
+            LoginKind::WithoutSasl => {
                 out.bytes
                     .head()
                     .put_slice(&ProtocolHeader(ProtocolId::Amqp).bytes());
@@ -138,13 +138,13 @@ impl Connection {
         };
     }
 
-    pub(super) fn not_logged_in(&mut self, refusal: &Refusal, out: &mut Outbound) {
-        let State::AwaitingLogin(entrance) = mem::replace(&mut self.state, State::Closed) else {
+    pub(super) fn login_refused(&mut self, refusal: &Refusal, out: &mut Outbound) {
+        let State::AwaitingLogin(kind) = mem::replace(&mut self.state, State::Closed) else {
             return;
         };
-        match entrance {
-            Entrance::Sasl(_) => {
-                // Not that user, or something that may pass [AMQP 5.3.3.6].
+        match kind {
+            LoginKind::Sasl(_) => {
+                // `auth` for wrong credentials, otherwise `sys-temp` [AMQP 5.3.3.6].
                 let code = match refusal {
                     Refusal::NotAuthenticated { .. } => 1,
                     _ => 4,
@@ -152,7 +152,11 @@ impl Connection {
                 sasl::write_outcome(code, None, out.bytes.head());
                 out.close = Some(Closing::Refused(refusal.to_string()));
             }
-            Entrance::Bare => self.point_to_sasl(out),
+            LoginKind::WithoutSasl => {
+                let why =
+                    format!("a client without SASL was refused; give it credentials: {refusal}");
+                self.require_sasl(why, out);
+            }
         }
     }
 }

@@ -1,22 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Messages of the client: from their first transfer to their outcome [AMQP 2.6.12, 2.6.14].
+//! Incoming deliveries, from their first transfer to their outcome [AMQP 2.6.12, 2.6.14].
 
 use bytes::BytesMut;
 use hind_model::command::Send;
 use hind_model::event::Refusal;
 use hind_model::id::{TransactionId, UploadId};
 
-use super::{Arrival, Link, Session};
+use super::{IncomingDelivery, Link, Session};
 use crate::attach;
 use crate::codec::{DeliveryState, Outcome, Transfer};
 use crate::context::Context;
-use crate::convert::{self, Unfit};
+use crate::convert::{self, InvalidMessage};
 use crate::fault::{Fault, Scope, condition};
 use crate::partial::{Content, Partial, Upload};
 use crate::payload::Payload;
 use crate::receiver::check_part;
-use crate::settle::say_outcome;
-use crate::ticket::Asked;
+use crate::settle::send_outcome;
+use crate::ticket::Request;
 use crate::transactions;
 
 impl Session {
@@ -30,17 +30,24 @@ impl Session {
         let handle = self.handle(transfer.handle)?;
         let receiver = match self.link(handle) {
             Some(Link::Receiver(receiver)) => receiver,
-            Some(Link::Coordinator(_)) => return self.request(handle, transfer, payload, cx),
-            // What was under way to a link that has been detached is for nobody [AMQP 2.6.5].
-            Some(Link::Broken | Link::Leaving(..)) | None => return Ok(()),
+            Some(Link::Coordinator(_)) => {
+                return self.control_transfer(handle, transfer, payload, cx);
+            }
+            // Transfers that were in flight when the link detached are discarded [AMQP 2.6.5].
+            Some(Link::DetachSent | Link::DetachReceived(..)) | None => return Ok(()),
             Some(Link::Attaching(attaching)) => {
-                attaching.fault = Some(attach::overrun(handle));
+                attaching.fault = Some(attach::unexpected_transfer(handle));
                 return Ok(());
             }
-            Some(Link::Sender(_)) => return Err(attach::overrun(handle)),
+            Some(Link::Sender(_)) => return Err(attach::unexpected_transfer(handle)),
         };
-        let is_second = receiver.is_second;
-        check_part(transfer, receiver.partial.as_deref(), is_second, handle)?;
+        let settles_second = receiver.settles_second;
+        check_part(
+            transfer,
+            receiver.partial.as_deref(),
+            settles_second,
+            handle,
+        )?;
         if receiver.partial.is_some() {
             return self.continue_partial(handle, transfer, payload, cx);
         }
@@ -49,8 +56,9 @@ impl Session {
         }
         let relayed = receiver.relayed;
         let number = transfer.delivery_id.unwrap_or(0);
-        if !self.arrivals.may_follow(number) {
-            let detail = "delivery-ids do not count up";
+        if !self.incoming.may_follow(number) {
+            let detail =
+                format!("delivery-id {number} is not higher than that of the previous delivery");
             let clause = "AMQP 2.7.5 delivery-id";
             return Err(Fault::violation(
                 Scope::Session,
@@ -62,25 +70,32 @@ impl Session {
         if transfer.resume {
             return self.resume(handle, number, transfer, cx);
         }
-        // Connected again, proton settles what it had sent before with a transfer of nothing: that is no message [AMQP 3.2].
+        // After a reconnect, Proton settles earlier deliveries with empty transfers, which are not messages [AMQP 3.2].
         let is_void = transfer.settled && !transfer.more && payload.is_empty();
         if transfer.aborted || is_void {
-            return self.more_credit(handle, cx);
+            return self.renew_credit(handle, cx);
         }
-        let transaction = match terms_of(transfer, handle, cx) {
+        let transaction = match transaction_of(transfer, handle, cx) {
             Ok(transaction) => transaction,
-            Err(fault) if transfer.settled => return Err(fault.naming(relayed)),
+            Err(fault) if transfer.settled => return Err(fault.with_tag(relayed)),
             Err(fault) => {
                 if let Some(Link::Receiver(receiver)) = self.link(handle) {
                     receiver.arrived(0, true);
-                    receiver.partial = transfer.more.then(|| Partial::unwanted(transfer));
+                    receiver.partial = transfer.more.then(|| Partial::discarded(transfer));
                 }
-                self.reject(handle, number, None, &fault.naming(relayed), cx);
-                return self.more_credit(handle, cx);
+                self.reject(handle, number, None, &fault.with_tag(relayed), cx);
+                return self.renew_credit(handle, cx);
             }
         };
         if !transfer.more {
-            return self.whole(handle, number, transfer.settled, transaction, payload, cx);
+            return self.single_transfer(
+                handle,
+                number,
+                transfer.settled,
+                transaction,
+                payload,
+                cx,
+            );
         }
         let mut share = cx.partial_budget.share();
         if !share.hold(payload.len(), cx.options.small_message_bytes_max) {
@@ -95,22 +110,22 @@ impl Session {
             content: Content::Memory(BytesMut::from(&*payload)),
             share,
         };
-        self.expect(handle, number, transfer.settled, transaction);
+        self.track_incoming(handle, number, transfer.settled, transaction);
         if let Some(Link::Receiver(receiver)) = self.link(handle) {
             receiver.partial = Some(Box::new(partial));
         }
         self.upload_if_long(handle, cx)
     }
 
-    /// A request to a coordinator.
-    fn request(
+    /// Handles a transfer on a control link.
+    fn control_transfer(
         &mut self,
         handle: u32,
         transfer: &Transfer<'_>,
         payload: Payload<'_>,
         cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
-        let place = self.place(handle);
+        let endpoint = self.endpoint(handle);
         let links = self.links.iter().flatten();
         let arriving: Vec<_> = links
             .filter_map(|link| match link {
@@ -121,14 +136,15 @@ impl Session {
         let Some(Link::Coordinator(coordinator)) = self.link(handle) else {
             return Ok(());
         };
-        coordinator.transfer(transfer, &payload, &arriving, place, cx)?;
-        if let Some(state) = coordinator.more_credit(handle) {
-            self.say_flow(&state, cx);
+        coordinator.transfer(transfer, &payload, &arriving, endpoint, cx)?;
+        if let Some(state) = coordinator.renew_credit(handle) {
+            self.send_flow(&state, cx);
         }
         Ok(())
     }
 
-    pub(super) fn expect(
+    /// Records an incoming delivery that waits for the engine's reply.
+    pub(super) fn track_incoming(
         &mut self,
         handle: u32,
         number: u32,
@@ -139,14 +155,14 @@ impl Session {
             Some(Link::Receiver(receiver)) => receiver.relayed,
             _ => None,
         };
-        let arrival = Arrival {
+        let delivery = IncomingDelivery {
             handle: Some(handle),
             transaction,
             is_answered: false,
             is_settled,
             relayed,
         };
-        self.arrivals.push(number, arrival);
+        self.incoming.push(number, delivery);
     }
 
     /// Whether the engine is asked for the result of such a transfer.
@@ -160,16 +176,16 @@ impl Session {
             || matches!(self.link(handle), Some(Link::Receiver(receiver)) if receiver.reports_presettled(transaction))
     }
 
-    pub(super) fn more_credit(&mut self, handle: u32, cx: &mut Context<'_>) -> Result<(), Fault> {
+    pub(super) fn renew_credit(&mut self, handle: u32, cx: &mut Context<'_>) -> Result<(), Fault> {
         let (channel, id) = (self.channel, self.id);
         if let Some(Link::Receiver(receiver)) = self.link(handle) {
-            receiver.ask_for_room(channel, handle, id, cx);
+            receiver.renew_if_low(channel, handle, id, cx);
         }
         Ok(())
     }
 
-    /// A message that is all in one frame.
-    fn whole(
+    /// Handles a message that consists of one transfer.
+    fn single_transfer(
         &mut self,
         handle: u32,
         number: u32,
@@ -179,12 +195,12 @@ impl Session {
         cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
         if self.is_awaited(handle, is_settled, transaction) {
-            self.expect(handle, number, is_settled, transaction);
+            self.track_incoming(handle, number, is_settled, transaction);
         }
         self.send(handle, number, is_settled, transaction, payload, cx)
     }
 
-    /// Hands a message to the engine, or says why not.
+    /// Converts a complete message and submits it to the engine, or refuses it.
     fn send(
         &mut self,
         handle: u32,
@@ -194,7 +210,7 @@ impl Session {
         payload: Payload<'_>,
         cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
-        let place = self.place(handle);
+        let endpoint = self.endpoint(handle);
         let Some(Link::Receiver(receiver)) = self.link(handle) else {
             return Ok(());
         };
@@ -210,14 +226,16 @@ impl Session {
                     upload: None,
                     ticket: None,
                 };
-                receiver.send(number, is_settled, send, place, cx);
+                receiver.send(number, is_settled, send, endpoint, cx);
                 Ok(())
             }
-            Err(unfit) => self.unfit(handle, number, is_settled, transaction, &unfit, cx),
+            Err(invalid) => {
+                self.refuse_invalid(handle, number, is_settled, transaction, &invalid, cx)
+            }
         }
     }
 
-    /// More of a message that comes in parts.
+    /// Handles a further transfer of a partial message.
     fn continue_partial(
         &mut self,
         handle: u32,
@@ -234,20 +252,22 @@ impl Session {
         };
         partial.is_settled |= transfer.settled;
         if transfer.settled
-            && let Some(arrival) = self.arrivals.get_mut(partial.number)
+            && let Some(delivery) = self.incoming.get_mut(partial.number)
         {
-            arrival.is_settled = true;
+            delivery.is_settled = true;
         }
         if transfer.aborted {
             partial.abort(cx);
             let number = partial.number;
             receiver.partial = None;
-            self.arrivals.take_one(number);
-            return self.more_credit(handle, cx);
+            self.incoming.take_one(number);
+            return self.renew_credit(handle, cx);
         }
         let fits = match &mut partial.content {
-            Content::Memory(came) if partial.share.hold(came.len() + payload.len(), limit) => {
-                came.extend_from_slice(&payload);
+            Content::Memory(received)
+                if partial.share.hold(received.len() + payload.len(), limit) =>
+            {
+                received.extend_from_slice(&payload);
                 true
             }
             Content::Memory(_) => false,
@@ -255,7 +275,7 @@ impl Session {
                 upload.append(payload.keep(&payload), cx)
                     && partial.share.hold(upload.held(), limit)
             }
-            Content::Refused => true,
+            Content::Discarded => true,
         };
         if !fits {
             return Err(too_long(handle));
@@ -266,7 +286,7 @@ impl Session {
         }
     }
 
-    /// A message that has become long has its body written to a file as it comes, if it is of a kind that can be.
+    /// Starts to stream the body of a partial message to a file, if it has become large and its type allows that.
     fn upload_if_long(&mut self, handle: u32, cx: &mut Context<'_>) -> Result<(), Fault> {
         let Some(min) = cx.options.large_message_bytes_min else {
             return Ok(());
@@ -279,31 +299,31 @@ impl Session {
         let Some(partial) = partial else {
             return Ok(());
         };
-        let Content::Memory(came) = &mut partial.content else {
+        let Content::Memory(received) = &mut partial.content else {
             return Ok(());
         };
-        if (came.len() as u64) < min {
+        if (received.len() as u64) < min {
             return Ok(());
         }
-        let asked = Asked::Transfer(channel, partial.number);
-        let upload = UploadId(cx.names.next_body(channel));
-        match Upload::begin(came, target, upload, session, asked, cx) {
+        let request = Request::Transfer(channel, partial.number);
+        let upload = UploadId(cx.ids.next_body_id(channel));
+        match Upload::begin(received, target, upload, session, request, cx) {
             Ok(None) => Ok(()),
             Ok(Some(begun)) => {
                 partial.share.hold(begun.held(), usize::MAX);
                 partial.content = Content::Upload(begun);
                 Ok(())
             }
-            Err(unfit) => {
+            Err(invalid) => {
                 partial.refuse();
                 let (number, is_settled) = (partial.number, partial.is_settled);
                 let transaction = partial.transaction;
-                self.unfit(handle, number, is_settled, transaction, &unfit, cx)
+                self.refuse_invalid(handle, number, is_settled, transaction, &invalid, cx)
             }
         }
     }
 
-    /// All of a message has come.
+    /// Handles the last transfer of a partial message.
     fn end_partial(&mut self, handle: u32, cx: &mut Context<'_>) -> Result<(), Fault> {
         let channel = self.channel;
         let Some(Link::Receiver(receiver)) = self.link(handle) else {
@@ -313,11 +333,11 @@ impl Session {
             return Ok(());
         };
         match &mut partial.content {
-            Content::Memory(came) => {
-                let whole = std::mem::take(came).freeze();
+            Content::Memory(received) => {
+                let whole = std::mem::take(received).freeze();
                 let (number, transaction) = (partial.number, partial.transaction);
                 if !self.is_awaited(handle, partial.is_settled, transaction) {
-                    self.arrivals.take_one(number);
+                    self.incoming.take_one(number);
                 }
                 self.send(
                     handle,
@@ -329,26 +349,26 @@ impl Session {
                 )
             }
             Content::Upload(upload) if upload.is_whole() => {
-                upload.end(Asked::Upload(channel, handle), cx);
+                upload.end(Request::Upload(channel, handle), cx);
                 receiver.partial = Some(partial);
                 Ok(())
             }
             Content::Upload(upload) => {
                 upload.abort(cx);
-                let detail = "a message ends before its body does";
+                let detail = "the message ends before the end of its body section";
                 let malformed = crate::codec::Malformed::encoding("AMQP 3.2.6", detail);
-                let unfit = Unfit::Malformed(malformed);
+                let invalid = InvalidMessage::Malformed(malformed);
                 let (number, is_settled) = (partial.number, partial.is_settled);
                 let transaction = partial.transaction;
-                self.unfit(handle, number, is_settled, transaction, &unfit, cx)
+                self.refuse_invalid(handle, number, is_settled, transaction, &invalid, cx)
             }
-            Content::Refused => self.more_credit(handle, cx),
+            Content::Discarded => self.renew_credit(handle, cx),
         }
     }
 
-    /// The body of a message is on the disk: it is sent.
+    /// Submits a large message whose body is now on disk.
     pub(super) fn uploaded(&mut self, handle: u32, cx: &mut Context<'_>) {
-        let place = self.place(handle);
+        let endpoint = self.endpoint(handle);
         let Some(Link::Receiver(receiver)) = self.link(handle) else {
             return;
         };
@@ -361,9 +381,9 @@ impl Session {
         receiver.arrived(0, !partial.is_settled);
         let mut send = upload.finish();
         send.transaction = partial.transaction;
-        receiver.send(partial.number, partial.is_settled, send, place, cx);
+        receiver.send(partial.number, partial.is_settled, send, endpoint, cx);
         if !self.is_awaited(handle, partial.is_settled, partial.transaction) {
-            self.arrivals.take_one(partial.number);
+            self.incoming.take_one(partial.number);
         }
     }
 
@@ -375,11 +395,11 @@ impl Session {
         if let Some(partial) = partial
             && matches!(partial.content, Content::Upload(_))
         {
-            self.not_taken(partial.number, refusal, cx);
+            self.message_refused(partial.number, refusal, cx);
         }
     }
 
-    /// More of a body is on the disk.
+    /// Records that `bytes` more of an upload are on disk.
     pub fn written(&mut self, id: UploadId, bytes: u64) {
         for link in self.links.iter_mut().flatten() {
             if let Link::Receiver(receiver) = link
@@ -391,7 +411,7 @@ impl Session {
         }
     }
 
-    /// Nothing is to be read before the engine has written what it has.
+    /// Whether reading must pause until the engine has written more of an upload.
     pub fn must_wait(&self) -> bool {
         let receivers = self.links.iter().flatten().filter_map(|link| match link {
             Link::Receiver(receiver) => receiver.partial.as_deref(),
@@ -402,64 +422,63 @@ impl Session {
         )
     }
 
-    /// The engine has a message of the client for good.
-    pub(super) fn taken(&mut self, number: u32, cx: &mut Context<'_>) {
-        let Some(arrival) = self.arrivals.get_mut(number) else {
+    /// The engine has accepted an incoming message: sends the outcome.
+    pub(super) fn message_accepted(&mut self, number: u32, cx: &mut Context<'_>) {
+        let Some(delivery) = self.incoming.get_mut(number) else {
             return;
         };
-        if arrival.is_settled {
-            self.arrivals.take_one(number);
+        if delivery.is_settled {
+            self.incoming.take_one(number);
             return;
         }
-        let (handle, transaction) = (arrival.handle, arrival.transaction);
-        arrival.is_answered = true;
+        let (handle, transaction) = (delivery.handle, delivery.transaction);
+        delivery.is_answered = true;
         let (channel, id) = (self.channel, self.id);
         let link = handle.and_then(|handle| Some((handle, self.link(handle)?)));
-        let is_second = match link {
+        let settles_second = match link {
             Some((handle, Link::Receiver(receiver))) => {
-                if !receiver.is_second {
+                if !receiver.settles_second {
                     receiver.answered();
-                    receiver.ask_for_room(channel, handle, id, cx);
+                    receiver.renew_if_low(channel, handle, id, cx);
                 }
-                receiver.is_second
+                receiver.settles_second
             }
             _ => false,
         };
-        if !is_second {
-            self.arrivals.take_one(number);
+        if !settles_second {
+            self.incoming.take_one(number);
         }
         match transaction {
-            None if !is_second => self.accepted.say(channel, number, cx.out.bytes.head()),
+            None if !settles_second => self.accepted.write(channel, number, cx.out.bytes.head()),
             None => {
                 let accepted = DeliveryState::Outcome(Outcome::Accepted);
-                say_outcome(channel, number, false, &accepted, cx);
+                send_outcome(channel, number, false, &accepted, cx);
             }
             Some(transaction) => {
                 let state = DeliveryState::Transactional {
                     txn_id: &transactions::name(transaction),
                     outcome: Some(Outcome::Accepted),
                 };
-                say_outcome(channel, number, !is_second, &state, cx);
+                send_outcome(channel, number, !settles_second, &state, cx);
             }
         }
     }
 }
 
 fn too_long(handle: u32) -> Fault {
-    let detail =
-        "what is arriving is too long to be held in memory, and not of a kind that goes to a file";
+    let detail = "the message exceeds the connection's memory limit for incomplete messages; only a body of data sections, \\\n        a binary or a string can be stored as a large message";
     let scope = Scope::Link(handle);
     Fault::refused(scope, condition::MESSAGE_SIZE_EXCEEDED, detail)
 }
 
-/// The transaction that a message is sent in, if it can be taken at all.
-fn terms_of(
+/// Checks the message format, and returns the transaction in which the message is posted.
+fn transaction_of(
     transfer: &Transfer<'_>,
     handle: u32,
     cx: &Context<'_>,
 ) -> Result<Option<TransactionId>, Fault> {
     if transfer.message_format.is_some_and(|format| format != 0) {
-        let detail = "there is no such message-format here";
+        let detail = "the message-format of a transfer is not supported; only 0 is";
         let scope = Scope::Link(handle);
         return Err(Fault::refused(scope, condition::NOT_IMPLEMENTED, detail));
     }

@@ -1,110 +1,119 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Deliveries that are unsettled while a transaction has a part in them, and what its end makes of them [AMQP 4.4.2 to 4.4.4].
+//! Outgoing deliveries that are acquired or retired in a transaction, and how its end settles them
+//! [AMQP 4.4.2 to 4.4.4].
 
-use hind_model::command::{Command, Outcome as Fate, TransactionCommand};
+use hind_model::command::{Command, Outcome as EngineOutcome, TransactionCommand};
 use hind_model::event::Refusal;
 use hind_model::id::TransactionId;
 
 use super::Session;
-use crate::attach::Place;
+use crate::attach::Endpoint;
 use crate::context::Context;
-use crate::settle::{decide, say_settled};
-use crate::ticket::Verdict;
+use crate::settle::{decide, send_settled};
+use crate::ticket::OutcomeKind;
 use crate::transactions::End;
 
-/// What a transaction has to do with a message for the client.
+/// The part that a transaction has in an outgoing delivery.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Part {
+pub(super) enum TransactionState {
     None,
-    /// It is the client's only if this commits.
+    /// The client acquires the message only if this transaction commits.
     Acquired(TransactionId),
-    /// It has this outcome if that commits.
+    /// The client's outcome applies if the transaction commits.
     Retired {
         transaction: TransactionId,
-        verdict: Verdict,
+        kind: OutcomeKind,
         is_acquired: bool,
     },
     /// Its outcome was rolled back, and the client may give it another.
-    Undone,
+    RolledBack,
 }
 
-impl Part {
-    /// The transaction that an outcome counts in, for which the client has named `said`. A delivery is in one at most: another
-    /// one that claims it cannot be committed [AMQP 4.4.2].
+impl TransactionState {
+    /// The transaction in which an outcome applies, when the client's disposition names `named`. A delivery belongs to
+    /// at most one transaction; a second one that claims it can no longer commit [AMQP 4.4.2].
     pub fn transaction(
         self,
-        said: Option<TransactionId>,
+        named: Option<TransactionId>,
         cx: &mut Context<'_>,
     ) -> Option<TransactionId> {
         let own = match self {
             Self::Acquired(own) if cx.transactions.is_open(own) => own,
             Self::Retired { transaction, .. } => transaction,
-            _ => return said,
+            _ => return named,
         };
-        if let Some(other) = said.filter(|said| *said != own) {
+        if let Some(other) = named.filter(|named| *named != own) {
             let fail = TransactionCommand::Fail(Refusal::Unknown(
                 "delivery: it is in another transaction",
             ));
-            cx.ask(Command::Transaction(other, fail));
+            cx.submit(Command::Transaction(other, fail));
         }
         Some(own)
     }
 
-    /// What an outcome comes to. A rollback was an attempt: else a message that fails every transaction would come for ever.
-    pub fn fate(self, said: Fate) -> Fate {
-        match (self, said) {
-            (Self::Undone, Fate::Released) => Fate::Failed,
-            _ => said,
+    /// The outcome for the engine. A rollback counts as a delivery attempt; otherwise a message that fails every
+    /// transaction would be redelivered for ever.
+    pub fn engine_outcome(self, named: EngineOutcome) -> EngineOutcome {
+        match (self, named) {
+            (Self::RolledBack, EngineOutcome::Released) => EngineOutcome::Failed,
+            _ => named,
         }
     }
 }
 
 impl Session {
-    /// A transaction has ended in which deliveries of this session were acquired or retired.
-    pub fn conclude(&mut self, id: TransactionId, end: End, cx: &mut Context<'_>) {
+    /// Settles or resets the deliveries that were acquired or retired in a transaction that has ended.
+    pub fn transaction_ended(&mut self, id: TransactionId, end: End, cx: &mut Context<'_>) {
         let aborted = match end {
             End::Committed => None,
-            End::RolledBack(_) | End::Lost => self.outbox.abort(id, cx),
+            End::RolledBack(_) | End::Aborted => self.outbox.abort(id, cx),
         };
-        let (place, mut withdrawn) = (self.place(0), Vec::new());
-        self.unsettled.forget(|number, departure| {
-            let handle = departure.handle;
-            let consumer = Place { handle, ..place }.consumer();
-            let verdict = match (departure.part, end) {
-                (Part::None | Part::Undone, _) => return false,
-                (Part::Acquired(transaction) | Part::Retired { transaction, .. }, _)
-                    if transaction != id =>
+        let (endpoint, mut withdrawn) = (self.endpoint(0), Vec::new());
+        self.outgoing.forget(|number, outgoing| {
+            let handle = outgoing.handle;
+            let consumer = Endpoint { handle, ..endpoint }.consumer();
+            let kind = match (outgoing.txn_state, end) {
+                (TransactionState::None | TransactionState::RolledBack, _) => return false,
+                (
+                    TransactionState::Acquired(transaction)
+                    | TransactionState::Retired { transaction, .. },
+                    _,
+                ) if transaction != id => {
+                    return false;
+                }
+                (TransactionState::Acquired(_), End::Committed) => {
+                    outgoing.txn_state = TransactionState::None;
+                    return false;
+                }
+                (TransactionState::Acquired(_), _) => {
+                    cx.submit_consumer(
+                        consumer,
+                        decide(outgoing.delivery, EngineOutcome::Failed, None),
+                    );
+                    OutcomeKind::Modified
+                }
+                (TransactionState::Retired { kind, .. }, End::Committed) => kind,
+                (TransactionState::Retired { is_acquired, .. }, End::RolledBack(_))
+                    if !is_acquired =>
                 {
+                    withdrawn.push((consumer, outgoing.delivery, outgoing.message));
+                    outgoing.txn_state = TransactionState::RolledBack;
                     return false;
                 }
-                (Part::Acquired(_), End::Committed) => {
-                    departure.part = Part::None;
-                    return false;
-                }
-                (Part::Acquired(_), _) => {
-                    cx.ask_of(consumer, decide(departure.delivery, Fate::Failed, None));
-                    Verdict::Modified
-                }
-                (Part::Retired { verdict, .. }, End::Committed) => verdict,
-                (Part::Retired { is_acquired, .. }, End::RolledBack(_)) if !is_acquired => {
-                    withdrawn.push((consumer, departure.delivery, departure.message));
-                    departure.part = Part::Undone;
-                    return false;
-                }
-                (Part::Retired { .. }, _) => Verdict::Modified,
+                (TransactionState::Retired { .. }, _) => OutcomeKind::Modified,
             };
-            // What is aborted is settled by that.
+            // Aborting a delivery also settles it.
             if aborted != Some(number) {
-                say_settled(place.channel, number, verdict, cx);
+                send_settled(endpoint.channel, number, kind, cx);
             }
             true
         });
         if !withdrawn.is_empty() {
-            cx.ask(Command::Transaction(
+            cx.submit(Command::Transaction(
                 id,
                 TransactionCommand::Withdraw(withdrawn),
             ));
         }
-        self.go_on(cx);
+        self.pump(cx);
     }
 }

@@ -1,35 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Messages for the client: from the engine's delivery to what the client says of them [AMQP 2.6.12, 2.7.6].
+//! Outgoing deliveries, from the engine's event to the client's disposition [AMQP 2.6.12, 2.7.6].
 
 use bytes::Bytes;
-use hind_model::command::{ConsumerCommand, Deliveries as Chosen, Outcome as Fate, Settle};
+use hind_model::command::{
+    ConsumerCommand, Deliveries as Chosen, Outcome as EngineOutcome, Settle,
+};
 use hind_model::event::{Delivery, Refusal};
 use hind_model::id::{ConsumerId, DeliveryId, DownloadId, TransactionId};
 
-use super::{Departure, Link, Part, Session};
+use super::{Link, OutgoingDelivery, Session, TransactionState};
 use crate::codec::{DeliveryState, Disposition, Role};
 use crate::context::Context;
 use crate::fault::{Fault, Scope, condition};
-use crate::outbox::{Next, Sent, Way};
+use crate::outbox::{Queued, Sent, TransferFields};
 use crate::sender::Sender;
-use crate::settle::{Ruling, decide};
-use crate::ticket::Asked;
+use crate::settle::{Settlement, decide};
+use crate::ticket::Request;
 use crate::{body, delivery, transactions};
 
 impl Session {
-    /// A message for one of the links; for one that is gone it is dropped, the engine takes it back.
+    /// Sends or queues a message. If its link has detached, the message is dropped here and the engine requeues it.
     pub fn deliver(&mut self, delivery: Delivery, cx: &mut Context<'_>) {
         if !self.outbox.is_busy() {
             return self.send_out(delivery, cx);
         }
-        // By its turn another link may have the handle of one that is leaving [AMQP 2.6.2].
+        // Queue nothing for a link that is detaching: another link may get its handle [AMQP 2.6.2].
         if let Some(Link::Sender(_)) = self.link(delivery.consumer.0 as u32) {
-            self.outbox.wait(Next::Message(delivery));
+            self.outbox.wait(Queued::Message(delivery));
         }
     }
 
     fn send_out(&mut self, delivery: Delivery, cx: &mut Context<'_>) {
-        // The lower half of a consumer's number is the handle.
+        // The lower half of a consumer id is the handle.
         let handle = delivery.consumer.0 as u32;
         let Some(Link::Sender(sender)) = self.link(handle) else {
             return;
@@ -45,60 +47,63 @@ impl Session {
         sender.sent();
         let (consumer, is_settled) = (sender.consumer, sender.is_settled);
         let is_on_queue = delivery.delivery != DeliveryId(0);
-        let kept = sender.kept.filter(|_| is_on_queue);
-        let is_resumed = kept.is_some_and(|(_, last)| delivery.delivery <= last);
+        let retained = sender.retained.filter(|_| is_on_queue);
+        let is_resumed = retained.is_some_and(|(_, last)| delivery.delivery <= last);
         let is_open = |id: &TransactionId| is_on_queue && cx.transactions.is_open(*id);
         let transaction = sender.acquires.filter(|id| !is_resumed && is_open(id));
         if let Some(transaction) = transaction {
             cx.transactions.enlist(transaction, self.channel);
         }
-        let departure = Departure {
+        let outgoing = OutgoingDelivery {
             handle,
             delivery: delivery.delivery,
             message: delivery.message.id,
-            part: transaction.map_or(Part::None, Part::Acquired),
+            txn_state: transaction.map_or(TransactionState::None, TransactionState::Acquired),
         };
         let is_in_memory = !is_converted && delivery.message.body.large().is_none();
-        let way = Way {
+        let fields = TransferFields {
             handle,
             is_settled,
             transaction,
-            tag: kept.map(|(tags, _)| tags.of(delivery.delivery)),
+            tag: retained.map(|(tags, _)| tags.of(delivery.delivery)),
             is_resumed,
             is_converted,
         };
-        let (Sent::Whole(number) | Sent::Begun(number)) = self.outbox.send(delivery, way, cx);
+        let (Sent::Whole(number) | Sent::Begun(number)) = self.outbox.send(delivery, fields, cx);
         if !is_settled {
-            self.unsettled.push(number, departure);
+            self.outgoing.push(number, outgoing);
         } else if is_on_queue && (is_in_memory || transaction.is_some()) {
-            let accept = decide(departure.delivery, Fate::Accepted, transaction);
-            cx.ask_of(consumer, accept);
+            let accept = decide(outgoing.delivery, EngineOutcome::Accepted, transaction);
+            cx.submit_consumer(consumer, accept);
         }
     }
 
-    /// Detaches a link whose next message is too long. That returns to its queue for other consumers [AMQP 2.7.3].
+    /// Detaches a link whose next message is too long. The message returns to its queue for other consumers
+    /// [AMQP 2.7.3].
     fn refuse_length(&mut self, handle: u32, length: u64, max: u64, cx: &mut Context<'_>) {
-        let detail = format!("a message has {length} bytes, and max-message-size is {max}");
+        let detail = format!(
+            "the next message has {length} bytes, which exceeds the link's max-message-size of {max}; it stays on its queue"
+        );
         let fault = Fault::refused(
             Scope::Link(handle),
             condition::MESSAGE_SIZE_EXCEEDED,
             detail,
         );
-        self.cut_link(handle, &fault, cx);
+        self.detach_with_error(handle, &fault, cx);
     }
 
-    /// There may be room for more.
-    pub(super) fn go_on(&mut self, cx: &mut Context<'_>) {
-        self.outbox.go_on(cx);
+    /// Sends as much of the outbox as the session window allows.
+    pub(super) fn pump(&mut self, cx: &mut Context<'_>) {
+        self.outbox.pump(cx);
         while let Some(next) = self.outbox.next_waiting() {
             match next {
-                Next::Message(delivery) => self.send_out(delivery, cx),
-                Next::Stopped(handle) => self.say_stopped(handle, cx),
+                Queued::Message(delivery) => self.send_out(delivery, cx),
+                Queued::Stopped(handle) => self.confirm_stop(handle, cx),
             }
         }
     }
 
-    /// More of the body of a message has been read.
+    /// Continues with the next part of a streamed body.
     pub fn window(&mut self, id: DownloadId, window: Bytes, cx: &mut Context<'_>) {
         if let Some((handle, length)) = self.outbox.window(id, window, cx)
             && let Some(Link::Sender(sender)) = self.link(handle)
@@ -106,24 +111,24 @@ impl Session {
         {
             self.refuse_length(handle, length, max, cx);
         }
-        self.go_on(cx);
+        self.pump(cx);
     }
 
-    /// The body of a message cannot be read on.
+    /// Aborts the delivery whose body cannot be read.
     pub fn download_failed(&mut self, id: DownloadId, cx: &mut Context<'_>) {
         if let Some(number) = self.outbox.fail(id) {
             // The engine has settled it.
-            self.unsettled.take_one(number);
+            self.outgoing.take_one(number);
         }
-        self.go_on(cx);
+        self.pump(cx);
     }
 
-    /// A consumer is gone: its queue was deleted, or an operator has closed it. Or a link is stolen.
+    /// Detaches a link because its queue was deleted, an operator has closed its consumer, or it was stolen.
     pub fn detached(&mut self, consumer: ConsumerId, refusal: &Refusal, cx: &mut Context<'_>) {
         let handle = consumer.0 as u32;
         if self
             .link(handle)
-            .is_some_and(|link| matches!(link, Link::Sender(_)) || link.is_kept())
+            .is_some_and(|link| matches!(link, Link::Sender(_)) || link.is_retained())
         {
             let condition = match refusal {
                 Refusal::QueueMissing(_) | Refusal::AddressMissing(_) => {
@@ -134,7 +139,7 @@ impl Session {
                 other => crate::refusal::condition(other),
             };
             let fault = Fault::refused(Scope::Link(handle), condition, refusal.to_string());
-            self.break_link(handle, &fault, cx);
+            self.close_link(handle, &fault, cx);
         }
     }
 
@@ -148,101 +153,97 @@ impl Session {
             disposition.last.unwrap_or(disposition.first),
         );
         if disposition.role == Role::Sender {
-            // What the client has sent, and settles after it has heard the outcome.
+            // The client settles its own deliveries.
             if disposition.settled {
                 self.settled_by_sender(first, last, cx);
             }
             return Ok(());
         }
-        let (ruling, transaction) = match &disposition.state {
-            Some(DeliveryState::Outcome(outcome)) => (Some(Ruling::of(outcome, cx.options)), None),
+        let (settlement, transaction) = match &disposition.state {
+            Some(DeliveryState::Outcome(outcome)) => {
+                (Some(Settlement::of(outcome, cx.options)), None)
+            }
             Some(DeliveryState::Transactional { txn_id, outcome }) => {
                 let Some(transaction) = cx.transactions.named(txn_id) else {
                     return self.unknown_transaction(first);
                 };
                 let outcome = outcome.as_ref();
-                let ruling = outcome.map(|outcome| Ruling::of(outcome, cx.options));
-                (ruling, Some(transaction))
+                let settlement = outcome.map(|outcome| Settlement::of(outcome, cx.options));
+                (settlement, Some(transaction))
             }
             Some(DeliveryState::Received(_)) | None => (None, None),
         };
-        if ruling.is_none() && !disposition.settled {
-            // Nothing has been decided.
+        if settlement.is_none() && !disposition.settled {
+            // The state is not terminal, so nothing changes.
             return Ok(());
         }
-        let word = Word {
+        let remote = RemoteDisposition {
             channel: self.channel,
-            ruling,
+            settlement,
             transaction,
             is_settled: disposition.settled,
         };
         let links = &self.links;
-        let is_over = |number, departure: &mut Departure| match links.get(departure.handle as usize)
-        {
-            Some(Some(Link::Sender(sender))) => word.apply(number, departure, sender, cx),
-            _ => true,
-        };
-        self.unsettled.take(first, last, is_over, |_, _| {});
+        let is_over =
+            |number, outgoing: &mut OutgoingDelivery| match links.get(outgoing.handle as usize) {
+                Some(Some(Link::Sender(sender))) => remote.apply(number, outgoing, sender, cx),
+                _ => true,
+            };
+        self.outgoing.take(first, last, is_over, |_, _| {});
         Ok(())
     }
 
     fn unknown_transaction(&mut self, first: u32) -> Result<(), Fault> {
-        let handle = self
-            .unsettled
-            .get_mut(first)
-            .map(|departure| departure.handle);
+        let handle = self.outgoing.get_mut(first).map(|outgoing| outgoing.handle);
         let scope = handle.map_or(Scope::Session, Scope::Link);
         Err(transactions::unknown(scope))
     }
 }
 
-/// What a client says of some deliveries.
-struct Word {
+/// The client's disposition for a range of outgoing deliveries.
+struct RemoteDisposition {
     channel: u16,
-    ruling: Option<Ruling>,
+    settlement: Option<Settlement>,
     transaction: Option<TransactionId>,
     is_settled: bool,
 }
 
-impl Word {
-    /// Tells the engine of one of them. Whether nothing is to be remembered of it.
+impl RemoteDisposition {
+    /// Applies the disposition to one delivery. Returns whether the delivery can be removed.
     fn apply(
         &self,
         number: u32,
-        departure: &mut Departure,
+        outgoing: &mut OutgoingDelivery,
         sender: &Sender,
         cx: &mut Context<'_>,
     ) -> bool {
-        let transaction = departure.part.transaction(self.transaction, cx);
-        if let Part::Retired { .. } = departure.part {
+        let transaction = outgoing.txn_state.transaction(self.transaction, cx);
+        if let TransactionState::Retired { .. } = outgoing.txn_state {
             return self.is_settled;
         }
-        let ruling = self
-            .ruling
-            .unwrap_or_else(|| Ruling::by_default(sender.default_outcome));
-        if ruling.not_here && ruling.fate != Fate::Accepted {
-            cx.ask_of(
-                sender.consumer,
-                ConsumerCommand::Decline(departure.delivery),
-            );
+        let settlement = self
+            .settlement
+            .unwrap_or_else(|| Settlement::by_default(sender.default_outcome));
+        if settlement.undeliverable_here && settlement.engine_outcome != EngineOutcome::Accepted {
+            cx.submit_consumer(sender.consumer, ConsumerCommand::Decline(outgoing.delivery));
         }
-        let asked = Asked::Settle(self.channel, number, ruling.verdict);
+        let request = Request::Settle(self.channel, number, settlement.kind);
         let is_awaited = !self.is_settled && transaction.is_none();
         let settle = Settle {
-            deliveries: Chosen::One(departure.delivery),
-            outcome: departure.part.fate(ruling.fate),
+            deliveries: Chosen::One(outgoing.delivery),
+            outcome: outgoing.txn_state.engine_outcome(settlement.engine_outcome),
             transaction,
-            ticket: is_awaited.then(|| asked.ticket()),
+            ticket: is_awaited.then(|| request.ticket()),
         };
-        cx.ask_of(sender.consumer, ConsumerCommand::Settle(settle));
+        cx.submit_consumer(sender.consumer, ConsumerCommand::Settle(settle));
         let Some(transaction) = transaction.filter(|_| !self.is_settled) else {
             return true;
         };
         cx.transactions.enlist(transaction, self.channel);
-        departure.part = Part::Retired {
+        outgoing.txn_state = TransactionState::Retired {
             transaction,
-            verdict: ruling.verdict,
-            is_acquired: departure.part == Part::Acquired(transaction),
+            kind: settlement.kind,
+            is_acquired: outgoing.txn_state == TransactionState::Acquired(transaction),
         };
         false
     }

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Transfers that a client sends ahead of the broker's attach or flow frame.
 //!
-//! Artemis takes them, and [AMQP 2.6.7] lets a receiver handle excess messages normally. Here such a transfer waits, with the
-//! rest of the connection's input, until the engine has answered, so it cannot bypass the limits of an address.
+//! Artemis accepts them, and [AMQP 2.6.7] lets a receiver handle excess messages normally. Here such a transfer waits,
+//! with the rest of the connection's input, until the engine has answered, so it cannot bypass the limits of an
+//! address.
 
 use super::{Link, Session};
 use crate::codec::Transfer;

@@ -10,46 +10,46 @@ use hind_model::id::TransactionId;
 use super::{Link, Session};
 use crate::codec::{DeliveryState, Modified, Outcome};
 use crate::context::Context;
-use crate::convert::Unfit;
+use crate::convert::InvalidMessage;
 use crate::fault::{Fault, Scope, condition};
 use crate::refusal;
-use crate::settle::say_outcome;
+use crate::settle::send_outcome;
 use crate::transactions;
 
 impl Session {
     /// Refuses the link's latest message, which is malformed or has no address.
-    pub(super) fn unfit(
+    pub(super) fn refuse_invalid(
         &mut self,
         handle: u32,
         number: u32,
         is_settled: bool,
         transaction: Option<TransactionId>,
-        unfit: &Unfit,
+        invalid: &InvalidMessage,
         cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
         fail(transaction, &Refusal::Incomplete, cx);
         let scope = Scope::Link(handle);
-        let fault = match unfit {
-            Unfit::Malformed(malformed) => {
+        let fault = match invalid {
+            InvalidMessage::Malformed(malformed) => {
                 let (condition, clause) = (malformed.condition, malformed.clause);
                 Fault::violation(scope, condition, clause, malformed.detail)
             }
-            Unfit::Nowhere => {
+            InvalidMessage::MissingAddress => {
                 let detail = "Missing 'to' field for message sent to an anonymous producer";
                 Fault::refused(scope, condition::PRECONDITION_FAILED, detail)
             }
         };
-        self.arrivals.take_one(number);
+        self.incoming.take_one(number);
         let relayed = match self.link(handle) {
             Some(Link::Receiver(receiver)) => receiver.relayed,
             _ => None,
         };
-        let fault = fault.naming(relayed);
+        let fault = fault.with_tag(relayed);
         if is_settled {
             return Err(fault);
         }
         self.reject(handle, number, relayed.and(transaction), &fault, cx);
-        self.more_credit(handle, cx)
+        self.renew_credit(handle, cx)
     }
 
     /// Rejects an unsettled message, or detaches its link if the source does not support `rejected`. The outcome is
@@ -66,14 +66,14 @@ impl Session {
             return;
         };
         receiver.answered();
-        if !receiver.knows_rejected {
-            return self.break_link(handle, fault, cx);
+        if !receiver.supports_rejected {
+            return self.close_link(handle, fault, cx);
         }
         let rejected = Outcome::Rejected(Some(fault.error()));
-        self.settle_arrival(number, transaction, rejected, cx);
+        self.settle_incoming(number, transaction, rejected, cx);
     }
 
-    fn settle_arrival(
+    fn settle_incoming(
         &self,
         number: u32,
         transaction: Option<TransactionId>,
@@ -88,12 +88,12 @@ impl Session {
             },
             None => DeliveryState::Outcome(outcome),
         };
-        say_outcome(self.channel, number, true, &state, cx);
+        send_outcome(self.channel, number, true, &state, cx);
     }
 
     /// The engine has refused a message of the client.
-    pub(super) fn not_taken(&mut self, number: u32, refusal: &Refusal, cx: &mut Context<'_>) {
-        let Some(arrival) = self.arrivals.take_one(number) else {
+    pub(super) fn message_refused(&mut self, number: u32, refusal: &Refusal, cx: &mut Context<'_>) {
+        let Some(delivery) = self.incoming.take_one(number) else {
             return;
         };
         if *refusal == Refusal::LinkStolen {
@@ -101,43 +101,45 @@ impl Session {
             return;
         }
         // A refused upload is not part of the transaction yet, so the engine has not failed it.
-        fail(arrival.transaction, refusal, cx);
-        let scope = arrival.handle.map_or(Scope::Session, Scope::Link);
-        let (condition, description) =
-            (refusal::condition(refusal), refusal::of_link(refusal, true));
-        let fault = Fault::refused(scope, condition, description).naming(arrival.relayed);
+        fail(delivery.transaction, refusal, cx);
+        let scope = delivery.handle.map_or(Scope::Session, Scope::Link);
+        let (condition, description) = (
+            refusal::condition(refusal),
+            refusal::description(refusal, true),
+        );
+        let fault = Fault::refused(scope, condition, description).with_tag(delivery.relayed);
         // On a link with an address the outcome stays bare, as in Artemis: Proton reports only that as a rejection.
-        let transaction = arrival.relayed.and(arrival.transaction);
-        let Some(handle) = arrival.handle else {
-            if !arrival.is_settled {
+        let transaction = delivery.relayed.and(delivery.transaction);
+        let Some(handle) = delivery.handle else {
+            if !delivery.is_settled {
                 // The link is gone, but the client may still wait for the outcome.
                 let rejected = Outcome::Rejected(Some(fault.error()));
-                self.settle_arrival(number, transaction, rejected, cx);
+                self.settle_incoming(number, transaction, rejected, cx);
             }
             return;
         };
-        if !arrival.is_settled {
+        if !delivery.is_settled {
             self.drain(handle, refusal, cx);
         }
-        let (place, is_transient) = (self.place(handle), refusal::passes(refusal));
+        let (endpoint, is_transient) = (self.endpoint(handle), refusal::is_transient(refusal));
         let Some(Link::Receiver(receiver)) = self.link(handle) else {
             return;
         };
-        receiver.forget(number, place, cx);
+        receiver.forget(number, endpoint, cx);
         if let Some(partial) = &mut receiver.partial
             && partial.number == number
             && !partial.has_ended()
         {
             partial.refuse();
         }
-        if arrival.is_settled {
+        if delivery.is_settled {
             // A full address is not a routing error: the message is dropped, as on a link with an address.
-            if !is_transient && receiver.reports_presettled(arrival.transaction) {
-                self.break_link(handle, &fault, cx);
+            if !is_transient && receiver.reports_presettled(delivery.transaction) {
+                self.close_link(handle, &fault, cx);
             }
         } else if is_transient
             && cx.options.modified_for_transient_errors
-            && receiver.knows_modified
+            && receiver.supports_modified
         {
             receiver.answered();
             let modified = Modified {
@@ -145,15 +147,15 @@ impl Session {
                 undeliverable_here: false,
                 message_annotations: None,
             };
-            self.settle_arrival(number, transaction, Outcome::Modified(modified), cx);
+            self.settle_incoming(number, transaction, Outcome::Modified(modified), cx);
         } else {
             self.reject(handle, number, transaction, &fault, cx);
         }
-        // Nothing of this can fail.
-        let _ = self.more_credit(handle, cx);
+        // `renew_credit` never fails.
+        let _ = self.renew_credit(handle, cx);
     }
 
-    /// An address is full: its sender is not to go on until there is room.
+    /// Drains the producer's credit if the refusal is for a full address.
     fn drain(&mut self, handle: u32, refusal: &Refusal, cx: &mut Context<'_>) {
         let (channel, session) = (self.channel, self.id);
         let Refusal::AddressFull(full) = refusal else {
@@ -164,7 +166,7 @@ impl Session {
             && receiver.drain(full, channel, handle, session, cx)
         {
             let state = receiver.state(handle);
-            self.say_flow(&state, cx);
+            self.send_flow(&state, cx);
         }
     }
 
@@ -184,9 +186,9 @@ impl Session {
                 _ => None,
             });
         let Some(refusal) = refusal else {
-            return self.settle_arrival(number, None, Outcome::Accepted, cx);
+            return self.settle_incoming(number, None, Outcome::Accepted, cx);
         };
-        let condition = match to_detach.is_none() && cx.terms.is_qpid_jms {
+        let condition = match to_detach.is_none() && cx.remote_open.is_qpid_jms {
             // Qpid JMS reports a commit rejected with `amqp:transaction:rollback` as in doubt, and one rejected with any
             // other condition as rolled back.
             true => condition::FAILED,
@@ -195,16 +197,16 @@ impl Session {
         let scope = to_detach.map_or(Scope::Session, Scope::Link);
         let fault = Fault::refused(scope, condition, refusal.to_string());
         match to_detach {
-            Some(handle) => self.break_link(handle, &fault, cx),
-            None => self.settle_arrival(number, None, Outcome::Rejected(Some(fault.error())), cx),
+            Some(handle) => self.close_link(handle, &fault, cx),
+            None => self.settle_incoming(number, None, Outcome::Rejected(Some(fault.error())), cx),
         }
     }
 }
 
-/// A transaction of which a message was refused cannot be committed.
+/// Marks the transaction of a refused message, so that it can no longer commit.
 fn fail(transaction: Option<TransactionId>, why: &Refusal, cx: &mut Context<'_>) {
     if let Some(transaction) = transaction {
         let fail = TransactionCommand::Fail(why.clone());
-        cx.ask(Command::Transaction(transaction, fail));
+        cx.submit(Command::Transaction(transaction, fail));
     }
 }

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Messages of the client that the broker settles second: they are remembered until the client has, over another link too
-//! [AMQP 2.6.12, 2.6.13].
+//! Incoming deliveries with `rcv-settle-mode` `second`. They are remembered until the client settles them, even across
+//! a resumption of the link [AMQP 2.6.12, 2.6.13].
 
-use super::{Arrival, Link, Session};
-use crate::attach::Place;
+use super::{IncomingDelivery, Link, Session};
+use crate::attach::Endpoint;
 use crate::codec::Transfer;
 use crate::context::Context;
 use crate::fault::Fault;
 use crate::partial::Partial;
 
 impl Session {
-    /// A delivery of an earlier link. Its payload is for nobody: the message is there already, or (if the tag is not known) the
-    /// client has been told to send it anew.
+    /// Handles a resumed delivery. Its payload is discarded: either the engine already has the message, or the tag is
+    /// unknown and the broker's unsettled map has told the client to send it as a new delivery.
     pub(super) fn resume(
         &mut self,
         handle: u32,
@@ -19,45 +19,46 @@ impl Session {
         transfer: &Transfer<'_>,
         cx: &mut Context<'_>,
     ) -> Result<(), Fault> {
-        let place = self.place(handle);
+        let endpoint = self.endpoint(handle);
         let Some(Link::Receiver(receiver)) = self.link(handle) else {
             return Ok(());
         };
-        let goes_on = transfer.more && !transfer.aborted;
-        receiver.partial = goes_on.then(|| Partial::unwanted(transfer));
+        let has_more = transfer.more && !transfer.aborted;
+        receiver.partial = has_more.then(|| Partial::discarded(transfer));
         if receiver.resume(number, transfer.delivery_tag.unwrap_or_default()) {
             if transfer.settled || transfer.aborted {
-                receiver.forget(number, place, cx);
+                receiver.forget(number, endpoint, cx);
                 receiver.answered();
             } else {
-                self.expect(handle, number, false, None);
-                self.taken(number, cx);
+                self.track_incoming(handle, number, false, None);
+                self.message_accepted(number, cx);
             }
         }
-        self.more_credit(handle, cx)
+        self.renew_credit(handle, cx)
     }
 
-    /// Messages that the client has settled are forgotten, and make room for others; it need not wait for their outcome.
+    /// Releases the deliveries that the client has settled, and their credit. The client need not have waited for the
+    /// outcome.
     pub(super) fn settled_by_sender(&mut self, first: u32, last: u32, cx: &mut Context<'_>) {
-        let (place, links) = (self.place(0), &mut self.links);
-        let is_over = |number, arrival: &mut Arrival| {
-            if let Some(handle) = arrival.handle
+        let (endpoint, links) = (self.endpoint(0), &mut self.links);
+        let is_over = |number, delivery: &mut IncomingDelivery| {
+            if let Some(handle) = delivery.handle
                 && let Some(Some(Link::Receiver(receiver))) = links.get_mut(handle as usize)
-                && receiver.is_second
-                && !arrival.is_settled
-                && (arrival.is_answered
+                && receiver.settles_second
+                && !delivery.is_settled
+                && (delivery.is_answered
                     || receiver
                         .partial
                         .as_ref()
                         .is_none_or(|it| it.number != number))
             {
-                arrival.handle = None;
-                receiver.forget(number, Place { handle, ..place }, cx);
+                delivery.handle = None;
+                receiver.forget(number, Endpoint { handle, ..endpoint }, cx);
                 receiver.answered();
-                receiver.ask_for_room(place.channel, handle, place.session, cx);
+                receiver.renew_if_low(endpoint.channel, handle, endpoint.session, cx);
             }
-            arrival.is_answered
+            delivery.is_answered
         };
-        self.arrivals.take(first, last, is_over, |_, _| {});
+        self.incoming.take(first, last, is_over, |_, _| {});
     }
 }

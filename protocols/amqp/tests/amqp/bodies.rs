@@ -13,7 +13,7 @@ use crate::driver::{Driver, message, receives_from};
 
 /// The text `hi` as Core encodes it.
 const TEXT: &[u8] = b"\x01\0\0\0\x04h\0i\0";
-/// The same, compressed.
+/// [`TEXT`], compressed.
 const DEFLATED: &[u8] = b"\x78\x9c\x63\x64\x60\x60\x60\xc9\x60\xc8\x64\0\0\x02\x98\0\xd7";
 
 fn with(kind: Kind, body: &'static [u8], property: Option<(&str, message::Value<'_>)>) -> Message {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The codec from outside: what is written reads as it was, what peers send is understood, and what is none costs nothing.
+//! The public codec: round trips, the encodings that peers send, and malformed input.
 
 use bytes::BytesMut;
 use hind_amqp::codec::{
@@ -63,7 +63,7 @@ fn error() -> ErrorCondition<'static> {
     }
 }
 
-/// One for each state that there is.
+/// A disposition for each delivery state.
 fn dispositions() -> impl Iterator<Item = Disposition<'static>> {
     let states = [
         DeliveryState::Outcome(Outcome::Accepted),
@@ -183,7 +183,7 @@ fn amqp_2_7_performatives_read_as_they_were_written() {
 }
 
 #[test]
-fn amqp_1_4_fields_at_the_end_that_say_nothing_are_not_sent() {
+fn amqp_1_4_trailing_null_fields_are_omitted() {
     let close = written(|out| Close { error: None }.write(out));
     assert_eq!(close[..], hex("00 53 18 45"));
     let begin = hex("00 53 11 c0 07 04 40 43 52 0a 52 0a");
@@ -196,7 +196,7 @@ fn amqp_1_4_fields_at_the_end_that_say_nothing_are_not_sent() {
 }
 
 #[test]
-fn amqp_1_4_an_empty_array_says_as_little_as_null() {
+fn amqp_1_4_an_empty_array_equals_null() {
     for (length, nothing) in [("0f", "e0 02 00 a3"), ("0c", "40")] {
         let open = format!("00 53 10 c0 {length} 09 a1 01 63 40 40 40 40 40 40 40 {nothing}");
         let bytes = hex(&open);
@@ -244,7 +244,7 @@ fn amqp_1_6_uuid_decimal128_and_wide_arrays_are_read() {
 }
 
 #[test]
-fn amqp_2_3_1_an_extended_header_is_read_over() {
+fn amqp_2_3_1_an_extended_header_is_skipped() {
     for (code, kind) in [("00", FrameKind::Amqp), ("01", FrameKind::Sasl)] {
         let frame = hex(&format!("0000000d 03 {code} 0007 01020304 45"));
         let frame = Frame::next(&frame, 512).expect("right").expect("whole");
@@ -256,7 +256,7 @@ fn amqp_2_3_1_an_extended_header_is_read_over() {
 }
 
 #[test]
-fn amqp_1_2_a_type_may_be_called_by_its_name() {
+fn amqp_1_2_symbolic_descriptors_are_accepted() {
     let close = written(|out| {
         out.descriptor(Descriptor::Name("amqp:close:list"));
         out.list(|_| 0);
@@ -266,7 +266,7 @@ fn amqp_1_2_a_type_may_be_called_by_its_name() {
 }
 
 #[test]
-fn amqp_1_4_what_lacks_a_field_or_has_one_too_many_is_refused() {
+fn amqp_1_4_a_missing_or_surplus_field_is_refused() {
     for (bytes, condition) in [
         // An open without its container, one whose container is a number, and a close with two fields.
         ("00 53 10 45", "amqp:invalid-field"),
@@ -283,7 +283,7 @@ fn amqp_1_4_what_lacks_a_field_or_has_one_too_many_is_refused() {
 }
 
 #[test]
-fn amqp_2_3_frames_are_taken_whole() {
+fn amqp_2_3_a_frame_is_read_only_when_complete() {
     let mut out = BytesMut::new();
     Frame::write(FrameKind::Sasl, 0, &mut out, |out| {
         let mechanisms = Symbols(vec!["PLAIN", "ANONYMOUS"]);
@@ -323,7 +323,7 @@ fn amqp_2_3_frames_are_taken_whole() {
 }
 
 #[test]
-fn amqp_2_2_headers_say_what_follows() {
+fn amqp_2_2_a_protocol_header_names_the_next_layer() {
     let sasl = ProtocolHeader(ProtocolId::Sasl);
     assert_eq!(&sasl.bytes(), b"AMQP\x03\x01\x00\x00");
     assert_eq!(ProtocolHeader::read(sasl.bytes()), Some(sasl));
@@ -334,9 +334,9 @@ fn amqp_2_2_headers_say_what_follows() {
     );
 }
 
-/// As qpid-jms sends a text.
+/// A text message as Qpid JMS sends it.
 #[test]
-fn amqp_3_2_a_message_is_taken_apart_and_its_bare_part_is_left_alone() {
+fn amqp_3_2_sections_are_decoded_and_the_bare_message_is_unchanged() {
     let bare = hex("00 53 73 c0 0b 03 a1 04 49443a31 40 a1 01 71
          00 53 74 c1 08 02 a1 03 6b6579 54 07
          00 53 77 a1 02 6869");
@@ -383,7 +383,7 @@ fn amqp_3_2_sections_have_an_order_and_one_kind_of_body() {
     assert_eq!(Sections::read(b"").expect("nothing").body, Body::Missing);
 }
 
-/// Changed and cut off everywhere: nothing panics, and nobody waits.
+/// Every byte is changed and the input is cut at every length, without a panic or a hang.
 #[test]
 fn amqp_1_mangled_bytes_are_errors() {
     let mut state = 0x9e37_79b9_7f4a_7c15_u64;

@@ -24,7 +24,7 @@ fn millis(millis: u64) -> Duration {
     Duration::from_millis(millis)
 }
 
-/// What the broker says when it was told this before the open frame.
+/// A connection that has received these bytes instead of an open frame.
 fn refused_before_open(bytes: &[u8]) -> Driver {
     let mut driver = Driver::new().let_in();
     driver.writes(bytes);
@@ -59,7 +59,7 @@ fn amqp_2_2_another_header_is_answered_with_ours_and_closed() {
 }
 
 #[test]
-fn amqp_2_2_who_has_to_log_in_is_pointed_to_sasl() {
+fn amqp_2_2_a_client_that_must_log_in_gets_the_sasl_header() {
     let mut driver = Driver::new();
     driver.header(ProtocolId::Amqp);
     let (user, subject) = (None, None);
@@ -104,7 +104,7 @@ fn amqp_2_3_2_a_frame_begins_with_a_performative() {
 }
 
 #[test]
-fn amqp_2_8_15_what_cannot_be_read_closes() {
+fn amqp_2_8_15_a_malformed_performative_closes() {
     let mut cut_off = frame(1, &begin());
     cut_off.truncate(cut_off.len() - 3);
     cut_off[3] -= 3;
@@ -185,7 +185,7 @@ fn amqp_2_7_1_an_open_with_a_container_id_alone_is_enough() {
         ..flow()
     };
     driver.says_on(65_535, &credit);
-    // One frame, however long the message is; and nobody has to hear anything in the meantime.
+    // One frame, whatever the length of the message, and no heartbeats.
     driver.deliver(0, message(&"x".repeat(1_000_000)));
     driver.hears(["transfer !more"]);
     driver.says_on(65_535, &flow());
@@ -246,7 +246,7 @@ fn amqp_2_4_3_close_may_come_on_any_channel() {
 }
 
 #[test]
-fn amqp_2_4_3_our_close_waits_for_the_answer_a_while() {
+fn amqp_2_4_3_our_close_waits_for_the_reply_until_a_timeout() {
     let mut driver = Driver::begun();
     driver.says(&open());
     driver.hears(["close error=amqp:illegal-state"]);
@@ -281,7 +281,7 @@ fn amqp_2_4_6_after_an_error_frames_are_discarded_until_close() {
 }
 
 #[test]
-fn amqp_2_4_5_silence_closes() {
+fn amqp_2_4_5_the_idle_timeout_closes() {
     let mut driver = Driver::begun();
     driver.passes(millis(59_999));
     driver.hears([]);
@@ -290,7 +290,7 @@ fn amqp_2_4_5_silence_closes() {
 }
 
 #[test]
-fn amqp_2_4_5_the_time_out_we_tell_is_half_of_ours() {
+fn amqp_2_4_5_the_announced_idle_timeout_is_half_of_ours() {
     for (parameter, told) in [
         ("60000", "open idle-time-out=30000"),
         ("0", "open !idle-time-out"),
@@ -315,7 +315,7 @@ fn amqp_2_4_5_empty_frames_keep_the_connection() {
 }
 
 #[test]
-fn amqp_2_4_5_the_client_hears_from_us_in_time() {
+fn amqp_2_4_5_heartbeats_are_sent_within_the_clients_idle_timeout() {
     let idle = |idle_time_out| Open {
         idle_time_out,
         ..open()
@@ -325,7 +325,7 @@ fn amqp_2_4_5_the_client_hears_from_us_in_time() {
         driver.passes(millis(500));
         driver.hears(["empty channel=0"]);
     }
-    // Whatever else is said is a sign of life as well.
+    // Any other frame counts as a heartbeat.
     driver.passes(millis(400));
     let mut driver = driver.begin(&begin());
     driver.passes(millis(400));
@@ -372,7 +372,7 @@ fn amqp_2_7_1_no_frame_is_longer_than_the_client_takes() {
 }
 
 #[test]
-fn amqp_2_7_1_nobody_takes_less_than_512_bytes() {
+fn amqp_2_7_1_a_max_frame_size_below_512_closes() {
     let max_frame_size = Some(511);
     let mut driver = refused_before_open(&frame(
         0,
@@ -403,7 +403,7 @@ fn amqp_2_7_1_no_more_sessions_than_the_client_has_channels() {
 }
 
 #[test]
-fn amqp_2_7_1_capabilities_that_are_unknown_are_passed_over() {
+fn amqp_2_7_1_unknown_capabilities_are_ignored() {
     let desired_capabilities = Symbols(vec!["x"]);
     let mut driver = Driver::new().let_in();
     driver.says(&Open {
@@ -442,7 +442,7 @@ fn served_elsewhere() -> Event {
     }))
 }
 
-/// What Qpid's JMS client asks for, which goes where it is told to.
+/// The open frame of Qpid JMS, which follows redirects.
 fn follower() -> Open<'static> {
     Open {
         desired_capabilities: Symbols(vec!["sole-connection-for-container"]),
@@ -454,7 +454,7 @@ const REDIRECT: &str = "close error=amqp:connection:redirect \
     info=[hostname:there.example,network-host:there.example,port:5672,scheme:amqp]";
 
 #[test]
-fn amqp_2_8_16_a_backup_says_where_to_go() {
+fn amqp_2_8_16_a_backup_redirects_to_the_active_broker() {
     let mut driver = Driver::new();
     driver.tell(served_elsewhere());
     driver.header(ProtocolId::Amqp);
@@ -465,7 +465,7 @@ fn amqp_2_8_16_a_backup_says_where_to_go() {
 }
 
 #[test]
-fn amqp_2_8_16_a_broker_that_hands_over_says_where_to_go() {
+fn amqp_2_8_16_a_broker_that_hands_over_redirects_its_clients() {
     let mut driver = Driver::new().open(&follower());
     driver.tell(served_elsewhere());
     driver.tell(Event::Stopping);
@@ -473,7 +473,7 @@ fn amqp_2_8_16_a_broker_that_hands_over_says_where_to_go() {
 }
 
 #[test]
-fn amqp_2_8_16_the_backup_and_the_heir_are_named_with_the_scheme_of_their_connector() {
+fn amqp_2_8_16_failover_list_and_redirect_have_the_scheme_of_the_connector() {
     for (peer_has_tls, scheme) in [(false, "amqp"), (true, "amqps")] {
         let mut driver = Driver::with(Options {
             peer_has_tls,
@@ -505,7 +505,7 @@ fn amqp_2_8_16_the_backup_and_the_heir_are_named_with_the_scheme_of_their_connec
 }
 
 #[test]
-fn whoever_does_not_follow_redirects_is_left_without_a_word() {
+fn a_client_that_does_not_follow_redirects_is_dropped_without_a_close() {
     let mut driver = Driver::new();
     driver.tell(served_elsewhere());
     driver.header(ProtocolId::Amqp);

@@ -55,7 +55,7 @@ impl Driver {
         Self(hind_test_driver::Driver::new(machine))
     }
 
-    /// A client that was let in without SASL and has said nothing else.
+    /// A client that has logged in without SASL and has sent no frame yet.
     pub fn let_in(mut self) -> Self {
         self.header(ProtocolId::Amqp);
         self.logs_in();
@@ -63,7 +63,7 @@ impl Driver {
         self
     }
 
-    /// The same, and the connection is open.
+    /// A client whose connection is open.
     pub fn open(self, open: &Open<'_>) -> Self {
         let mut driver = self.let_in();
         driver.says(open);
@@ -99,7 +99,7 @@ impl Driver {
         driver
     }
 
-    /// Attaches a link, and lets the engine do what is asked for it; nothing of how is left to be looked at.
+    /// Attaches a link while the engine completes all commands, and returns those. The broker's frames are consumed.
     pub fn attach(&mut self, attach: &Attach<'_>) -> Vec<Command> {
         self.says(attach);
         let commands = self.agrees();
@@ -110,7 +110,7 @@ impl Driver {
         commands
     }
 
-    /// The client gives credit from the first message on.
+    /// The client grants credit, counted from the first message.
     pub fn gives(&mut self, handle: u32, credit: u32) {
         self.says(&Flow {
             handle: Some(handle),
@@ -154,7 +154,7 @@ impl Driver {
         self.notify(event);
     }
 
-    /// The engine does everything that it is asked until there is nothing more. What that was.
+    /// The engine completes all commands until no more follow. Returns them.
     pub fn agrees(&mut self) -> Vec<Command> {
         let mut all = Vec::new();
         loop {
@@ -176,19 +176,19 @@ impl Driver {
         self.deliver_again(ConsumerId(handle.into()), message, 0);
     }
 
-    /// What was said since the last look.
+    /// The frames that the broker has sent since the last call.
     pub fn said(&mut self) -> Vec<Sent> {
         Sent::all(&self.output_bytes())
     }
 
-    /// The only thing that was said.
+    /// The only frame that the broker has sent.
     pub fn said_one(&mut self) -> Sent {
         let mut said = self.said();
         assert_eq!(said.len(), 1, "{said:#?}");
         said.remove(0)
     }
 
-    /// These frames were said since the last look and no others; of each at least so much.
+    /// Asserts that the broker has sent exactly these frames since the last call, each with at least the given fields.
     #[track_caller]
     pub fn hears<const N: usize>(&mut self, expected: [&str; N]) {
         let said = self.said();
@@ -198,7 +198,8 @@ impl Driver {
         assert!(is_it, "expected {expected:#?}\nheard {said:#?}");
     }
 
-    /// The broker has closed the connection for this reason, as the last thing, and waits for the answer.
+    /// Asserts that the broker's last frame is a close with this condition, and that it closes the socket on the
+    /// client's reply.
     #[track_caller]
     pub fn hears_close(&mut self, condition: &str) {
         let said = self.said();
@@ -211,7 +212,7 @@ impl Driver {
         self.hears([]);
     }
 
-    /// The messages that the engine was asked to take; what was asked of sessions is left out.
+    /// The messages that were submitted to the engine. Session commands are skipped.
     pub fn asked_sends(&mut self) -> Vec<Send> {
         let commands = self.asked().into_iter();
         commands
@@ -230,7 +231,7 @@ impl Driver {
         sends.remove(0)
     }
 
-    /// What was said to the engine of deliveries, by their numbers.
+    /// The outcomes that were submitted to the engine, by the engine's delivery id.
     pub fn asked_settles(&mut self) -> Vec<(u64, Fate)> {
         let commands = self.asked().into_iter();
         commands
@@ -245,7 +246,7 @@ impl Driver {
     }
 }
 
-/// What the engine is to answer with, if it answers.
+/// The ticket of a command, if the engine replies to it.
 pub fn ticket(command: &Command) -> Option<Ticket> {
     match command {
         Command::Session(_, command) => match command {
@@ -273,7 +274,7 @@ pub fn ticket(command: &Command) -> Option<Ticket> {
     }
 }
 
-/// The consumer that was opened among these.
+/// The first of these commands that opens a consumer.
 pub fn opened(commands: &[Command]) -> &ConsumerOpen {
     let mut all = commands.iter();
     let open = all.find_map(|command| match command {
@@ -283,7 +284,7 @@ pub fn opened(commands: &[Command]) -> &ConsumerOpen {
     open.unwrap_or_else(|| panic!("expected a consumer: {commands:#?}"))
 }
 
-/// What was asked about addresses and queues among these.
+/// The commands for addresses and queues among these.
 pub fn resources(commands: Vec<Command>) -> Vec<ResourceCommand> {
     let all = commands.into_iter();
     all.filter_map(|command| match command {
@@ -312,7 +313,7 @@ pub fn subscription() -> QueueFacts {
     }
 }
 
-/// A frame as it is sent.
+/// An encoded frame.
 pub fn frame<'p>(channel: u16, performative: &impl Composite<'p>) -> Vec<u8> {
     let mut out = BytesMut::new();
     Frame::write(FrameKind::Amqp, channel, &mut out, |out| {
@@ -321,7 +322,7 @@ pub fn frame<'p>(channel: u16, performative: &impl Composite<'p>) -> Vec<u8> {
     out.to_vec()
 }
 
-/// A transfer on channel 0 with what follows it in its frame.
+/// An encoded transfer frame on channel 0 with its payload.
 pub fn transferred(transfer: &Transfer<'_>, payload: &[u8]) -> Vec<u8> {
     let mut out = BytesMut::new();
     Frame::write(FrameKind::Amqp, 0, &mut out, |out| {
@@ -331,14 +332,14 @@ pub fn transferred(transfer: &Transfer<'_>, payload: &[u8]) -> Vec<u8> {
     out.to_vec()
 }
 
-/// A message as AMQP has it: a text.
+/// An encoded message whose body is a string.
 pub fn text(text: &str) -> Vec<u8> {
     let mut out = BytesMut::from(&[0, 0x53, 0x77][..]);
     Encoder::new(&mut out).value(&Value::String(text));
     out.to_vec()
 }
 
-/// A filter that lets through what a JMS selector does, as one pair of a map.
+/// A JMS selector filter, as an encoded map entry.
 pub fn selector(expression: &str) -> Vec<u8> {
     let mut out = BytesMut::new();
     let mut pair = Encoder::new(&mut out);
@@ -348,13 +349,13 @@ pub fn selector(expression: &str) -> Vec<u8> {
     out.to_vec()
 }
 
-/// A map of so many pairs.
+/// A map of `pairs` encoded entries.
 pub fn map(pairs: usize, encoded: &[u8]) -> Map<'_> {
     let count = 2 * pairs;
     Map(Items { count, encoded })
 }
 
-/// A text that came by another protocol.
+/// A text message that arrived over another protocol.
 pub fn message(text: &str) -> Message {
     let body = Bytes::copy_from_slice(text.as_bytes());
     let mut message = Message::new(Arc::from("orders"), Kind::Text, body);
@@ -362,7 +363,7 @@ pub fn message(text: &str) -> Message {
     message
 }
 
-/// The least that a client has to say to open a connection.
+/// An open frame with only the mandatory field.
 pub fn open() -> Open<'static> {
     Open {
         container_id: "c",
@@ -378,7 +379,7 @@ pub fn open() -> Open<'static> {
     }
 }
 
-/// A session with room for a thousand transfers each way.
+/// A begin frame with windows of a thousand transfers.
 pub fn begin() -> Begin<'static> {
     Begin {
         remote_channel: None,
@@ -392,7 +393,7 @@ pub fn begin() -> Begin<'static> {
     }
 }
 
-/// The flow of a session with nothing under way.
+/// The flow frame of a session that has had no transfers.
 pub fn flow() -> Flow<'static> {
     Flow {
         next_incoming_id: Some(0),
@@ -427,7 +428,7 @@ pub fn receives_from(address: &str, handle: u32) -> Attach<'_> {
     )
 }
 
-/// The same from any source.
+/// A link on which the client receives from `source`.
 pub fn receives(source: Source<'_>, handle: u32) -> Attach<'_> {
     Attach {
         source: Some(Box::new(source)),
@@ -435,7 +436,7 @@ pub fn receives(source: Source<'_>, handle: u32) -> Attach<'_> {
     }
 }
 
-/// A link without ends.
+/// A link without source and target.
 pub fn link(role: Role, handle: u32) -> Attach<'static> {
     Attach {
         name: "link",
@@ -455,12 +456,12 @@ pub fn link(role: Role, handle: u32) -> Attach<'static> {
     }
 }
 
-/// A source that says nothing.
+/// A source without fields.
 pub fn source() -> Source<'static> {
     Source::default()
 }
 
-/// A target that says nothing: each message says where it goes.
+/// A target without fields: an anonymous relay.
 pub fn target() -> Target<'static> {
     Target::default()
 }
@@ -480,7 +481,7 @@ pub fn part() -> Transfer<'static> {
     Transfer::default()
 }
 
-/// What a receiver says of the deliveries from `first` to `last`, and settles them.
+/// The disposition by which a receiver settles the deliveries from `first` to `last`.
 pub fn settles(first: u32, last: u32, outcome: Outcome<'_>) -> Disposition<'_> {
     Disposition {
         role: Role::Receiver,
@@ -492,7 +493,7 @@ pub fn settles(first: u32, last: u32, outcome: Outcome<'_>) -> Disposition<'_> {
     }
 }
 
-/// A link goes; with its terminus, if it is `closed`.
+/// A detach frame without an error.
 pub fn detach(handle: u32, closed: bool) -> Detach<'static> {
     Detach {
         handle,

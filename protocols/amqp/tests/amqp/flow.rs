@@ -14,7 +14,7 @@ use crate::driver::{
     transfer,
 };
 
-/// What a client says of the credit of the link of handle 0.
+/// The client's flow frame for the link with handle 0.
 fn credit(delivery_count: u32, link_credit: u32) -> Flow<'static> {
     Flow {
         handle: Some(0),
@@ -24,7 +24,7 @@ fn credit(delivery_count: u32, link_credit: u32) -> Flow<'static> {
     }
 }
 
-/// Credit that the engine was told of, added to what there was.
+/// The changes of credit that were submitted to the engine.
 fn given(driver: &mut Driver) -> Vec<i64> {
     let commands = driver.asked().into_iter();
     commands
@@ -35,7 +35,7 @@ fn given(driver: &mut Driver) -> Vec<i64> {
         .collect()
 }
 
-/// Lets the engine say that it has delivered what there is, or what it still had.
+/// The engine confirms that it has delivered all available messages.
 fn flushed(driver: &mut Driver) {
     let commands = driver.asked();
     let flush = commands.last();
@@ -70,7 +70,7 @@ fn amqp_2_6_7_a_sender_gets_credit_and_more_in_time() {
 }
 
 #[test]
-fn credit_waits_until_there_is_room() {
+fn credit_waits_until_the_address_has_capacity() {
     let mut driver = Driver::begun();
     driver.says(&sends_to("orders", 0));
     let target = driver.asked_one();
@@ -86,12 +86,13 @@ fn credit_waits_until_there_is_room() {
         panic!("expected a question for room");
     };
     assert_eq!(&*address, "orders");
-    // An address that refuses does so message by message.
+    // If the engine refuses the request, credit is granted and each message is refused by itself.
     driver.refuse(Some(ticket), Refusal::AddressFull(address));
     driver.hears(["flow link-credit=1000"]);
 }
 
-/// A client that has sent one message, with credit for three, to an address that is full. What it waits for.
+/// A client with a credit of three that has sent one message to a full address, and the ticket of the request for
+/// capacity.
 fn refused(options: Options) -> (Driver, Option<Ticket>) {
     let credits = 3;
     let low_credits = 1;
@@ -113,13 +114,13 @@ fn refused(options: Options) -> (Driver, Option<Ticket>) {
 }
 
 #[test]
-fn amqp_2_6_7_a_full_address_takes_the_credit_back() {
+fn amqp_2_6_7_a_full_address_drains_the_credit() {
     let (mut driver, room) = refused(Options::default());
     driver.hears([
         "flow delivery-count=1 link-credit=2 drain",
         "disposition state=rejected(amqp:resource-limit-exceeded)",
     ]);
-    // One more was on its way.
+    // One more message was in flight.
     driver.sends(&transfer(1), &text("x"));
     let send = driver.asked_send();
     driver.refuse(send.ticket, Refusal::AddressFull("orders".into()));
@@ -134,7 +135,7 @@ fn amqp_2_6_7_a_full_address_takes_the_credit_back() {
 }
 
 #[test]
-fn a_client_that_keeps_its_credit_goes_on_when_there_is_room() {
+fn a_client_that_ignores_a_drain_continues_when_the_address_has_capacity() {
     let (mut driver, room) = refused(Options::default());
     driver.said();
     driver.done(room);
@@ -156,7 +157,7 @@ fn a_client_that_keeps_its_credit_for_too_long_loses_its_link() {
 }
 
 #[test]
-fn credit_stays_if_the_acceptor_says_so() {
+fn credit_is_not_drained_if_the_acceptor_disables_draining() {
     let drain_when_full = false;
     let (mut driver, _) = refused(Options {
         drain_when_full,
@@ -185,7 +186,7 @@ fn amqp_2_6_7_credit_counts_from_what_the_client_has_seen() {
     for _ in 0..5 {
         driver.deliver(0, message("x"));
     }
-    // It has seen two of them and wants five more from there: three are on their way.
+    // The client has seen two messages and grants five more from there; three are in flight.
     driver.says(&credit(2, 5));
     assert_eq!(given(&mut driver), [2]);
     driver.says(&credit(5, 2));
@@ -193,7 +194,7 @@ fn amqp_2_6_7_credit_counts_from_what_the_client_has_seen() {
 }
 
 #[test]
-fn amqp_2_6_7_the_most_credit_that_can_be_said_is_credit() {
+fn amqp_2_6_7_the_largest_link_credit_is_granted_in_full() {
     let mut driver = Driver::begun();
     driver.attach(&receives_from("orders", 0));
     driver.says(&credit(0, u32::MAX));
@@ -249,7 +250,7 @@ fn amqp_2_6_7_drain_uses_the_credit_up() {
 }
 
 #[test]
-fn a_drain_ends_behind_the_messages_that_wait_for_room() {
+fn a_drain_is_confirmed_after_the_messages_that_wait_for_the_window() {
     let incoming_window = 1;
     let small = Begin {
         incoming_window,
@@ -309,14 +310,14 @@ fn amqp_2_6_7_a_message_without_credit_detaches() {
 }
 
 #[test]
-fn amqp_2_6_10_credit_0_stops_and_the_echo_says_when() {
+fn amqp_2_6_10_credit_0_stops_the_link_and_the_echo_confirms_it() {
     let mut driver = Driver::receiving();
     driver.deliver(0, message("a"));
     driver.says(&Flow {
         echo: true,
         ..credit(0, 0)
     });
-    // The engine may have delivered something before it hears of that.
+    // The engine may deliver a message before it gets the new credit.
     driver.deliver(0, message("b"));
     driver.hears(["transfer body=a", "transfer body=b"]);
     flushed(&mut driver);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Seeded conversations out of order and with bytes changed: no panic, nothing is remembered that nobody has said, and the
-//! broker itself keeps to the order of frames.
+//! Seeded exchanges with frames out of order and mutated bytes. The broker must not panic, must use memory only in
+//! proportion to its input, and must itself send frames in a valid order.
 //!
 //! A failure prints its seed; `HIND_AMQP_SEED=n` runs that case alone.
 
@@ -52,18 +52,18 @@ impl Random {
         (self.next() >> 33) as u32 % limit
     }
 
-    /// True once in so many times.
+    /// True with a probability of one in `times`.
     fn once_in(&mut self, times: u32) -> bool {
         self.below(times) == 0
     }
 
-    /// One of these.
+    /// A random element.
     fn one<T: Clone>(&mut self, of: &[T]) -> T {
         of[self.below(of.len() as u32) as usize].clone()
     }
 }
 
-/// What a mutation likes to put somewhere.
+/// Byte sequences that a mutation inserts.
 const SPICES: [&[u8]; 10] = [
     b"\0",
     b"\xff\xff\xff\xff",
@@ -94,7 +94,7 @@ fn mutate(bytes: &mut Vec<u8>, random: &mut Random) {
     }
 }
 
-/// What a link is for.
+/// The client's use of a link.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Use {
     Sending,
@@ -102,7 +102,7 @@ enum Use {
     Coordinating,
 }
 
-/// A client that mostly knows what it may say. It does not listen: what the broker has ended goes on for it.
+/// A client that mostly sends valid frames. It ignores the broker's, so it keeps using what the broker has ended.
 #[derive(Debug, Default)]
 struct Client {
     has_session: bool,
@@ -113,7 +113,7 @@ struct Client {
 }
 
 impl Client {
-    /// A link for that, or sometimes any.
+    /// The handle of a link with one of these uses, or sometimes any handle.
     fn handle(&self, of: &[Use], random: &mut Random) -> u32 {
         let fits: Vec<_> = self
             .links
@@ -262,7 +262,7 @@ fn disposition(random: &mut Random) -> Disposition<'static> {
     disposition
 }
 
-/// What the cases came to, so that a fuzzer that only ever says no is noticed.
+/// Counts how the cases ended, to detect a fuzzer whose input is always refused.
 #[derive(Default, Debug)]
 struct Tally {
     refused: u64,
@@ -271,28 +271,28 @@ struct Tally {
     said: BTreeMap<String, u64>,
 }
 
-/// What the engine owes the machine.
+/// A reply that the engine has yet to send.
 #[derive(Debug)]
 enum Owed {
     Answer(Ticket),
-    /// The same, and the consumer is there from then on.
+    /// A reply that opens a consumer.
     Consumer(Ticket, ConsumerId),
-    /// The same for a link whose terminus is kept.
+    /// A reply that attaches a retained terminus.
     Terminus(Ticket, ConsumerId),
     Event(Event),
 }
 
-/// One machine, and an engine that answers in order, and mostly yes.
+/// A connection, and an engine that replies in order and mostly with success.
 struct Case {
     machine: Connection,
     now: Now,
     out: Outbound,
     said: Vec<u8>,
     owed: VecDeque<Owed>,
-    /// Each with its credit, and whether it is there yet.
+    /// Each with its credit, and whether the engine has confirmed it.
     consumers: BTreeMap<ConsumerId, (i64, bool)>,
     delivered: u64,
-    /// Bytes that came from the client, and things that came from the engine.
+    /// The bytes from the client, plus an allowance for each engine event.
     heard: usize,
     close: Option<Closing>,
 }
@@ -395,7 +395,7 @@ impl Case {
         self.owed.extend(answer.map(Owed::Answer));
     }
 
-    /// The engine says something.
+    /// The engine sends an event.
     fn engine(&mut self, random: &mut Random) {
         if random.once_in(3) {
             return self.deliver(random);
@@ -469,7 +469,7 @@ impl Case {
         }));
     }
 
-    /// What is remembered shows in what the machine looks like: in proportion to what it was told.
+    /// The length of the connection's debug output, a measure of its memory, must be proportional to its input.
     fn check_memory(&self) {
         let looks = format!("{:?}", self.machine).len();
         let most = 20_000 + 50 * self.heard;
@@ -511,7 +511,7 @@ fn greeting(random: &mut Random, max_frame_size: Option<u32>) -> Vec<u8> {
     all
 }
 
-/// One case; what it came to.
+/// Runs one case and counts its result.
 fn run(seed: u64, tally: &mut Tally) {
     let mut random = Random::new(seed);
     let mut max_frame_size = random.one(&[None, Some(512), Some(10_000)]);
@@ -525,7 +525,7 @@ fn run(seed: u64, tally: &mut Tally) {
     for step in 0..random.below(120) {
         if random.once_in(100) {
             mutate(&mut said, &mut random);
-            // Who knows what the client has said of itself.
+            // The mutation may have changed the `max-frame-size` of the open frame.
             max_frame_size = max_frame_size.filter(|_| step > 0);
         }
         for piece in said.chunks(1 + random.below(100_000) as usize) {
@@ -563,7 +563,7 @@ fn run(seed: u64, tally: &mut Tally) {
     }
 }
 
-/// What was said is whole frames that the client takes, each where it may stand.
+/// Checks that the output consists of whole frames within the client's limit, in a valid order.
 fn check(said: &[u8], max_frame_size: Option<u32>, tally: &mut Tally) {
     let mut rest = said;
     while let Some(length) = rest.first_chunk::<4>() {
@@ -606,7 +606,7 @@ fn check(said: &[u8], max_frame_size: Option<u32>, tally: &mut Tally) {
 }
 
 #[test]
-fn conversations_out_of_order_do_no_harm() {
+fn mutated_and_misordered_frames_cause_no_panic_leak_or_invalid_output() {
     let mut tally = Tally::default();
     let seed = std::env::var("HIND_AMQP_SEED").ok();
     if let Some(seed) = seed.and_then(|seed| seed.parse().ok()) {

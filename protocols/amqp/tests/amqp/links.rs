@@ -12,7 +12,7 @@ use crate::driver::{
     selector, sends_to, source, subscription, text, ticket, transfer, transferred,
 };
 
-/// A subscription that stays, called `c.link`.
+/// The durable subscription `c.link`.
 fn subscribes(handle: u32) -> Attach<'static> {
     let source = Source {
         address: Some(Value::String("news")),
@@ -23,7 +23,7 @@ fn subscribes(handle: u32) -> Attach<'static> {
     receives(source, handle)
 }
 
-/// The engine refuses what the client has asked for with this attach.
+/// The engine refuses this attach.
 fn refused(attach: &Attach<'_>, refusal: Refusal) -> Driver {
     let mut driver = Driver::begun();
     driver.says(attach);
@@ -61,7 +61,7 @@ fn amqp_2_6_3_a_refused_link_has_no_terminus_and_is_detached() {
         "attach role=sender !source",
         "detach closed error=amqp:not-found",
     ]);
-    // A sender without target asks for one that the broker remembers. It remembers none.
+    // A sender without a target asks to recover one, which is not supported.
     let initial_delivery_count = Some(0);
     let mut driver = Driver::begun();
     driver.says(&Attach {
@@ -97,7 +97,7 @@ fn amqp_2_8_15_without_permission_there_is_no_link() {
 }
 
 #[test]
-fn amqp_2_8_a_value_that_is_no_choice_is_an_invalid_field() {
+fn amqp_2_8_a_value_outside_a_restricted_type_is_an_invalid_field() {
     let snd_settle_mode = Some(3);
     let rcv_settle_mode = Some(2);
     let durable = Some(3);
@@ -128,7 +128,7 @@ fn amqp_2_8_a_value_that_is_no_choice_is_an_invalid_field() {
 }
 
 #[test]
-fn amqp_2_7_3_a_sender_says_where_it_counts_from() {
+fn amqp_2_7_3_a_sender_without_initial_delivery_count_is_refused() {
     let mut driver = Driver::begun();
     driver.says(&Attach {
         initial_delivery_count: None,
@@ -152,9 +152,9 @@ fn amqp_2_7_3_a_handle_in_use_ends_the_session() {
     driver.hears(["end error=amqp:session:handle-in-use"]);
 }
 
-/// As go-amqp 1.7 says it, when the last message of its credit arrives while the receiver closes.
+/// go-amqp 1.7 does this when the last message of its credit arrives while the receiver closes.
 #[test]
-fn amqp_2_7_4_credit_behind_the_clients_own_detach_is_passed_over() {
+fn amqp_2_7_4_credit_after_the_clients_own_detach_is_ignored() {
     let mut driver = Driver::receiving();
     let credit = Flow {
         handle: Some(0),
@@ -202,7 +202,7 @@ fn amqp_2_6_4_detach_is_answered_and_the_handle_is_free() {
 }
 
 #[test]
-fn amqp_2_6_4_a_link_comes_back_changed() {
+fn amqp_2_6_4_a_link_may_be_reattached_with_other_settings() {
     let mut driver = Driver::receiving();
     let red = selector("colour='red'");
     let filter = Some(map(1, &red));
@@ -247,7 +247,7 @@ fn amqp_2_6_6_a_closed_link_may_be_closed_again() {
     let deleted = Refusal::QueueMissing("orders".into());
     driver.tell(Event::Detached(ConsumerId(0), deleted));
     driver.hears(["detach closed error=amqp:resource-deleted"]);
-    // The client has detached it in the meantime. It says by another attach that it closes it.
+    // The client has detached the link meanwhile, and attaches it again in order to close it.
     driver.says(&detach(0, false));
     driver.hears([]);
     driver.attach(&receives_from("orders", 0));
@@ -257,7 +257,7 @@ fn amqp_2_6_6_a_closed_link_may_be_closed_again() {
 }
 
 #[test]
-fn amqp_2_6_5_what_was_under_way_to_a_broken_link_is_discarded() {
+fn amqp_2_6_5_transfers_in_flight_to_a_detached_link_are_discarded() {
     let mut driver = Driver::sending();
     let mut untagged = transfer(0);
     untagged.delivery_tag = None;
@@ -273,7 +273,7 @@ fn amqp_2_6_5_what_was_under_way_to_a_broken_link_is_discarded() {
 }
 
 #[test]
-fn a_link_that_is_sent_to_before_it_is_there_leaves_nothing_behind() {
+fn a_transfer_to_a_link_that_is_still_attaching_leaves_nothing_behind() {
     let mut driver = Driver::begun();
     driver.says(&receives_from("orders", 0));
     driver.sends(&transfer(0), &text("x"));
@@ -312,7 +312,7 @@ fn amqp_2_8_15_a_subscription_in_use_is_locked() {
 }
 
 #[test]
-fn who_leaves_before_the_link_is_there_is_answered_twice() {
+fn a_detach_during_attaching_is_answered_with_attach_and_detach() {
     let mut driver = Driver::begun();
     driver.says(&receives_from("orders", 0));
     driver.says(&detach(0, true));

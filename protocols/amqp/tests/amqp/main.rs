@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Exchanges with the machine alone, one file per topic. Titles begin with the clause they show.
+//! Tests of the AMQP state machine without an engine, one file per topic. Titles begin with the clause that they show.
 
 mod bodies;
 mod codec;

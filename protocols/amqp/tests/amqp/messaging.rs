@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What messages consist of, and the nodes that they come from and go to.
+//! Message sections and their conversion, sources, targets and dynamic nodes.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -34,7 +34,7 @@ fn octets(text: &str) -> Vec<u8> {
     octets
 }
 
-/// The message that the engine was given, with what follows the header in the frame in which it goes out again.
+/// Sends a message and delivers it again. Returns the engine's message, and the delivered bytes after the header.
 fn there_and_back(message: &[u8]) -> (Arc<Message>, Vec<u8>) {
     let mut driver = Driver::receiving();
     driver.attach(&sends_to("orders", 1));
@@ -65,7 +65,7 @@ fn selects(expression: &str, message: &Message) -> bool {
 }
 
 #[test]
-fn amqp_3_2_5_properties_of_every_simple_type_are_read_where_they_stand() {
+fn amqp_3_2_5_properties_of_every_simple_type_are_read_in_place() {
     use message::Value::{Boolean, Byte, Bytes, Double, Float, Int, Long, Null, Short, Text};
     let table = [
         ("40", Some(Null)),
@@ -124,7 +124,7 @@ fn amqp_3_2_5_properties_of_every_simple_type_are_read_where_they_stand() {
 }
 
 #[test]
-fn what_the_broker_acts_on_and_what_is_no_text_yet_is_copied_and_seen_once() {
+fn reserved_char_and_uuid_properties_are_copied_and_listed_once() {
     let pairs = [
         "a1 06 'colour' a1 03 'red'",
         "a1 0c '_AMQ_DUPL_ID' a1 01 'd'",
@@ -147,14 +147,14 @@ fn what_the_broker_acts_on_and_what_is_no_text_yet_is_copied_and_seen_once() {
         let all = "colour = 'red' AND letter = 'a' AND id = '30313233-3435-3637-3839-616263646566'";
         assert!(selects(all, message));
     }
-    // As the copy in a dead-letter address is.
+    // Like the copy in a dead-letter address.
     let mut copy = (*message).clone();
     copy.properties = copy.properties.without(&["_AMQ_DUPL_ID"]).finish();
     assert!(selects("_AMQ_DUPL_ID IS NULL AND colour = 'red'", &copy));
 }
 
 #[test]
-fn amqp_3_2_7_others_get_the_values_of_all_sequence_sections() {
+fn amqp_3_2_7_other_protocols_get_the_values_of_all_sequence_sections() {
     let (whole, _) = there_and_back(&octets("00 53 76 c0 05 02 54 01 54 02"));
     let parts = "00 53 76 c0 03 01 54 01 00 53 76 45 00 53 76 c0 03 01 54 02";
     let (in_parts, _) = there_and_back(&octets(parts));
@@ -162,7 +162,7 @@ fn amqp_3_2_7_others_get_the_values_of_all_sequence_sections() {
 }
 
 #[test]
-fn amqp_3_2_4_what_has_no_place_in_jms_goes_there_and_back_by_the_names_of_artemis() {
+fn amqp_3_2_4_fields_that_jms_lacks_round_trip_as_artemis_properties() {
     let ids = [
         (Value::String("mine"), "ID:AMQP_NO_PREFIX:mine"),
         (Value::String("ID:mine"), "ID:mine"),
@@ -208,7 +208,7 @@ fn amqp_3_2_4_what_has_no_place_in_jms_goes_there_and_back_by_the_names_of_artem
 }
 
 #[test]
-fn amqp_3_2_the_bare_message_goes_on_byte_by_byte() {
+fn amqp_3_2_the_bare_message_is_forwarded_byte_for_byte() {
     let properties = "00 53 73 d0 00000010 00000002 b1 00000002 'id' a0 03 'abc'";
     let application =
         "00 80 0000000000000074 d1 00000010 00000004 a1 01 'b' 71 00000001 a1 01 'a' 41";
@@ -231,7 +231,7 @@ fn amqp_3_2_the_bare_message_goes_on_byte_by_byte() {
 }
 
 #[test]
-fn amqp_3_2_3_annotations_go_on_but_those_of_the_delivery_do_not() {
+fn amqp_3_2_3_message_annotations_are_forwarded_and_delivery_annotations_are_not() {
     let of_the_delivery = octets("00 53 71 c1 08 02 a3 03 'hop' 54 01");
     let of_the_message =
         octets("00 53 72 c1 16 06 a3 07 'x-opt-a' 54 01 a3 03 'x-b' 41 a3 01 'c' 42");
@@ -243,7 +243,7 @@ fn amqp_3_2_3_annotations_go_on_but_those_of_the_delivery_do_not() {
 }
 
 #[test]
-fn amqp_3_2_1_what_a_header_does_not_say_has_its_default() {
+fn amqp_3_2_1_omitted_header_fields_have_their_defaults() {
     for header in [&[][..], &[0, 0x53, 0x70, 0x45]] {
         let (message, came) = there_and_back(&[header, &text("x")].concat());
         let said = (message.durable, message.priority, message.expiration);
@@ -364,7 +364,7 @@ fn sends(target: Target<'_>) -> Attach<'_> {
     }
 }
 
-/// Links to nodes of their own, with what is said beside that.
+/// A sending and a receiving link to a dynamic node, with this address and these node properties.
 fn to_own_nodes<'a>(address: Option<Value<'a>>, properties: Option<Map<'a>>) -> [Attach<'a>; 2] {
     let source = Source {
         address,
@@ -437,7 +437,7 @@ fn amqp_3_5_3_a_dynamic_node_is_not_named_by_the_client() {
 }
 
 #[test]
-fn amqp_3_5_10_a_dynamic_node_goes_with_its_link() {
+fn amqp_3_5_10_a_dynamic_node_is_deleted_with_its_link() {
     for attach in to_own_nodes(None, None) {
         let mut driver = Driver::begun();
         let made = resources(driver.attach(&attach));

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Real clients, unmodified, as they spoke to this broker: their words are played again, and the machine still gives the same
-//! answers.
+//! Replays recorded connections of unmodified clients, and checks that the broker still gives the same answers.
 //!
-//! A file is one connection; `>` is what the client said, `<` what it was answered, frame by frame in hexadecimal.
+//! A file is one connection, frame by frame in hexadecimal: `>` from the client, `<` from the broker.
 
 use hind_model::id::ConsumerId;
 use hind_model::protocol::Close;
@@ -25,7 +24,7 @@ fn bytes(digits: &str) -> Vec<u8> {
         .collect()
 }
 
-/// What decides about links, without what depends on the moment: credit, and how many messages an answer is about.
+/// The part of a frame that is compared. Credit and the ranges of dispositions depend on timing and are left out.
 fn notable(said: &Sent) -> Option<String> {
     let name = said.to_string();
     let name = name.split(' ').next().unwrap_or_default();
@@ -35,7 +34,7 @@ fn notable(said: &Sent) -> Option<String> {
     counts.then(|| format!("{name} {channel} {of}"))
 }
 
-/// The engine has a message for the consumer that the recorded one went to.
+/// The engine delivers a message to the consumer that received the recorded transfer.
 fn deliver(transfer: &Sent, driver: &mut Driver) {
     let number = |name| {
         transfer

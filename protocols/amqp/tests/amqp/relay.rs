@@ -26,7 +26,7 @@ fn relaying(outcomes: &[&'static str]) -> Driver {
     driver
 }
 
-/// The same, with a transaction declared by delivery 0.
+/// Like [`relaying`], with a transaction declared by delivery 0.
 fn relaying_in_transaction(outcomes: &[&'static str]) -> Driver {
     let mut driver = relaying(outcomes);
     driver.attach(&coordinates(&[]));

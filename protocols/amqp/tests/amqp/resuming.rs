@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Links whose termini outlive them, and the deliveries that are resumed over them.
+//! Retained termini, and the deliveries that are resumed on their links.
 
 use hind_amqp::codec::{
     Attach, Disposition, Open, Outcome, Role, Symbol, TargetOrCoordinator, Transfer,
@@ -13,7 +13,7 @@ use crate::driver::{
     Driver, begin, detach, map, message, open, receives_from, sends_to, settles, text, transfer,
 };
 
-/// The same link, settling second, with this expiry.
+/// The link with `rcv-settle-mode` second and this expiry.
 pub fn kept<'a>(mut attach: Attach<'a>, policy: &'a str, timeout: u32) -> Attach<'a> {
     let expiry = (Some(Symbol(policy)), Some(timeout));
     if let Some(source) = &mut attach.source {
@@ -30,7 +30,7 @@ fn tag(text: &str) -> Tag {
 }
 
 impl Driver {
-    /// What is asked about termini while the engine agrees to everything.
+    /// The terminus commands that are submitted while the engine completes all commands.
     fn termini(&mut self) -> Vec<TerminusCommand> {
         let all = self.agrees().into_iter();
         all.filter_map(|command| match command {
@@ -40,7 +40,7 @@ impl Driver {
         .collect()
     }
 
-    /// Attaches a link, for which the engine finds this. What it was asked.
+    /// Attaches a link for which the engine has this retained state. Returns the engine's request.
     fn resumes(
         &mut self,
         attach: &Attach<'_>,
@@ -58,7 +58,7 @@ impl Driver {
     }
 }
 
-/// A client that sends again, of whose deliveries `a` and `b` were accepted.
+/// A sender that has resumed its link, on which the deliveries `a` and `b` were accepted.
 fn sender() -> Driver {
     let mut driver = Driver::begun();
     let unsettled = vec![tag("a"), tag("b")];
@@ -98,7 +98,7 @@ fn amqp_3_5_6_the_answer_says_how_long_a_terminus_is_kept() {
 }
 
 #[test]
-fn nothing_is_kept_for_what_clients_of_jms_say() {
+fn the_attach_of_a_jms_client_retains_no_terminus() {
     let mut driver = Driver::begun();
     driver.says(&Attach {
         rcv_settle_mode: None,
@@ -109,7 +109,7 @@ fn nothing_is_kept_for_what_clients_of_jms_say() {
 }
 
 #[test]
-fn amqp_2_6_13_what_has_gone_out_before_is_marked_as_resumed() {
+fn amqp_2_6_13_a_delivery_that_was_sent_before_is_marked_as_resumed() {
     let mut driver = Driver::begun();
     let mut attach = kept(receives_from("orders", 0), "session-end", 5);
     attach.unsettled = Some(map(2, b"\xa0\x01a\0\x53\x24\x45\xa0\x01b\x40"));
@@ -133,7 +133,7 @@ fn amqp_2_6_13_what_has_gone_out_before_is_marked_as_resumed() {
 }
 
 #[test]
-fn amqp_3_4_6_what_was_accepted_is_settled_and_not_taken_again() {
+fn amqp_3_4_6_a_resumed_accepted_delivery_is_settled_and_not_stored_again() {
     let mut driver = sender();
     for (number, name, settled) in [(0, b"a", true), (1, b"b", false), (2, b"c", false)] {
         let resumed = Transfer {

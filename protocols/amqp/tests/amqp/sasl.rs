@@ -17,7 +17,7 @@ use hind_model::security::user::Identity;
 
 use crate::driver::{Driver, begin, frame, open};
 
-/// A client that has been told the mechanisms.
+/// A client that has received the mechanisms.
 fn greeted(options: Options) -> Driver {
     let mut driver = Driver::with(options);
     driver.header(ProtocolId::Sasl);
@@ -46,7 +46,7 @@ fn refused() -> Refusal {
     Refusal::NotAuthenticated { user, subject }
 }
 
-/// The client is turned away with this code as the last word.
+/// Asserts that the broker sends this outcome and closes the connection.
 #[track_caller]
 fn is_turned_away(mut driver: Driver, outcome: &str) {
     driver.hears([outcome]);
@@ -58,7 +58,7 @@ fn amqp_5_3_a_header_of_sasl_is_answered_with_the_mechanisms() {
     for (configured, told) in [
         ("PLAIN,ANONYMOUS", "[PLAIN,ANONYMOUS]"),
         ("EXTERNAL", "[EXTERNAL]"),
-        // Nobody has what this takes; but the list is never empty.
+        // The host provides no SCRAM, but the list must not be empty.
         ("SCRAM-SHA-256", "[ANONYMOUS]"),
     ] {
         let options = Options::parse([("saslMechanisms", configured)]);
@@ -92,7 +92,7 @@ fn after_the_login_the_connection_ttl_limits_the_wait_for_open() {
 }
 
 #[test]
-fn amqp_5_3_3_5_behind_a_good_outcome_there_is_a_new_header() {
+fn amqp_5_3_3_5_a_new_header_follows_a_successful_outcome() {
     let mut driver = greeted(Options::default());
     driver.writes(&sasl(&init("PLAIN", Some(b"\0user\0password"))));
     driver.hears([]);
@@ -136,7 +136,7 @@ fn amqp_5_3_3_6_a_wrong_password_is_auth() {
 }
 
 #[test]
-fn amqp_5_3_3_6_a_failure_that_passes_is_sys_temp() {
+fn amqp_5_3_3_6_a_transient_failure_is_sys_temp() {
     let mut driver = greeted(Options::default());
     driver.writes(&sasl(&init("ANONYMOUS", None)));
     let ticket = Some(driver.login().ticket);
@@ -154,7 +154,7 @@ fn amqp_5_3_3_2_a_mechanism_that_was_not_offered_is_auth() {
 }
 
 #[test]
-fn external_leaves_it_to_the_certificate_alone() {
+fn external_authenticates_by_the_certificate_alone() {
     let options = Options::parse([("saslMechanisms", "EXTERNAL")]).expect("a valid parameter");
     for response in [None, Some(&b""[..])] {
         let mut driver = greeted(options.clone());
@@ -166,7 +166,7 @@ fn external_leaves_it_to_the_certificate_alone() {
     is_turned_away(driver, "sasl-outcome code=1");
 }
 
-/// Wants to hear `first` and `second`.
+/// An exchange that expects the responses `first` and `second`.
 #[derive(Debug)]
 struct Twice(bool);
 
@@ -218,7 +218,7 @@ fn amqp_5_3_2_challenges_follow_the_mechanism() {
             is_turned_away(driver, "sasl-outcome code=1 !additional-data");
         }
     }
-    // Whoever does not say his password at once is asked for it.
+    // PLAIN without an initial response gets an empty challenge.
     let mut driver = greeted(Options::default());
     driver.writes(&sasl(&init("PLAIN", None)));
     driver.hears(["sasl-challenge"]);
@@ -228,7 +228,7 @@ fn amqp_5_3_2_challenges_follow_the_mechanism() {
 }
 
 #[test]
-fn amqp_5_3_2_what_a_client_may_not_say_closes() {
+fn amqp_5_3_2_an_unexpected_sasl_frame_closes() {
     let mechanisms = SaslMechanisms {
         sasl_server_mechanisms: Symbols(vec!["PLAIN"]),
     };
@@ -271,7 +271,7 @@ fn amqp_5_3_1_an_empty_or_long_frame_closes() {
 }
 
 #[test]
-fn amqp_5_3_1_channel_and_extended_header_mean_nothing() {
+fn amqp_5_3_1_channel_and_extended_header_are_ignored() {
     let plain = sasl(&init("ANONYMOUS", None));
     let mut odd = plain.clone();
     odd.splice(6..8, [0xff, 0xff, 1, 2, 3, 4]);

@@ -12,7 +12,7 @@ use crate::driver::{
 
 const END: End<'_> = End { error: None };
 
-/// An error that ends a session: a frame for a link that is not there.
+/// A frame that ends its session, because its handle is not attached.
 fn error() -> Vec<u8> {
     frame(0, &detach(9, true))
 }
@@ -36,7 +36,7 @@ fn amqp_2_5_1_begin_is_answered_with_its_channel() {
 }
 
 #[test]
-fn amqp_2_7_2_a_begin_that_answers_nothing_closes() {
+fn amqp_2_7_2_an_unsolicited_begin_with_a_remote_channel_closes() {
     let mut driver = Driver::new().open(&open());
     let remote_channel = Some(0);
     driver.says(&Begin {
@@ -121,7 +121,7 @@ fn amqp_2_5_4_after_an_error_the_session_discards_until_end() {
 }
 
 #[test]
-fn what_the_engine_still_says_of_a_session_that_has_ended_is_not_for_the_next() {
+fn late_events_of_an_ended_session_do_not_reach_the_next_on_its_channel() {
     let mut driver = Driver::sending();
     driver.sends(&transfer(0), &text("of the first"));
     let first = driver.asked_send();
@@ -159,7 +159,7 @@ fn amqp_2_5_6_our_window_opens_again() {
 }
 
 #[test]
-fn amqp_2_5_6_no_more_transfers_than_the_client_has_room_for() {
+fn amqp_2_5_6_transfers_stay_within_the_clients_incoming_window() {
     let incoming_window = 2;
     let small = Begin {
         incoming_window,
@@ -184,7 +184,7 @@ fn amqp_2_5_6_no_more_transfers_than_the_client_has_room_for() {
     };
     driver.says(&has_seen(2));
     driver.hears(["transfer body=c", "transfer body=d"]);
-    // It has seen only one of them: there is room for one more.
+    // The client has seen only one of them, so the window allows one more.
     driver.says(&has_seen(3));
     driver.hears(["transfer body=e"]);
     driver.says(&has_seen(3));
@@ -252,7 +252,7 @@ fn amqp_2_8_10_sequence_numbers_wrap() {
 }
 
 #[test]
-fn amqp_2_5_6_a_flow_sets_what_comes_next() {
+fn amqp_2_5_6_a_flow_sets_the_next_incoming_id() {
     let mut driver = Driver::begun();
     driver.says(&Flow {
         next_outgoing_id: 100,
@@ -306,14 +306,14 @@ fn amqp_2_7_2_no_more_links_than_the_client_has_handles() {
 }
 
 #[test]
-fn a_part_of_nothing_does_not_bring_the_session_down() {
+fn a_continuation_without_a_first_transfer_does_not_end_the_session() {
     let mut driver = Driver::sending();
     driver.sends(&part(), &text("x"));
     driver.hears(["detach closed error=amqp:invalid-field"]);
 }
 
 #[test]
-fn a_message_that_goes_with_its_link_before_it_has_begun_leaves_no_gap_in_the_numbers() {
+fn an_unsent_message_of_a_detached_link_leaves_no_gap_in_the_delivery_ids() {
     let mut driver = Driver::receiving();
     driver.attach(&receives_from("orders", 1));
     driver.gives(1, 10);
@@ -333,7 +333,7 @@ fn a_message_that_goes_with_its_link_before_it_has_begun_leaves_no_gap_in_the_nu
 }
 
 #[test]
-fn amqp_2_6_2_a_message_for_a_link_that_is_leaving_is_not_for_the_next_under_its_handle() {
+fn amqp_2_6_2_a_message_for_a_detaching_link_does_not_reach_the_next_with_its_handle() {
     let mut driver = Driver::receiving();
     driver.attach(&receives_from("orders", 1));
     driver.gives(1, 10);

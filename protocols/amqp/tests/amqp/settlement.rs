@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Who settles, when, and what becomes of messages.
+//! Settle modes, dispositions and outcomes.
 
 use hind_amqp::codec::{
     Attach, DeliveryState, Disposition, ErrorCondition, Modified, Outcome, Received, Role, Source,
@@ -16,7 +16,7 @@ use crate::driver::{
 const FIRST: Option<u8> = Some(0);
 const SECOND: Option<u8> = Some(1);
 
-/// A client that was sent so many messages: deliveries 0, 1, 2 … to it, 1, 2, 3 … to the engine.
+/// A client with `count` unsettled messages. Their ids are 0, 1, 2 … on the wire and 1, 2, 3 … in the engine.
 fn holding(count: u32) -> Driver {
     let mut driver = Driver::receiving();
     for _ in 0..count {
@@ -34,7 +34,7 @@ fn modified(delivery_failed: bool, undeliverable_here: bool) -> Outcome<'static>
     })
 }
 
-/// What the engine is told when a client settles its only delivery so.
+/// The engine's outcome when a client settles its only delivery with `outcome`.
 fn fate(outcome: Outcome<'_>) -> Fate {
     let mut driver = holding(1);
     driver.says(&settles(0, 0, outcome));
@@ -105,7 +105,7 @@ fn amqp_2_8_3_second_waits_for_the_sender_to_settle() {
         let accepted = format!("disposition role=receiver first={id} !settled state=accepted");
         driver.hears([&*accepted]);
     }
-    // Each of them is remembered, so that there is no credit for more until the client has settled.
+    // Unsettled messages hold their credit until the client has settled them.
     let settled = Disposition {
         role: Role::Sender,
         state: None,
@@ -117,7 +117,7 @@ fn amqp_2_8_3_second_waits_for_the_sender_to_settle() {
 }
 
 #[test]
-fn amqp_2_8_3_who_does_not_settle_first_is_told() {
+fn amqp_2_8_3_an_unsettled_outcome_is_settled_by_the_broker() {
     for (mode, answer) in [(FIRST, "0"), (SECOND, "1")] {
         let mut driver = Driver::begun();
         driver.says(&Attach {
@@ -137,7 +137,7 @@ fn amqp_2_8_3_who_does_not_settle_first_is_told() {
         driver.hears([]);
         driver.agrees();
         driver.hears(["disposition role=sender first=0 settled state=accepted"]);
-        // It has its outcome, and no other.
+        // A delivery's first outcome is final.
         driver.says(&settles(0, 0, Outcome::Released));
         assert!(driver.asked().is_empty());
     }
@@ -154,7 +154,7 @@ fn amqp_2_7_6_a_disposition_settles_a_range_across_links() {
     driver.says(&settles(2, 7, Outcome::Accepted));
     let accepted = (3..=8).map(|id| (id, Fate::Accepted));
     assert_eq!(driver.asked_settles(), accepted.collect::<Vec<_>>());
-    // Those that are settled, and those that there never were, are passed over.
+    // Settled and unknown deliveries are ignored.
     let last = None;
     driver.says(&Disposition {
         last,
@@ -170,7 +170,7 @@ fn amqp_2_7_6_a_disposition_settles_a_range_across_links() {
         (10, Fate::Released),
     ];
     assert_eq!(driver.asked_settles(), rest);
-    // What a client says as a sender is not about what it receives.
+    // A disposition with the role sender does not affect the deliveries that the client has received.
     let role = Role::Sender;
     let mut driver = holding(1);
     driver.says(&Disposition {
@@ -181,7 +181,7 @@ fn amqp_2_7_6_a_disposition_settles_a_range_across_links() {
 }
 
 #[test]
-fn amqp_2_7_6_what_a_detached_link_had_is_back_in_the_queue() {
+fn amqp_2_7_6_unsettled_messages_of_a_detached_link_return_to_the_queue() {
     let mut driver = holding(3);
     driver.says(&detach(0, false));
     let close = driver.asked_one();
@@ -222,7 +222,7 @@ fn amqp_3_4_5_modified_changes_the_message() {
 }
 
 #[test]
-fn amqp_3_4_5_undeliverable_here_goes_to_somebody_else() {
+fn amqp_3_4_5_undeliverable_here_goes_to_another_consumer() {
     let mut driver = holding(1);
     driver.says(&settles(0, 0, modified(false, true)));
     let commands = driver.asked();
@@ -255,7 +255,7 @@ fn amqp_3_4_1_received_decides_nothing() {
 }
 
 #[test]
-fn amqp_3_5_3_the_default_outcome_stands_in() {
+fn amqp_3_5_3_settling_without_an_outcome_applies_the_default() {
     let released = [0, 0x53, 0x26, 0x45];
     let accepted = [0, 0x53, 0x24, 0x45];
     for (asked, told, fate) in [

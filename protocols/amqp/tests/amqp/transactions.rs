@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Transactions: declared and discharged on one link, worked in on others.
+//! Transactions, which are declared and discharged on a control link and used on other links.
 
 use bytes::BytesMut;
 use hind_amqp::codec::{
@@ -16,11 +16,11 @@ use crate::driver::{
 };
 
 pub const DECLARE: Declare<'_> = Declare { global_id: None };
-/// The names that the broker gives to the first two.
+/// The ids of the first two transactions.
 pub const ONE: &[u8] = &1_u64.to_be_bytes();
 const TWO: &[u8] = &2_u64.to_be_bytes();
 
-/// A link to the coordinator, with the handle 9; these are the outcomes that the client knows.
+/// A control link with handle 9, whose source supports these outcomes.
 pub fn coordinates(outcomes: &[&'static str]) -> Attach<'static> {
     let coordinator = Coordinator {
         capabilities: Symbols::default(),
@@ -88,7 +88,7 @@ pub fn posts(id: u32, txn_id: &[u8]) -> Transfer<'_> {
     }
 }
 
-/// What becomes of a delivery if a transaction is committed.
+/// A disposition that retires a delivery in a transaction.
 fn retires<'a>(delivery: u32, txn_id: &'a [u8], outcome: Outcome<'a>) -> Disposition<'a> {
     let outcome = Some(outcome);
     Disposition {
@@ -97,7 +97,7 @@ fn retires<'a>(delivery: u32, txn_id: &'a [u8], outcome: Outcome<'a>) -> Disposi
     }
 }
 
-/// It is accepted then, and the client does not forget it yet.
+/// A disposition that accepts a delivery in a transaction without settling it.
 fn retires_unsettled(delivery: u32, txn_id: &[u8]) -> Disposition<'_> {
     Disposition {
         settled: false,
@@ -105,7 +105,7 @@ fn retires_unsettled(delivery: u32, txn_id: &[u8]) -> Disposition<'_> {
     }
 }
 
-/// The client gives credit for messages in a transaction, and has room for so many transfers from the first on.
+/// A flow frame that grants credit in a transaction, with this session window.
 fn acquires(handle: u32, txn_id: &[u8], incoming_window: u32) -> Vec<u8> {
     let pair = [b"\xa3\x06txn-id\xa0\x08", txn_id].concat();
     let flow = Flow {
@@ -131,7 +131,7 @@ fn acquirer() -> Driver {
     driver
 }
 
-/// How transactions were ended by these.
+/// The commits and rollbacks among these commands.
 fn ends(commands: &[Command]) -> Vec<(u64, &'static str)> {
     let all = commands.iter();
     all.filter_map(|command| match command {
@@ -146,7 +146,7 @@ fn ends(commands: &[Command]) -> Vec<(u64, &'static str)> {
     .collect()
 }
 
-/// What was settled in which transaction by these.
+/// The outcomes among these commands, each with its transaction.
 fn retired(commands: &[Command]) -> Vec<(Option<u64>, Fate)> {
     let all = commands.iter();
     all.filter_map(|command| match command {
@@ -180,7 +180,7 @@ fn amqp_4_2_declare_is_answered_with_declared() {
 }
 
 #[test]
-fn requests_go_on_for_ever() {
+fn the_credit_of_a_control_link_is_renewed() {
     let mut driver = client();
     for id in 1..500 {
         let transaction = u64::from(id).to_be_bytes();
@@ -217,7 +217,7 @@ fn amqp_4_2_a_settled_declare_or_discharge_detaches() {
 }
 
 #[test]
-fn amqp_4_2_what_a_coordinator_cannot_do_is_rejected() {
+fn amqp_4_2_an_unsupported_request_to_a_coordinator_is_rejected() {
     let global_id = Some(Value::Binary(b"another's"));
     let mut in_transaction = posts(1, ONE);
     in_transaction.handle = 9;
@@ -243,7 +243,7 @@ fn amqp_4_2_what_a_coordinator_cannot_do_is_rejected() {
 }
 
 #[test]
-fn amqp_4_4_1_what_is_posted_appears_with_the_commit() {
+fn amqp_4_4_1_a_posted_message_appears_with_the_commit() {
     let mut driver = client();
     driver.sends(&posts(1, ONE), &text("x"));
     let send = driver.asked_send();
@@ -370,7 +370,7 @@ fn amqp_4_4_4_a_message_that_cannot_be_read_fails_its_transaction() {
 }
 
 #[test]
-fn amqp_4_4_2_what_is_retired_goes_with_the_commit() {
+fn amqp_4_4_2_a_retired_message_is_removed_with_the_commit() {
     let mut driver = client();
     let modified = Outcome::Modified(Modified {
         delivery_failed: true,
@@ -409,7 +409,7 @@ fn amqp_4_4_2_after_a_rollback_an_unsettled_delivery_is_still_the_clients() {
 }
 
 #[test]
-fn amqp_4_4_4_what_is_retired_unsettled_is_settled_when_the_commit_is_durable() {
+fn amqp_4_4_4_a_delivery_retired_unsettled_is_settled_when_the_commit_is_durable() {
     let mut driver = client();
     driver.says(&retires_unsettled(0, ONE));
     driver.writes(&discharge(1, ONE, false));
@@ -461,7 +461,7 @@ fn amqp_4_4_1_a_discharge_amid_a_message_detaches() {
     driver.writes(&discharge(2, ONE, false));
     driver.hears(["detach handle=2 closed error=amqp:transaction:rollback"]);
     assert_eq!(ends(&driver.agrees()), [(1, "rolled back")]);
-    // Nobody minds if it is to be undone anyway.
+    // An incomplete message does not matter to a rollback.
     let mut driver = client();
     driver.sends(&first, &text("x"));
     driver.writes(&discharge(2, ONE, true));
@@ -479,7 +479,7 @@ fn amqp_4_4_2_a_delivery_is_in_one_transaction() {
 }
 
 #[test]
-fn amqp_4_4_3_what_is_acquired_is_the_clients_after_the_commit() {
+fn amqp_4_4_3_an_acquired_message_is_the_clients_after_the_commit() {
     let mut driver = acquirer();
     driver.writes(&discharge(1, ONE, false));
     assert_eq!(retired(&driver.agrees()), []);
@@ -495,7 +495,7 @@ fn amqp_4_4_3_what_is_acquired_is_the_clients_after_the_commit() {
 }
 
 #[test]
-fn amqp_4_4_3_what_is_acquired_goes_back_however_the_transaction_fails() {
+fn amqp_4_4_3_an_acquired_message_returns_however_the_transaction_fails() {
     let failures: [fn(&mut Driver); 3] = [
         |driver| driver.writes(&discharge(1, ONE, true)),
         |driver| driver.says(&detach(9, true)),
@@ -508,7 +508,7 @@ fn amqp_4_4_3_what_is_acquired_goes_back_however_the_transaction_fails() {
     for fail in failures {
         let mut driver = acquirer();
         fail(&mut driver);
-        // The other one is in the transaction's hands.
+        // The other delivery is returned by the rollback.
         assert_eq!(retired(&driver.agrees()), [(None, Fate::Failed)]);
         let said = driver.said();
         let settled = said
@@ -521,7 +521,7 @@ fn amqp_4_4_3_what_is_acquired_goes_back_however_the_transaction_fails() {
 }
 
 #[test]
-fn amqp_4_4_3_a_rollback_aborts_what_has_not_gone_out() {
+fn amqp_4_4_3_a_rollback_aborts_a_delivery_that_is_not_fully_sent() {
     let mut driver = client();
     driver.writes(&acquires(1, ONE, 3));
     driver.deliver(1, message("x"));
@@ -544,7 +544,7 @@ fn amqp_4_4_3_nothing_is_acquired_in_an_unknown_transaction() {
 }
 
 #[test]
-fn amqp_4_4_4_the_outcome_of_what_is_acquired_is_in_the_same_transaction() {
+fn amqp_4_4_4_the_outcome_of_an_acquired_message_is_in_the_same_transaction() {
     let mut driver = acquirer();
     driver.writes(&asks(1, &value(&DECLARE)));
     driver.agrees();
@@ -558,7 +558,7 @@ fn amqp_4_4_4_the_outcome_of_what_is_acquired_is_in_the_same_transaction() {
 }
 
 #[test]
-fn amqp_4_4_4_what_is_acquired_settled_leaves_its_queue_with_the_commit() {
+fn amqp_4_4_4_a_message_acquired_settled_leaves_its_queue_with_the_commit() {
     let mut driver = client();
     driver.says(&Attach {
         snd_settle_mode: Some(1),

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Messages in one frame and in many.
+//! Messages in one transfer and in several.
 
 use bytes::Bytes;
 use hind_amqp::Options;
@@ -129,7 +129,7 @@ fn amqp_2_7_5_the_parts_of_a_message_agree() {
         driver.hears(["detach closed error=amqp:invalid-field"]);
         assert!(driver.asked_sends().is_empty());
     }
-    // Whoever says the same again says nothing wrong.
+    // Later transfers may repeat the fields of the first.
     let mut driver = Driver::sending();
     driver.sends(&first(0), &text("x"));
     driver.sends(&transfer(0), &[]);
@@ -137,7 +137,7 @@ fn amqp_2_7_5_the_parts_of_a_message_agree() {
 }
 
 #[test]
-fn amqp_2_7_5_the_first_transfer_says_id_and_tag() {
+fn amqp_2_7_5_the_first_transfer_must_have_id_and_tag() {
     let (delivery_id, delivery_tag, message_format) = (None, None, None);
     for lacking in [
         Transfer {
@@ -180,7 +180,7 @@ fn amqp_2_8_7_a_tag_has_at_most_32_octets() {
 }
 
 #[test]
-fn amqp_2_8_15_a_message_to_nowhere_lacks_a_precondition() {
+fn amqp_2_8_15_a_relayed_message_without_to_fails_a_precondition() {
     let to_anybody = TargetOrCoordinator::Target(Box::new(target()));
     let mut driver = Driver::begun();
     driver.attach(&Attach {
@@ -197,7 +197,7 @@ fn amqp_2_8_15_a_message_to_nowhere_lacks_a_precondition() {
 }
 
 #[test]
-fn amqp_2_8_18_what_can_neither_be_held_nor_filed_is_too_long() {
+fn amqp_2_8_18_a_message_that_fits_neither_memory_nor_a_file_detaches() {
     let options = Options {
         large_message_bytes_min: None,
         small_message_bytes_max: 1_000,
@@ -209,7 +209,7 @@ fn amqp_2_8_18_what_can_neither_be_held_nor_filed_is_too_long() {
     driver.sends(&part(), &[0; 100]);
     driver.hears(["detach closed error=amqp:link:message-size-exceeded"]);
     assert!(driver.asked_sends().is_empty());
-    // So are messages on several links together; what has come or been given up does not count.
+    // The limit covers all links together; complete and aborted messages do not count.
     driver.attach(&sends_to("orders", 1));
     driver.attach(&sends_to("orders", 2));
     let on = |handle, transfer| Transfer { handle, ..transfer };
@@ -437,7 +437,7 @@ fn a_long_body_goes_to_a_file_as_it_comes() {
     assert!(send.upload.is_some());
     driver.done(send.ticket);
     driver.hears(["disposition first=0 state=accepted"]);
-    // A client that goes in the middle leaves nothing on the disk.
+    // A client that detaches in mid-message leaves no file behind.
     driver.sends(&first(1), one);
     driver.asked();
     driver.says(&detach(0, true));
@@ -516,7 +516,7 @@ fn a_body_in_a_file_goes_out_as_it_is_read() {
 }
 
 #[test]
-fn what_is_refused_is_refused_once_however_many_parts_follow() {
+fn a_refused_message_is_rejected_once_however_many_transfers_follow() {
     let txn_id = &[7; 8];
     let outcome = None;
     let state = Some(DeliveryState::Transactional { txn_id, outcome });

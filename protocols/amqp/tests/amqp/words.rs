@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the broker says in words: `flow channel=0 handle=0 link-credit=10 drain`.
+//! Renders the broker's frames as text for assertions: `flow channel=0 handle=0 link-credit=10 drain`.
 
 use std::fmt;
 
@@ -83,14 +83,14 @@ const ERROR: u64 = 0x1d;
 /// A frame, or a protocol header.
 #[derive(Clone, Debug)]
 pub struct Sent {
-    /// What it is, and each field that says something: one that is true is named alone, one that is false is not.
+    /// The frame's name and each field that is not null. A true boolean appears as its name, a false one not at all.
     words: Vec<String>,
-    /// What follows a transfer.
+    /// The payload of a transfer.
     pub payload: Bytes,
 }
 
 impl Sent {
-    /// Everything that has been said.
+    /// Parses all frames in the broker's output.
     pub fn all(mut said: &[u8]) -> Vec<Self> {
         let mut all = Vec::new();
         while !said.is_empty() {
@@ -134,7 +134,7 @@ impl Sent {
         }
     }
 
-    /// Whether it is that, and says at least so much. `!name`: nothing is said of that.
+    /// Whether the frame has this name and at least these fields. `!name`: it lacks that field.
     pub fn is(&self, expected: &str) -> bool {
         let mut expected = expected.split_whitespace();
         let says = |name: &str| {
@@ -149,7 +149,7 @@ impl Sent {
             })
     }
 
-    /// What it says of a field.
+    /// The value of a field.
     pub fn get(&self, name: &str) -> Option<&str> {
         let mut words = self.words.iter();
         words.find_map(|word| word.strip_prefix(name)?.strip_prefix('='))
@@ -171,7 +171,7 @@ fn text_of(message: &[u8]) -> Option<&str> {
     }
 }
 
-/// Adds a type and its fields; those of the two ends of a link behind the name of the end.
+/// Adds a type and its fields. The fields of a terminus are prefixed with `source.` or `target.`.
 fn add(value: &Value<'_>, path: &str, words: &mut Vec<String>) {
     let Value::Described(described) = value else {
         return;
@@ -243,7 +243,7 @@ fn text(value: &Value<'_>) -> String {
             let kind = TYPES.iter().find(|(known, ..)| Some(*known) == code);
             let (_, name, names) = kind.unwrap_or(&(0, "unknown", ""));
             let inside = match described.value().expect("a value") {
-                // What is said to people is left out.
+                // The description is left out.
                 Value::List(fields) if code == Some(ERROR) => {
                     let info = fields.iter().nth(2).map(|it| text(&it.expect("a value")));
                     return text(&first(fields)) + &info.unwrap_or_default();
