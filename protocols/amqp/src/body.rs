@@ -12,10 +12,10 @@ use hind_model::message::{Body, Kind, Message, Value};
 use hind_model::protocol::{CoreText, Transcoder};
 
 use crate::codec::{self, Descriptor, Encoder};
+use crate::convert::core_body;
+use crate::convert::core_body::streaming::{Compound, Object};
 use crate::delivery::Remainder;
-use crate::native;
-use crate::native::streaming::{Compound, Object};
-use crate::section_boundaries::SectionBoundaries;
+use crate::upload::section_boundaries::SectionBoundaries;
 
 const DATA: Descriptor<'static> = Descriptor::Code(0x75);
 const SEQUENCE: Descriptor<'static> = Descriptor::Code(0x76);
@@ -89,17 +89,19 @@ pub(crate) fn write<'a>(message: &'a Message, out: &mut Encoder<'_>) -> Remainde
         }),
         (Kind::Map, _) => {
             out.descriptor(VALUE);
-            inline.is_none_or(|body| native::core_to_map(body, out))
+            inline.is_none_or(|body| core_body::core_to_map(body, out))
         }
         (Kind::Stream, _) => {
             out.descriptor(list);
-            inline.is_none_or(|body| native::core_to_list(body, out))
+            inline.is_none_or(|body| core_body::core_to_list(body, out))
         }
-        (Kind::Object, Body::Inline(body)) => native::core_to_object(body).is_some_and(|object| {
-            bytes_head(object.len(), out);
-            out.encoded(object);
-            true
-        }),
+        (Kind::Object, Body::Inline(body)) => {
+            core_body::core_to_object(body).is_some_and(|object| {
+                bytes_head(object.len(), out);
+                out.encoded(object);
+                true
+            })
+        }
         _ => false,
     };
     if is_written {

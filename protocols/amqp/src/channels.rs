@@ -15,13 +15,13 @@ use hind_model::time::{Instant, Now};
 use crate::codec::{Begin, End, Performative, Transfer};
 use crate::context::{Context, IdGenerator, write_frame};
 use crate::fault::{Fault, Scope, condition};
-use crate::open::RemoteOpen;
+use crate::handshake::open::RemoteOpen;
 use crate::options::Options;
-use crate::partial_budget::PartialBudget;
+use crate::partial::budget::PartialBudget;
 use crate::payload::Payload;
 use crate::session::Session;
 use crate::ticket::Request;
-use crate::transactions::{self, Ended, Transactions};
+use crate::transaction::{self, Ended, Transactions};
 
 /// The most sessions that one connection may have.
 const SESSIONS: usize = 10_000;
@@ -119,7 +119,7 @@ impl Channels {
                     it.transaction_ended(id, end, cx)
                 });
             }
-            if let transactions::End::RolledBack(ticket) = end {
+            if let transaction::End::RolledBack(ticket) = end {
                 let undo = TransactionCommand::Rollback(Some(ticket));
                 out.commands.push(Command::Transaction(id, undo));
             }

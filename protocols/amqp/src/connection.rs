@@ -1,16 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The state machine of one connection: it reads frames, dispatches them and engine events, and closes [AMQP 2.4].
 
-mod login;
-
 use std::mem;
 use std::sync::Arc;
 use std::time::Duration;
 
-use bytes::{Buf, Bytes, BytesMut};
-use hind_model::command::{Command, Metadata, SessionCommand};
+use bytes::{Buf, BytesMut};
 use hind_model::event::{Answer, Event, Refusal};
-use hind_model::id::SessionId;
 use hind_model::protocol::{self, Close as Closing, Outbound, PeerViolation};
 use hind_model::security::exchange::Exchange;
 use hind_model::security::user::Identity;
@@ -18,22 +14,16 @@ use hind_model::time::{Instant, Now};
 use hind_model::topology::Topology;
 
 use crate::channels::Channels;
-use crate::codec::{
-    self, Close, ErrorCondition, Frame, FrameKind, Performative, ProtocolHeader, Symbol,
-};
+use crate::codec::{Close, ErrorCondition, Frame, FrameKind, Performative, ProtocolHeader};
 use crate::context::write_frame;
 use crate::failover;
 use crate::fault::{Fault, Scope, condition};
-use crate::idle::IdleTimeout;
-use crate::open::{self, RemoteOpen};
+use crate::handshake::LoginKind;
+use crate::idle_timeout::IdleTimeout;
 use crate::options::Options;
 use crate::payload::Payload;
 use crate::ticket::Request;
 
-/// The engine session of the connection itself. The session on channel `n` has the id `n + 1`.
-const CONNECTION_SESSION: SessionId = SessionId(0);
-/// The metadata key by which the engine detects two connections of one container.
-const CONTAINER: &str = "amqp-container-id";
 /// How long a client may take to answer a close.
 const CLOSE_TIMEOUT: Duration = Duration::from_secs(2);
 /// The largest frame before the connection is open, in bytes. The specification's 512 are too few for long names and
@@ -51,23 +41,23 @@ const HANDSHAKE_FRAME_MAX: usize = 4096;
 /// the client's credit and session window; incoming messages by the broker's credit.
 #[derive(Debug)]
 pub struct Connection {
-    options: Arc<Options>,
+    pub(crate) options: Arc<Options>,
     /// The broker's container id, which stays the same after a failover.
-    node_id: Arc<str>,
-    seed: u64,
-    state: State,
+    pub(crate) node_id: Arc<str>,
+    pub(crate) seed: u64,
+    pub(crate) state: State,
     /// Which broker is active, if the node has more than one.
-    topology: Option<Arc<Topology>>,
-    idle: Option<IdleTimeout>,
+    pub(crate) topology: Option<Arc<Topology>>,
+    pub(crate) idle: Option<IdleTimeout>,
     /// Whether the broker has sent its open frame.
-    has_opened: bool,
+    pub(crate) has_opened: bool,
     /// The length of the input after the last call. A longer input means that the client is not idle.
     unread: usize,
 }
 
 /// What the connection waits for.
 #[derive(Debug)]
-enum State {
+pub(crate) enum State {
     /// The protocol header.
     AwaitingHeader,
     /// `sasl-init` if `None`; otherwise `sasl-response`, for an exchange or for PLAIN.
@@ -90,15 +80,6 @@ enum State {
     Closed,
 }
 
-/// How the login in progress was started.
-#[derive(Debug)]
-enum LoginKind {
-    /// By SASL, with the `additional-data` for a successful outcome.
-    Sasl(Option<Bytes>),
-    /// By a plain AMQP header, without credentials.
-    WithoutSasl,
-}
-
 impl Connection {
     /// A connection to the node `node_id` that has just been accepted. `seed` must be unpredictable: the names of
     /// temporary queues derive from it.
@@ -115,7 +96,7 @@ impl Connection {
         }
     }
 
-    fn is_passive(&self) -> bool {
+    pub(crate) fn is_passive(&self) -> bool {
         self.topology.as_ref().is_some_and(|it| !it.is_here)
     }
 
@@ -273,88 +254,8 @@ impl Connection {
         }
     }
 
-    fn open(&mut self, open: &codec::Open<'_>, now: Now, out: &mut Outbound) -> Result<(), Fault> {
-        let remote_open = RemoteOpen::read(open)?;
-        let State::AwaitingOpen(identity) = mem::replace(&mut self.state, State::Closed) else {
-            return Ok(());
-        };
-        self.idle = Some(IdleTimeout::new(
-            self.options.idle_time_out,
-            remote_open.idle_time_out,
-            now,
-        ));
-        let Some(identity) = identity.filter(|_| !self.is_passive()) else {
-            if remote_open.follows_redirects() {
-                self.send_open(Some(&remote_open), true, out);
-                self.redirect(now, out);
-            } else {
-                self.drop_client(out);
-            }
-            return Ok(());
-        };
-        let session = SessionCommand::Open {
-            identity: identity.clone(),
-            client_id: Some(Arc::clone(&remote_open.container_id)),
-        };
-        out.commands
-            .push(Command::Session(CONNECTION_SESSION, session));
-        let metadata = Metadata {
-            key: CONTAINER.into(),
-            value: Arc::clone(&remote_open.container_id),
-            unique: remote_open.is_sole,
-            ticket: Some(Request::Container.ticket()),
-        };
-        let metadata = SessionCommand::Metadata(Box::new(metadata));
-        out.commands
-            .push(Command::Session(CONNECTION_SESSION, metadata));
-        let options = Arc::clone(&self.options);
-        let channels = Channels::new(options, identity, remote_open, open.channel_max, self.seed);
-        self.state = State::AwaitingContainer(Box::new(channels));
-        Ok(())
-    }
-
-    fn send_open(&mut self, remote_open: Option<&RemoteOpen>, failed: bool, out: &mut Outbound) {
-        self.has_opened = true;
-        let topology = self.topology.as_deref();
-        let bytes = out.bytes.head();
-        open::write(
-            &self.options,
-            &self.node_id,
-            topology,
-            remote_open,
-            failed,
-            bytes,
-        );
-    }
-
-    /// Sends the open frame once the engine has checked the container id, and a close frame if the id is refused.
-    fn container_checked(&mut self, now: Now, refusal: Option<&Refusal>, out: &mut Outbound) {
-        let State::AwaitingContainer(channels) = mem::replace(&mut self.state, State::Closed)
-        else {
-            return;
-        };
-        self.send_open(Some(&channels.remote_open), refusal.is_some(), out);
-        let Some(refusal) = refusal else {
-            self.state = State::Open(channels);
-            return;
-        };
-        let mut info = BytesMut::new();
-        let info = failover::pairs(
-            &[("invalid-field", codec::Value::Symbol("container-id"))],
-            &mut info,
-        );
-        let error = ErrorCondition {
-            condition: Symbol(condition::INVALID_FIELD),
-            description: Some(
-                "another connection uses this container id, and sole-connection-for-container was requested",
-            ),
-            info: Some(info),
-        };
-        self.close(now, error, refusal.to_string(), out);
-    }
-
     /// Closes the connection with a redirect to the active broker, if one is known.
-    fn redirect(&mut self, now: Now, out: &mut Outbound) {
+    pub(crate) fn redirect(&mut self, now: Now, out: &mut Outbound) {
         let next = self.active_broker();
         let mut info = BytesMut::new();
         let error = failover::redirect_error(next.as_deref(), &self.options, &mut info);
@@ -364,7 +265,7 @@ impl Connection {
     /// Closes the socket without the close frame of [AMQP 2.4.3], as if the broker had died. Only then does a client
     /// that does not follow redirects try its next address: after an open frame Proton starts again with the first
     /// address, and after a close frame it ignores the socket until its idle timeout.
-    fn drop_client(&mut self, out: &mut Outbound) {
+    pub(crate) fn drop_client(&mut self, out: &mut Outbound) {
         out.close = Some(Closing::Refused(self.inactive_reason()));
         self.state = State::Closed;
     }
@@ -394,7 +295,13 @@ impl Connection {
         self.close(now, fault.error(), why, out);
     }
 
-    fn close(&mut self, now: Now, error: ErrorCondition<'_>, why: String, out: &mut Outbound) {
+    pub(crate) fn close(
+        &mut self,
+        now: Now,
+        error: ErrorCondition<'_>,
+        why: String,
+        out: &mut Outbound,
+    ) {
         let close = Close { error: Some(error) };
         write_frame(0, &close, out.bytes.head());
         let until = now.monotonic.after(CLOSE_TIMEOUT);

@@ -12,11 +12,11 @@ use hind_model::uuid::Uuid;
 use rustc_hash::FxHasher;
 
 use crate::codec::{Composite, Encoder, Frame, FrameKind};
-use crate::open::RemoteOpen;
+use crate::handshake::open::RemoteOpen;
 use crate::options::Options;
-use crate::partial_budget::PartialBudget;
+use crate::partial::budget::PartialBudget;
 use crate::ticket::Request;
-use crate::transactions::Transactions;
+use crate::transaction::Transactions;
 
 /// The time, options and output buffers of one call of the state machine.
 pub(crate) struct Context<'a> {

@@ -5,6 +5,9 @@
 //! Core's layout for other protocols. What the broker acts on is copied into properties with Artemis's names; the other
 //! application properties are decoded on demand.
 
+pub(crate) mod core_body;
+pub(crate) mod message_id;
+
 use std::borrow::Cow;
 use std::sync::Arc;
 
@@ -22,11 +25,9 @@ use hind_model::time::Now;
 use hind_model::uuid::Uuid;
 
 use crate::codec::{Body, Encoder, Malformed, Map, Properties, Sections, Value};
-use crate::ids;
-use crate::native;
+use crate::link::terminus::Node;
 use crate::options::Options;
 use crate::payload::Payload;
-use crate::terminus::Node;
 
 pub(crate) use hind_model::message::content::JAVA_OBJECT;
 
@@ -292,12 +293,15 @@ fn standard(properties: &Properties<'_>, known: Annotations, builder: &mut Prope
             builder.push(CORRELATION_ID, message::Value::Bytes(id));
         }
         Some(id) => {
-            builder.push(CORRELATION_ID, message::Value::Text(&ids::write(&id)));
+            builder.push(
+                CORRELATION_ID,
+                message::Value::Text(&message_id::write(&id)),
+            );
         }
         None => {}
     }
     // An id that is a plain string needs no property: `user_id` has it.
-    if let Some(Cow::Owned(id)) = properties.message_id.map(|id| ids::write(&id)) {
+    if let Some(Cow::Owned(id)) = properties.message_id.map(|id| message_id::write(&id)) {
         builder.push(NATIVE_MESSAGE_ID, message::Value::Text(&id));
     }
     for (name, text) in [
@@ -367,7 +371,7 @@ fn body<'a>(sections: &Sections<'a>, known: Annotations) -> (Kind, Content<'a>) 
         .and_then(|it| it.content_type.as_ref());
     let content_type = content_type.map_or("", |content_type| content_type.0);
     let bytes = |bytes: &'a [u8]| match content_type {
-        JAVA_OBJECT => match native::object_to_core(bytes) {
+        JAVA_OBJECT => match core_body::object_to_core(bytes) {
             Some(object) => (Kind::Object, Content::Translated(object)),
             None => (Kind::Bytes, Content::Slice(bytes)),
         },
@@ -398,8 +402,8 @@ fn body<'a>(sections: &Sections<'a>, known: Annotations) -> (Kind, Content<'a>) 
 /// Converts an `amqp-value` body for other protocols.
 fn translated<'a>(value: &Value<'_>) -> (Kind, Content<'a>) {
     let native = match value {
-        Value::Map(map) => native::map_to_core(map).map(|body| (Kind::Map, body)),
-        Value::List(items) => native::list_to_core(items).map(|body| (Kind::Stream, body)),
+        Value::Map(map) => core_body::map_to_core(map).map(|body| (Kind::Map, body)),
+        Value::List(items) => core_body::list_to_core(items).map(|body| (Kind::Stream, body)),
         Value::Array(_) | Value::Described(_) => None,
         single => Some((Kind::Text, Bytes::from(text(single).into_owned()))),
     };

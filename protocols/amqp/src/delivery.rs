@@ -21,8 +21,8 @@ use smallvec::SmallVec;
 
 use crate::body;
 use crate::codec::{self, Composite, Descriptor, Encoder, Header, Properties, Sections, Symbol};
+use crate::convert::message_id::Id;
 use crate::convert::{JAVA_OBJECT, TYPE, annotation, pairs};
-use crate::ids::Id;
 
 const MESSAGE_ANNOTATIONS: Descriptor<'static> = Descriptor::Code(0x72);
 const APPLICATION_PROPERTIES: Descriptor<'static> = Descriptor::Code(0x74);

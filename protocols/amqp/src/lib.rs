@@ -15,41 +15,30 @@
 //! chapter of its manual.
 #![forbid(unsafe_code)]
 
-mod attach;
 mod body;
 mod channels;
 pub mod codec;
 mod connection;
 mod context;
 mod convert;
-mod coordinator;
-mod deliveries;
 mod delivery;
 mod delivery_tag;
+mod disposition;
 mod failover;
 mod fault;
-mod filter;
-mod idle;
-mod ids;
-mod native;
-mod open;
+mod handshake;
+mod idle_timeout;
+mod link;
 mod options;
 mod outbox;
 mod partial;
-mod partial_budget;
 mod payload;
-mod receiver;
 mod refusal;
-mod resume;
-mod sasl;
-mod section_boundaries;
-mod sender;
 mod session;
-mod settle;
 mod subscription;
-mod terminus;
 mod ticket;
-mod transactions;
+mod transaction;
+mod upload;
 
 pub use connection::Connection;
 pub use options::Options;

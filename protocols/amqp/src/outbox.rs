@@ -11,8 +11,8 @@ use hind_model::protocol::Download;
 
 use crate::codec::{Composite, DeliveryState, Encoder, Frame, FrameKind, Received, Transfer};
 use crate::context::Context;
-use crate::settle::decide;
-use crate::{body, delivery, transactions};
+use crate::disposition::decide;
+use crate::{body, delivery, transaction};
 
 /// The most bytes that a transfer frame needs besides its payload.
 const HEAD_MAX: usize = 96;
@@ -420,7 +420,7 @@ impl TransferFields {
     fn write(&self, number: Option<u32>, part: &Transfer<'_>, out: &mut BytesMut) {
         let short = number.unwrap_or(0).to_be_bytes();
         let tag = self.tag.as_ref().map_or(&short[..], |tag| tag);
-        let name = self.transaction.map(transactions::name);
+        let name = self.transaction.map(transaction::name);
         let state = match &name {
             Some(txn_id) => Some(DeliveryState::Transactional {
                 txn_id,

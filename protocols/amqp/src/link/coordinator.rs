@@ -5,16 +5,16 @@ use std::collections::BTreeSet;
 
 use hind_model::id::TransactionId;
 
-use crate::attach::Endpoint;
 use crate::codec::{
     self, Body, Composite, Coordinator as Capabilities, Declare, DeliveryState, Discharge, Flow,
     Outcome, Role, Sections, Symbols, TargetOrCoordinator, Transfer, Value,
 };
 use crate::context::Context;
+use crate::disposition::send_outcome;
 use crate::fault::{Fault, Scope, condition};
-use crate::settle::send_outcome;
+use crate::link::attach::Endpoint;
 use crate::ticket::Request;
-use crate::transactions;
+use crate::transaction;
 
 /// All capabilities of [AMQP 4.5.7] except distributed and promotable transactions.
 const CAPABILITIES: [&str; 3] = [
@@ -179,7 +179,7 @@ impl Coordinator {
                 };
                 cx.submit(begin);
                 self.declared.insert(id);
-                let name = transactions::name(id);
+                let name = transaction::name(id);
                 let declared = DeliveryState::Outcome(Outcome::Declared(&name));
                 send_outcome(endpoint.channel, number, true, &declared, cx);
                 Ok(())
@@ -187,7 +187,7 @@ impl Coordinator {
             Some(Discharge::CODE) => {
                 let discharge = Discharge::of(&request)?;
                 let Some(id) = cx.transactions.named(discharge.txn_id) else {
-                    return Err(transactions::unknown(Scope::Link(endpoint.handle)));
+                    return Err(transaction::unknown(Scope::Link(endpoint.handle)));
                 };
                 if !discharge.fail && arriving.contains(&id) {
                     // This detaches the link, which rolls back all transactions declared on it [AMQP 4.4.1].

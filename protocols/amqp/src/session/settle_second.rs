@@ -3,10 +3,10 @@
 //! a resumption of the link [AMQP 2.6.12, 2.6.13].
 
 use super::{IncomingDelivery, Link, Session};
-use crate::attach::Endpoint;
 use crate::codec::Transfer;
 use crate::context::Context;
 use crate::fault::Fault;
+use crate::link::attach::Endpoint;
 use crate::partial::Partial;
 
 impl Session {

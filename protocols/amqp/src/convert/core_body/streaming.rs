@@ -262,7 +262,9 @@ impl Transcoder for Object {
 mod tests {
     use super::*;
     use crate::codec::{Items, Map};
-    use crate::native::{core_to_list, core_to_map, core_to_object, list_to_core, map_to_core};
+    use crate::convert::core_body::{
+        core_to_list, core_to_map, core_to_object, list_to_core, map_to_core,
+    };
 
     /// Runs both passes over a body in parts of `size` bytes.
     fn streamed(mut transcoder: impl Transcoder, body: &[u8], size: usize) -> Option<Vec<u8>> {

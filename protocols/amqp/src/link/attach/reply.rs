@@ -13,12 +13,13 @@ use crate::codec::{
     TargetOrCoordinator, Value,
 };
 use crate::context::Context;
-use crate::filter::Filters;
-use crate::receiver::{Receiver, RetainedTags};
-use crate::sender::Sender;
-use crate::terminus::Node;
+use crate::convert;
+use crate::link::filter::Filters;
+use crate::link::receiver::{Receiver, RetainedTags};
+use crate::link::resume;
+use crate::link::sender::Sender;
+use crate::link::terminus::Node;
 use crate::ticket::OutcomeKind;
-use crate::{convert, resume};
 
 const OUTCOMES: [&str; 4] = [
     "amqp:accepted:list",

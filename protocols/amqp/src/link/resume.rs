@@ -12,14 +12,14 @@ use hind_model::terminus::{
     End, Expiry, ExpiryPolicy, Resumed, Tag, TerminusAttach, TerminusCommand,
 };
 
-use crate::attach::Endpoint;
 use crate::codec::{
     Attach, DeliveryState, Encoder, Field, Items, Map, Outcome, Role, Symbol, TargetOrCoordinator,
     Value,
 };
 use crate::context::Context;
+use crate::disposition::Settlement;
+use crate::link::attach::Endpoint;
 use crate::options::Options;
-use crate::settle::Settlement;
 
 /// The longest time for which a retained terminus withholds messages from other consumers, in seconds.
 const TIMEOUT_MAX: u32 = 3600;

@@ -9,12 +9,12 @@ use hind_model::id::{SessionId, TransactionId};
 use hind_model::terminus::{Tag, TerminusCommand};
 use hind_model::time::Instant;
 
-use crate::attach::Endpoint;
 use crate::codec::{Flow, Transfer};
 use crate::context::Context;
 use crate::convert::Target;
 use crate::delivery_tag::DeliveryTag;
 use crate::fault::{Fault, Scope, condition};
+use crate::link::attach::Endpoint;
 use crate::options::Options;
 use crate::partial::Partial;
 use crate::ticket::Request;

@@ -1,22 +1,46 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The handshake of a connection: protocol headers, SASL, login and the exchange of open frames [AMQP 2.2, 2.4.1, 5.3].
 
-use std::mem;
+pub(crate) mod open;
+pub(crate) mod sasl;
 
-use bytes::BufMut;
+use std::mem;
+use std::sync::Arc;
+
+use bytes::{BufMut, Bytes, BytesMut};
+use hind_model::command::{Command, Metadata, SessionCommand};
 use hind_model::event::Refusal;
+use hind_model::id::SessionId;
 use hind_model::protocol::{Close as Closing, Login, Outbound, PeerViolation};
 use hind_model::security::user::{Credentials, Identity};
 use hind_model::time::Now;
 
-use super::{Connection, LoginKind, State};
-use crate::codec::{ProtocolHeader, ProtocolId, SaslPerformative};
-use crate::idle::IdleTimeout;
-use crate::sasl::{self, NextStep};
+use crate::channels::Channels;
+use crate::codec::{self, ErrorCondition, ProtocolHeader, ProtocolId, SaslPerformative, Symbol};
+use crate::connection::{Connection, State};
+use crate::failover;
+use crate::fault::{Fault, condition};
+use crate::handshake::open::RemoteOpen;
+use crate::handshake::sasl::NextStep;
+use crate::idle_timeout::IdleTimeout;
 use crate::ticket::Request;
 
+/// The engine session of the connection itself. The session on channel `n` has the id `n + 1`.
+const CONNECTION_SESSION: SessionId = SessionId(0);
+/// The metadata key by which the engine detects two connections of one container.
+const CONTAINER: &str = "amqp-container-id";
+
+/// How the login in progress was started.
+#[derive(Debug)]
+pub(crate) enum LoginKind {
+    /// By SASL, with the `additional-data` for a successful outcome.
+    Sasl(Option<Bytes>),
+    /// By a plain AMQP header, without credentials.
+    WithoutSasl,
+}
+
 impl Connection {
-    pub(super) fn refuse_header(&mut self, out: &mut Outbound) -> Result<(), PeerViolation> {
+    pub(crate) fn refuse_header(&mut self, out: &mut Outbound) -> Result<(), PeerViolation> {
         out.bytes
             .head()
             .put_slice(&ProtocolHeader(ProtocolId::Amqp).bytes());
@@ -27,7 +51,7 @@ impl Connection {
         })
     }
 
-    pub(super) fn header(
+    pub(crate) fn header(
         &mut self,
         header: Option<ProtocolHeader>,
         out: &mut Outbound,
@@ -80,7 +104,7 @@ impl Connection {
         out.close = Some(Closing::Refused(why));
     }
 
-    pub(super) fn sasl(&mut self, body: &[u8], out: &mut Outbound) -> Result<(), PeerViolation> {
+    pub(crate) fn sasl(&mut self, body: &[u8], out: &mut Outbound) -> Result<(), PeerViolation> {
         let wrong = |detail: &str| PeerViolation {
             clause: "AMQP 5.3.2",
             detail: detail.to_owned(),
@@ -118,7 +142,7 @@ impl Connection {
         Ok(())
     }
 
-    pub(super) fn logged_in(&mut self, now: Now, identity: Identity, out: &mut Outbound) {
+    pub(crate) fn logged_in(&mut self, now: Now, identity: Identity, out: &mut Outbound) {
         let State::AwaitingLogin(kind) = mem::replace(&mut self.state, State::Closed) else {
             return;
         };
@@ -138,7 +162,7 @@ impl Connection {
         };
     }
 
-    pub(super) fn login_refused(&mut self, refusal: &Refusal, out: &mut Outbound) {
+    pub(crate) fn login_refused(&mut self, refusal: &Refusal, out: &mut Outbound) {
         let State::AwaitingLogin(kind) = mem::replace(&mut self.state, State::Closed) else {
             return;
         };
@@ -158,5 +182,100 @@ impl Connection {
                 self.require_sasl(why, out);
             }
         }
+    }
+
+    pub(crate) fn open(
+        &mut self,
+        open: &codec::Open<'_>,
+        now: Now,
+        out: &mut Outbound,
+    ) -> Result<(), Fault> {
+        let remote_open = RemoteOpen::read(open)?;
+        let State::AwaitingOpen(identity) = mem::replace(&mut self.state, State::Closed) else {
+            return Ok(());
+        };
+        self.idle = Some(IdleTimeout::new(
+            self.options.idle_time_out,
+            remote_open.idle_time_out,
+            now,
+        ));
+        let Some(identity) = identity.filter(|_| !self.is_passive()) else {
+            if remote_open.follows_redirects() {
+                self.send_open(Some(&remote_open), true, out);
+                self.redirect(now, out);
+            } else {
+                self.drop_client(out);
+            }
+            return Ok(());
+        };
+        let session = SessionCommand::Open {
+            identity: identity.clone(),
+            client_id: Some(Arc::clone(&remote_open.container_id)),
+        };
+        out.commands
+            .push(Command::Session(CONNECTION_SESSION, session));
+        let metadata = Metadata {
+            key: CONTAINER.into(),
+            value: Arc::clone(&remote_open.container_id),
+            unique: remote_open.is_sole,
+            ticket: Some(Request::Container.ticket()),
+        };
+        let metadata = SessionCommand::Metadata(Box::new(metadata));
+        out.commands
+            .push(Command::Session(CONNECTION_SESSION, metadata));
+        let options = Arc::clone(&self.options);
+        let channels = Channels::new(options, identity, remote_open, open.channel_max, self.seed);
+        self.state = State::AwaitingContainer(Box::new(channels));
+        Ok(())
+    }
+
+    pub(crate) fn send_open(
+        &mut self,
+        remote_open: Option<&RemoteOpen>,
+        failed: bool,
+        out: &mut Outbound,
+    ) {
+        self.has_opened = true;
+        let topology = self.topology.as_deref();
+        let bytes = out.bytes.head();
+        open::write(
+            &self.options,
+            &self.node_id,
+            topology,
+            remote_open,
+            failed,
+            bytes,
+        );
+    }
+
+    /// Sends the open frame once the engine has checked the container id, and a close frame if the id is refused.
+    pub(crate) fn container_checked(
+        &mut self,
+        now: Now,
+        refusal: Option<&Refusal>,
+        out: &mut Outbound,
+    ) {
+        let State::AwaitingContainer(channels) = mem::replace(&mut self.state, State::Closed)
+        else {
+            return;
+        };
+        self.send_open(Some(&channels.remote_open), refusal.is_some(), out);
+        let Some(refusal) = refusal else {
+            self.state = State::Open(channels);
+            return;
+        };
+        let mut info = BytesMut::new();
+        let info = failover::pairs(
+            &[("invalid-field", codec::Value::Symbol("container-id"))],
+            &mut info,
+        );
+        let error = ErrorCondition {
+            condition: Symbol(condition::INVALID_FIELD),
+            description: Some(
+                "another connection uses this container id, and sole-connection-for-container was requested",
+            ),
+            info: Some(info),
+        };
+        self.close(now, error, refusal.to_string(), out);
     }
 }

@@ -11,7 +11,7 @@ use crate::codec::{Flow, Value};
 use crate::context::Context;
 use crate::fault::{Fault, Scope};
 use crate::ticket::{OutcomeKind, Request};
-use crate::transactions;
+use crate::transaction;
 
 /// An attached link on which the client receives.
 #[derive(Debug)]
@@ -195,7 +195,7 @@ pub(crate) fn acquisition(
     match flow.properties.and_then(|all| all.get("txn-id")) {
         None | Some(Value::Null) => Ok(None),
         Some(Value::Binary(name)) if let Some(id) = cx.transactions.named(name) => Ok(Some(id)),
-        Some(_) => Err(transactions::unknown(Scope::Link(handle))),
+        Some(_) => Err(transaction::unknown(Scope::Link(handle))),
     }
 }
 

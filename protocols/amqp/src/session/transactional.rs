@@ -7,11 +7,11 @@ use hind_model::event::Refusal;
 use hind_model::id::TransactionId;
 
 use super::Session;
-use crate::attach::Endpoint;
 use crate::context::Context;
-use crate::settle::{decide, send_settled};
+use crate::disposition::{decide, send_settled};
+use crate::link::attach::Endpoint;
 use crate::ticket::OutcomeKind;
-use crate::transactions::End;
+use crate::transaction::End;
 
 /// The part that a transaction has in an outgoing delivery.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -11,10 +11,10 @@ use super::{Link, Session};
 use crate::codec::{DeliveryState, Modified, Outcome};
 use crate::context::Context;
 use crate::convert::InvalidMessage;
+use crate::disposition::send_outcome;
 use crate::fault::{Fault, Scope, condition};
 use crate::refusal;
-use crate::settle::send_outcome;
-use crate::transactions;
+use crate::transaction;
 
 impl Session {
     /// Refuses the link's latest message, which is malformed or has no address.
@@ -80,7 +80,7 @@ impl Session {
         outcome: Outcome<'_>,
         cx: &mut Context<'_>,
     ) {
-        let name = transaction.map(transactions::name);
+        let name = transaction.map(transaction::name);
         let state = match &name {
             Some(txn_id) => DeliveryState::Transactional {
                 txn_id,

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Attaching a link: the sequence of engine requests between the client's attach frame and the broker's [AMQP 2.6.3].
 
-mod answer;
+mod reply;
 
 use std::sync::Arc;
 
@@ -20,15 +20,15 @@ use hind_model::terminus::{End, Expiry, Resumed};
 use crate::codec::{self, Map, Performative, Role, Symbols, TargetOrCoordinator, Value};
 use crate::context::Context;
 use crate::fault::{Fault, Scope, condition};
-use crate::filter::Filters;
-use crate::receiver::Receiver;
+pub(crate) use crate::link::attach::reply::send_refusal;
+use crate::link::filter::Filters;
+use crate::link::receiver::Receiver;
+use crate::link::resume;
+use crate::link::sender::{RequestedCredit, Sender};
+use crate::link::terminus::{Node, wanted_routing};
 use crate::refusal;
-use crate::resume;
-use crate::sender::{RequestedCredit, Sender};
 use crate::subscription;
-use crate::terminus::{Node, wanted_routing};
 use crate::ticket::Request;
-pub(crate) use answer::send_refusal;
 
 /// A filter that no message passes. A dynamic topic is created together with a queue, which must stay empty.
 const MATCH_NOTHING: &str = "_AMQX=-1";

@@ -11,12 +11,12 @@ use hind_model::id::{ConsumerId, DeliveryId, DownloadId, TransactionId};
 use super::{Link, OutgoingDelivery, Session, TransactionState};
 use crate::codec::{DeliveryState, Disposition, Role};
 use crate::context::Context;
+use crate::disposition::{Settlement, decide};
 use crate::fault::{Fault, Scope, condition};
+use crate::link::sender::Sender;
 use crate::outbox::{Queued, Sent, TransferFields};
-use crate::sender::Sender;
-use crate::settle::{Settlement, decide};
 use crate::ticket::Request;
-use crate::{body, delivery, transactions};
+use crate::{body, delivery, transaction};
 
 impl Session {
     /// Sends or queues a message. If its link has detached, the message is dropped here and the engine requeues it.
@@ -196,7 +196,7 @@ impl Session {
     fn unknown_transaction(&mut self, first: u32) -> Result<(), Fault> {
         let handle = self.outgoing.get_mut(first).map(|outgoing| outgoing.handle);
         let scope = handle.map_or(Scope::Session, Scope::Link);
-        Err(transactions::unknown(scope))
+        Err(transaction::unknown(scope))
     }
 }
 

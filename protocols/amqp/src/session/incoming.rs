@@ -7,17 +7,18 @@ use hind_model::event::Refusal;
 use hind_model::id::{TransactionId, UploadId};
 
 use super::{IncomingDelivery, Link, Session};
-use crate::attach;
 use crate::codec::{DeliveryState, Outcome, Transfer};
 use crate::context::Context;
 use crate::convert::{self, InvalidMessage};
+use crate::disposition::send_outcome;
 use crate::fault::{Fault, Scope, condition};
-use crate::partial::{Content, Partial, Upload};
+use crate::link::attach;
+use crate::link::receiver::check_part;
+use crate::partial::{Content, Partial};
 use crate::payload::Payload;
-use crate::receiver::check_part;
-use crate::settle::send_outcome;
 use crate::ticket::Request;
-use crate::transactions;
+use crate::transaction;
+use crate::upload::Upload;
 
 impl Session {
     pub(super) fn transfer(
@@ -456,7 +457,7 @@ impl Session {
             }
             Some(transaction) => {
                 let state = DeliveryState::Transactional {
-                    txn_id: &transactions::name(transaction),
+                    txn_id: &transaction::name(transaction),
                     outcome: Some(Outcome::Accepted),
                 };
                 send_outcome(channel, number, !settles_second, &state, cx);
@@ -488,5 +489,5 @@ fn transaction_of(
     let transaction = cx.transactions.named(txn_id);
     transaction
         .map(Some)
-        .ok_or_else(|| transactions::unknown(Scope::Link(handle)))
+        .ok_or_else(|| transaction::unknown(Scope::Link(handle)))
 }
