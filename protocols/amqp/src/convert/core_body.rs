@@ -13,22 +13,16 @@
 pub(crate) mod streaming;
 mod text;
 
-use bytes::{BufMut, Bytes};
+use bytes::{BufMut, Bytes, BytesMut};
 use hind_model::uuid::Uuid;
+use hind_model::value::core::{self, Cursor};
 
 use crate::codec::{Encoder, Items, Map, Value};
 
-const NULL: u8 = 0;
+/// The tags that streams and long values need apart from [`core::Value`].
 const BOOLEAN: u8 = 2;
-const BYTE: u8 = 3;
 const BYTES: u8 = 4;
-const SHORT: u8 = 5;
-const INT: u8 = 6;
-const LONG: u8 = 7;
-const FLOAT: u8 = 8;
-const DOUBLE: u8 = 9;
 const TEXT: u8 = 10;
-const CHAR: u8 = 11;
 
 /// Java's serialization of `null`. AMQP clients cannot read an object message with an empty body.
 const NO_OBJECT: &[u8] = &[0xac, 0xed, 0, 5, b'p'];
@@ -38,14 +32,14 @@ pub(crate) fn map_to_core(map: &Map<'_>) -> Option<Bytes> {
     if map.0.count == 0 {
         return Some(Bytes::from_static(&[0]));
     }
-    let mut out = Vec::with_capacity(2 * map.0.encoded.len());
+    let mut out = BytesMut::with_capacity(2 * map.0.encoded.len());
     out.put_u8(1);
     out.put_i32(i32::try_from(map.0.count / 2).ok()?);
     for entry in map.iter() {
         let (Value::String(key) | Value::Symbol(key), value) = entry.ok()? else {
             return None;
         };
-        text::put_simple(key, &mut out)?;
+        core::put_simple(text::checked(key)?, &mut out);
         Layout::Map.put(value, &mut out)?;
     }
     finished(out)
@@ -53,7 +47,7 @@ pub(crate) fn map_to_core(map: &Map<'_>) -> Option<Bytes> {
 
 /// Converts a list to the body of a stream message; `None` if Core has no type for a value.
 pub(crate) fn list_to_core(items: &Items<'_>) -> Option<Bytes> {
-    let mut out = Vec::with_capacity(2 * items.encoded.len());
+    let mut out = BytesMut::with_capacity(2 * items.encoded.len());
     for value in items.iter() {
         Layout::Stream.put(value.ok()?, &mut out)?;
     }
@@ -62,8 +56,9 @@ pub(crate) fn list_to_core(items: &Items<'_>) -> Option<Bytes> {
 
 /// Converts a serialized Java object to the body of an object message; `None` if it is too long for Core.
 pub(crate) fn object_to_core(serialized: &[u8]) -> Option<Bytes> {
-    let mut out = Vec::with_capacity(4 + serialized.len());
-    put_block(serialized, &mut out)?;
+    i32::try_from(serialized.len()).ok()?;
+    let mut out = BytesMut::with_capacity(4 + serialized.len());
+    core::put_block(serialized, &mut out);
     finished(out)
 }
 
@@ -118,82 +113,83 @@ enum Layout {
 
 impl Layout {
     /// Appends a value with its tag; `None` if Core has no type for it.
-    fn put(self, value: Value<'_>, out: &mut Vec<u8>) -> Option<()> {
-        match value.to_java_type() {
-            Value::Null if self == Self::Stream => out.put_slice(&[TEXT, 0]),
-            Value::Null => out.put_u8(NULL),
-            Value::Boolean(truth) => out.put_slice(&[BOOLEAN, self.truth(truth)]),
-            Value::Byte(n) => put_tagged(BYTE, &n.to_be_bytes(), out),
-            Value::Short(n) => put_tagged(SHORT, &n.to_be_bytes(), out),
-            Value::Int(n) => put_tagged(INT, &n.to_be_bytes(), out),
-            Value::Long(n) => put_tagged(LONG, &n.to_be_bytes(), out),
-            Value::Float(n) => put_tagged(FLOAT, &n.to_be_bytes(), out),
-            Value::Double(n) => put_tagged(DOUBLE, &n.to_be_bytes(), out),
-            Value::Char(letter) => match letter.encode_utf16(&mut [0; 2]) {
-                [unit] => put_tagged(CHAR, &unit.to_be_bytes(), out),
-                _ => self.put_text(letter.encode_utf8(&mut [0; 4]), out)?,
-            },
-            Value::Binary(bytes) => {
-                out.put_u8(BYTES);
-                put_block(bytes, out)?;
+    fn put(self, value: Value<'_>, out: &mut BytesMut) -> Option<()> {
+        let (uuid, mut utf_8);
+        let value = match value.to_java_type() {
+            Value::Null if self == Self::Stream => {
+                out.put_slice(&[TEXT, 0]);
+                return Some(());
             }
-            Value::String(text) => self.put_text(text, out)?,
-            Value::Uuid(bytes) => self.put_text(&Uuid(bytes).to_string(), out)?,
+            // Readers take any byte but 0 as true; this is what Artemis's clients write.
+            Value::Boolean(true) if self == Self::Stream => {
+                out.put_slice(&[BOOLEAN, 0xff]);
+                return Some(());
+            }
+            Value::Null => core::Value::Null,
+            Value::Boolean(truth) => core::Value::Boolean(truth),
+            Value::Byte(n) => core::Value::Byte(n),
+            Value::Short(n) => core::Value::Short(n),
+            Value::Int(n) => core::Value::Int(n),
+            Value::Long(n) => core::Value::Long(n),
+            Value::Float(n) => core::Value::Float(n),
+            Value::Double(n) => core::Value::Double(n),
+            Value::Char(letter) => match letter.encode_utf16(&mut [0; 2]) {
+                [unit] => core::Value::Char(*unit),
+                _ => {
+                    utf_8 = [0; 4];
+                    core::Value::Text(&*letter.encode_utf8(&mut utf_8))
+                }
+            },
+            Value::Binary(bytes) => core::Value::Bytes(bytes),
+            Value::String(text) => core::Value::Text(text::checked(text)?),
+            Value::Uuid(bytes) => {
+                uuid = Uuid(bytes).to_string();
+                core::Value::Text(uuid.as_str())
+            }
             _ => return None,
-        }
+        };
+        value.put(out, |text, out| match self {
+            Self::Map => core::put_simple(text, out),
+            Self::Stream => {
+                out.put_u8(1);
+                core::put_java(text, out);
+            }
+        });
         Some(())
     }
 
     /// Converts the next value to AMQP and appends it; `None` if it is malformed or incomplete.
     fn read(self, from: &mut &[u8], out: &mut Encoder<'_>) -> Option<()> {
-        let text;
-        let value = match u8::from_be_bytes(read_array(from)?) {
-            NULL => Value::Null,
-            BOOLEAN => Value::Boolean(read_array(from)? != [0]),
-            BYTE => Value::Byte(i8::from_be_bytes(read_array(from)?)),
-            BYTES => Value::Binary(read_block(from)?),
-            SHORT => Value::Short(i16::from_be_bytes(read_array(from)?)),
-            INT => Value::Int(i32::from_be_bytes(read_array(from)?)),
-            LONG => Value::Long(i64::from_be_bytes(read_array(from)?)),
-            FLOAT => Value::Float(f32::from_be_bytes(read_array(from)?)),
-            DOUBLE => Value::Double(f64::from_be_bytes(read_array(from)?)),
-            TEXT if self == Self::Stream && read_array(from)? == [0] => Value::Null,
-            TEXT => {
-                text = match self {
-                    Self::Map => text::read_simple(from)?,
-                    Self::Stream => text::read_java(from)?,
-                };
-                Value::String(&text)
+        let mut cursor = Cursor::new(from);
+        let value = core::Value::read(&mut cursor, |cursor| {
+            if self == Self::Stream && !cursor.bool()? {
+                return Ok(None);
             }
-            CHAR => {
-                let unit = u16::from_be_bytes(read_array(from)?);
-                Value::Char(char::from_u32(unit.into()).unwrap_or(char::REPLACEMENT_CHARACTER))
+            let mut rest = cursor.rest();
+            let text = match self {
+                Self::Map => text::read_simple(&mut rest),
+                Self::Stream => text::read_java(&mut rest),
+            };
+            *cursor = Cursor::new(rest);
+            text.map(Some).ok_or(core::DecodeError::Text)
+        });
+        out.value(&match &value.ok()? {
+            core::Value::Null | core::Value::Text(None) => Value::Null,
+            core::Value::Boolean(truth) => Value::Boolean(*truth),
+            core::Value::Byte(n) => Value::Byte(*n),
+            core::Value::Bytes(bytes) => Value::Binary(bytes),
+            core::Value::Short(n) => Value::Short(*n),
+            core::Value::Int(n) => Value::Int(*n),
+            core::Value::Long(n) => Value::Long(*n),
+            core::Value::Float(n) => Value::Float(*n),
+            core::Value::Double(n) => Value::Double(*n),
+            core::Value::Text(Some(text)) => Value::String(text),
+            core::Value::Char(unit) => {
+                Value::Char(char::from_u32((*unit).into()).unwrap_or(char::REPLACEMENT_CHARACTER))
             }
-            _ => return None,
-        };
-        out.value(&value);
+        });
+        *from = cursor.rest();
         Some(())
-    }
-
-    fn put_text(self, text: &str, out: &mut Vec<u8>) -> Option<()> {
-        match self {
-            Self::Map => {
-                out.put_u8(TEXT);
-                text::put_simple(text, out)
-            }
-            Self::Stream => {
-                out.put_slice(&[TEXT, 1]);
-                text::put_java(text, out)
-            }
-        }
-    }
-
-    /// Readers take anything but 0 as true; this is what Artemis's clients write.
-    fn truth(self, truth: bool) -> u8 {
-        match self {
-            Self::Map => truth.into(),
-            Self::Stream => 0_u8.wrapping_sub(truth.into()),
-        }
     }
 }
 
@@ -213,21 +209,9 @@ fn whole_or_nothing<'a>(
 }
 
 /// The body without spare capacity, because it may be queued for long. `None` if it is too long for Core.
-fn finished(body: Vec<u8>) -> Option<Bytes> {
+fn finished(body: BytesMut) -> Option<Bytes> {
     i32::try_from(body.len()).ok()?;
-    Some(body.into_boxed_slice().into())
-}
-
-fn put_tagged(tag: u8, value: &[u8], out: &mut Vec<u8>) {
-    out.put_u8(tag);
-    out.put_slice(value);
-}
-
-/// Appends bytes behind their length; `None`: there are too many.
-fn put_block(bytes: &[u8], out: &mut Vec<u8>) -> Option<()> {
-    out.put_i32(i32::try_from(bytes.len()).ok()?);
-    out.put_slice(bytes);
-    Some(())
+    Some(Vec::from(body).into_boxed_slice().into())
 }
 
 /// Reads the number of entries of a map; `None` if the remaining bytes cannot hold that many.
@@ -257,8 +241,6 @@ fn read_array<const N: usize>(from: &mut &[u8]) -> Option<[u8; N]> {
 
 #[cfg(test)]
 mod tests {
-    use bytes::BytesMut;
-
     use super::*;
 
     /// What Artemis's own client sent (2.44.0).

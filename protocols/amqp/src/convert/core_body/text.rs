@@ -1,10 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Core's two encodings of text: simple strings (UTF-16, low byte first) and Java strings, which have three forms by their
-//! number of code units.
+//! Reads Core's simple strings and Java strings leniently.
 //!
-//! Java allows half a surrogate pair, AMQP does not: it is read as U+FFFD.
-
-use bytes::BufMut;
+//! Java allows unpaired surrogates and AMQP does not. The model's readers refuse them; these replace them with U+FFFD, so
+//! that the message can still be delivered.
 
 use super::{read_array, read_block, read_length};
 
@@ -13,41 +11,10 @@ const MODIFIED_FROM: usize = 9;
 /// A shorter one is modified UTF-8; all others are simple strings.
 pub(super) const SIMPLE_FROM: usize = 0xfff;
 
-/// Appends a simple string; `None`: it is too long.
-pub(super) fn put_simple(text: &str, out: &mut Vec<u8>) -> Option<()> {
-    let length = 2 * text.encode_utf16().count();
-    out.put_i32(i32::try_from(length).ok()?);
-    out.reserve(length);
-    text.encode_utf16().for_each(|unit| out.put_u16_le(unit));
-    Some(())
-}
-
-/// Appends a Java string; `None`: it is too long.
-pub(super) fn put_java(text: &str, out: &mut Vec<u8>) -> Option<()> {
-    let units = text.encode_utf16().count();
-    out.put_i32(i32::try_from(units).ok()?);
-    match units {
-        0..MODIFIED_FROM => text.encode_utf16().for_each(|unit| out.put_u16(unit)),
-        MODIFIED_FROM..SIMPLE_FROM => put_modified(text, out),
-        _ => put_simple(text, out)?,
-    }
-    Some(())
-}
-
-/// Appends UTF-8 as Java modifies it: each half of a surrogate pair by itself, so that both take six bytes.
-fn put_modified(text: &str, out: &mut Vec<u8>) {
-    let start = out.len();
-    out.put_u16(0);
-    for unit in text.encode_utf16() {
-        let six = |shift: u8| 0x80 | (unit >> shift & 0x3f) as u8;
-        match unit {
-            0..0x80 => out.put_u8(unit as u8),
-            0x80..0x800 => out.put_slice(&[0xc0 | (unit >> 6) as u8, six(0)]),
-            _ => out.put_slice(&[0xe0 | (unit >> 12) as u8, six(6), six(0)]),
-        }
-    }
-    let length = u16::try_from(out.len() - start - 2).expect("4,094 units of three bytes at most");
-    out[start..start + 2].copy_from_slice(&length.to_be_bytes());
+/// The text, unless it is too long for Core's length field.
+pub(super) fn checked(text: &str) -> Option<&str> {
+    const UNITS_MAX: usize = i32::MAX as usize / 2;
+    (text.len() <= UNITS_MAX || text.encode_utf16().count() <= UNITS_MAX).then_some(text)
 }
 
 /// The next simple string.
@@ -98,6 +65,9 @@ fn text(units: impl Iterator<Item = u16>) -> String {
 
 #[cfg(test)]
 mod tests {
+    use bytes::BytesMut;
+    use hind_model::value::core::put_java;
+
     use super::*;
 
     #[test]
@@ -113,8 +83,9 @@ mod tests {
             (&simple, 4 + 8192),
         ];
         for (text, length) in rows {
-            let mut out = Vec::new();
-            assert_eq!(put_java(text, &mut out), Some(()));
+            let mut out = BytesMut::new();
+            assert_eq!(checked(text), Some(text));
+            put_java(text, &mut out);
             assert_eq!(out.len(), 4 + length, "{text}");
             let mut from = &out[..];
             assert_eq!(read_java(&mut from).as_deref(), Some(text));
