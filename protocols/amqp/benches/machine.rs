@@ -121,7 +121,7 @@ impl Client {
             .extend_from_slice(&ProtocolHeader(ProtocolId::Amqp).bytes());
         client.reads();
         client.hears(Event::LoggedIn(Ticket(0), Identity::default()));
-        client.says(&Open {
+        client.sends_frame(&Open {
             container_id: "bench",
             hostname: None,
             max_frame_size: None,
@@ -133,8 +133,8 @@ impl Client {
             desired_capabilities: Symbols::default(),
             properties: None,
         });
-        client.answers_all();
-        client.says(&Begin {
+        client.completes_all();
+        client.sends_frame(&Begin {
             remote_channel: None,
             next_outgoing_id: 0,
             incoming_window: u32::MAX,
@@ -147,7 +147,7 @@ impl Client {
         client
     }
 
-    fn says<'a>(&mut self, performative: &impl Composite<'a>) {
+    fn sends_frame<'a>(&mut self, performative: &impl Composite<'a>) {
         Frame::write(FrameKind::Amqp, 0, &mut self.input, |out| {
             performative.write(&mut Encoder::new(out));
         });
@@ -166,7 +166,7 @@ impl Client {
     }
 
     /// Completes every command of the state machine.
-    fn answers_all(&mut self) {
+    fn completes_all(&mut self) {
         let commands = std::mem::take(&mut self.out.commands);
         for command in commands {
             let ticket = match command {
@@ -252,9 +252,9 @@ fn transfer(number: u32, settled: bool, payload: &[u8], out: &mut BytesMut) {
 
 fn send(what: &str, size: usize, settled: bool, jms: bool) {
     let mut client = Client::new();
-    client.says(&attach(Role::Sender, 0));
-    client.answers_all();
-    client.answers_all();
+    client.sends_frame(&attach(Role::Sender, 0));
+    client.completes_all();
+    client.completes_all();
     let payload = payload(size, jms);
     let mut number = 0;
     let mut frames = BytesMut::new();
@@ -281,9 +281,9 @@ fn send(what: &str, size: usize, settled: bool, jms: bool) {
 
 fn deliver(what: &str, size: usize, jms: bool) {
     let mut client = Client::new();
-    client.says(&attach(Role::Sender, 0));
-    client.answers_all();
-    client.answers_all();
+    client.sends_frame(&attach(Role::Sender, 0));
+    client.completes_all();
+    client.completes_all();
     let payload = payload(size, jms);
     transfer(0, true, &payload, &mut client.input);
     client.reads();
@@ -291,9 +291,9 @@ fn deliver(what: &str, size: usize, jms: bool) {
         panic!("a message is sent");
     };
     let message: Arc<Message> = send.message;
-    client.says(&attach(Role::Receiver, 1));
-    client.answers_all();
-    client.says(&Flow {
+    client.sends_frame(&attach(Role::Receiver, 1));
+    client.completes_all();
+    client.sends_frame(&Flow {
         next_incoming_id: Some(0),
         incoming_window: u32::MAX / 4,
         next_outgoing_id: 1,
@@ -306,7 +306,7 @@ fn deliver(what: &str, size: usize, jms: bool) {
         echo: false,
         properties: None,
     });
-    client.answers_all();
+    client.completes_all();
     let mut number = 0;
     report(what, || {
         for _ in 0..BATCH {

@@ -44,11 +44,11 @@ fn serve(driver: &mut Driver, file: &[u8]) -> Vec<Command> {
                 Command::Download(_, DownloadCommand::Open(_)) => windows = file.chunks(3),
                 Command::Download(id, DownloadCommand::Next) => {
                     if let Some(window) = windows.next() {
-                        driver.tell(Event::Window(id, Bytes::copy_from_slice(window)));
+                        driver.notify(Event::Window(id, Bytes::copy_from_slice(window)));
                     }
                 }
                 Command::Download(id, DownloadCommand::Resume) => {
-                    driver.tell(Event::Window(id, Bytes::new()));
+                    driver.notify(Event::Window(id, Bytes::new()));
                 }
                 Command::Download(_, DownloadCommand::Close) => {}
                 other => others.push(other),
@@ -67,8 +67,8 @@ fn received(mut message: Message, is_large: bool) -> Vec<u8> {
     let mut driver = Driver::receiving();
     driver.deliver(0, message);
     assert_eq!(serve(&mut driver, &file), []);
-    let said = driver.said();
-    said.iter().flat_map(|it| it.payload.to_vec()).collect()
+    let output = driver.frames();
+    output.iter().flat_map(|it| it.payload.to_vec()).collect()
 }
 
 #[test]
@@ -136,9 +136,9 @@ fn a_compressed_message_keeps_its_place_among_the_others() {
     let mut driver = Driver::receiving();
     driver.deliver(0, compressed());
     driver.deliver(0, message("behind"));
-    driver.hears([]);
+    driver.expects([]);
     serve(&mut driver, &[]);
-    driver.hears([
+    driver.expects([
         "transfer delivery-id=0 body=hi",
         "transfer delivery-id=1 body=behind",
     ]);
@@ -161,10 +161,10 @@ fn amqp_2_7_3_max_message_size_applies_to_the_converted_message() {
             snd_settle_mode: Some(1),
             ..receives_from("orders", 0)
         });
-        driver.gives(0, 10);
+        driver.grants(0, 10);
         driver.deliver(0, compressed());
         let asked = serve(&mut driver, &[]);
-        driver.hears([expected]);
+        driver.expects([expected]);
         let settles = |it: &Command| matches!(it, Command::Consumer(_, ConsumerCommand::Settle(_)));
         assert_eq!(asked.iter().any(settles), is_accepted);
     }

@@ -26,7 +26,7 @@ fn millis(millis: u64) -> Duration {
 
 /// A connection that has received these bytes instead of an open frame.
 fn refused_before_open(bytes: &[u8]) -> Driver {
-    let mut driver = Driver::new().let_in();
+    let mut driver = Driver::new().authenticated();
     driver.writes(bytes);
     driver
 }
@@ -34,12 +34,12 @@ fn refused_before_open(bytes: &[u8]) -> Driver {
 #[test]
 fn amqp_2_2_a_header_is_answered_with_the_same() {
     let mut driver = Driver::new();
-    driver.hears([]);
+    driver.expects([]);
     driver.writes(b"AMQP\0\x01\0");
-    driver.hears([]);
+    driver.expects([]);
     driver.writes(b"\0");
-    driver.logs_in();
-    driver.hears(["AMQP 0 1.0.0"]);
+    driver.accept_login();
+    driver.expects(["AMQP 0 1.0.0"]);
 }
 
 #[test]
@@ -53,7 +53,7 @@ fn amqp_2_2_another_header_is_answered_with_ours_and_closed() {
     ] {
         let mut driver = Driver::new();
         driver.writes(header);
-        driver.hears(["AMQP 0 1.0.0"]);
+        driver.expects(["AMQP 0 1.0.0"]);
         assert!(driver.violation.is_some(), "{header:?}");
     }
 }
@@ -65,12 +65,12 @@ fn amqp_2_2_a_client_that_must_log_in_gets_the_sasl_header() {
     let (user, subject) = (None, None);
     let ticket = Some(driver.login().ticket);
     driver.refuse(ticket, Refusal::NotAuthenticated { user, subject });
-    driver.hears(["AMQP 3 1.0.0"]);
+    driver.expects(["AMQP 3 1.0.0"]);
     assert!(matches!(driver.close, Some(Closing::Refused(_))));
 
     let mut driver = Driver::new();
     driver.header(ProtocolId::Tls);
-    driver.hears(["AMQP 3 1.0.0"]);
+    driver.expects(["AMQP 3 1.0.0"]);
     assert!(matches!(driver.close, Some(Closing::Refused(_))));
 }
 
@@ -83,10 +83,10 @@ fn amqp_2_3_1_a_broken_frame_head_closes() {
         [0, 0, 0, 8, 2, 2, 0, 0],
         [0, 0, 0, 8, 2, 1, 0, 0],
     ] {
-        refused_before_open(&head).hears_close("amqp:connection:framing-error");
+        refused_before_open(&head).expects_close("amqp:connection:framing-error");
         let mut driver = Driver::begun();
         driver.writes(&head);
-        driver.hears_close("amqp:connection:framing-error");
+        driver.expects_close("amqp:connection:framing-error");
     }
 }
 
@@ -99,7 +99,7 @@ fn amqp_2_3_2_a_frame_begins_with_a_performative() {
             out.extend_from_slice(body)
         });
         driver.writes(&out);
-        driver.hears_close("amqp:connection:framing-error");
+        driver.expects_close("amqp:connection:framing-error");
     }
 }
 
@@ -117,17 +117,17 @@ fn amqp_2_8_15_a_malformed_performative_closes() {
     ] {
         let mut driver = Driver::begun();
         driver.writes(bytes);
-        driver.hears_close(condition);
+        driver.expects_close(condition);
     }
 }
 
 #[test]
 fn amqp_2_4_1_open_is_answered_with_open() {
-    let mut driver = Driver::new().let_in();
-    driver.says(&open());
-    driver.hears([]);
-    driver.agrees();
-    driver.hears([
+    let mut driver = Driver::new().authenticated();
+    driver.sends_frame(&open());
+    driver.expects([]);
+    driver.completes_all();
+    driver.expects([
         "open channel=0 container-id=node max-frame-size=131072 channel-max=65535 idle-time-out=30000 \
             offered-capabilities=[sole-connection-for-container,DELAYED_DELIVERY,SHARED-SUBS,ANONYMOUS-RELAY]",
     ]);
@@ -137,14 +137,14 @@ fn amqp_2_4_1_open_is_answered_with_open() {
 fn amqp_2_4_1_the_first_frame_is_open() {
     let mut driver = refused_before_open(&frame(0, &begin()));
     assert!(driver.asked().is_empty());
-    driver.hears(["open", "close channel=0 error=amqp:illegal-state"]);
+    driver.expects(["open", "close channel=0 error=amqp:illegal-state"]);
 }
 
 #[test]
 fn amqp_2_4_6_a_second_open_closes() {
     let mut driver = Driver::new().open(&open());
-    driver.says(&open());
-    driver.hears_close("amqp:illegal-state");
+    driver.sends_frame(&open());
+    driver.expects_close("amqp:illegal-state");
 }
 
 #[test]
@@ -157,14 +157,14 @@ fn amqp_2_4_1_our_open_fits_into_the_frames_of_the_client() {
     };
     for (max_frame_size, has_room) in [(None, true), (Some(512), false)] {
         let mut driver = Driver::new();
-        driver.tell(Event::Topology(Arc::new(topology.clone())));
-        let mut driver = driver.let_in();
-        driver.says(&Open {
+        driver.notify(Event::Topology(Arc::new(topology.clone())));
+        let mut driver = driver.authenticated();
+        driver.sends_frame(&Open {
             max_frame_size,
             ..open()
         });
-        driver.agrees();
-        let opened = driver.said_one();
+        driver.completes_all();
+        let opened = driver.only_frame();
         assert_eq!(opened.get("properties").is_some(), has_room, "{opened}");
         let length = opened.to_string().len();
         assert!(has_room || length < 512, "{length}");
@@ -174,23 +174,23 @@ fn amqp_2_4_1_our_open_fits_into_the_frames_of_the_client() {
 #[test]
 fn amqp_2_7_1_an_open_with_a_container_id_alone_is_enough() {
     let mut driver = Driver::new().open(&open());
-    driver.says_on(65_535, &begin());
-    driver.hears(["begin remote-channel=65535"]);
-    driver.says_on(65_535, &receives_from("orders", 0));
-    driver.agrees();
-    driver.hears(["attach"]);
+    driver.sends_frame_on(65_535, &begin());
+    driver.expects(["begin remote-channel=65535"]);
+    driver.sends_frame_on(65_535, &receives_from("orders", 0));
+    driver.completes_all();
+    driver.expects(["attach"]);
     let credit = Flow {
         handle: Some(0),
         link_credit: Some(1),
         ..flow()
     };
-    driver.says_on(65_535, &credit);
+    driver.sends_frame_on(65_535, &credit);
     // One frame, whatever the length of the message, and no heartbeats.
     driver.deliver(0, message(&"x".repeat(1_000_000)));
-    driver.hears(["transfer !more"]);
-    driver.says_on(65_535, &flow());
+    driver.expects(["transfer !more"]);
+    driver.sends_frame_on(65_535, &flow());
     driver.passes(millis(59_000));
-    driver.hears([]);
+    driver.expects([]);
 }
 
 #[test]
@@ -204,65 +204,65 @@ fn amqp_2_4_2_pipelined_frames_are_answered_in_order() {
         frame(0, &sends_to("orders", 0)),
     ];
     driver.writes(&frames.concat());
-    driver.logs_in();
-    driver.agrees();
-    driver.hears(["AMQP 0 1.0.0", "open", "begin", "attach", "flow handle=0"]);
+    driver.accept_login();
+    driver.completes_all();
+    driver.expects(["AMQP 0 1.0.0", "open", "begin", "attach", "flow handle=0"]);
 
     let mut driver = Driver::new();
     driver.writes(&[&header[..], &frame(0, &open()), &frame(0, &CLOSE)].concat());
-    driver.logs_in();
-    driver.agrees();
-    driver.hears(["AMQP 0 1.0.0", "open", "close !error"]);
+    driver.accept_login();
+    driver.completes_all();
+    driver.expects(["AMQP 0 1.0.0", "open", "close !error"]);
     assert_eq!(driver.close, Some(Closing::Orderly));
 }
 
 #[test]
 fn amqp_2_4_3_close_is_answered_and_nothing_follows_it() {
     let mut driver = Driver::receiving();
-    driver.says(&CLOSE);
+    driver.sends_frame(&CLOSE);
     let commands = driver.asked();
     assert!(matches!(
         commands.last(),
         Some(Command::Session(_, SessionCommand::Close(Some(_))))
     ));
     driver.deliver(0, message("late"));
-    driver.hears([]);
+    driver.expects([]);
     driver.done(commands.last().and_then(crate::driver::ticket));
-    driver.hears(["close channel=0 !error"]);
+    driver.expects(["close channel=0 !error"]);
     assert_eq!(driver.close, Some(Closing::Orderly));
     driver.deliver(0, message("later"));
-    driver.tell(Event::Stopping);
-    driver.says(&begin());
+    driver.notify(Event::Stopping);
+    driver.sends_frame(&begin());
     driver.passes(millis(100_000));
-    driver.hears([]);
+    driver.expects([]);
 }
 
 #[test]
 fn amqp_2_4_3_close_may_come_on_any_channel() {
     let mut driver = Driver::begun();
-    driver.says_on(5, &CLOSE);
-    driver.agrees();
-    driver.hears(["close channel=0 !error"]);
+    driver.sends_frame_on(5, &CLOSE);
+    driver.completes_all();
+    driver.expects(["close channel=0 !error"]);
 }
 
 #[test]
 fn amqp_2_4_3_our_close_waits_for_the_reply_until_a_timeout() {
     let mut driver = Driver::begun();
-    driver.says(&open());
-    driver.hears(["close error=amqp:illegal-state"]);
+    driver.sends_frame(&open());
+    driver.expects(["close error=amqp:illegal-state"]);
     driver.passes(millis(1_900));
     assert_eq!(driver.close, None);
     driver.passes(millis(100));
     assert!(matches!(driver.close, Some(Closing::Refused(_))));
-    driver.hears([]);
+    driver.expects([]);
 }
 
 #[test]
 fn amqp_2_4_4_both_may_close_at_once() {
-    let mut driver = Driver::new().open(&follower());
-    driver.tell(Event::Stopping);
-    driver.says(&CLOSE);
-    driver.hears(["close error=amqp:connection:forced"]);
+    let mut driver = Driver::new().open(&follows_redirects());
+    driver.notify(Event::Stopping);
+    driver.sends_frame(&CLOSE);
+    driver.expects(["close error=amqp:connection:forced"]);
     assert!(driver.close.is_some());
 }
 
@@ -276,7 +276,7 @@ fn amqp_2_4_6_after_an_error_frames_are_discarded_until_close() {
         transferred(&transfer(1), &text("lost, too")),
     ];
     driver.writes(&frames.concat());
-    driver.hears(["close error=amqp:illegal-state"]);
+    driver.expects(["close error=amqp:illegal-state"]);
     assert!(driver.close.is_some() && driver.asked().is_empty());
 }
 
@@ -284,9 +284,9 @@ fn amqp_2_4_6_after_an_error_frames_are_discarded_until_close() {
 fn amqp_2_4_5_the_idle_timeout_closes() {
     let mut driver = Driver::begun();
     driver.passes(millis(59_999));
-    driver.hears([]);
+    driver.expects([]);
     driver.passes(millis(1));
-    driver.hears_close("amqp:resource-limit-exceeded");
+    driver.expects_close("amqp:resource-limit-exceeded");
 }
 
 #[test]
@@ -296,10 +296,10 @@ fn amqp_2_4_5_the_announced_idle_timeout_is_half_of_ours() {
         ("0", "open !idle-time-out"),
     ] {
         let options = Options::parse([("amqpIdleTimeout", parameter)]);
-        let mut driver = Driver::with(options.expect("a valid parameter")).let_in();
-        driver.says(&open());
-        driver.agrees();
-        driver.hears([told]);
+        let mut driver = Driver::with(options.expect("a valid parameter")).authenticated();
+        driver.sends_frame(&open());
+        driver.completes_all();
+        driver.expects([told]);
     }
 }
 
@@ -311,7 +311,7 @@ fn amqp_2_4_5_empty_frames_keep_the_connection() {
         let [high, low] = channel.to_be_bytes();
         driver.writes(&[0, 0, 0, 8, 2, 0, high, low]);
     }
-    driver.hears([]);
+    driver.expects([]);
 }
 
 #[test]
@@ -323,23 +323,23 @@ fn amqp_2_4_5_heartbeats_are_sent_within_the_clients_idle_timeout() {
     let mut driver = Driver::new().open(&idle(Some(1_000)));
     for _ in 0..3 {
         driver.passes(millis(500));
-        driver.hears(["empty channel=0"]);
+        driver.expects(["empty channel=0"]);
     }
     // Any other frame counts as a heartbeat.
     driver.passes(millis(400));
     let mut driver = driver.begin(&begin());
     driver.passes(millis(400));
-    driver.hears([]);
+    driver.expects([]);
     driver.passes(millis(100));
-    driver.hears(["empty"]);
-    driver.says(&open());
-    driver.hears(["close"]);
+    driver.expects(["empty"]);
+    driver.sends_frame(&open());
+    driver.expects(["close"]);
     driver.passes(millis(1_000));
-    driver.hears([]);
+    driver.expects([]);
     for never in [None, Some(0)] {
         let mut driver = Driver::new().open(&idle(never));
         driver.passes(millis(50_000));
-        driver.hears([]);
+        driver.expects([]);
     }
 }
 
@@ -347,10 +347,10 @@ fn amqp_2_4_5_heartbeats_are_sent_within_the_clients_idle_timeout() {
 fn amqp_2_7_1_a_frame_longer_than_ours_closes() {
     let mut driver = Driver::begun();
     driver.writes(&131_072_u32.to_be_bytes());
-    driver.hears([]);
+    driver.expects([]);
     let mut driver = Driver::begun();
     driver.writes(&131_073_u32.to_be_bytes());
-    driver.hears_close("amqp:connection:framing-error");
+    driver.expects_close("amqp:connection:framing-error");
 }
 
 #[test]
@@ -361,13 +361,13 @@ fn amqp_2_7_1_no_frame_is_longer_than_the_client_takes() {
     };
     let mut driver = Driver::new().open(&small).begin(&begin());
     driver.attach(&receives_from("orders", 0));
-    driver.gives(0, 10);
+    driver.grants(0, 10);
     driver.deliver(0, message(&"x".repeat(1_300)));
-    let said = driver.said();
-    let payload: usize = said.iter().map(|part| part.payload.len()).sum();
-    let frames = said.iter().filter(|part| part.payload.len() < 512 - 8);
-    assert!(payload > 1_300 && frames.count() == said.len());
-    let more = said.iter().map(|part| part.is("transfer more"));
+    let output = driver.frames();
+    let payload: usize = output.iter().map(|part| part.payload.len()).sum();
+    let frames = output.iter().filter(|part| part.payload.len() < 512 - 8);
+    assert!(payload > 1_300 && frames.count() == output.len());
+    let more = output.iter().map(|part| part.is("transfer more"));
     assert_eq!(more.collect::<Vec<_>>(), [true, true, true, false]);
 }
 
@@ -381,13 +381,13 @@ fn amqp_2_7_1_a_max_frame_size_below_512_closes() {
             ..open()
         },
     ));
-    driver.hears(["open", "close error=amqp:invalid-field"]);
+    driver.expects(["open", "close error=amqp:invalid-field"]);
 }
 
 #[test]
 fn amqp_2_7_1_a_channel_beyond_ours_closes() {
     let mut driver = refused_before_open(&frame(1, &open()));
-    driver.hears(["open", "close error=amqp:connection:framing-error"]);
+    driver.expects(["open", "close error=amqp:connection:framing-error"]);
 }
 
 #[test]
@@ -398,20 +398,20 @@ fn amqp_2_7_1_no_more_sessions_than_the_client_has_channels() {
         ..open()
     };
     let mut driver = Driver::new().open(&one).begin(&begin());
-    driver.says_on(1, &begin());
-    driver.hears_close("amqp:not-allowed");
+    driver.sends_frame_on(1, &begin());
+    driver.expects_close("amqp:not-allowed");
 }
 
 #[test]
 fn amqp_2_7_1_unknown_capabilities_are_ignored() {
     let desired_capabilities = Symbols(vec!["x"]);
-    let mut driver = Driver::new().let_in();
-    driver.says(&Open {
+    let mut driver = Driver::new().authenticated();
+    driver.sends_frame(&Open {
         desired_capabilities: desired_capabilities.clone(),
         ..open()
     });
-    driver.agrees();
-    let opened = driver.said_one();
+    driver.completes_all();
+    let opened = driver.only_frame();
     assert!(opened.get("offered-capabilities") != Some("x") && opened.is("open"));
     let mut driver = driver.begin(&Begin {
         desired_capabilities: desired_capabilities.clone(),
@@ -419,20 +419,20 @@ fn amqp_2_7_1_unknown_capabilities_are_ignored() {
     });
     let mut attach = sends_to("orders", 0);
     attach.desired_capabilities = desired_capabilities;
-    driver.says(&attach);
-    driver.agrees();
-    driver.hears(["attach !offered-capabilities", "flow"]);
+    driver.sends_frame(&attach);
+    driver.completes_all();
+    driver.expects(["attach !offered-capabilities", "flow"]);
 }
 
 #[test]
 fn amqp_2_8_16_an_operator_closes_and_detaches_with_forced() {
     let mut driver = Driver::receiving();
     let why = Refusal::Unknown("consumer: it was closed by management");
-    driver.tell(Event::Detached(ConsumerId(0), why));
-    driver.hears(["detach handle=0 closed error=amqp:link:detach-forced"]);
-    let mut driver = Driver::new().open(&follower());
-    driver.tell(Event::Stopping);
-    driver.hears_close("amqp:connection:forced");
+    driver.notify(Event::Detached(ConsumerId(0), why));
+    driver.expects(["detach handle=0 closed error=amqp:link:detach-forced"]);
+    let mut driver = Driver::new().open(&follows_redirects());
+    driver.notify(Event::Stopping);
+    driver.expects_close("amqp:connection:forced");
 }
 
 fn served_elsewhere() -> Event {
@@ -443,7 +443,7 @@ fn served_elsewhere() -> Event {
 }
 
 /// The open frame of Qpid JMS, which follows redirects.
-fn follower() -> Open<'static> {
+fn follows_redirects() -> Open<'static> {
     Open {
         desired_capabilities: Symbols(vec!["sole-connection-for-container"]),
         ..open()
@@ -456,20 +456,20 @@ const REDIRECT: &str = "close error=amqp:connection:redirect \
 #[test]
 fn amqp_2_8_16_a_backup_redirects_to_the_active_broker() {
     let mut driver = Driver::new();
-    driver.tell(served_elsewhere());
+    driver.notify(served_elsewhere());
     driver.header(ProtocolId::Amqp);
-    driver.says(&follower());
-    let said = driver.said();
-    assert!(said[1].is("open") && said[1].get("properties").is_some());
-    assert!(said[2].is(REDIRECT), "{}", said[2]);
+    driver.sends_frame(&follows_redirects());
+    let output = driver.frames();
+    assert!(output[1].is("open") && output[1].get("properties").is_some());
+    assert!(output[2].is(REDIRECT), "{}", output[2]);
 }
 
 #[test]
 fn amqp_2_8_16_a_broker_that_hands_over_redirects_its_clients() {
-    let mut driver = Driver::new().open(&follower());
-    driver.tell(served_elsewhere());
-    driver.tell(Event::Stopping);
-    driver.hears([REDIRECT]);
+    let mut driver = Driver::new().open(&follows_redirects());
+    driver.notify(served_elsewhere());
+    driver.notify(Event::Stopping);
+    driver.expects([REDIRECT]);
 }
 
 #[test]
@@ -479,26 +479,26 @@ fn amqp_2_8_16_failover_list_and_redirect_have_the_scheme_of_the_connector() {
             peer_has_tls,
             ..Options::default()
         });
-        driver.tell(Event::Topology(Arc::new(Topology {
+        driver.notify(Event::Topology(Arc::new(Topology {
             backup: Some("there.example:5672".into()),
             is_here: true,
             ..Topology::default()
         })));
-        let mut driver = driver.let_in();
-        driver.says(&follower());
-        driver.agrees();
+        let mut driver = driver.authenticated();
+        driver.sends_frame(&follows_redirects());
+        driver.completes_all();
         let there = format!(
             "[hostname:there.example,network-host:there.example,port:5672,scheme:{scheme}]"
         );
-        let opened = driver.said_one();
+        let opened = driver.only_frame();
         let properties = opened.get("properties").unwrap_or_default();
         assert!(
             properties.contains(&format!("failover-server-list:[{there}]")),
             "{opened}"
         );
-        driver.tell(served_elsewhere());
-        driver.tell(Event::Stopping);
-        driver.hears([&format!(
+        driver.notify(served_elsewhere());
+        driver.notify(Event::Stopping);
+        driver.expects([&format!(
             "close error=amqp:connection:redirect info={there}"
         )]);
     }
@@ -507,18 +507,18 @@ fn amqp_2_8_16_failover_list_and_redirect_have_the_scheme_of_the_connector() {
 #[test]
 fn a_client_that_does_not_follow_redirects_is_dropped_without_a_close() {
     let mut driver = Driver::new();
-    driver.tell(served_elsewhere());
+    driver.notify(served_elsewhere());
     driver.header(ProtocolId::Amqp);
-    driver.says(&open());
-    driver.hears(["AMQP 0 1.0.0"]);
+    driver.sends_frame(&open());
+    driver.expects(["AMQP 0 1.0.0"]);
     assert!(matches!(driver.close, Some(Closing::Refused(_))));
     for has_heir in [false, true] {
         let mut driver = Driver::begun();
         if has_heir {
-            driver.tell(served_elsewhere());
+            driver.notify(served_elsewhere());
         }
-        driver.tell(Event::Stopping);
-        driver.hears([]);
+        driver.notify(Event::Stopping);
+        driver.expects([]);
         assert!(matches!(driver.close, Some(Closing::Refused(_))));
     }
 }
@@ -526,17 +526,17 @@ fn a_client_that_does_not_follow_redirects_is_dropped_without_a_close() {
 #[test]
 fn two_connections_of_a_container_are_refused_if_one_wants_to_be_the_only_one() {
     let desired_capabilities = Symbols(vec!["sole-connection-for-container"]);
-    let mut driver = Driver::new().let_in();
-    driver.says(&Open {
+    let mut driver = Driver::new().authenticated();
+    driver.sends_frame(&Open {
         desired_capabilities,
         ..open()
     });
     let commands = driver.asked();
     let ticket = commands.iter().find_map(crate::driver::ticket);
     driver.refuse(ticket, Refusal::MetadataInUse("c".into()));
-    let said = driver.said();
-    let properties = said[0].get("properties").unwrap_or_default();
+    let output = driver.frames();
+    let properties = output[0].get("properties").unwrap_or_default();
     assert!(properties.contains("amqp:connection-establishment-failed:true"));
     let close = "close error=amqp:invalid-field info=[invalid-field:container-id]";
-    assert!(said[1].is(close), "{}", said[1]);
+    assert!(output[1].is(close), "{}", output[1]);
 }

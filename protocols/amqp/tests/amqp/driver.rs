@@ -15,16 +15,16 @@ use hind_model::address::queue_options::QueueOptions;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::address::settings::AddressSettings;
 use hind_model::command::{
-    Command, ConsumerCommand, ConsumerOpen, Deliveries, Outcome as Fate, ResourceCommand, Send,
-    SessionCommand, TransactionCommand, UploadCommand,
+    Command, ConsumerCommand, ConsumerOpen, Deliveries, Outcome as EngineOutcome, ResourceCommand,
+    Send, SessionCommand, TransactionCommand, UploadCommand,
 };
-use hind_model::event::{Event, QueueFacts};
+use hind_model::event::QueueFacts;
 use hind_model::id::{ConsumerId, DeliveryId, Ticket};
 use hind_model::message::{Kind, Message};
 use hind_model::terminus::TerminusCommand;
 pub use hind_test_driver::WALL;
 
-use crate::words::Sent;
+use crate::rendering::Sent;
 
 /// The shared driver around an AMQP connection.
 #[derive(Debug)]
@@ -56,19 +56,19 @@ impl Driver {
     }
 
     /// A client that has logged in without SASL and has sent no frame yet.
-    pub fn let_in(mut self) -> Self {
+    pub fn authenticated(mut self) -> Self {
         self.header(ProtocolId::Amqp);
-        self.logs_in();
-        self.hears(["AMQP 0 1.0.0"]);
+        self.accept_login();
+        self.expects(["AMQP 0 1.0.0"]);
         self
     }
 
     /// A client whose connection is open.
     pub fn open(self, open: &Open<'_>) -> Self {
-        let mut driver = self.let_in();
-        driver.says(open);
-        driver.agrees();
-        driver.hears(["open"]);
+        let mut driver = self.authenticated();
+        driver.sends_frame(open);
+        driver.completes_all();
+        driver.expects(["open"]);
         driver
     }
 
@@ -78,9 +78,9 @@ impl Driver {
     }
 
     pub fn begin(mut self, begin: &Begin<'_>) -> Self {
-        self.says(begin);
-        self.agrees();
-        self.hears(["begin"]);
+        self.sends_frame(begin);
+        self.completes_all();
+        self.expects(["begin"]);
         self
     }
 
@@ -95,24 +95,24 @@ impl Driver {
     pub fn receiving() -> Self {
         let mut driver = Self::begun();
         driver.attach(&receives_from("orders", 0));
-        driver.gives(0, 10);
+        driver.grants(0, 10);
         driver
     }
 
     /// Attaches a link while the engine completes all commands, and returns those. The broker's frames are consumed.
     pub fn attach(&mut self, attach: &Attach<'_>) -> Vec<Command> {
-        self.says(attach);
-        let commands = self.agrees();
-        let said = self.said();
-        assert!(said[0].is("attach"), "{}", said[0]);
-        let is_detach = |said: &Sent| said.is("detach");
-        assert!(!said.iter().any(is_detach), "refused: {}", said[1]);
+        self.sends_frame(attach);
+        let commands = self.completes_all();
+        let output = self.frames();
+        assert!(output[0].is("attach"), "{}", output[0]);
+        let is_detach = |output: &Sent| output.is("detach");
+        assert!(!output.iter().any(is_detach), "refused: {}", output[1]);
         commands
     }
 
     /// The client grants credit, counted from the first message.
-    pub fn gives(&mut self, handle: u32, credit: u32) {
-        self.says(&Flow {
+    pub fn grants(&mut self, handle: u32, credit: u32) {
+        self.sends_frame(&Flow {
             handle: Some(handle),
             delivery_count: Some(0),
             link_credit: Some(credit),
@@ -127,11 +127,11 @@ impl Driver {
     }
 
     /// The client sends a frame on channel 0.
-    pub fn says<'p>(&mut self, performative: &impl Composite<'p>) {
-        self.says_on(0, performative);
+    pub fn sends_frame<'p>(&mut self, performative: &impl Composite<'p>) {
+        self.sends_frame_on(0, performative);
     }
 
-    pub fn says_on<'p>(&mut self, channel: u16, performative: &impl Composite<'p>) {
+    pub fn sends_frame_on<'p>(&mut self, channel: u16, performative: &impl Composite<'p>) {
         self.writes(&frame(channel, performative));
     }
 
@@ -144,18 +144,8 @@ impl Driver {
         self.pending_login().is_some()
     }
 
-    /// The login modules let the client in.
-    pub fn logs_in(&mut self) {
-        self.accept_login();
-    }
-
-    /// The engine says something; then the host offers what was left unread.
-    pub fn tell(&mut self, event: Event) {
-        self.notify(event);
-    }
-
     /// The engine completes all commands until no more follow. Returns them.
-    pub fn agrees(&mut self) -> Vec<Command> {
+    pub fn completes_all(&mut self) -> Vec<Command> {
         let mut all = Vec::new();
         loop {
             let commands = self.asked();
@@ -177,43 +167,43 @@ impl Driver {
     }
 
     /// The frames that the broker has sent since the last call.
-    pub fn said(&mut self) -> Vec<Sent> {
+    pub fn frames(&mut self) -> Vec<Sent> {
         Sent::all(&self.output_bytes())
     }
 
     /// The only frame that the broker has sent.
-    pub fn said_one(&mut self) -> Sent {
-        let mut said = self.said();
-        assert_eq!(said.len(), 1, "{said:#?}");
-        said.remove(0)
+    pub fn only_frame(&mut self) -> Sent {
+        let mut output = self.frames();
+        assert_eq!(output.len(), 1, "{output:#?}");
+        output.remove(0)
     }
 
     /// Asserts that the broker has sent exactly these frames since the last call, each with at least the given fields.
     #[track_caller]
-    pub fn hears<const N: usize>(&mut self, expected: [&str; N]) {
-        let said = self.said();
-        let pairs = said.iter().zip(expected);
-        let is_it = said.len() == N && pairs.into_iter().all(|(said, it)| said.is(it));
-        let said: Vec<_> = said.iter().map(ToString::to_string).collect();
-        assert!(is_it, "expected {expected:#?}\nheard {said:#?}");
+    pub fn expects<const N: usize>(&mut self, expected: [&str; N]) {
+        let output = self.frames();
+        let pairs = output.iter().zip(expected);
+        let is_it = output.len() == N && pairs.into_iter().all(|(output, it)| output.is(it));
+        let output: Vec<_> = output.iter().map(ToString::to_string).collect();
+        assert!(is_it, "expected {expected:#?}\nreceived {output:#?}");
     }
 
     /// Asserts that the broker's last frame is a close with this condition, and that it closes the socket on the
     /// client's reply.
     #[track_caller]
-    pub fn hears_close(&mut self, condition: &str) {
-        let said = self.said();
-        let last = said.last().expect("a close");
+    pub fn expects_close(&mut self, condition: &str) {
+        let output = self.frames();
+        let last = output.last().expect("a close");
         let close = format!("close channel=0 error={condition}");
-        assert!(last.is(&close), "expected {close}, heard {last}");
+        assert!(last.is(&close), "expected {close}, received {last}");
         assert_eq!(self.close, None);
-        self.says(&hind_amqp::codec::Close { error: None });
+        self.sends_frame(&hind_amqp::codec::Close { error: None });
         self.assert_closed_with_error();
-        self.hears([]);
+        self.expects([]);
     }
 
     /// The messages that were submitted to the engine. Session commands are skipped.
-    pub fn asked_sends(&mut self) -> Vec<Send> {
+    pub fn submitted_sends(&mut self) -> Vec<Send> {
         let commands = self.asked().into_iter();
         commands
             .filter_map(|command| match command {
@@ -225,14 +215,14 @@ impl Driver {
     }
 
     #[track_caller]
-    pub fn asked_send(&mut self) -> Send {
-        let mut sends = self.asked_sends();
+    pub fn submitted_send(&mut self) -> Send {
+        let mut sends = self.submitted_sends();
         assert_eq!(sends.len(), 1, "{sends:#?}");
         sends.remove(0)
     }
 
     /// The outcomes that were submitted to the engine, by the engine's delivery id.
-    pub fn asked_settles(&mut self) -> Vec<(u64, Fate)> {
+    pub fn submitted_settles(&mut self) -> Vec<(u64, EngineOutcome)> {
         let commands = self.asked().into_iter();
         commands
             .map(|command| match command {

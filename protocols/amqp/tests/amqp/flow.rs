@@ -51,11 +51,11 @@ fn amqp_2_6_7_a_sender_gets_credit_and_more_in_time() {
     let mut driver = Driver::begun();
     let mut attach = sends_to("orders", 0);
     attach.initial_delivery_count = Some(50);
-    driver.says(&attach);
-    driver.agrees();
-    driver.hears(["attach", "flow delivery-count=50 link-credit=1000"]);
+    driver.sends_frame(&attach);
+    driver.completes_all();
+    driver.expects(["attach", "flow delivery-count=50 link-credit=1000"]);
     for id in 0..700 {
-        assert!(driver.said().is_empty());
+        assert!(driver.frames().is_empty());
         let settled = true;
         driver.sends(
             &Transfer {
@@ -64,18 +64,18 @@ fn amqp_2_6_7_a_sender_gets_credit_and_more_in_time() {
             },
             &text("x"),
         );
-        driver.agrees();
+        driver.completes_all();
     }
-    driver.hears(["flow delivery-count=750 link-credit=1000"]);
+    driver.expects(["flow delivery-count=750 link-credit=1000"]);
 }
 
 #[test]
 fn credit_waits_until_the_address_has_capacity() {
     let mut driver = Driver::begun();
-    driver.says(&sends_to("orders", 0));
+    driver.sends_frame(&sends_to("orders", 0));
     let target = driver.asked_one();
     driver.done(ticket(&target));
-    driver.hears(["attach"]);
+    driver.expects(["attach"]);
     let Command::Session(
         _,
         SessionCommand::Room {
@@ -88,7 +88,7 @@ fn credit_waits_until_the_address_has_capacity() {
     assert_eq!(&*address, "orders");
     // If the engine refuses the request, credit is granted and each message is refused by itself.
     driver.refuse(Some(ticket), Refusal::AddressFull(address));
-    driver.hears(["flow link-credit=1000"]);
+    driver.expects(["flow link-credit=1000"]);
 }
 
 /// A client with a credit of three that has sent one message to a full address, and the ticket of the request for
@@ -105,9 +105,9 @@ fn refused(options: Options) -> (Driver, Option<Ticket>) {
     };
     let mut driver = Driver::with(options).open(&open()).begin(&begin());
     driver.attach(&sends_to("orders", 0));
-    driver.said();
+    driver.frames();
     driver.sends(&transfer(0), &text("x"));
-    let send = driver.asked_send();
+    let send = driver.submitted_send();
     driver.refuse(send.ticket, Refusal::AddressFull("orders".into()));
     let room = driver.asked().iter().find_map(ticket);
     (driver, room)
@@ -116,30 +116,30 @@ fn refused(options: Options) -> (Driver, Option<Ticket>) {
 #[test]
 fn amqp_2_6_7_a_full_address_drains_the_credit() {
     let (mut driver, room) = refused(Options::default());
-    driver.hears([
+    driver.expects([
         "flow delivery-count=1 link-credit=2 drain",
         "disposition state=rejected(amqp:resource-limit-exceeded)",
     ]);
     // One more message was in flight.
     driver.sends(&transfer(1), &text("x"));
-    let send = driver.asked_send();
+    let send = driver.submitted_send();
     driver.refuse(send.ticket, Refusal::AddressFull("orders".into()));
-    driver.hears(["disposition state=rejected(amqp:resource-limit-exceeded)"]);
-    driver.says(&credit(3, 0));
-    assert!(driver.said().is_empty());
+    driver.expects(["disposition state=rejected(amqp:resource-limit-exceeded)"]);
+    driver.sends_frame(&credit(3, 0));
+    assert!(driver.frames().is_empty());
     assert!(driver.asked().is_empty());
     driver.done(room);
-    driver.hears(["flow delivery-count=3 link-credit=3 !drain"]);
+    driver.expects(["flow delivery-count=3 link-credit=3 !drain"]);
     driver.passes(Duration::from_secs(600));
-    assert!(driver.said().is_empty());
+    assert!(driver.frames().is_empty());
 }
 
 #[test]
 fn a_client_that_ignores_a_drain_continues_when_the_address_has_capacity() {
     let (mut driver, room) = refused(Options::default());
-    driver.said();
+    driver.frames();
     driver.done(room);
-    driver.hears(["flow delivery-count=1 link-credit=3 !drain"]);
+    driver.expects(["flow delivery-count=1 link-credit=3 !drain"]);
 }
 
 #[test]
@@ -149,11 +149,11 @@ fn a_client_that_keeps_its_credit_for_too_long_loses_its_link() {
         drain_time_out,
         ..Options::default()
     });
-    driver.said();
+    driver.frames();
     driver.passes(Duration::from_secs(4));
-    assert!(driver.said().is_empty());
+    assert!(driver.frames().is_empty());
     driver.passes(Duration::from_secs(1));
-    driver.hears(["detach closed error=amqp:link:detach-forced"]);
+    driver.expects(["detach closed error=amqp:link:detach-forced"]);
 }
 
 #[test]
@@ -163,7 +163,7 @@ fn credit_is_not_drained_if_the_acceptor_disables_draining() {
         drain_when_full,
         ..Options::default()
     });
-    driver.hears(["disposition state=rejected(amqp:resource-limit-exceeded)"]);
+    driver.expects(["disposition state=rejected(amqp:resource-limit-exceeded)"]);
 }
 
 #[test]
@@ -171,25 +171,25 @@ fn amqp_2_6_7_without_credit_nothing_is_sent() {
     let mut driver = Driver::begun();
     let commands = driver.attach(&receives_from("orders", 0));
     assert_eq!(opened(&commands).credit, Credit::messages(0));
-    driver.says(&credit(0, 1));
+    driver.sends_frame(&credit(0, 1));
     assert_eq!(given(&mut driver), [1]);
     driver.deliver(0, message("x"));
-    driver.hears(["transfer"]);
+    driver.expects(["transfer"]);
 }
 
 #[test]
 fn amqp_2_6_7_credit_counts_from_what_the_client_has_seen() {
     let mut driver = Driver::begun();
     driver.attach(&receives_from("orders", 0));
-    driver.says(&credit(0, 5));
+    driver.sends_frame(&credit(0, 5));
     assert_eq!(given(&mut driver), [5]);
     for _ in 0..5 {
         driver.deliver(0, message("x"));
     }
     // The client has seen two messages and grants five more from there; three are in flight.
-    driver.says(&credit(2, 5));
+    driver.sends_frame(&credit(2, 5));
     assert_eq!(given(&mut driver), [2]);
-    driver.says(&credit(5, 2));
+    driver.sends_frame(&credit(5, 2));
     assert_eq!(given(&mut driver), [0_i64; 0]);
 }
 
@@ -197,17 +197,17 @@ fn amqp_2_6_7_credit_counts_from_what_the_client_has_seen() {
 fn amqp_2_6_7_the_largest_link_credit_is_granted_in_full() {
     let mut driver = Driver::begun();
     driver.attach(&receives_from("orders", 0));
-    driver.says(&credit(0, u32::MAX));
+    driver.sends_frame(&credit(0, u32::MAX));
     assert_eq!(given(&mut driver), [i64::from(u32::MAX)]);
     driver.deliver(0, message("x"));
-    driver.hears(["transfer body=x"]);
-    driver.says(&Flow {
+    driver.expects(["transfer body=x"]);
+    driver.sends_frame(&Flow {
         drain: true,
         ..credit(1, u32::MAX)
     });
-    driver.agrees();
-    driver.hears(["flow delivery-count=0 link-credit=0 drain"]);
-    driver.says(&credit(0, 2));
+    driver.completes_all();
+    driver.expects(["flow delivery-count=0 link-credit=0 drain"]);
+    driver.sends_frame(&credit(0, 2));
     assert_eq!(given(&mut driver), [2]);
 }
 
@@ -222,7 +222,7 @@ fn amqp_2_6_7_credit_before_our_attach_counts_from_our_first() {
     let open = driver.asked_one();
     driver.done(ticket(&open));
     assert_eq!(given(&mut driver), [3]);
-    driver.hears(["attach"]);
+    driver.expects(["attach"]);
 }
 
 #[test]
@@ -230,7 +230,7 @@ fn amqp_2_6_7_drain_uses_the_credit_up() {
     let mut driver = Driver::begun();
     driver.attach(&receives_from("orders", 0));
     let drain = true;
-    driver.says(&Flow {
+    driver.sends_frame(&Flow {
         drain,
         ..credit(0, 10)
     });
@@ -238,15 +238,15 @@ fn amqp_2_6_7_drain_uses_the_credit_up() {
         driver.deliver(0, message(body));
     }
     flushed(&mut driver);
-    driver.hears(["transfer body=a", "transfer body=b", "transfer body=c"]);
+    driver.expects(["transfer body=a", "transfer body=b", "transfer body=c"]);
     flushed(&mut driver);
-    driver.hears(["flow handle=0 delivery-count=10 link-credit=0 drain !echo"]);
-    driver.says(&Flow {
+    driver.expects(["flow handle=0 delivery-count=10 link-credit=0 drain !echo"]);
+    driver.sends_frame(&Flow {
         drain,
         ..credit(10, 2)
     });
-    driver.agrees();
-    driver.hears(["flow delivery-count=12 link-credit=0 drain"]);
+    driver.completes_all();
+    driver.expects(["flow delivery-count=12 link-credit=0 drain"]);
 }
 
 #[test]
@@ -259,7 +259,7 @@ fn a_drain_is_confirmed_after_the_messages_that_wait_for_the_window() {
     let mut driver = Driver::new().open(&open()).begin(&small);
     driver.attach(&receives_from("orders", 0));
     let drain = true;
-    driver.says(&Flow {
+    driver.sends_frame(&Flow {
         drain,
         incoming_window,
         ..credit(0, 10)
@@ -267,13 +267,13 @@ fn a_drain_is_confirmed_after_the_messages_that_wait_for_the_window() {
     for body in ["a", "b", "c"] {
         driver.deliver(0, message(body));
     }
-    driver.agrees();
-    driver.hears(["transfer body=a"]);
-    driver.says(&Flow {
+    driver.completes_all();
+    driver.expects(["transfer body=a"]);
+    driver.sends_frame(&Flow {
         next_incoming_id: Some(1),
         ..flow()
     });
-    driver.hears([
+    driver.expects([
         "transfer body=b",
         "transfer body=c",
         "flow delivery-count=10 link-credit=0 drain",
@@ -285,14 +285,14 @@ fn credit_that_comes_while_a_link_is_drained_is_not_forgotten() {
     let mut driver = Driver::begun();
     driver.attach(&receives_from("orders", 0));
     let drain = true;
-    driver.says(&Flow {
+    driver.sends_frame(&Flow {
         drain,
         ..credit(0, 10)
     });
-    driver.says(&credit(0, 15));
+    driver.sends_frame(&credit(0, 15));
     flushed(&mut driver);
     flushed(&mut driver);
-    driver.hears(["flow delivery-count=10 link-credit=0 drain"]);
+    driver.expects(["flow delivery-count=10 link-credit=0 drain"]);
     assert_eq!(given(&mut driver), [5]);
 }
 
@@ -302,24 +302,24 @@ fn amqp_2_6_7_a_message_without_credit_detaches() {
     for id in 0..1_000 {
         driver.sends(&transfer(id), &text("x"));
     }
-    assert_eq!(driver.asked_sends().len(), 1_000);
-    driver.hears([]);
+    assert_eq!(driver.submitted_sends().len(), 1_000);
+    driver.expects([]);
     driver.sends(&transfer(1_000), &text("x"));
-    driver.hears(["detach closed error=amqp:link:transfer-limit-exceeded"]);
-    assert!(driver.asked_sends().is_empty());
+    driver.expects(["detach closed error=amqp:link:transfer-limit-exceeded"]);
+    assert!(driver.submitted_sends().is_empty());
 }
 
 #[test]
 fn amqp_2_6_10_credit_0_stops_the_link_and_the_echo_confirms_it() {
     let mut driver = Driver::receiving();
     driver.deliver(0, message("a"));
-    driver.says(&Flow {
+    driver.sends_frame(&Flow {
         echo: true,
         ..credit(0, 0)
     });
     // The engine may deliver a message before it gets the new credit.
     driver.deliver(0, message("b"));
-    driver.hears(["transfer body=a", "transfer body=b"]);
+    driver.expects(["transfer body=a", "transfer body=b"]);
     flushed(&mut driver);
-    driver.hears(["flow handle=0 delivery-count=2 link-credit=0 !drain !echo"]);
+    driver.expects(["flow handle=0 delivery-count=2 link-credit=0 !drain !echo"]);
 }

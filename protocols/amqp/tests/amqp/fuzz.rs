@@ -28,8 +28,8 @@ use crate::driver::{
     begin, detach, flow, frame, link, map, message, open, part, receives_from, sends_to, settles,
     ticket, transfer, transferred,
 };
-use crate::resuming::kept;
-use crate::words::Sent;
+use crate::rendering::Sent;
+use crate::resuming::retained;
 
 /// Xorshift: the same numbers from the same seed, everywhere.
 #[derive(Debug)]
@@ -64,7 +64,7 @@ impl Random {
 }
 
 /// Byte sequences that a mutation inserts.
-const SPICES: [&[u8]; 10] = [
+const INSERTS: [&[u8]; 10] = [
     b"\0",
     b"\xff\xff\xff\xff",
     b"\x40",
@@ -82,8 +82,8 @@ fn mutate(bytes: &mut Vec<u8>, random: &mut Random) {
     let end = (at + random.below(8) as usize).min(bytes.len());
     match random.below(4) {
         0 => {
-            let spice = random.one(&SPICES);
-            bytes.splice(at..at, spice.iter().copied());
+            let insert = random.one(&INSERTS);
+            bytes.splice(at..at, insert.iter().copied());
         }
         1 => {
             bytes.drain(at..end);
@@ -108,7 +108,7 @@ struct Client {
     has_session: bool,
     links: BTreeMap<u32, Use>,
     /// Links on which the next part of a message is due.
-    amid: BTreeSet<u32>,
+    incomplete: BTreeSet<u32>,
     next_delivery: u32,
 }
 
@@ -148,7 +148,7 @@ impl Client {
             },
         };
         if random.once_in(4) {
-            attach = kept(attach, "session-end", 5);
+            attach = retained(attach, "session-end", 5);
             attach.unsettled = random.once_in(2).then(|| map(1, b"\xa0\x03tag\x40"));
         }
         attach.snd_settle_mode = random.one(&[None, None, Some(0), Some(1), Some(2)]);
@@ -159,7 +159,7 @@ impl Client {
     fn detach(&mut self, random: &mut Random) -> Vec<u8> {
         let handle = self.handle(&[Use::Sending, Use::Receiving, Use::Coordinating], random);
         self.links.remove(&handle);
-        self.amid.remove(&handle);
+        self.incomplete.remove(&handle);
         frame(0, &detach(handle, random.once_in(2)))
     }
 
@@ -177,7 +177,7 @@ impl Client {
             0 => out.value(&Value::String(&"x".repeat(60_000))),
             _ => out.value(&Value::String("x")),
         }
-        let is_first = !self.amid.remove(&handle) || random.once_in(100);
+        let is_first = !self.incomplete.remove(&handle) || random.once_in(100);
         let mut transfer = match is_first {
             true => transfer(self.next_delivery),
             false => part(),
@@ -192,7 +192,7 @@ impl Client {
         let transactional = DeliveryState::Transactional { txn_id, outcome };
         transfer.state = (!is_request && random.once_in(4)).then_some(transactional);
         if transfer.more {
-            self.amid.insert(handle);
+            self.incomplete.insert(handle);
         }
         transferred(&transfer, &payload)
     }
@@ -214,11 +214,11 @@ impl Client {
         }
     }
 
-    fn says(&mut self, random: &mut Random) -> Vec<u8> {
+    fn next_frame(&mut self, random: &mut Random) -> Vec<u8> {
         if !self.has_session {
             self.has_session = true;
             self.links.clear();
-            self.amid.clear();
+            self.incomplete.clear();
             return frame(0, &begin());
         }
         match random.below(80) {
@@ -268,12 +268,12 @@ struct Tally {
     refused: u64,
     left: u64,
     open: u64,
-    said: BTreeMap<String, u64>,
+    output: BTreeMap<String, u64>,
 }
 
 /// A reply that the engine has yet to send.
 #[derive(Debug)]
-enum Owed {
+enum PendingReply {
     Answer(Ticket),
     /// A reply that opens a consumer.
     Consumer(Ticket, ConsumerId),
@@ -287,13 +287,13 @@ struct Case {
     machine: Connection,
     now: Now,
     out: Outbound,
-    said: Vec<u8>,
-    owed: VecDeque<Owed>,
+    output: Vec<u8>,
+    pending: VecDeque<PendingReply>,
     /// Each with its credit, and whether the engine has confirmed it.
     consumers: BTreeMap<ConsumerId, (i64, bool)>,
     delivered: u64,
     /// The bytes from the client, plus an allowance for each engine event.
-    heard: usize,
+    input_bytes: usize,
     close: Option<Closing>,
 }
 
@@ -303,11 +303,11 @@ impl Case {
             machine: Connection::new(Arc::new(Options::default()), "node".into(), 1),
             now: Now::default(),
             out: Outbound::default(),
-            said: Vec::new(),
-            owed: VecDeque::new(),
+            output: Vec::new(),
+            pending: VecDeque::new(),
             consumers: BTreeMap::new(),
             delivered: 0,
-            heard: 0,
+            input_bytes: 0,
             close: None,
         }
     }
@@ -322,9 +322,9 @@ impl Case {
         assert!(unread, "{} bytes wait for nothing", input.len());
     }
 
-    fn tell(&mut self, event: Event) {
+    fn notify(&mut self, event: Event) {
         if self.close.is_none() {
-            self.heard += 1_000;
+            self.input_bytes += 1_000;
             self.machine.event(self.now, event, &mut self.out);
             self.collect();
         }
@@ -337,7 +337,7 @@ impl Case {
             "a closed machine is silent"
         );
         while let Some(segment) = self.out.bytes.pop() {
-            self.said.extend_from_slice(&segment);
+            self.output.extend_from_slice(&segment);
         }
         for command in std::mem::take(&mut self.out.commands) {
             self.note(command);
@@ -346,8 +346,8 @@ impl Case {
         self.close = self.close.take().or(close);
         if let Some(login) = self.out.login.take() {
             let identity = Identity::default();
-            self.owed
-                .push_back(Owed::Event(Event::LoggedIn(login.ticket, identity)));
+            self.pending
+                .push_back(PendingReply::Event(Event::LoggedIn(login.ticket, identity)));
         }
     }
 
@@ -360,14 +360,16 @@ impl Case {
                     "a consumer is there"
                 );
                 self.consumers.insert(consumer, (0, false));
-                self.owed.push_back(Owed::Consumer(open.ticket, consumer));
+                self.pending
+                    .push_back(PendingReply::Consumer(open.ticket, consumer));
                 return;
             }
             Command::Terminus(link, TerminusCommand::Attach(attach)) => {
                 if let terminus::End::Source(_) = attach.end {
                     self.consumers.insert(link, (0, false));
                 }
-                self.owed.push_back(Owed::Terminus(attach.ticket, link));
+                self.pending
+                    .push_back(PendingReply::Terminus(attach.ticket, link));
             }
             Command::Consumer(consumer, ConsumerCommand::Credit(credit)) => {
                 self.consumers.entry(consumer).or_default().0 += credit.messages;
@@ -384,15 +386,15 @@ impl Case {
             }
             Command::Upload(id, UploadCommand::Append(bytes)) => {
                 let written = Event::Uploaded(id, bytes.len() as u64);
-                self.owed.push_back(Owed::Event(written));
+                self.pending.push_back(PendingReply::Event(written));
             }
             Command::Download(id, DownloadCommand::Next) => {
                 let window = Event::Window(id, Bytes::from_static(b"window"));
-                self.owed.push_back(Owed::Event(window));
+                self.pending.push_back(PendingReply::Event(window));
             }
             _ => {}
         }
-        self.owed.extend(answer.map(Owed::Answer));
+        self.pending.extend(answer.map(PendingReply::Answer));
     }
 
     /// The engine sends an event.
@@ -400,20 +402,20 @@ impl Case {
         if random.once_in(3) {
             return self.deliver(random);
         }
-        match self.owed.pop_front() {
-            Some(Owed::Answer(ticket)) if random.once_in(8) => self.refuse(ticket, random),
-            Some(Owed::Consumer(ticket, consumer)) if random.once_in(8) => {
+        match self.pending.pop_front() {
+            Some(PendingReply::Answer(ticket)) if random.once_in(8) => self.refuse(ticket, random),
+            Some(PendingReply::Consumer(ticket, consumer)) if random.once_in(8) => {
                 self.consumers.remove(&consumer);
                 self.refuse(ticket, random);
             }
-            Some(Owed::Answer(ticket)) => self.tell(Event::Done(ticket)),
-            Some(Owed::Consumer(ticket, consumer)) => {
+            Some(PendingReply::Answer(ticket)) => self.notify(Event::Done(ticket)),
+            Some(PendingReply::Consumer(ticket, consumer)) => {
                 if let Some((_, is_there)) = self.consumers.get_mut(&consumer) {
                     *is_there = true;
                 }
-                self.tell(Event::Done(ticket));
+                self.notify(Event::Done(ticket));
             }
-            Some(Owed::Terminus(ticket, link)) => {
+            Some(PendingReply::Terminus(ticket, link)) => {
                 self.consumers.entry(link).and_modify(|it| it.1 = true);
                 let resumed = Resumed {
                     unsettled: vec![b"tag"[..].into()],
@@ -421,9 +423,9 @@ impl Case {
                     last: DeliveryId(self.delivered + 2),
                     ..Resumed::default()
                 };
-                self.tell(Event::Answer(ticket, Box::new(Answer::Terminus(resumed))));
+                self.notify(Event::Answer(ticket, Box::new(Answer::Terminus(resumed))));
             }
-            Some(Owed::Event(event)) => self.tell(event),
+            Some(PendingReply::Event(event)) => self.notify(event),
             None => {}
         }
     }
@@ -434,7 +436,7 @@ impl Case {
             Refusal::QueueMissing("q".into()),
             Refusal::SubscriptionInUse("s".into()),
         ]);
-        self.tell(Event::Refused(Some(ticket), refusal));
+        self.notify(Event::Refused(Some(ticket), refusal));
     }
 
     fn deliver(&mut self, random: &mut Random) {
@@ -448,10 +450,10 @@ impl Case {
         if random.once_in(30) {
             self.consumers.remove(&consumer);
             let refusal = Refusal::QueueMissing("q".into());
-            return self.tell(Event::Detached(consumer, refusal));
+            return self.notify(Event::Detached(consumer, refusal));
         }
         if random.once_in(30) {
-            return self.tell(Event::DownloadFailed(DownloadId(random.next() % 4)));
+            return self.notify(Event::DownloadFailed(DownloadId(random.next() % 4)));
         }
         self.delivered += 1;
         let (id, size) = (LargeId(1), 20);
@@ -460,7 +462,7 @@ impl Case {
             1 => message(&"x".repeat(5_000)),
             _ => message("x"),
         };
-        self.tell(Event::Deliver(Delivery {
+        self.notify(Event::Deliver(Delivery {
             consumer,
             delivery: DeliveryId(self.delivered),
             packet: None,
@@ -471,17 +473,17 @@ impl Case {
 
     /// The length of the connection's debug output, a measure of its memory, must be proportional to its input.
     fn check_memory(&self) {
-        let looks = format!("{:?}", self.machine).len();
-        let most = 20_000 + 50 * self.heard;
+        let length = format!("{:?}", self.machine).len();
+        let most = 20_000 + 50 * self.input_bytes;
         assert!(
-            looks < most,
-            "{looks} characters after {} bytes",
-            self.heard
+            length < most,
+            "{length} characters after {} bytes",
+            self.input_bytes
         );
     }
 }
 
-fn greeting(random: &mut Random, max_frame_size: Option<u32>) -> Vec<u8> {
+fn handshake(random: &mut Random, max_frame_size: Option<u32>) -> Vec<u8> {
     let header = |id| ProtocolHeader(id).bytes().to_vec();
     let mut all = Vec::new();
     if random.once_in(4) {
@@ -521,20 +523,20 @@ fn run(seed: u64, tally: &mut Tally) {
     };
     let mut case = Case::new();
     let mut input = BytesMut::new();
-    let mut said = greeting(&mut random, max_frame_size);
+    let mut output = handshake(&mut random, max_frame_size);
     for step in 0..random.below(120) {
         if random.once_in(100) {
-            mutate(&mut said, &mut random);
+            mutate(&mut output, &mut random);
             // The mutation may have changed the `max-frame-size` of the open frame.
             max_frame_size = max_frame_size.filter(|_| step > 0);
         }
-        for piece in said.chunks(1 + random.below(100_000) as usize) {
+        for piece in output.chunks(1 + random.below(100_000) as usize) {
             if case.close.is_some() {
                 break;
             }
-            case.heard += piece.len();
+            case.input_bytes += piece.len();
             input.extend_from_slice(piece);
-            while case.close.is_none() && case.machine.paused() && !case.owed.is_empty() {
+            while case.close.is_none() && case.machine.paused() && !case.pending.is_empty() {
                 case.engine(&mut random);
             }
             if case.close.is_none() {
@@ -552,10 +554,10 @@ fn run(seed: u64, tally: &mut Tally) {
             case.machine.expire(case.now, &mut case.out);
             case.collect();
         }
-        said = client.says(&mut random);
+        output = client.next_frame(&mut random);
     }
     case.check_memory();
-    check(&case.said, max_frame_size, tally);
+    check(&case.output, max_frame_size, tally);
     match &case.close {
         Some(Closing::Refused(_)) => tally.refused += 1,
         Some(Closing::Orderly) => tally.left += 1,
@@ -564,8 +566,8 @@ fn run(seed: u64, tally: &mut Tally) {
 }
 
 /// Checks that the output consists of whole frames within the client's limit, in a valid order.
-fn check(said: &[u8], max_frame_size: Option<u32>, tally: &mut Tally) {
-    let mut rest = said;
+fn check(output: &[u8], max_frame_size: Option<u32>, tally: &mut Tally) {
+    let mut rest = output;
     while let Some(length) = rest.first_chunk::<4>() {
         let length = match length {
             b"AMQP" => 8,
@@ -576,12 +578,12 @@ fn check(said: &[u8], max_frame_size: Option<u32>, tally: &mut Tally) {
     }
     let (mut channels, mut links) = (BTreeSet::new(), BTreeSet::new());
     let mut is_closed = false;
-    for said in Sent::all(said) {
-        assert!(!is_closed, "{said} follows a close");
-        let name = said.to_string();
+    for output in Sent::all(output) {
+        assert!(!is_closed, "{output} follows a close");
+        let name = output.to_string();
         let name = name.split(' ').next().unwrap_or_default().to_owned();
-        let channel = said.get("channel").unwrap_or_default().to_owned();
-        let handle = said
+        let channel = output.get("channel").unwrap_or_default().to_owned();
+        let handle = output
             .get("handle")
             .map(|handle| (channel.clone(), handle.to_owned()));
         let is_right = match &*name {
@@ -600,8 +602,8 @@ fn check(said: &[u8], max_frame_size: Option<u32>, tally: &mut Tally) {
             "disposition" => channels.contains(&channel),
             _ => true,
         };
-        assert!(is_right, "out of place: {said}");
-        *tally.said.entry(name).or_default() += 1;
+        assert!(is_right, "out of place: {output}");
+        *tally.output.entry(name).or_default() += 1;
     }
 }
 
@@ -623,6 +625,6 @@ fn mutated_and_misordered_frames_cause_no_panic_leak_or_invalid_output() {
     }
     assert!(tally.refused > 500 && tally.left > 100 && tally.open > 1_000);
     for name in ["transfer", "disposition", "flow", "detach", "end", "close"] {
-        assert!(tally.said[name] > 1_000, "{tally:?}");
+        assert!(tally.output[name] > 1_000, "{tally:?}");
     }
 }

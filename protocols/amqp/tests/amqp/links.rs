@@ -26,7 +26,7 @@ fn subscribes(handle: u32) -> Attach<'static> {
 /// The engine refuses this attach.
 fn refused(attach: &Attach<'_>, refusal: Refusal) -> Driver {
     let mut driver = Driver::begun();
-    driver.says(attach);
+    driver.sends_frame(attach);
     let command = driver.asked_one();
     driver.refuse(ticket(&command), refusal);
     driver
@@ -35,11 +35,11 @@ fn refused(attach: &Attach<'_>, refusal: Refusal) -> Driver {
 #[test]
 fn amqp_2_6_3_attach_is_answered_with_its_counterpart() {
     let mut driver = Driver::begun();
-    driver.says(&sends_to("orders", 7));
-    driver.says(&receives_from("orders", 4));
-    driver.hears([]);
-    driver.agrees();
-    driver.hears([
+    driver.sends_frame(&sends_to("orders", 7));
+    driver.sends_frame(&receives_from("orders", 4));
+    driver.expects([]);
+    driver.completes_all();
+    driver.expects([
         "attach name=link handle=0 role=receiver target.address=orders !initial-delivery-count",
         "attach name=link handle=1 role=sender source.address=orders initial-delivery-count=0",
         "flow handle=0",
@@ -50,25 +50,25 @@ fn amqp_2_6_3_attach_is_answered_with_its_counterpart() {
 fn amqp_2_6_3_a_refused_link_has_no_terminus_and_is_detached() {
     let missing = || Refusal::AddressMissing("orders".into());
     let mut driver = refused(&sends_to("orders", 0), missing());
-    driver.hears([
+    driver.expects([
         "attach role=receiver !target",
         "detach closed error=amqp:not-found",
     ]);
-    driver.says(&detach(0, true));
+    driver.sends_frame(&detach(0, true));
     driver.attach(&sends_to("others", 0));
     let mut driver = refused(&receives_from("orders", 0), missing());
-    driver.hears([
+    driver.expects([
         "attach role=sender !source",
         "detach closed error=amqp:not-found",
     ]);
     // A sender without a target asks to recover one, which is not supported.
     let initial_delivery_count = Some(0);
     let mut driver = Driver::begun();
-    driver.says(&Attach {
+    driver.sends_frame(&Attach {
         initial_delivery_count,
         ..link(Role::Sender, 0)
     });
-    driver.hears(["attach !target", "detach closed error=amqp:not-found"]);
+    driver.expects(["attach !target", "detach closed error=amqp:not-found"]);
 }
 
 #[test]
@@ -92,7 +92,7 @@ fn amqp_2_8_15_without_permission_there_is_no_link() {
             queue: None,
         };
         let mut driver = refused(&attach, refusal);
-        driver.hears([answer, "detach closed error=amqp:unauthorized-access"]);
+        driver.expects([answer, "detach closed error=amqp:unauthorized-access"]);
     }
 }
 
@@ -119,8 +119,8 @@ fn amqp_2_8_a_value_outside_a_restricted_type_is_an_invalid_field() {
         ),
     ] {
         let mut driver = Driver::begun();
-        driver.says(&attach);
-        driver.hears([
+        driver.sends_frame(&attach);
+        driver.expects([
             "attach !source !snd-settle-mode !rcv-settle-mode",
             "detach closed error=amqp:invalid-field",
         ]);
@@ -130,11 +130,11 @@ fn amqp_2_8_a_value_outside_a_restricted_type_is_an_invalid_field() {
 #[test]
 fn amqp_2_7_3_a_sender_without_initial_delivery_count_is_refused() {
     let mut driver = Driver::begun();
-    driver.says(&Attach {
+    driver.sends_frame(&Attach {
         initial_delivery_count: None,
         ..sends_to("orders", 0)
     });
-    driver.hears(["attach !target", "detach closed error=amqp:invalid-field"]);
+    driver.expects(["attach !target", "detach closed error=amqp:invalid-field"]);
     driver.attach(&Attach {
         initial_delivery_count: Some(5),
         ..receives_from("orders", 1)
@@ -145,11 +145,11 @@ fn amqp_2_7_3_a_sender_without_initial_delivery_count_is_refused() {
 fn amqp_2_7_3_a_handle_in_use_ends_the_session() {
     let mut driver = Driver::sending();
     let name = "another";
-    driver.says(&Attach {
+    driver.sends_frame(&Attach {
         name,
         ..receives_from("orders", 0)
     });
-    driver.hears(["end error=amqp:session:handle-in-use"]);
+    driver.expects(["end error=amqp:session:handle-in-use"]);
 }
 
 /// go-amqp 1.7 does this when the last message of its credit arrives while the receiver closes.
@@ -162,17 +162,17 @@ fn amqp_2_7_4_credit_after_the_clients_own_detach_is_ignored() {
         link_credit: Some(1),
         ..flow()
     };
-    driver.says(&detach(0, true));
-    driver.says(&credit);
-    driver.agrees();
-    driver.says(&credit);
-    driver.hears(["detach handle=0 closed !error"]);
+    driver.sends_frame(&detach(0, true));
+    driver.sends_frame(&credit);
+    driver.completes_all();
+    driver.sends_frame(&credit);
+    driver.expects(["detach handle=0 closed !error"]);
     driver.attach(&receives_from("orders", 0));
-    driver.says(&Flow {
+    driver.sends_frame(&Flow {
         echo: true,
         ..credit
     });
-    driver.hears(["flow handle=0 link-credit=1"]);
+    driver.expects(["flow handle=0 link-credit=1"]);
 }
 
 #[test]
@@ -187,16 +187,16 @@ fn amqp_2_8_17_a_handle_that_is_not_attached_ends_the_session() {
     ] {
         let mut driver = Driver::sending();
         driver.writes(&frame);
-        driver.hears(["end error=amqp:session:unattached-handle"]);
+        driver.expects(["end error=amqp:session:unattached-handle"]);
     }
 }
 
 #[test]
 fn amqp_2_6_4_detach_is_answered_and_the_handle_is_free() {
     for mut driver in [Driver::sending(), Driver::receiving()] {
-        driver.says(&detach(0, false));
-        driver.agrees();
-        driver.hears(["detach handle=0 !closed !error"]);
+        driver.sends_frame(&detach(0, false));
+        driver.completes_all();
+        driver.expects(["detach handle=0 !closed !error"]);
         driver.attach(&sends_to("others", 0));
     }
 }
@@ -216,15 +216,15 @@ fn amqp_2_6_4_a_link_may_be_reattached_with_other_settings() {
     );
     // With the same handle, and without waiting for an answer.
     driver.writes(&[frame(0, &detach(0, false)), frame(0, &changed)].concat());
-    let commands = driver.agrees();
+    let commands = driver.completes_all();
     assert_eq!(opened(&commands).selector, "colour='red'");
-    driver.hears([
+    driver.expects([
         "detach handle=0 !closed",
         "attach handle=1 source.filter=[jms-selector:selector(colour='red')] !unsettled",
     ]);
-    driver.gives(0, 1);
+    driver.grants(0, 1);
     driver.deliver(1, message("red"));
-    driver.hears(["transfer handle=1 body=red"]);
+    driver.expects(["transfer handle=1 body=red"]);
 }
 
 #[test]
@@ -232,9 +232,9 @@ fn amqp_2_6_6_a_closing_detach_is_answered_with_one() {
     for (closed, answer) in [(true, "detach closed"), (false, "detach !closed")] {
         let mut driver = Driver::begun();
         driver.attach(&subscribes(0));
-        driver.says(&detach(0, closed));
-        let deleted = resources(driver.agrees());
-        driver.hears([answer]);
+        driver.sends_frame(&detach(0, closed));
+        let deleted = resources(driver.completes_all());
+        driver.expects([answer]);
         let queue = "c.link".into();
         let delete = ResourceCommand::DeleteQueue { queue };
         assert_eq!(deleted, if closed { vec![delete] } else { vec![] });
@@ -245,15 +245,15 @@ fn amqp_2_6_6_a_closing_detach_is_answered_with_one() {
 fn amqp_2_6_6_a_closed_link_may_be_closed_again() {
     let mut driver = Driver::receiving();
     let deleted = Refusal::QueueMissing("orders".into());
-    driver.tell(Event::Detached(ConsumerId(0), deleted));
-    driver.hears(["detach closed error=amqp:resource-deleted"]);
+    driver.notify(Event::Detached(ConsumerId(0), deleted));
+    driver.expects(["detach closed error=amqp:resource-deleted"]);
     // The client has detached the link meanwhile, and attaches it again in order to close it.
-    driver.says(&detach(0, false));
-    driver.hears([]);
+    driver.sends_frame(&detach(0, false));
+    driver.expects([]);
     driver.attach(&receives_from("orders", 0));
-    driver.says(&detach(0, true));
-    driver.agrees();
-    driver.hears(["detach closed !error"]);
+    driver.sends_frame(&detach(0, true));
+    driver.completes_all();
+    driver.expects(["detach closed !error"]);
 }
 
 #[test]
@@ -264,22 +264,22 @@ fn amqp_2_6_5_transfers_in_flight_to_a_detached_link_are_discarded() {
     driver.sends(&untagged, &text("x"));
     driver.sends(&transfer(1), &text("x"));
     driver.sends(&transfer(2), &text("x"));
-    driver.hears(["detach handle=0 closed error=amqp:invalid-field"]);
-    assert!(driver.asked_sends().is_empty());
-    driver.says(&detach(0, true));
-    driver.hears([]);
+    driver.expects(["detach handle=0 closed error=amqp:invalid-field"]);
+    assert!(driver.submitted_sends().is_empty());
+    driver.sends_frame(&detach(0, true));
+    driver.expects([]);
     driver.sends(&transfer(3), &text("x"));
-    driver.hears(["end error=amqp:session:unattached-handle"]);
+    driver.expects(["end error=amqp:session:unattached-handle"]);
 }
 
 #[test]
 fn a_transfer_to_a_link_that_is_still_attaching_leaves_nothing_behind() {
     let mut driver = Driver::begun();
-    driver.says(&receives_from("orders", 0));
+    driver.sends_frame(&receives_from("orders", 0));
     driver.sends(&transfer(0), &text("x"));
-    driver.says(&detach(0, true));
-    driver.agrees();
-    driver.hears([
+    driver.sends_frame(&detach(0, true));
+    driver.completes_all();
+    driver.expects([
         "attach role=sender",
         "detach handle=0 closed error=amqp:link:transfer-limit-exceeded",
     ]);
@@ -292,10 +292,10 @@ fn amqp_2_8_15_a_subscription_in_use_is_locked() {
         &receives_from("orders", 0),
         Refusal::MaxConsumers("orders".into()),
     );
-    driver.hears(["attach !source", "detach closed error=amqp:resource-locked"]);
+    driver.expects(["attach !source", "detach closed error=amqp:resource-locked"]);
 
     let mut driver = Driver::begun();
-    driver.says(&subscribes(0));
+    driver.sends_frame(&subscribes(0));
     let query = driver.asked_one();
     driver.done(ticket(&query));
     let open = driver.asked_one();
@@ -307,31 +307,31 @@ fn amqp_2_8_15_a_subscription_in_use_is_locked() {
         ..subscription()
     };
     let answer = Answer::Queue(subscribed);
-    driver.tell(Event::Answer(ticket, Box::new(answer)));
-    driver.hears(["attach !source", "detach closed error=amqp:resource-locked"]);
+    driver.notify(Event::Answer(ticket, Box::new(answer)));
+    driver.expects(["attach !source", "detach closed error=amqp:resource-locked"]);
 }
 
 #[test]
 fn a_detach_during_attaching_is_answered_with_attach_and_detach() {
     let mut driver = Driver::begun();
-    driver.says(&receives_from("orders", 0));
-    driver.says(&detach(0, true));
-    let commands = driver.agrees();
-    driver.hears(["attach", "detach closed !error"]);
+    driver.sends_frame(&receives_from("orders", 0));
+    driver.sends_frame(&detach(0, true));
+    let commands = driver.completes_all();
+    driver.expects(["attach", "detach closed !error"]);
     let last = commands.last();
     assert!(matches!(
         last,
         Some(Command::Consumer(_, ConsumerCommand::Close(Some(_))))
     ));
     driver.deliver(0, message("late"));
-    driver.hears([]);
+    driver.expects([]);
 }
 
 #[test]
 fn amqp_2_7_3_a_message_above_max_message_size_stays_on_its_queue() {
     let mut driver = Driver::receiving();
     driver.deliver(0, message("fits"));
-    let max_message_size = Some(driver.said_one().payload.len() as u64);
+    let max_message_size = Some(driver.only_frame().payload.len() as u64);
     for snd_settle_mode in [None, Some(1)] {
         let mut driver = Driver::begun();
         let asked = driver.attach(&Attach {
@@ -340,15 +340,15 @@ fn amqp_2_7_3_a_message_above_max_message_size_stays_on_its_queue() {
             ..receives_from("orders", 0)
         });
         assert_eq!(opened(&asked).settling, Settling::ByDelivery);
-        driver.gives(0, 10);
+        driver.grants(0, 10);
         driver.deliver(0, message("fits"));
-        driver.hears(["transfer body=fits"]);
+        driver.expects(["transfer body=fits"]);
         assert_eq!(
-            driver.asked_settles().len(),
+            driver.submitted_settles().len(),
             usize::from(snd_settle_mode.is_some())
         );
         driver.deliver(0, message("fits!"));
-        driver.hears(["detach closed error=amqp:link:message-size-exceeded"]);
+        driver.expects(["detach closed error=amqp:link:message-size-exceeded"]);
         assert!(matches!(
             driver.asked_one(),
             Command::Consumer(_, ConsumerCommand::Close(_))

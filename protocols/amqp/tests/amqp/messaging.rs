@@ -35,16 +35,16 @@ fn octets(text: &str) -> Vec<u8> {
 }
 
 /// Sends a message and delivers it again. Returns the engine's message, and the delivered bytes after the header.
-fn there_and_back(message: &[u8]) -> (Arc<Message>, Vec<u8>) {
+fn round_trip(message: &[u8]) -> (Arc<Message>, Vec<u8>) {
     let mut driver = Driver::receiving();
     driver.attach(&sends_to("orders", 1));
     let mut first = transfer(0);
     first.handle = 1;
     driver.sends(&first, message);
-    let message = driver.asked_send().message;
+    let message = driver.submitted_send().message;
     driver.deliver(0, (*message).clone());
-    let said = driver.said_one();
-    (message, said.payload.to_vec())
+    let output = driver.only_frame();
+    (message, output.payload.to_vec())
 }
 
 fn header(payload: &[u8]) -> Option<Header> {
@@ -112,7 +112,7 @@ fn amqp_3_2_5_properties_of_every_simple_type_are_read_in_place() {
                 format!("a1 01 'p' {encoded}"),
                 "a1 04 'last' 54 07".to_owned(),
             ];
-            let (message, _) = there_and_back(&with_properties(descriptor, &pairs));
+            let (message, _) = round_trip(&with_properties(descriptor, &pairs));
             assert!(message.properties.is_empty(), "{encoded} was copied");
             assert_eq!(message.carries("p"), expected, "{encoded}");
             let all = expected.map(|value| ("p", value)).into_iter();
@@ -131,7 +131,7 @@ fn reserved_char_and_uuid_properties_are_copied_and_listed_once() {
         "a1 06 'letter' 73 00000061",
         "a1 02 'id' 98 '0123456789abcdef'",
     ];
-    let (message, _) = there_and_back(&with_properties("53 74", &pairs.map(str::to_owned)));
+    let (message, _) = round_trip(&with_properties("53 74", &pairs.map(str::to_owned)));
     let names = |all: &mut dyn Iterator<Item = (&str, message::Value<'_>)>| {
         all.map(|(name, _)| name).collect::<Vec<_>>().join(" ")
     };
@@ -155,9 +155,9 @@ fn reserved_char_and_uuid_properties_are_copied_and_listed_once() {
 
 #[test]
 fn amqp_3_2_7_other_protocols_get_the_values_of_all_sequence_sections() {
-    let (whole, _) = there_and_back(&octets("00 53 76 c0 05 02 54 01 54 02"));
+    let (whole, _) = round_trip(&octets("00 53 76 c0 05 02 54 01 54 02"));
     let parts = "00 53 76 c0 03 01 54 01 00 53 76 45 00 53 76 c0 03 01 54 02";
-    let (in_parts, _) = there_and_back(&octets(parts));
+    let (in_parts, _) = round_trip(&octets(parts));
     assert_eq!((in_parts.kind, &in_parts.body), (Kind::Stream, &whole.body));
 }
 
@@ -179,7 +179,7 @@ fn amqp_3_2_4_fields_that_jms_lacks_round_trip_as_artemis_properties() {
         };
         let mut encoded = BytesMut::new();
         sent.write(&mut Encoder::new(&mut encoded));
-        let (came, _) = there_and_back(&[&encoded[..], &text("x")].concat());
+        let (came, _) = round_trip(&[&encoded[..], &text("x")].concat());
         let native = came.native_id();
         let native = native
             .as_deref()
@@ -200,8 +200,8 @@ fn amqp_3_2_4_fields_that_jms_lacks_round_trip_as_artemis_properties() {
         }
         let mut driver = Driver::receiving();
         driver.deliver(0, copy);
-        let said = driver.said_one();
-        let back = Sections::read(&said.payload).expect("a message");
+        let output = driver.only_frame();
+        let back = Sections::read(&output.payload).expect("a message");
         assert_eq!(back.properties, Some(sent));
         assert_eq!(back.application_properties, None);
     }
@@ -225,7 +225,7 @@ fn amqp_3_2_the_bare_message_is_forwarded_byte_for_byte() {
         &format!("{properties} 00 53 75 a0 01 'x'"),
     ] {
         let sent = octets(message);
-        let (_, came) = there_and_back(&sent);
+        let (_, came) = round_trip(&sent);
         assert_eq!(came, sent, "{message}");
     }
 }
@@ -237,17 +237,17 @@ fn amqp_3_2_3_message_annotations_are_forwarded_and_delivery_annotations_are_not
         octets("00 53 72 c1 16 06 a3 07 'x-opt-a' 54 01 a3 03 'x-b' 41 a3 01 'c' 42");
     let body = text("x");
     let sent = [&of_the_delivery[..], &of_the_message, &body].concat();
-    let (_, came) = there_and_back(&sent);
+    let (_, came) = round_trip(&sent);
     assert_eq!(came, [&of_the_message[..], &body].concat());
-    assert_eq!(there_and_back(&body).1, body);
+    assert_eq!(round_trip(&body).1, body);
 }
 
 #[test]
 fn amqp_3_2_1_omitted_header_fields_have_their_defaults() {
     for header in [&[][..], &[0, 0x53, 0x70, 0x45]] {
-        let (message, came) = there_and_back(&[header, &text("x")].concat());
-        let said = (message.durable, message.priority, message.expiration);
-        assert_eq!(said, (false, 4, 0));
+        let (message, came) = round_trip(&[header, &text("x")].concat());
+        let output = (message.durable, message.priority, message.expiration);
+        assert_eq!(output, (false, 4, 0));
         assert_eq!(came, text("x"));
     }
 }
@@ -257,23 +257,23 @@ fn amqp_3_2_1_the_header_counts_the_attempts() {
     for (attempts, count) in [(0, None), (1, Some(1)), (9, Some(9))] {
         let mut driver = Driver::receiving();
         driver.deliver_again(ConsumerId(0), crate::driver::message("x"), attempts);
-        let header = header(&driver.said_one().payload);
+        let header = header(&driver.only_frame().payload);
         assert_eq!(header.and_then(|it| it.delivery_count), count);
     }
 }
 
 #[test]
 fn amqp_3_2_1_a_durable_message_outlives_a_restart() {
-    let (message, came) = there_and_back(&octets("00 53 70 c0 02 01 41 00 53 77 40"));
+    let (message, came) = round_trip(&octets("00 53 70 c0 02 01 41 00 53 77 40"));
     assert!(message.durable);
     assert!(header(&came).is_some_and(|header| header.durable));
 }
 
 #[test]
 fn amqp_3_2_1_priorities_above_9_are_9() {
-    for (said, priority) in [(0, 0), (4, 4), (9, 9), (10, 9), (255, 9)] {
-        let sent = octets(&format!("00 53 70 c0 04 02 40 50 {said:02x} 00 53 77 40"));
-        let (message, _) = there_and_back(&sent);
+    for (output, priority) in [(0, 0), (4, 4), (9, 9), (10, 9), (255, 9)] {
+        let sent = octets(&format!("00 53 70 c0 04 02 40 50 {output:02x} 00 53 77 40"));
+        let (message, _) = round_trip(&sent);
         assert_eq!(message.priority, priority);
     }
 }
@@ -288,16 +288,16 @@ fn amqp_3_2_1_a_time_to_live_runs_down() {
         &first,
         &octets("00 53 70 c0 08 03 40 40 70 000003e8 00 53 77 40"),
     );
-    let message = driver.asked_send().message;
+    let message = driver.submitted_send().message;
     assert_eq!(message.expiration, WALL + 1_000);
     driver.passes(Duration::from_millis(400));
     driver.deliver(0, message);
-    let header = header(&driver.said_one().payload);
+    let header = header(&driver.only_frame().payload);
     assert_eq!(header.and_then(|header| header.ttl), Some(600));
 
     let at = "83 0000018bcfe56801";
     let expires = format!("00 53 73 c0 12 09 40 40 40 40 40 40 40 40 {at} 00 53 77 40");
-    assert_eq!(there_and_back(&octets(&expires)).0.expiration, WALL + 1);
+    assert_eq!(round_trip(&octets(&expires)).0.expiration, WALL + 1);
 }
 
 #[test]
@@ -314,10 +314,10 @@ fn amqp_3_5_2_move_takes_a_message_and_copy_leaves_it() {
             ..source()
         };
         let mut driver = Driver::begun();
-        driver.says(&receives(source, 0));
-        let commands = driver.agrees();
+        driver.sends_frame(&receives(source, 0));
+        let commands = driver.completes_all();
         assert_eq!(opened(&commands).browse, browses);
-        driver.hears([answer]);
+        driver.expects([answer]);
     }
 }
 
@@ -340,20 +340,20 @@ fn amqp_3_5_8_the_answer_names_the_filter_in_place() {
             ..source()
         };
         let mut driver = Driver::begun();
-        driver.says(&receives(source, 0));
-        let commands = driver.agrees();
+        driver.sends_frame(&receives(source, 0));
+        let commands = driver.completes_all();
         assert_eq!(opened(&commands).selector, expression);
-        driver.hears([answer]);
+        driver.expects([answer]);
     }
 }
 
 #[test]
 fn amqp_3_5_8_a_filter_that_cannot_be_read_detaches() {
     let mut driver = Driver::begun();
-    driver.says(&receives_from("orders", 0));
+    driver.sends_frame(&receives_from("orders", 0));
     let open = driver.asked_one();
     driver.refuse(ticket(&open), Refusal::InvalidSelector("a =".into()));
-    driver.hears(["attach !source", "detach closed error=amqp:invalid-field"]);
+    driver.expects(["attach !source", "detach closed error=amqp:invalid-field"]);
 }
 
 fn sends(target: Target<'_>) -> Attach<'_> {
@@ -365,7 +365,10 @@ fn sends(target: Target<'_>) -> Attach<'_> {
 }
 
 /// A sending and a receiving link to a dynamic node, with this address and these node properties.
-fn to_own_nodes<'a>(address: Option<Value<'a>>, properties: Option<Map<'a>>) -> [Attach<'a>; 2] {
+fn to_dynamic_nodes<'a>(
+    address: Option<Value<'a>>,
+    properties: Option<Map<'a>>,
+) -> [Attach<'a>; 2] {
     let source = Source {
         address,
         dynamic: true,
@@ -384,18 +387,18 @@ fn to_own_nodes<'a>(address: Option<Value<'a>>, properties: Option<Map<'a>>) -> 
 #[test]
 fn amqp_3_5_3_a_dynamic_node_gets_an_address() {
     let on_no_links = octets("a3 0f 'lifetime-policy' 00 53 2c 45");
-    for (attach, end) in to_own_nodes(None, Some(map(1, &on_no_links)))
+    for (attach, end) in to_dynamic_nodes(None, Some(map(1, &on_no_links)))
         .into_iter()
         .zip(["source", "target"])
     {
         let mut driver = Driver::begun();
-        driver.says(&attach);
-        let made = resources(driver.agrees());
+        driver.sends_frame(&attach);
+        let made = resources(driver.completes_all());
         let [ResourceCommand::CreateQueue(queue)] = &made[..] else {
             panic!("expected a queue to be made: {made:?}");
         };
         assert!(queue.temporary && queue.queue == queue.address);
-        let answer = driver.said().remove(0);
+        let answer = driver.frames().remove(0);
         let address = answer.get(&format!("{end}.address"));
         assert_eq!(address, Some(&*queue.queue));
         let properties = format!(
@@ -408,7 +411,7 @@ fn amqp_3_5_3_a_dynamic_node_gets_an_address() {
 #[test]
 fn amqp_3_5_3_a_dynamic_node_is_not_named_by_the_client() {
     let lifetime = octets("a3 0f 'lifetime-policy' 00 53 2b 45");
-    let mut wrong: Vec<Attach<'_>> = to_own_nodes(Some(Value::String("mine")), None).into();
+    let mut wrong: Vec<Attach<'_>> = to_dynamic_nodes(Some(Value::String("mine")), None).into();
     let dynamic_node_properties = Some(map(1, &lifetime));
     let address = Some(Value::String("orders"));
     wrong.push(receives(
@@ -426,29 +429,29 @@ fn amqp_3_5_3_a_dynamic_node_is_not_named_by_the_client() {
     }));
     for attach in wrong {
         let mut driver = Driver::begun();
-        driver.says(&attach);
+        driver.sends_frame(&attach);
         let answer = match attach.role {
             Role::Sender => "attach !target",
             Role::Receiver => "attach !source",
         };
-        driver.hears([answer, "detach closed error=amqp:invalid-field"]);
+        driver.expects([answer, "detach closed error=amqp:invalid-field"]);
         assert!(driver.asked().is_empty());
     }
 }
 
 #[test]
 fn amqp_3_5_10_a_dynamic_node_is_deleted_with_its_link() {
-    for attach in to_own_nodes(None, None) {
+    for attach in to_dynamic_nodes(None, None) {
         let mut driver = Driver::begun();
         let made = resources(driver.attach(&attach));
-        driver.says(&detach(0, true));
-        let deleted = resources(driver.agrees());
+        driver.sends_frame(&detach(0, true));
+        let deleted = resources(driver.completes_all());
         let [ResourceCommand::CreateQueue(made)] = &made[..] else {
             panic!("expected a queue to be made: {made:?}");
         };
         let queue = made.queue.clone();
         assert_eq!(deleted, [ResourceCommand::DeleteQueue { queue }]);
-        driver.hears(["detach closed"]);
+        driver.expects(["detach closed"]);
     }
 }
 
@@ -468,15 +471,15 @@ fn amqp_3_5_3_the_source_lists_its_outcomes() {
             ..source()
         };
         let mut driver = Driver::begun();
-        driver.says(&receives(source, 0));
-        driver.agrees();
-        driver.hears([answer]);
+        driver.sends_frame(&receives(source, 0));
+        driver.completes_all();
+        driver.expects([answer]);
     }
 }
 
 #[test]
 fn amqp_3_5_5_a_durable_subscription_keeps_its_messages() {
-    let kept = |durable| Subscription::Named {
+    let retained = |durable| Subscription::Named {
         queue: "c.link".into(),
         durable,
         shared: false,
@@ -484,8 +487,8 @@ fn amqp_3_5_5_a_durable_subscription_keeps_its_messages() {
     for (durable, subscription) in [
         (None, Subscription::Temporary),
         (Some(0), Subscription::Temporary),
-        (Some(1), kept(true)),
-        (Some(2), kept(true)),
+        (Some(1), retained(true)),
+        (Some(2), retained(true)),
     ] {
         let source = Source {
             address: Some(Value::String("news")),
@@ -494,15 +497,15 @@ fn amqp_3_5_5_a_durable_subscription_keeps_its_messages() {
             ..source()
         };
         let mut driver = Driver::begun();
-        driver.says(&receives(source, 0));
-        let commands = driver.agrees();
+        driver.sends_frame(&receives(source, 0));
+        let commands = driver.completes_all();
         assert_eq!(opened(&commands).subscription, subscription);
         let expires = match subscription {
             Subscription::Named { .. } => "never",
             _ => "link-detach",
         };
         let answer = format!("attach source.expiry-policy={expires} !source.timeout");
-        driver.hears([&*answer]);
+        driver.expects([&*answer]);
     }
 }
 
@@ -518,20 +521,20 @@ fn amqp_2_6_3_a_subscription_is_found_by_its_name() {
     };
     for (facts, is_there) in [(known, true), (unknown, false)] {
         let mut driver = Driver::begun();
-        driver.says(&link(Role::Receiver, 0));
+        driver.sends_frame(&link(Role::Receiver, 0));
         let query = driver.asked_one();
         let ticket = ticket(&query).expect("a question");
         let answer = Answer::Queue(facts);
-        driver.tell(Event::Answer(ticket, Box::new(answer)));
-        driver.agrees();
+        driver.notify(Event::Answer(ticket, Box::new(answer)));
+        driver.completes_all();
         if is_there {
-            driver.hears([
+            driver.expects([
                 "attach source.address=c.link source.durable=2 source.expiry-policy=never \
                     source.filter=[apache.org:selector-filter:string:selector(a=1)] \
                     source.capabilities=[topic]",
             ]);
         } else {
-            driver.hears(["attach !source", "detach closed error=amqp:not-found"]);
+            driver.expects(["attach !source", "detach closed error=amqp:not-found"]);
         }
     }
 }
@@ -552,7 +555,7 @@ fn a_delivery_time_or_delay_counts_as_any_kind_of_number() {
     ] {
         let pair = octets(&format!("a3 {:02x} '{name}' {value}", name.len()));
         let head = octets(&format!("00 53 72 c1 {:02x} 02", pair.len() + 1));
-        let (came, _) = there_and_back(&[head, pair, text("x")].concat());
+        let (came, _) = round_trip(&[head, pair, text("x")].concat());
         let scheduled = came.properties.get(message::properties::SCHEDULED_DELIVERY);
         assert_eq!(
             scheduled,

@@ -22,12 +22,12 @@ fn sends(commands: &[Command]) -> usize {
 #[test]
 fn transfers_between_a_pipelined_attach_and_detach_are_taken() {
     let mut driver = Driver::begun();
-    driver.says(&sends_to("orders", 0));
+    driver.sends_frame(&sends_to("orders", 0));
     driver.sends(&settled(0), &text("x"));
     driver.sends(&transfer(1), &text("y"));
-    driver.says(&detach(0, true));
-    assert_eq!(sends(&driver.agrees()), 2);
-    driver.hears(["attach", "flow", "detach closed !error", "disposition"]);
+    driver.sends_frame(&detach(0, true));
+    assert_eq!(sends(&driver.completes_all()), 2);
+    driver.expects(["attach", "flow", "detach closed !error", "disposition"]);
 }
 
 #[test]
@@ -38,7 +38,7 @@ fn pre_settled_transfers_beyond_the_credit_wait_until_the_address_has_room() {
     }
     let asked = driver.asked();
     assert_eq!(sends(&asked), 1_000);
-    driver.hears([]);
+    driver.expects([]);
     driver.done(asked.iter().find_map(ticket));
     assert_eq!(sends(&driver.asked()), 10);
 }
@@ -46,11 +46,11 @@ fn pre_settled_transfers_beyond_the_credit_wait_until_the_address_has_room() {
 #[test]
 fn a_transfer_behind_a_refused_attach_is_discarded_and_the_session_goes_on() {
     let mut driver = Driver::begun();
-    driver.says(&sends_to("orders", 0));
+    driver.sends_frame(&sends_to("orders", 0));
     driver.sends(&settled(0), &text("x"));
     let attach = ticket(&driver.asked_one());
     driver.refuse(attach, Refusal::AddressMissing("orders".into()));
-    driver.hears(["attach !target", "detach closed error=amqp:not-found"]);
-    assert!(driver.asked_sends().is_empty());
+    driver.expects(["attach !target", "detach closed error=amqp:not-found"]);
+    assert!(driver.submitted_sends().is_empty());
     driver.attach(&sends_to("others", 1));
 }

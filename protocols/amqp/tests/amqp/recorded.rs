@@ -7,7 +7,7 @@ use hind_model::id::ConsumerId;
 use hind_model::protocol::Close;
 
 use crate::driver::{Driver, message};
-use crate::words::Sent;
+use crate::rendering::Sent;
 
 const RECORDINGS: [&str; 4] = [
     include_str!("../data/recorded/go_amqp_1.7.0.frames"),
@@ -25,11 +25,11 @@ fn bytes(digits: &str) -> Vec<u8> {
 }
 
 /// The part of a frame that is compared. Credit and the ranges of dispositions depend on timing and are left out.
-fn notable(said: &Sent) -> Option<String> {
-    let name = said.to_string();
+fn compared(output: &Sent) -> Option<String> {
+    let name = output.to_string();
     let name = name.split(' ').next().unwrap_or_default();
-    let of = said.get("handle").unwrap_or_default();
-    let channel = said.get("channel").unwrap_or_default();
+    let of = output.get("handle").unwrap_or_default();
+    let channel = output.get("channel").unwrap_or_default();
     let counts = !["flow", "disposition", "empty"].contains(&name);
     counts.then(|| format!("{name} {channel} {of}"))
 }
@@ -59,19 +59,19 @@ fn real_clients_are_answered_as_they_were() {
             if who == "> " {
                 driver.writes(&frame);
                 if driver.is_asked_to_log_in() {
-                    driver.logs_in();
+                    driver.accept_login();
                 }
-                driver.agrees();
+                driver.completes_all();
             } else {
-                let said = Sent::all(&frame);
-                if said[0].is("transfer") {
-                    deliver(&said[0], &mut driver);
+                let output = Sent::all(&frame);
+                if output[0].is("transfer") {
+                    deliver(&output[0], &mut driver);
                 }
-                expected.extend(said.iter().filter_map(notable));
+                expected.extend(output.iter().filter_map(compared));
             }
-            for said in driver.said() {
-                assert!(said.get("error").is_none(), "{title}: {said}");
-                answered.extend(notable(&said));
+            for output in driver.frames() {
+                assert!(output.get("error").is_none(), "{title}: {output}");
+                answered.extend(compared(&output));
             }
         }
         expected.sort();

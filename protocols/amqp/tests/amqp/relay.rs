@@ -31,8 +31,8 @@ fn relaying_in_transaction(outcomes: &[&'static str]) -> Driver {
     let mut driver = relaying(outcomes);
     driver.attach(&coordinates(&[]));
     driver.writes(&asks(0, &value(&DECLARE)));
-    driver.agrees();
-    driver.said();
+    driver.completes_all();
+    driver.frames();
     driver
 }
 
@@ -55,7 +55,7 @@ fn missing() -> Refusal {
 /// Sends a message that the engine refuses.
 fn send_refused(driver: &mut Driver, transfer: &Transfer<'_>, refusal: Refusal) {
     driver.sends(transfer, &addressed("x"));
-    let ticket = driver.asked_send().ticket;
+    let ticket = driver.submitted_send().ticket;
     driver.refuse(ticket, refusal);
 }
 
@@ -63,17 +63,19 @@ fn send_refused(driver: &mut Driver, transfer: &Transfer<'_>, refusal: Refusal) 
 fn anonterm_2_2_2_an_unroutable_message_is_rejected_with_its_tag() {
     let mut driver = relaying(&[]);
     send_refused(&mut driver, &transfer(0), missing());
-    driver.hears(["disposition first=0 settled state=rejected(amqp:not-found[delivery-tag:tag])"]);
-    driver.sends(&transfer(1), &text("no address"));
     driver
-        .hears(["disposition first=1 state=rejected(amqp:precondition-failed[delivery-tag:tag])"]);
+        .expects(["disposition first=0 settled state=rejected(amqp:not-found[delivery-tag:tag])"]);
+    driver.sends(&transfer(1), &text("no address"));
+    driver.expects([
+        "disposition first=1 state=rejected(amqp:precondition-failed[delivery-tag:tag])",
+    ]);
 }
 
 #[test]
 fn anonterm_2_2_2_a_source_without_rejected_is_detached() {
     let mut driver = relaying(ACCEPTED_ONLY);
     send_refused(&mut driver, &transfer(0), missing());
-    driver.hears([DETACHED]);
+    driver.expects([DETACHED]);
 }
 
 #[test]
@@ -87,17 +89,17 @@ fn anonterm_2_2_2_an_unroutable_presettled_message_detaches_with_its_own_tag() {
         };
         driver.sends(&transfer, &addressed("x"));
     }
-    let sends = driver.asked_sends();
+    let sends = driver.submitted_sends();
     driver.done(sends[0].ticket);
-    driver.hears([]);
+    driver.expects([]);
     driver.refuse(sends[1].ticket, missing());
-    driver.hears([DETACHED]);
+    driver.expects([DETACHED]);
     driver.refuse(sends[2].ticket, missing());
-    driver.hears([]);
+    driver.expects([]);
 
     let mut driver = relaying(&[]);
     driver.sends(&presettled(transfer(0)), &text("no address"));
-    driver.hears(["detach error=amqp:precondition-failed info=[delivery-tag:tag]"]);
+    driver.expects(["detach error=amqp:precondition-failed info=[delivery-tag:tag]"]);
 }
 
 #[test]
@@ -110,9 +112,9 @@ fn anonterm_2_2_2_a_presettled_message_in_several_transfers_detaches_too() {
     let message = addressed("in memory");
     driver.sends(&first, &message[..5]);
     driver.sends(&presettled(part()), &message[5..]);
-    let ticket = driver.asked_send().ticket;
+    let ticket = driver.submitted_send().ticket;
     driver.refuse(ticket, missing());
-    driver.hears([DETACHED]);
+    driver.expects([DETACHED]);
 
     let mut driver = relaying(&[]);
     driver.sends(
@@ -123,7 +125,7 @@ fn anonterm_2_2_2_a_presettled_message_in_several_transfers_detaches_too() {
         panic!("expected an upload");
     };
     driver.refuse(begin.ticket, missing());
-    driver.hears([DETACHED]);
+    driver.expects([DETACHED]);
 }
 
 #[test]
@@ -131,7 +133,7 @@ fn a_presettled_message_for_a_full_address_leaves_the_relay_attached() {
     let mut driver = relaying(&[]);
     let full = Refusal::AddressFull("q".into());
     send_refused(&mut driver, &presettled(transfer(0)), full);
-    driver.hears([]);
+    driver.expects([]);
 }
 
 #[test]
@@ -139,16 +141,21 @@ fn a_presettled_relay_keeps_getting_credit() {
     let mut driver = relaying(&[]);
     for id in 0..3_000 {
         driver.sends(&presettled(transfer(id)), &addressed("x"));
-        driver.agrees();
+        driver.completes_all();
     }
-    assert!(driver.said().iter().all(|frame| frame.is("flow handle=0")));
+    assert!(
+        driver
+            .frames()
+            .iter()
+            .all(|frame| frame.is("flow handle=0"))
+    );
 }
 
 #[test]
 fn anonterm_2_2_2_a_rejection_in_a_transaction_has_transactional_state() {
     let mut driver = relaying_in_transaction(&[]);
     send_refused(&mut driver, &posts(1, ONE), missing());
-    driver.hears(["disposition first=1 settled \
+    driver.expects(["disposition first=1 settled \
         state=transactional(0000000000000001,rejected(amqp:not-found[delivery-tag:tag]))"]);
     let is_failed =
         |it: &Command| matches!(it, Command::Transaction(_, TransactionCommand::Fail(_)));
@@ -159,9 +166,9 @@ fn anonterm_2_2_2_a_rejection_in_a_transaction_has_transactional_state() {
 fn anonterm_2_2_2_a_presettled_message_in_a_transaction_detaches_only_a_source_without_rejected() {
     let mut driver = relaying_in_transaction(&[]);
     send_refused(&mut driver, &presettled(posts(1, ONE)), missing());
-    driver.hears([]);
+    driver.expects([]);
 
     let mut driver = relaying_in_transaction(ACCEPTED_ONLY);
     send_refused(&mut driver, &presettled(posts(1, ONE)), missing());
-    driver.hears([DETACHED]);
+    driver.expects([DETACHED]);
 }

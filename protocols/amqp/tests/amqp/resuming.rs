@@ -4,7 +4,7 @@
 use hind_amqp::codec::{
     Attach, Disposition, Open, Outcome, Role, Symbol, TargetOrCoordinator, Transfer,
 };
-use hind_model::command::{Command, Outcome as Fate, Subscription};
+use hind_model::command::{Command, Outcome as EngineOutcome, Subscription};
 use hind_model::event::{Answer, Event, Refusal};
 use hind_model::id::{ConsumerId, DeliveryId};
 use hind_model::terminus::{End, Resumed, Tag, TerminusAttach, TerminusCommand};
@@ -14,7 +14,7 @@ use crate::driver::{
 };
 
 /// The link with `rcv-settle-mode` second and this expiry.
-pub fn kept<'a>(mut attach: Attach<'a>, policy: &'a str, timeout: u32) -> Attach<'a> {
+pub fn retained<'a>(mut attach: Attach<'a>, policy: &'a str, timeout: u32) -> Attach<'a> {
     let expiry = (Some(Symbol(policy)), Some(timeout));
     if let Some(source) = &mut attach.source {
         (source.expiry_policy, source.timeout) = expiry;
@@ -32,7 +32,7 @@ fn tag(text: &str) -> Tag {
 impl Driver {
     /// The terminus commands that are submitted while the engine completes all commands.
     fn termini(&mut self) -> Vec<TerminusCommand> {
-        let all = self.agrees().into_iter();
+        let all = self.completes_all().into_iter();
         all.filter_map(|command| match command {
             Command::Terminus(_, command) => Some(command),
             _ => None,
@@ -46,14 +46,14 @@ impl Driver {
         attach: &Attach<'_>,
         found: impl FnOnce(usize) -> Resumed,
     ) -> TerminusAttach {
-        self.says(attach);
+        self.sends_frame(attach);
         let Some(TerminusCommand::Attach(asked)) = self.termini().pop() else {
             panic!("expected a question for the terminus");
         };
-        self.hears([]);
+        self.expects([]);
         let answer = Box::new(Answer::Terminus(found(asked.room)));
-        self.tell(Event::Answer(asked.ticket, answer));
-        self.agrees();
+        self.notify(Event::Answer(asked.ticket, answer));
+        self.completes_all();
         *asked
     }
 }
@@ -62,11 +62,11 @@ impl Driver {
 fn sender() -> Driver {
     let mut driver = Driver::begun();
     let unsettled = vec![tag("a"), tag("b")];
-    driver.resumes(&kept(sends_to("orders", 0), "never", 0), |_| Resumed {
+    driver.resumes(&retained(sends_to("orders", 0), "never", 0), |_| Resumed {
         unsettled,
         ..Resumed::default()
     });
-    driver.hears([
+    driver.expects([
         "attach unsettled=[a:accepted,b:accepted] target.timeout=60",
         "flow",
     ]);
@@ -88,10 +88,10 @@ fn amqp_3_5_6_the_answer_says_how_long_a_terminus_is_kept() {
         ("never", 0, "connection-close", 60),
     ] {
         let mut driver = Driver::begun();
-        let attach = kept(receives_from("orders", 0), policy, timeout);
+        let attach = retained(receives_from("orders", 0), policy, timeout);
         let asked = driver.resumes(&attach, |_| Resumed::default());
         assert_eq!(asked.expiry.timeout.as_secs(), seconds);
-        driver.hears([&*format!(
+        driver.expects([&*format!(
             "attach source.expiry-policy={granted} source.timeout={seconds}"
         )]);
     }
@@ -100,18 +100,18 @@ fn amqp_3_5_6_the_answer_says_how_long_a_terminus_is_kept() {
 #[test]
 fn the_attach_of_a_jms_client_retains_no_terminus() {
     let mut driver = Driver::begun();
-    driver.says(&Attach {
+    driver.sends_frame(&Attach {
         rcv_settle_mode: None,
-        ..kept(receives_from("orders", 0), "never", 0)
+        ..retained(receives_from("orders", 0), "never", 0)
     });
     assert_eq!(driver.termini(), []);
-    driver.hears(["attach !unsettled !source.timeout"]);
+    driver.expects(["attach !unsettled !source.timeout"]);
 }
 
 #[test]
 fn amqp_2_6_13_a_delivery_that_was_sent_before_is_marked_as_resumed() {
     let mut driver = Driver::begun();
-    let mut attach = kept(receives_from("orders", 0), "session-end", 5);
+    let mut attach = retained(receives_from("orders", 0), "session-end", 5);
     attach.unsettled = Some(map(2, b"\xa0\x01a\0\x53\x24\x45\xa0\x01b\x40"));
     let asked = driver.resumes(&attach, |_| Resumed {
         unsettled: vec![tag("b")],
@@ -120,12 +120,12 @@ fn amqp_2_6_13_a_delivery_that_was_sent_before_is_marked_as_resumed() {
     });
     assert_eq!(
         asked.unsettled,
-        [(tag("a"), Some(Fate::Accepted)), (tag("b"), None)]
+        [(tag("a"), Some(EngineOutcome::Accepted)), (tag("b"), None)]
     );
-    driver.gives(0, 10);
+    driver.grants(0, 10);
     driver.deliver(0, message("old"));
     driver.deliver(0, message("new"));
-    driver.hears([
+    driver.expects([
         "attach unsettled=[b:Null]",
         "transfer delivery-tag=00000000000000000000000000000001 resume state=received(0,0) body=old",
         "transfer delivery-tag=00000000000000000000000000000002 !resume !state body=new",
@@ -144,8 +144,8 @@ fn amqp_3_4_6_a_resumed_accepted_delivery_is_settled_and_not_stored_again() {
         };
         driver.sends(&resumed, &text("x"));
     }
-    driver.hears(["disposition first=1 !settled state=accepted"]);
-    driver.says(&sender_settles(1));
+    driver.expects(["disposition first=1 !settled state=accepted"]);
+    driver.sends_frame(&sender_settles(1));
     let settled = |name| Command::Terminus(ConsumerId(0), TerminusCommand::Settle(tag(name)));
     assert_eq!(driver.asked(), ["a", "b"].map(settled));
 }
@@ -158,8 +158,8 @@ fn a_tag_is_remembered_until_its_sender_settles_and_a_terminus_until_its_link_is
         assert!(
             matches!(&driver.termini()[..], [TerminusCommand::Send(_, it, _)] if *it == tag("tag"))
         );
-        driver.says(&sender_settles(0));
-        driver.says(&detach(0, closed));
+        driver.sends_frame(&sender_settles(0));
+        driver.sends_frame(&detach(0, closed));
         assert_eq!(
             driver.termini(),
             [
@@ -173,8 +173,8 @@ fn a_tag_is_remembered_until_its_sender_settles_and_a_terminus_until_its_link_is
 #[test]
 fn amqp_2_8_18_a_link_that_is_attached_elsewhere_is_stolen() {
     let mut driver = sender();
-    driver.tell(Event::Detached(ConsumerId(0), Refusal::LinkStolen));
-    driver.hears(["detach closed error=amqp:link:stolen"]);
+    driver.notify(Event::Detached(ConsumerId(0), Refusal::LinkStolen));
+    driver.expects(["detach closed error=amqp:link:stolen"]);
 }
 
 #[test]
@@ -184,25 +184,27 @@ fn amqp_2_7_3_a_map_that_does_not_fit_is_incomplete_and_nothing_new_is_taken() {
         ..open()
     };
     let mut driver = Driver::new().open(&small).begin(&begin());
-    let asked = driver.resumes(&kept(sends_to("orders", 0), "never", 0), |room| Resumed {
-        unsettled: (0..room).map(|n| tag(&format!("{n:32}"))).collect(),
-        is_incomplete: true,
-        ..Resumed::default()
+    let asked = driver.resumes(&retained(sends_to("orders", 0), "never", 0), |room| {
+        Resumed {
+            unsettled: (0..room).map(|n| tag(&format!("{n:32}"))).collect(),
+            is_incomplete: true,
+            ..Resumed::default()
+        }
     });
     assert!((2..10).contains(&asked.room));
-    driver.hears(["attach incomplete-unsettled", "flow"]);
+    driver.expects(["attach incomplete-unsettled", "flow"]);
     driver.sends(&transfer(0), &text("x"));
-    driver.hears(["detach closed error=amqp:illegal-state"]);
+    driver.expects(["detach closed error=amqp:illegal-state"]);
 }
 
 #[test]
 fn amqp_2_7_3_the_keys_of_an_unsettled_map_are_tags() {
     let mut driver = Driver::begun();
-    driver.says(&Attach {
+    driver.sends_frame(&Attach {
         unsettled: Some(map(1, b"\x40\x40")),
-        ..kept(sends_to("orders", 0), "never", 0)
+        ..retained(sends_to("orders", 0), "never", 0)
     });
-    driver.hears(["attach !target", "detach closed error=amqp:invalid-field"]);
+    driver.expects(["attach !target", "detach closed error=amqp:invalid-field"]);
 }
 
 #[test]
@@ -210,7 +212,7 @@ fn a_sender_that_does_not_wait_for_outcomes_leaves_no_tags_and_keeps_its_credit(
     let mut driver = sender();
     for number in 0..1500 {
         driver.sends(&transfer(number), &text("x"));
-        driver.says(&sender_settles(number));
+        driver.sends_frame(&sender_settles(number));
         assert_eq!(
             driver.termini().pop(),
             Some(TerminusCommand::Settle(tag("tag")))
@@ -220,7 +222,7 @@ fn a_sender_that_does_not_wait_for_outcomes_leaves_no_tags_and_keeps_its_credit(
 
 #[test]
 fn amqp_3_5_6_a_durable_subscription_outlives_the_time_out_of_its_deliveries() {
-    let mut attach = kept(receives_from("news", 0), "link-detach", 60);
+    let mut attach = retained(receives_from("news", 0), "link-detach", 60);
     attach.source.as_mut().expect("a source").durable = Some(2);
     let mut driver = Driver::begun();
     let End::Source(open) = driver.resumes(&attach, |_| Resumed::default()).end else {
@@ -230,5 +232,5 @@ fn amqp_3_5_6_a_durable_subscription_outlives_the_time_out_of_its_deliveries() {
         open.subscription,
         Subscription::Named { durable: true, .. }
     ));
-    driver.hears(["attach source.expiry-policy=never source.timeout=60"]);
+    driver.expects(["attach source.expiry-policy=never source.timeout=60"]);
 }

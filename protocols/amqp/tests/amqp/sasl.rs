@@ -18,10 +18,10 @@ use hind_model::security::user::Identity;
 use crate::driver::{Driver, begin, frame, open};
 
 /// A client that has received the mechanisms.
-fn greeted(options: Options) -> Driver {
+fn after_sasl_header(options: Options) -> Driver {
     let mut driver = Driver::with(options);
     driver.header(ProtocolId::Sasl);
-    driver.hears(["AMQP 3 1.0.0", "sasl-mechanisms"]);
+    driver.expects(["AMQP 3 1.0.0", "sasl-mechanisms"]);
     driver
 }
 
@@ -48,8 +48,8 @@ fn refused() -> Refusal {
 
 /// Asserts that the broker sends this outcome and closes the connection.
 #[track_caller]
-fn is_turned_away(mut driver: Driver, outcome: &str) {
-    driver.hears([outcome]);
+fn assert_refused(mut driver: Driver, outcome: &str) {
+    driver.expects([outcome]);
     assert!(matches!(driver.close, Some(Close::Refused(_))));
 }
 
@@ -65,27 +65,27 @@ fn amqp_5_3_a_header_of_sasl_is_answered_with_the_mechanisms() {
         let mut driver = Driver::with(options.expect("a valid parameter"));
         driver.header(ProtocolId::Sasl);
         let mechanisms = format!("sasl-mechanisms channel=0 sasl-server-mechanisms={told}");
-        driver.hears(["AMQP 3 1.0.0", &mechanisms]);
+        driver.expects(["AMQP 3 1.0.0", &mechanisms]);
     }
 }
 
 #[test]
 fn after_the_login_the_connection_ttl_limits_the_wait_for_open() {
     for has_sent_header in [false, true] {
-        let mut driver = greeted(Options::default());
+        let mut driver = after_sasl_header(Options::default());
         driver.writes(&sasl(&init("PLAIN", Some(b"\0user\0password"))));
-        driver.logs_in();
+        driver.accept_login();
         if has_sent_header {
             driver.header(ProtocolId::Amqp);
         }
-        driver.said();
+        driver.frames();
         driver.passes(Duration::from_secs(59));
-        driver.hears([]);
+        driver.expects([]);
         assert_eq!(driver.close, None);
         driver.passes(Duration::from_secs(1));
         match has_sent_header {
-            true => driver.hears_close("amqp:resource-limit-exceeded"),
-            false => driver.hears([]),
+            true => driver.expects_close("amqp:resource-limit-exceeded"),
+            false => driver.expects([]),
         }
         assert!(matches!(driver.close, Some(Close::Refused(_))));
     }
@@ -93,63 +93,63 @@ fn after_the_login_the_connection_ttl_limits_the_wait_for_open() {
 
 #[test]
 fn amqp_5_3_3_5_a_new_header_follows_a_successful_outcome() {
-    let mut driver = greeted(Options::default());
+    let mut driver = after_sasl_header(Options::default());
     driver.writes(&sasl(&init("PLAIN", Some(b"\0user\0password"))));
-    driver.hears([]);
-    driver.logs_in();
-    driver.hears(["sasl-outcome code=0 !additional-data"]);
+    driver.expects([]);
+    driver.accept_login();
+    driver.expects(["sasl-outcome code=0 !additional-data"]);
     driver.header(ProtocolId::Amqp);
-    driver.hears(["AMQP 0 1.0.0"]);
-    driver.says(&open());
-    driver.agrees();
-    driver.hears(["open"]);
+    driver.expects(["AMQP 0 1.0.0"]);
+    driver.sends_frame(&open());
+    driver.completes_all();
+    driver.expects(["open"]);
 
-    let mut driver = greeted(Options::default());
+    let mut driver = after_sasl_header(Options::default());
     driver.writes(&sasl(&init("ANONYMOUS", None)));
-    driver.logs_in();
-    driver.said();
-    driver.says(&open());
-    driver.hears(["AMQP 0 1.0.0"]);
+    driver.accept_login();
+    driver.frames();
+    driver.sends_frame(&open());
+    driver.expects(["AMQP 0 1.0.0"]);
     assert!(driver.violation.is_some());
 }
 
 #[test]
 fn amqp_5_3_3_6_a_wrong_password_is_auth() {
-    let mut driver = greeted(Options::default());
+    let mut driver = after_sasl_header(Options::default());
     driver.writes(&sasl(&init("PLAIN", Some(b"\0user\0wrong"))));
     let login = driver.login();
     let credentials = login.credentials;
-    let said = (credentials.user.as_deref(), credentials.password.as_deref());
-    assert_eq!(said, (Some("user"), Some("wrong")));
+    let output = (credentials.user.as_deref(), credentials.password.as_deref());
+    assert_eq!(output, (Some("user"), Some("wrong")));
     driver.refuse(Some(login.ticket), refused());
-    is_turned_away(driver, "sasl-outcome code=1 !additional-data");
+    assert_refused(driver, "sasl-outcome code=1 !additional-data");
     for response in [
         &b"user"[..],
         b"\0user",
         b"\0user\0pass\0word",
         b"\0us\xff\0word",
     ] {
-        let mut driver = greeted(Options::default());
+        let mut driver = after_sasl_header(Options::default());
         driver.writes(&sasl(&init("PLAIN", Some(response))));
-        is_turned_away(driver, "sasl-outcome code=1");
+        assert_refused(driver, "sasl-outcome code=1");
     }
 }
 
 #[test]
 fn amqp_5_3_3_6_a_transient_failure_is_sys_temp() {
-    let mut driver = greeted(Options::default());
+    let mut driver = after_sasl_header(Options::default());
     driver.writes(&sasl(&init("ANONYMOUS", None)));
     let ticket = Some(driver.login().ticket);
     driver.refuse(ticket, Refusal::Stopping);
-    is_turned_away(driver, "sasl-outcome code=4");
+    assert_refused(driver, "sasl-outcome code=4");
 }
 
 #[test]
 fn amqp_5_3_3_2_a_mechanism_that_was_not_offered_is_auth() {
     for mechanism in ["X", "plain", "EXTERNAL", "SCRAM-SHA-256", ""] {
-        let mut driver = greeted(Options::default());
+        let mut driver = after_sasl_header(Options::default());
         driver.writes(&sasl(&init(mechanism, Some(b"\0user\0password"))));
-        is_turned_away(driver, "sasl-outcome code=1");
+        assert_refused(driver, "sasl-outcome code=1");
     }
 }
 
@@ -157,13 +157,13 @@ fn amqp_5_3_3_2_a_mechanism_that_was_not_offered_is_auth() {
 fn external_authenticates_by_the_certificate_alone() {
     let options = Options::parse([("saslMechanisms", "EXTERNAL")]).expect("a valid parameter");
     for response in [None, Some(&b""[..])] {
-        let mut driver = greeted(options.clone());
+        let mut driver = after_sasl_header(options.clone());
         driver.writes(&sasl(&init("EXTERNAL", response)));
         assert_eq!(driver.login().exchanged, Some(End::ByCertificate));
     }
-    let mut driver = greeted(options);
+    let mut driver = after_sasl_header(options);
     driver.writes(&sasl(&init("EXTERNAL", Some(b"admin"))));
-    is_turned_away(driver, "sasl-outcome code=1");
+    assert_refused(driver, "sasl-outcome code=1");
 }
 
 /// An exchange that expects the responses `first` and `second`.
@@ -201,27 +201,27 @@ fn amqp_5_3_2_challenges_follow_the_mechanism() {
         ..Options::default()
     };
     for (response, end) in [(&b"second"[..], true), (b"third", false)] {
-        let mut driver = greeted(options.clone());
+        let mut driver = after_sasl_header(options.clone());
         driver.writes(&sasl(&init("SCRAM-SHA-256", Some(b"first"))));
-        driver.hears(["sasl-challenge challenge=go-on"]);
+        driver.expects(["sasl-challenge challenge=go-on"]);
         driver.writes(&sasl(&SaslResponse { response }));
         let login = driver.login();
         if end {
             assert_eq!(login.exchanged, Some(End::Proven(Identity::default())));
             let identity = Identity::default();
             let logged_in = hind_model::event::Event::LoggedIn(login.ticket, identity);
-            driver.tell(logged_in);
-            driver.hears(["sasl-outcome code=0 additional-data=signature"]);
+            driver.notify(logged_in);
+            driver.expects(["sasl-outcome code=0 additional-data=signature"]);
         } else {
             assert_eq!(login.exchanged, Some(End::Refuted));
             driver.refuse(Some(login.ticket), refused());
-            is_turned_away(driver, "sasl-outcome code=1 !additional-data");
+            assert_refused(driver, "sasl-outcome code=1 !additional-data");
         }
     }
     // PLAIN without an initial response gets an empty challenge.
-    let mut driver = greeted(Options::default());
+    let mut driver = after_sasl_header(Options::default());
     driver.writes(&sasl(&init("PLAIN", None)));
-    driver.hears(["sasl-challenge"]);
+    driver.expects(["sasl-challenge"]);
     let response = b"\0user\0password";
     driver.writes(&sasl(&SaslResponse { response }));
     assert_eq!(driver.login().credentials.user.as_deref(), Some("user"));
@@ -237,7 +237,7 @@ fn amqp_5_3_2_an_unexpected_sasl_frame_closes() {
         additional_data: None,
     };
     let again = [sasl(&init("PLAIN", None)), sasl(&init("ANONYMOUS", None))];
-    for said in [
+    for output in [
         sasl(&mechanisms),
         sasl(&SaslChallenge { challenge: b"" }),
         sasl(&outcome),
@@ -245,11 +245,14 @@ fn amqp_5_3_2_an_unexpected_sasl_frame_closes() {
         frame(0, &begin()),
         again.concat(),
     ] {
-        let mut driver = greeted(Options::default());
-        driver.writes(&said);
+        let mut driver = after_sasl_header(Options::default());
+        driver.writes(&output);
         assert!(driver.violation.is_some());
-        let said = driver.said();
-        assert!(!said.iter().any(|said| said.is("sasl-outcome")), "{said:?}");
+        let output = driver.frames();
+        assert!(
+            !output.iter().any(|output| output.is("sasl-outcome")),
+            "{output:?}"
+        );
     }
 }
 
@@ -258,15 +261,15 @@ fn amqp_5_3_1_an_empty_or_long_frame_closes() {
     let mut two = sasl(&init("ANONYMOUS", None));
     two.push(0x40);
     two[3] += 1;
-    for said in [
+    for output in [
         &[0, 0, 0, 8, 2, 1, 0, 0][..],
         &two,
         &4_097_u32.to_be_bytes(),
     ] {
-        let mut driver = greeted(Options::default());
-        driver.writes(said);
+        let mut driver = after_sasl_header(Options::default());
+        driver.writes(output);
         assert!(driver.violation.is_some());
-        driver.hears([]);
+        driver.expects([]);
     }
 }
 
@@ -276,24 +279,24 @@ fn amqp_5_3_1_channel_and_extended_header_are_ignored() {
     let mut odd = plain.clone();
     odd.splice(6..8, [0xff, 0xff, 1, 2, 3, 4]);
     (odd[3], odd[4]) = (odd[3] + 4, 3);
-    let mut driver = greeted(Options::default());
+    let mut driver = after_sasl_header(Options::default());
     driver.writes(&odd);
-    driver.logs_in();
-    driver.hears(["sasl-outcome code=0"]);
+    driver.accept_login();
+    driver.expects(["sasl-outcome code=0"]);
 }
 
 #[test]
 fn amqp_5_3_3_2_no_host_is_the_default_one() {
     for hostname in [None, Some("broker.example"), Some("another.example")] {
-        let mut driver = greeted(Options::default());
+        let mut driver = after_sasl_header(Options::default());
         driver.writes(&sasl(&SaslInit {
             hostname,
             ..init("ANONYMOUS", None)
         }));
-        driver.logs_in();
+        driver.accept_login();
         driver.header(ProtocolId::Amqp);
-        driver.says(&Open { hostname, ..open() });
-        driver.agrees();
-        driver.hears(["sasl-outcome code=0", "AMQP 0 1.0.0", "open"]);
+        driver.sends_frame(&Open { hostname, ..open() });
+        driver.completes_all();
+        driver.expects(["sasl-outcome code=0", "AMQP 0 1.0.0", "open"]);
     }
 }

@@ -21,36 +21,36 @@ fn error() -> Vec<u8> {
 fn amqp_2_5_1_begin_is_answered_with_its_channel() {
     let mut driver = Driver::new().open(&open());
     for (channel, remote) in [(0, 3), (1, 0), (2, 65_535)] {
-        driver.says_on(remote, &begin());
+        driver.sends_frame_on(remote, &begin());
         let answer = format!(
             "begin channel={channel} remote-channel={remote} next-outgoing-id=0 incoming-window=2147483647 \
                 outgoing-window=2147483647"
         );
-        driver.hears([&*answer]);
+        driver.expects([&*answer]);
     }
-    driver.says_on(3, &END);
-    driver.agrees();
-    driver.hears(["end channel=0 !error"]);
-    driver.says_on(7, &begin());
-    driver.hears(["begin channel=0 remote-channel=7"]);
+    driver.sends_frame_on(3, &END);
+    driver.completes_all();
+    driver.expects(["end channel=0 !error"]);
+    driver.sends_frame_on(7, &begin());
+    driver.expects(["begin channel=0 remote-channel=7"]);
 }
 
 #[test]
 fn amqp_2_7_2_an_unsolicited_begin_with_a_remote_channel_closes() {
     let mut driver = Driver::new().open(&open());
     let remote_channel = Some(0);
-    driver.says(&Begin {
+    driver.sends_frame(&Begin {
         remote_channel,
         ..begin()
     });
-    driver.hears_close("amqp:invalid-field");
+    driver.expects_close("amqp:invalid-field");
 }
 
 #[test]
 fn amqp_2_5_5_a_channel_has_one_session() {
     let mut driver = Driver::begun();
-    driver.says(&begin());
-    driver.hears_close("amqp:illegal-state");
+    driver.sends_frame(&begin());
+    driver.expects_close("amqp:illegal-state");
 }
 
 #[test]
@@ -63,7 +63,7 @@ fn amqp_2_5_5_a_frame_without_a_session_closes() {
     ] {
         let mut driver = Driver::begun();
         driver.writes(&frame);
-        driver.hears_close("amqp:illegal-state");
+        driver.expects_close("amqp:illegal-state");
     }
 }
 
@@ -71,15 +71,15 @@ fn amqp_2_5_5_a_frame_without_a_session_closes() {
 fn amqp_2_5_2_end_is_answered_and_frees_the_channel() {
     let mut driver = Driver::receiving();
     driver.deliver(0, message("unsettled"));
-    driver.hears(["transfer"]);
-    driver.says(&END);
+    driver.expects(["transfer"]);
+    driver.sends_frame(&END);
     // The engine takes back what was not settled.
     let Command::Session(SessionId(1), SessionCommand::Close(ticket)) = driver.asked_one() else {
         panic!("expected the session to be closed");
     };
-    driver.hears([]);
+    driver.expects([]);
     driver.done(ticket);
-    driver.hears(["end channel=0 !error"]);
+    driver.expects(["end channel=0 !error"]);
     let mut driver = driver.begin(&begin());
     driver.attach(&sends_to("orders", 0));
 }
@@ -88,8 +88,8 @@ fn amqp_2_5_2_end_is_answered_and_frees_the_channel() {
 fn amqp_2_5_5_a_channel_may_be_used_again_at_once() {
     let mut driver = Driver::begun();
     driver.writes(&[frame(0, &END), frame(0, &begin())].concat());
-    driver.agrees();
-    driver.hears(["begin channel=1 remote-channel=0", "end channel=0"]);
+    driver.completes_all();
+    driver.expects(["begin channel=1 remote-channel=0", "end channel=0"]);
     driver.attach(&sends_to("orders", 0));
 }
 
@@ -97,26 +97,26 @@ fn amqp_2_5_5_a_channel_may_be_used_again_at_once() {
 fn amqp_2_5_3_both_may_end_at_once() {
     let mut driver = Driver::begun();
     driver.writes(&[error(), frame(0, &END)].concat());
-    driver.agrees();
-    driver.hears(["end error=amqp:session:unattached-handle"]);
+    driver.completes_all();
+    driver.expects(["end error=amqp:session:unattached-handle"]);
     driver.begin(&begin());
 }
 
 #[test]
 fn amqp_2_5_4_after_an_error_the_session_discards_until_end() {
     let mut driver = Driver::sending();
-    driver.says_on(1, &begin());
-    driver.agrees();
-    driver.hears(["begin"]);
+    driver.sends_frame_on(1, &begin());
+    driver.completes_all();
+    driver.expects(["begin"]);
     let lost = transferred(&transfer(0), &text("lost"));
     driver.writes(&[error(), lost, frame(0, &flow())].concat());
-    driver.hears(["end channel=0 error=amqp:session:unattached-handle"]);
-    assert!(driver.asked_sends().is_empty());
-    driver.says_on(1, &receives_from("orders", 0));
-    driver.agrees();
-    driver.hears(["attach channel=1"]);
-    driver.says(&END);
-    driver.hears([]);
+    driver.expects(["end channel=0 error=amqp:session:unattached-handle"]);
+    assert!(driver.submitted_sends().is_empty());
+    driver.sends_frame_on(1, &receives_from("orders", 0));
+    driver.completes_all();
+    driver.expects(["attach channel=1"]);
+    driver.sends_frame(&END);
+    driver.expects([]);
     driver.begin(&begin());
 }
 
@@ -124,20 +124,20 @@ fn amqp_2_5_4_after_an_error_the_session_discards_until_end() {
 fn late_events_of_an_ended_session_do_not_reach_the_next_on_its_channel() {
     let mut driver = Driver::sending();
     driver.sends(&transfer(0), &text("of the first"));
-    let first = driver.asked_send();
+    let first = driver.submitted_send();
     driver.writes(&[error(), frame(0, &END), frame(0, &begin())].concat());
-    driver.hears(["end", "begin channel=1"]);
+    driver.expects(["end", "begin channel=1"]);
     let close = driver.asked();
     driver.attach(&sends_to("orders", 0));
     driver.sends(&transfer(0), &text("of the second"));
     driver.done(first.ticket);
-    driver.hears([]);
-    let second = driver.asked_send();
+    driver.expects([]);
+    let second = driver.submitted_send();
     driver.done(second.ticket);
-    driver.hears(["disposition channel=1 first=0 state=accepted"]);
+    driver.expects(["disposition channel=1 first=0 state=accepted"]);
     driver.done(ticket(&close[0]));
-    driver.says_on(1, &begin());
-    driver.hears(["begin channel=0"]);
+    driver.sends_frame_on(1, &begin());
+    driver.expects(["begin channel=0"]);
 }
 
 #[test]
@@ -153,9 +153,9 @@ fn amqp_2_5_6_our_window_opens_again() {
             &text("x"),
         );
     }
-    driver.hears([]);
-    driver.agrees();
-    driver.hears(["flow next-incoming-id=700 incoming-window=2147483647"]);
+    driver.expects([]);
+    driver.completes_all();
+    driver.expects(["flow next-incoming-id=700 incoming-window=2147483647"]);
 }
 
 #[test]
@@ -167,7 +167,7 @@ fn amqp_2_5_6_transfers_stay_within_the_clients_incoming_window() {
     };
     let mut driver = Driver::new().open(&open()).begin(&small);
     driver.attach(&receives_from("orders", 0));
-    driver.says(&Flow {
+    driver.sends_frame(&Flow {
         handle: Some(0),
         link_credit: Some(10),
         incoming_window,
@@ -176,21 +176,21 @@ fn amqp_2_5_6_transfers_stay_within_the_clients_incoming_window() {
     for body in ["a", "b", "c", "d", "e", "f"] {
         driver.deliver(0, message(body));
     }
-    driver.hears(["transfer body=a", "transfer body=b"]);
+    driver.expects(["transfer body=a", "transfer body=b"]);
     let has_seen = |next_incoming_id| Flow {
         next_incoming_id: Some(next_incoming_id),
         incoming_window,
         ..flow()
     };
-    driver.says(&has_seen(2));
-    driver.hears(["transfer body=c", "transfer body=d"]);
+    driver.sends_frame(&has_seen(2));
+    driver.expects(["transfer body=c", "transfer body=d"]);
     // The client has seen only one of them, so the window allows one more.
-    driver.says(&has_seen(3));
-    driver.hears(["transfer body=e"]);
-    driver.says(&has_seen(3));
-    driver.hears([]);
-    driver.says(&has_seen(5));
-    driver.hears(["transfer body=f"]);
+    driver.sends_frame(&has_seen(3));
+    driver.expects(["transfer body=e"]);
+    driver.sends_frame(&has_seen(3));
+    driver.expects([]);
+    driver.sends_frame(&has_seen(5));
+    driver.expects(["transfer body=f"]);
 }
 
 #[test]
@@ -205,27 +205,27 @@ fn amqp_2_5_6_a_flow_before_our_begin_counts_from_the_first_transfer() {
     };
     let attach = frame(0, &receives_from("orders", 0));
     driver.writes(&[frame(0, &begin()), attach, frame(0, &credit)].concat());
-    driver.agrees();
-    driver.hears(["begin", "attach"]);
+    driver.completes_all();
+    driver.expects(["begin", "attach"]);
     for body in ["a", "b", "c", "d"] {
         driver.deliver(0, message(body));
     }
-    driver.hears(["transfer body=a", "transfer body=b", "transfer body=c"]);
+    driver.expects(["transfer body=a", "transfer body=b", "transfer body=c"]);
 }
 
 #[test]
 fn amqp_2_8_10_sequence_numbers_wrap() {
     let mut driver = Driver::new().open(&open());
     let late = u32::MAX - 1;
-    driver.says(&Begin {
+    driver.sends_frame(&Begin {
         next_outgoing_id: late,
         ..begin()
     });
     let mut attach = sends_to("orders", 0);
     attach.initial_delivery_count = Some(late);
-    driver.says(&attach);
-    driver.agrees();
-    driver.hears([
+    driver.sends_frame(&attach);
+    driver.completes_all();
+    driver.expects([
         "begin",
         "attach",
         "flow next-incoming-id=4294967294 delivery-count=4294967294 link-credit=1000",
@@ -233,8 +233,8 @@ fn amqp_2_8_10_sequence_numbers_wrap() {
     for id in 0..5 {
         driver.sends(&transfer(late.wrapping_add(id)), &text("x"));
     }
-    driver.agrees();
-    driver.hears([
+    driver.completes_all();
+    driver.expects([
         "disposition first=4294967294 state=accepted",
         "disposition first=4294967295 state=accepted",
         "disposition first=0 state=accepted",
@@ -242,24 +242,24 @@ fn amqp_2_8_10_sequence_numbers_wrap() {
         "disposition first=2 state=accepted",
     ]);
     let (handle, echo) = (Some(0), true);
-    driver.says(&Flow {
+    driver.sends_frame(&Flow {
         handle,
         echo,
         next_outgoing_id: 3,
         ..flow()
     });
-    driver.hears(["flow next-incoming-id=3 delivery-count=3 link-credit=995"]);
+    driver.expects(["flow next-incoming-id=3 delivery-count=3 link-credit=995"]);
 }
 
 #[test]
 fn amqp_2_5_6_a_flow_sets_the_next_incoming_id() {
     let mut driver = Driver::begun();
-    driver.says(&Flow {
+    driver.sends_frame(&Flow {
         next_outgoing_id: 100,
         echo: true,
         ..flow()
     });
-    driver.hears(["flow next-incoming-id=100"]);
+    driver.expects(["flow next-incoming-id=100"]);
 }
 
 #[test]
@@ -267,29 +267,29 @@ fn amqp_2_7_4_echo_is_answered_without_echo() {
     let mut driver = Driver::receiving();
     driver.attach(&sends_to("orders", 1));
     let echo = true;
-    driver.says(&Flow { echo, ..flow() });
-    driver.hears(["flow !handle !delivery-count !link-credit !available !drain !echo"]);
+    driver.sends_frame(&Flow { echo, ..flow() });
+    driver.expects(["flow !handle !delivery-count !link-credit !available !drain !echo"]);
     driver.deliver(0, message("x"));
     for (handle, state) in [
         (0, "flow handle=0 delivery-count=1 link-credit=9 !echo"),
         (1, "flow handle=1 delivery-count=0 link-credit=1000 !echo"),
     ] {
-        driver.said();
-        driver.says(&Flow {
+        driver.frames();
+        driver.sends_frame(&Flow {
             echo,
             handle: Some(handle),
             ..flow()
         });
-        driver.agrees();
-        driver.hears([state]);
+        driver.completes_all();
+        driver.expects([state]);
     }
 }
 
 #[test]
 fn amqp_2_7_2_a_handle_beyond_ours_closes() {
     let mut driver = Driver::begun();
-    driver.says(&sends_to("orders", 65_536));
-    driver.hears_close("amqp:connection:framing-error");
+    driver.sends_frame(&sends_to("orders", 65_536));
+    driver.expects_close("amqp:connection:framing-error");
 }
 
 #[test]
@@ -301,32 +301,32 @@ fn amqp_2_7_2_no_more_links_than_the_client_has_handles() {
     };
     let mut driver = Driver::new().open(&open()).begin(&one);
     driver.attach(&sends_to("orders", 0));
-    driver.says(&sends_to("orders", 1));
-    driver.hears(["end error=amqp:not-allowed"]);
+    driver.sends_frame(&sends_to("orders", 1));
+    driver.expects(["end error=amqp:not-allowed"]);
 }
 
 #[test]
 fn a_continuation_without_a_first_transfer_does_not_end_the_session() {
     let mut driver = Driver::sending();
     driver.sends(&part(), &text("x"));
-    driver.hears(["detach closed error=amqp:invalid-field"]);
+    driver.expects(["detach closed error=amqp:invalid-field"]);
 }
 
 #[test]
 fn an_unsent_message_of_a_detached_link_leaves_no_gap_in_the_delivery_ids() {
     let mut driver = Driver::receiving();
     driver.attach(&receives_from("orders", 1));
-    driver.gives(1, 10);
-    driver.says(&Flow {
+    driver.grants(1, 10);
+    driver.sends_frame(&Flow {
         incoming_window: 1,
         ..flow()
     });
     for (handle, body) in [(0, "a"), (1, "never"), (0, "b")] {
         driver.deliver(handle, message(body));
     }
-    driver.says(&detach(1, true));
-    driver.says(&flow());
-    driver.hears([
+    driver.sends_frame(&detach(1, true));
+    driver.sends_frame(&flow());
+    driver.expects([
         "transfer delivery-id=0 body=a",
         "transfer delivery-id=1 body=b",
     ]);
@@ -336,17 +336,17 @@ fn an_unsent_message_of_a_detached_link_leaves_no_gap_in_the_delivery_ids() {
 fn amqp_2_6_2_a_message_for_a_detaching_link_does_not_reach_the_next_with_its_handle() {
     let mut driver = Driver::receiving();
     driver.attach(&receives_from("orders", 1));
-    driver.gives(1, 10);
-    driver.says(&Flow {
+    driver.grants(1, 10);
+    driver.sends_frame(&Flow {
         incoming_window: 0,
         ..flow()
     });
     driver.deliver(0, message("waits"));
-    driver.says(&detach(1, true));
+    driver.sends_frame(&detach(1, true));
     driver.deliver(1, message("crosses the detach"));
-    driver.agrees();
-    driver.hears(["detach handle=1"]);
+    driver.completes_all();
+    driver.expects(["detach handle=1"]);
     driver.attach(&receives_from("invoices", 1));
-    driver.says(&flow());
-    driver.hears(["transfer handle=0 body=waits"]);
+    driver.sends_frame(&flow());
+    driver.expects(["transfer handle=0 body=waits"]);
 }

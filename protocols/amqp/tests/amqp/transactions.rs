@@ -6,7 +6,7 @@ use hind_amqp::codec::{
     Attach, Composite, Coordinator, Declare, DeliveryState, Discharge, Disposition, Encoder, End,
     Flow, Modified, Open, Outcome, Role, Source, Symbols, TargetOrCoordinator, Transfer, Value,
 };
-use hind_model::command::{Command, ConsumerCommand, Outcome as Fate, TransactionCommand};
+use hind_model::command::{Command, ConsumerCommand, Outcome as EngineOutcome, TransactionCommand};
 use hind_model::event::Refusal;
 use hind_model::id::TransactionId;
 
@@ -64,7 +64,7 @@ fn client() -> Driver {
     let mut driver = Driver::sending();
     driver.attach(&receives_from("orders", 1));
     let (handle, link_credit) = (Some(1), Some(10));
-    driver.says(&Flow {
+    driver.sends_frame(&Flow {
         handle,
         link_credit,
         ..flow()
@@ -72,10 +72,10 @@ fn client() -> Driver {
     for _ in 0..3 {
         driver.deliver(1, message("x"));
     }
-    driver.says(&coordinates(&[]));
+    driver.sends_frame(&coordinates(&[]));
     driver.writes(&asks(0, &value(&DECLARE)));
-    driver.agrees();
-    driver.said();
+    driver.completes_all();
+    driver.frames();
     driver
 }
 
@@ -124,10 +124,13 @@ fn acquirer() -> Driver {
     driver.writes(&acquires(1, ONE, 1000));
     for _ in 0..2 {
         driver.deliver(1, message("x"));
-        driver.hears(["transfer !settled state=transactional(0000000000000001) body=x"]);
+        driver.expects(["transfer !settled state=transactional(0000000000000001) body=x"]);
     }
-    driver.says(&retires_unsettled(3, ONE));
-    assert_eq!(retired(&driver.agrees()), [(Some(1), Fate::Accepted)]);
+    driver.sends_frame(&retires_unsettled(3, ONE));
+    assert_eq!(
+        retired(&driver.completes_all()),
+        [(Some(1), EngineOutcome::Accepted)]
+    );
     driver
 }
 
@@ -147,7 +150,7 @@ fn ends(commands: &[Command]) -> Vec<(u64, &'static str)> {
 }
 
 /// The outcomes among these commands, each with its transaction.
-fn retired(commands: &[Command]) -> Vec<(Option<u64>, Fate)> {
+fn retired(commands: &[Command]) -> Vec<(Option<u64>, EngineOutcome)> {
     let all = commands.iter();
     all.filter_map(|command| match command {
         Command::Consumer(_, ConsumerCommand::Settle(settle)) => {
@@ -162,8 +165,8 @@ fn retired(commands: &[Command]) -> Vec<(Option<u64>, Fate)> {
 #[test]
 fn amqp_4_2_declare_is_answered_with_declared() {
     let mut driver = Driver::begun();
-    driver.says(&coordinates(&[]));
-    driver.hears([
+    driver.sends_frame(&coordinates(&[]));
+    driver.expects([
         "attach role=receiver \
             target.capabilities=[amqp:local-transactions,amqp:multi-txns-per-ssn,amqp:multi-ssns-per-txn]",
         "flow handle=0 delivery-count=0 link-credit=100",
@@ -173,10 +176,10 @@ fn amqp_4_2_declare_is_answered_with_declared() {
         driver.asked_one(),
         Command::Transaction(TransactionId(1), TransactionCommand::BeginUntimed(_))
     ));
-    driver.hears(["disposition first=0 settled state=declared(0000000000000001)"]);
+    driver.expects(["disposition first=0 settled state=declared(0000000000000001)"]);
     let header = [0, 0x53, 0x70, 0xc0, 2, 1, 0x41];
     driver.writes(&asks(1, &[&header[..], &value(&DECLARE)].concat()));
-    driver.hears(["disposition first=1 settled state=declared(0000000000000002)"]);
+    driver.expects(["disposition first=1 settled state=declared(0000000000000002)"]);
 }
 
 #[test]
@@ -186,10 +189,10 @@ fn the_credit_of_a_control_link_is_renewed() {
         let transaction = u64::from(id).to_be_bytes();
         driver.writes(&discharge(2 * id - 1, &transaction, false));
         driver.writes(&asks(2 * id, &value(&DECLARE)));
-        driver.agrees();
+        driver.completes_all();
     }
-    let said = driver.said();
-    let granted = said.iter().filter(|said| said.is("flow handle=2"));
+    let output = driver.frames();
+    let granted = output.iter().filter(|output| output.is("flow handle=2"));
     assert!(granted.count() >= 9, "credit for requests ends");
 }
 
@@ -212,7 +215,7 @@ fn amqp_4_2_a_settled_declare_or_discharge_detaches() {
             },
             &request,
         );
-        driver.hears(["detach handle=2 closed error=amqp:illegal-state"]);
+        driver.expects(["detach handle=2 closed error=amqp:illegal-state"]);
     }
 }
 
@@ -232,13 +235,13 @@ fn amqp_4_2_an_unsupported_request_to_a_coordinator_is_rejected() {
         let mut driver = client();
         driver.writes(&request);
         let rejected = format!("disposition first=1 settled state=rejected(amqp:{condition})");
-        driver.hears([&*rejected]);
+        driver.expects([&*rejected]);
 
         let mut driver = Driver::sending();
         driver.attach(&coordinates(&["amqp:accepted:list"]));
         driver.writes(&request);
         let detached = format!("detach closed error=amqp:{condition}");
-        driver.hears([&*detached]);
+        driver.expects([&*detached]);
     }
 }
 
@@ -246,26 +249,26 @@ fn amqp_4_2_an_unsupported_request_to_a_coordinator_is_rejected() {
 fn amqp_4_4_1_a_posted_message_appears_with_the_commit() {
     let mut driver = client();
     driver.sends(&posts(1, ONE), &text("x"));
-    let send = driver.asked_send();
+    let send = driver.submitted_send();
     assert_eq!(send.transaction, Some(TransactionId(1)));
     driver.done(send.ticket);
-    driver.hears(["disposition first=1 settled state=transactional(0000000000000001,accepted)"]);
+    driver.expects(["disposition first=1 settled state=transactional(0000000000000001,accepted)"]);
     driver.writes(&discharge(2, ONE, false));
-    driver.hears([]);
-    assert_eq!(ends(&driver.agrees()), [(1, "committed")]);
-    driver.hears(["disposition first=2 settled state=accepted"]);
+    driver.expects([]);
+    assert_eq!(ends(&driver.completes_all()), [(1, "committed")]);
+    driver.expects(["disposition first=2 settled state=accepted"]);
 }
 
 #[test]
 fn amqp_4_3_a_discharge_that_fails_undoes_everything() {
     let mut driver = client();
     driver.sends(&posts(1, ONE), &text("x"));
-    driver.says(&retires(0, ONE, Outcome::Accepted));
-    driver.agrees();
-    driver.said();
+    driver.sends_frame(&retires(0, ONE, Outcome::Accepted));
+    driver.completes_all();
+    driver.frames();
     driver.writes(&discharge(2, ONE, true));
-    assert_eq!(ends(&driver.agrees()), [(1, "rolled back")]);
-    driver.hears(["disposition first=2 settled state=accepted"]);
+    assert_eq!(ends(&driver.completes_all()), [(1, "rolled back")]);
+    driver.expects(["disposition first=2 settled state=accepted"]);
 }
 
 #[test]
@@ -275,14 +278,14 @@ fn amqp_4_5_8_an_unknown_transaction_is_an_error() {
     let detached = |handle| format!("detach handle={handle} closed error={unknown}");
     let mut driver = client();
     driver.writes(&discharge(1, ONE, false));
-    driver.agrees();
-    driver.said();
+    driver.completes_all();
+    driver.frames();
     for (id, name) in [(2, ONE), (3, TWO), (4, b"no name")] {
         driver.writes(&discharge(id, name, false));
-        driver.hears([&*rejected(id)]);
+        driver.expects([&*rejected(id)]);
     }
     driver.sends(&posts(5, ONE), &text("x"));
-    driver.hears([&*rejected(5)]);
+    driver.expects([&*rejected(5)]);
     let settled = true;
     driver.sends(
         &Transfer {
@@ -291,15 +294,15 @@ fn amqp_4_5_8_an_unknown_transaction_is_an_error() {
         },
         &text("x"),
     );
-    driver.hears([&*detached(0)]);
-    driver.says(&retires(0, ONE, Outcome::Accepted));
-    driver.hears([&*detached(1)]);
+    driver.expects([&*detached(0)]);
+    driver.sends_frame(&retires(0, ONE, Outcome::Accepted));
+    driver.expects([&*detached(1)]);
     assert!(retired(&driver.asked()).is_empty());
 
     let mut driver = Driver::sending();
     driver.attach(&coordinates(&["amqp:accepted:list"]));
     driver.writes(&discharge(0, ONE, false));
-    driver.hears([&*detached(1)]);
+    driver.expects([&*detached(1)]);
 }
 
 #[test]
@@ -314,13 +317,13 @@ fn amqp_4_4_4_a_commit_that_lacks_a_message_is_refused() {
         },
         &text("x"),
     );
-    assert_eq!(driver.asked_send().ticket, None);
+    assert_eq!(driver.submitted_send().ticket, None);
     driver.refuse(None, full());
-    driver.hears([]);
+    driver.expects([]);
     driver.writes(&discharge(2, ONE, false));
     let commit = driver.asked_one();
     driver.refuse(ticket(&commit), full());
-    driver.hears(["disposition first=2 settled state=rejected(amqp:transaction:rollback)"]);
+    driver.expects(["disposition first=2 settled state=rejected(amqp:transaction:rollback)"]);
 }
 
 /// A controller with these outcomes commits a transaction that holds a duplicate id.
@@ -330,8 +333,8 @@ fn commits_a_duplicate(open: &Open<'_>, outcomes: &[&'static str]) -> Driver {
     driver.writes(&asks(0, &value(&DECLARE)));
     driver.writes(&asks(1, &value(&DECLARE)));
     driver.writes(&discharge(2, TWO, false));
-    driver.agrees();
-    assert!(driver.said()[2].is("disposition first=2 state=accepted"));
+    driver.completes_all();
+    assert!(driver.frames()[2].is("disposition first=2 state=accepted"));
     driver.writes(&discharge(3, ONE, false));
     let commit = driver.asked_one();
     driver.refuse(ticket(&commit), Refusal::DuplicateId("orders".into()));
@@ -341,9 +344,9 @@ fn commits_a_duplicate(open: &Open<'_>, outcomes: &[&'static str]) -> Driver {
 #[test]
 fn amqp_4_3_a_failed_commit_detaches_a_controller_without_rejected() {
     commits_a_duplicate(&open(), &["amqp:accepted:list"])
-        .hears(["detach handle=0 closed error=amqp:transaction:rollback"]);
+        .expects(["detach handle=0 closed error=amqp:transaction:rollback"]);
     commits_a_duplicate(&open(), &["amqp:accepted:list", "amqp:rejected:list"])
-        .hears(["disposition first=3 settled state=rejected(amqp:transaction:rollback)"]);
+        .expects(["disposition first=3 settled state=rejected(amqp:transaction:rollback)"]);
 }
 
 #[test]
@@ -356,14 +359,14 @@ fn qpid_jms_gets_the_condition_that_it_reports_as_a_rollback() {
         },
         &[],
     )
-    .hears(["disposition first=3 settled state=rejected(failed)"]);
+    .expects(["disposition first=3 settled state=rejected(failed)"]);
 }
 
 #[test]
 fn amqp_4_4_4_a_message_that_cannot_be_read_fails_its_transaction() {
     let mut driver = client();
     driver.sends(&posts(1, ONE), b"no section");
-    driver.hears(["disposition first=1 settled state=rejected(amqp:decode-error)"]);
+    driver.expects(["disposition first=1 settled state=rejected(amqp:decode-error)"]);
     let fail = TransactionCommand::Fail(Refusal::Incomplete);
     let asked = driver.asked();
     assert_eq!(asked[0], Command::Transaction(TransactionId(1), fail));
@@ -377,45 +380,55 @@ fn amqp_4_4_2_a_retired_message_is_removed_with_the_commit() {
         undeliverable_here: false,
         message_annotations: None,
     });
-    driver.says(&retires(0, ONE, Outcome::Accepted));
-    driver.says(&retires(1, ONE, Outcome::Released));
-    driver.says(&retires(2, ONE, modified));
-    let fates = [Fate::Accepted, Fate::Released, Fate::Failed];
-    assert_eq!(retired(&driver.agrees()), fates.map(|fate| (Some(1), fate)));
-    driver.hears([]);
+    driver.sends_frame(&retires(0, ONE, Outcome::Accepted));
+    driver.sends_frame(&retires(1, ONE, Outcome::Released));
+    driver.sends_frame(&retires(2, ONE, modified));
+    let engine_outcomes = [
+        EngineOutcome::Accepted,
+        EngineOutcome::Released,
+        EngineOutcome::Failed,
+    ];
+    assert_eq!(
+        retired(&driver.completes_all()),
+        engine_outcomes.map(|engine_outcome| (Some(1), engine_outcome))
+    );
+    driver.expects([]);
 }
 
 #[test]
 fn amqp_4_4_2_after_a_rollback_an_unsettled_delivery_is_still_the_clients() {
     let mut driver = client();
-    driver.says(&retires_unsettled(0, ONE));
-    driver.says(&retires(1, ONE, Outcome::Accepted));
-    driver.says(&retires_unsettled(2, ONE));
-    driver.agrees();
+    driver.sends_frame(&retires_unsettled(0, ONE));
+    driver.sends_frame(&retires(1, ONE, Outcome::Accepted));
+    driver.sends_frame(&retires_unsettled(2, ONE));
+    driver.completes_all();
     driver.writes(&discharge(1, ONE, true));
-    let asked = driver.agrees();
+    let asked = driver.completes_all();
     let Command::Transaction(_, TransactionCommand::Withdraw(back)) = &asked[0] else {
         panic!("expected them to be taken out first: {asked:?}");
     };
     assert!(back.iter().map(|(_, delivery, _)| delivery.0).eq([1, 3]));
     assert_eq!(ends(&asked), [(1, "rolled back")]);
-    driver.hears(["disposition role=receiver first=1 state=accepted"]);
-    driver.says(&settles(0, 1, Outcome::Accepted));
-    driver.says(&settles(2, 2, Outcome::Released));
+    driver.expects(["disposition role=receiver first=1 state=accepted"]);
+    driver.sends_frame(&settles(0, 1, Outcome::Accepted));
+    driver.sends_frame(&settles(2, 2, Outcome::Released));
     assert_eq!(
-        driver.asked_settles(),
-        [(1, Fate::Accepted), (3, Fate::Failed)]
+        driver.submitted_settles(),
+        [(1, EngineOutcome::Accepted), (3, EngineOutcome::Failed)]
     );
 }
 
 #[test]
 fn amqp_4_4_4_a_delivery_retired_unsettled_is_settled_when_the_commit_is_durable() {
     let mut driver = client();
-    driver.says(&retires_unsettled(0, ONE));
+    driver.sends_frame(&retires_unsettled(0, ONE));
     driver.writes(&discharge(1, ONE, false));
-    driver.hears([]);
-    assert_eq!(retired(&driver.agrees()), [(Some(1), Fate::Accepted)]);
-    driver.hears([
+    driver.expects([]);
+    assert_eq!(
+        retired(&driver.completes_all()),
+        [(Some(1), EngineOutcome::Accepted)]
+    );
+    driver.expects([
         "disposition role=sender first=0 settled state=accepted",
         "disposition role=receiver first=1 state=accepted",
     ]);
@@ -434,19 +447,22 @@ fn amqp_4_1_without_its_control_link_a_transaction_is_rolled_back() {
     ] {
         let mut driver = client();
         driver.writes(&goodbye);
-        let undone = ends(&driver.agrees());
-        let is_error_of_the_link = driver.said().iter().any(|said| said.is("disposition"));
+        let undone = ends(&driver.completes_all());
+        let is_error_of_the_link = driver
+            .frames()
+            .iter()
+            .any(|output| output.is("disposition"));
         assert!(
             undone == [(1, "rolled back")] || is_error_of_the_link,
             "{undone:?}"
         );
     }
     let mut driver = client();
-    driver.says(&detach(9, true));
-    driver.agrees();
-    driver.hears(["detach closed !error"]);
+    driver.sends_frame(&detach(9, true));
+    driver.completes_all();
+    driver.expects(["detach closed !error"]);
     driver.sends(&posts(1, ONE), &text("x"));
-    driver.hears(["disposition state=rejected(amqp:transaction:unknown-id)"]);
+    driver.expects(["disposition state=rejected(amqp:transaction:unknown-id)"]);
 }
 
 #[test]
@@ -459,46 +475,52 @@ fn amqp_4_4_1_a_discharge_amid_a_message_detaches() {
     };
     driver.sends(&first, &text("x"));
     driver.writes(&discharge(2, ONE, false));
-    driver.hears(["detach handle=2 closed error=amqp:transaction:rollback"]);
-    assert_eq!(ends(&driver.agrees()), [(1, "rolled back")]);
+    driver.expects(["detach handle=2 closed error=amqp:transaction:rollback"]);
+    assert_eq!(ends(&driver.completes_all()), [(1, "rolled back")]);
     // An incomplete message does not matter to a rollback.
     let mut driver = client();
     driver.sends(&first, &text("x"));
     driver.writes(&discharge(2, ONE, true));
-    driver.agrees();
-    driver.hears(["disposition first=2 state=accepted"]);
+    driver.completes_all();
+    driver.expects(["disposition first=2 state=accepted"]);
 }
 
 #[test]
 fn amqp_4_4_2_a_delivery_is_in_one_transaction() {
     let mut driver = client();
     driver.writes(&asks(1, &value(&DECLARE)));
-    driver.says(&retires(0, ONE, Outcome::Accepted));
-    driver.says(&retires(0, TWO, Outcome::Released));
-    assert_eq!(retired(&driver.agrees()), [(Some(1), Fate::Accepted)]);
+    driver.sends_frame(&retires(0, ONE, Outcome::Accepted));
+    driver.sends_frame(&retires(0, TWO, Outcome::Released));
+    assert_eq!(
+        retired(&driver.completes_all()),
+        [(Some(1), EngineOutcome::Accepted)]
+    );
 }
 
 #[test]
 fn amqp_4_4_3_an_acquired_message_is_the_clients_after_the_commit() {
     let mut driver = acquirer();
     driver.writes(&discharge(1, ONE, false));
-    assert_eq!(retired(&driver.agrees()), []);
-    driver.hears([
+    assert_eq!(retired(&driver.completes_all()), []);
+    driver.expects([
         "disposition role=sender first=3 settled state=accepted",
         "disposition role=receiver first=1 state=accepted",
     ]);
-    driver.says(&settles(4, 4, Outcome::Accepted));
-    assert_eq!(retired(&driver.agrees()), [(None, Fate::Accepted)]);
+    driver.sends_frame(&settles(4, 4, Outcome::Accepted));
+    assert_eq!(
+        retired(&driver.completes_all()),
+        [(None, EngineOutcome::Accepted)]
+    );
     // The credit stays, the transaction does not.
     driver.deliver(1, message("x"));
-    driver.hears(["transfer !state"]);
+    driver.expects(["transfer !state"]);
 }
 
 #[test]
 fn amqp_4_4_3_an_acquired_message_returns_however_the_transaction_fails() {
     let failures: [fn(&mut Driver); 3] = [
         |driver| driver.writes(&discharge(1, ONE, true)),
-        |driver| driver.says(&detach(9, true)),
+        |driver| driver.sends_frame(&detach(9, true)),
         |driver| {
             driver.writes(&discharge(1, ONE, false));
             let commit = driver.asked_one();
@@ -509,13 +531,16 @@ fn amqp_4_4_3_an_acquired_message_returns_however_the_transaction_fails() {
         let mut driver = acquirer();
         fail(&mut driver);
         // The other delivery is returned by the rollback.
-        assert_eq!(retired(&driver.agrees()), [(None, Fate::Failed)]);
-        let said = driver.said();
-        let settled = said
+        assert_eq!(
+            retired(&driver.completes_all()),
+            [(None, EngineOutcome::Failed)]
+        );
+        let output = driver.frames();
+        let settled = output
             .iter()
             .filter(|it| it.is("disposition role=sender settled state=modified"));
         assert!(settled.map(|it| it.get("first")).eq([Some("3"), Some("4")]));
-        driver.says(&settles(3, 4, Outcome::Accepted));
+        driver.sends_frame(&settles(3, 4, Outcome::Accepted));
         assert_eq!(driver.asked(), []);
     }
 }
@@ -526,11 +551,14 @@ fn amqp_4_4_3_a_rollback_aborts_a_delivery_that_is_not_fully_sent() {
     driver.writes(&acquires(1, ONE, 3));
     driver.deliver(1, message("x"));
     driver.writes(&discharge(1, ONE, true));
-    assert_eq!(retired(&driver.agrees()), [(None, Fate::Failed)]);
-    driver.hears(["disposition role=receiver first=1"]);
-    driver.says(&flow());
+    assert_eq!(
+        retired(&driver.completes_all()),
+        [(None, EngineOutcome::Failed)]
+    );
+    driver.expects(["disposition role=receiver first=1"]);
+    driver.sends_frame(&flow());
     driver.deliver(1, message("y"));
-    driver.hears([
+    driver.expects([
         "transfer delivery-id=3 aborted !body",
         "transfer delivery-id=4 body=y",
     ]);
@@ -540,46 +568,49 @@ fn amqp_4_4_3_a_rollback_aborts_a_delivery_that_is_not_fully_sent() {
 fn amqp_4_4_3_nothing_is_acquired_in_an_unknown_transaction() {
     let mut driver = client();
     driver.writes(&acquires(1, TWO, 1000));
-    driver.hears(["detach handle=1 closed error=amqp:transaction:unknown-id"]);
+    driver.expects(["detach handle=1 closed error=amqp:transaction:unknown-id"]);
 }
 
 #[test]
 fn amqp_4_4_4_the_outcome_of_an_acquired_message_is_in_the_same_transaction() {
     let mut driver = acquirer();
     driver.writes(&asks(1, &value(&DECLARE)));
-    driver.agrees();
-    driver.says(&retires(4, TWO, Outcome::Accepted));
-    let asked = driver.agrees();
+    driver.completes_all();
+    driver.sends_frame(&retires(4, TWO, Outcome::Accepted));
+    let asked = driver.completes_all();
     assert!(matches!(
         asked[0],
         Command::Transaction(TransactionId(2), TransactionCommand::Fail(_))
     ));
-    assert_eq!(retired(&asked), [(Some(1), Fate::Accepted)]);
+    assert_eq!(retired(&asked), [(Some(1), EngineOutcome::Accepted)]);
 }
 
 #[test]
 fn amqp_4_4_4_a_message_acquired_settled_leaves_its_queue_with_the_commit() {
     let mut driver = client();
-    driver.says(&Attach {
+    driver.sends_frame(&Attach {
         snd_settle_mode: Some(1),
         ..receives_from("orders", 3)
     });
     driver.writes(&acquires(3, ONE, 1000));
-    let asked = driver.agrees();
+    let asked = driver.completes_all();
     assert!(matches!(
         asked[1],
         Command::Consumer(_, ConsumerCommand::SettleByDelivery)
     ));
     driver.deliver(3, message("x"));
-    driver.hears([
+    driver.expects([
         "attach",
         "transfer settled state=transactional(0000000000000001)",
     ]);
     driver.writes(&discharge(1, ONE, false));
     driver.deliver(3, message("x"));
     assert_eq!(
-        retired(&driver.agrees()),
-        [(Some(1), Fate::Accepted), (None, Fate::Accepted)]
+        retired(&driver.completes_all()),
+        [
+            (Some(1), EngineOutcome::Accepted),
+            (None, EngineOutcome::Accepted)
+        ]
     );
 }
 
@@ -587,19 +618,19 @@ fn amqp_4_4_4_a_message_acquired_settled_leaves_its_queue_with_the_commit() {
 fn amqp_4_5_7_transactions_cross_sessions() {
     let mut driver = client();
     driver.writes(&asks(1, &value(&DECLARE)));
-    driver.says_on(1, &begin());
-    driver.says_on(1, &sends_to("others", 0));
-    driver.agrees();
+    driver.sends_frame_on(1, &begin());
+    driver.sends_frame_on(1, &sends_to("others", 0));
+    driver.completes_all();
     driver.sends(&posts(2, ONE), &text("x"));
-    driver.says_on(1, &posts(0, TWO));
-    let sends = driver.asked_sends().into_iter();
+    driver.sends_frame_on(1, &posts(0, TWO));
+    let sends = driver.submitted_sends().into_iter();
     let transactions: Vec<_> = sends.map(|send| send.transaction).collect();
     let expected = [1, 2].map(|id| Some(TransactionId(id)));
     assert_eq!(transactions, expected);
     driver.writes(&discharge(3, TWO, false));
     driver.writes(&discharge(4, ONE, true));
     assert_eq!(
-        ends(&driver.agrees()),
+        ends(&driver.completes_all()),
         [(2, "committed"), (1, "rolled back")]
     );
 }

@@ -32,7 +32,7 @@ fn first(id: u32) -> Transfer<'static> {
 }
 
 fn body(driver: &mut Driver) -> String {
-    let send = driver.asked_send();
+    let send = driver.submitted_send();
     let body = send.message.body.inline().expect("in memory");
     String::from_utf8_lossy(body).into_owned()
 }
@@ -41,19 +41,19 @@ fn body(driver: &mut Driver) -> String {
 fn amqp_2_6_12_a_message_is_stored_then_accepted() {
     let mut driver = Driver::sending();
     driver.sends(&transfer(0), &text("hello"));
-    let send = driver.asked_send();
+    let send = driver.submitted_send();
     let body = send.message.body.inline().expect("in memory");
     assert_eq!(
         (&*send.message.address, &body[..]),
         ("orders", &b"hello"[..])
     );
-    driver.hears([]);
+    driver.expects([]);
     driver.done(send.ticket);
-    driver.hears(["disposition role=receiver first=0 settled state=accepted"]);
+    driver.expects(["disposition role=receiver first=0 settled state=accepted"]);
     // The tag may be used again.
     driver.sends(&transfer(1), &text("again"));
-    driver.agrees();
-    driver.hears(["disposition first=1 settled state=accepted"]);
+    driver.completes_all();
+    driver.expects(["disposition first=1 settled state=accepted"]);
 }
 
 #[test]
@@ -86,9 +86,9 @@ fn amqp_2_6_12_a_settled_message_is_not_answered() {
         },
         &text("x"),
     );
-    let send = driver.asked_send();
+    let send = driver.submitted_send();
     assert_eq!(send.ticket, None);
-    driver.hears([]);
+    driver.expects([]);
 }
 
 #[test]
@@ -98,12 +98,12 @@ fn amqp_2_7_5_a_message_may_come_in_parts() {
     driver.sends(&first(0), &one);
     let more = MORE;
     driver.sends(&Transfer { more, ..part() }, &two[..1]);
-    assert!(driver.asked_sends().is_empty());
+    assert!(driver.submitted_sends().is_empty());
     driver.sends(&part(), &two[1..]);
-    let send = driver.asked_send();
+    let send = driver.submitted_send();
     assert_eq!(send.message.body.len(), 9);
     driver.done(send.ticket);
-    driver.hears(["disposition first=0 state=accepted"]);
+    driver.expects(["disposition first=0 state=accepted"]);
 }
 
 #[test]
@@ -126,14 +126,14 @@ fn amqp_2_7_5_the_parts_of_a_message_agree() {
         let mut driver = Driver::sending();
         driver.sends(&first(0), &text("x"));
         driver.sends(&other, &[]);
-        driver.hears(["detach closed error=amqp:invalid-field"]);
-        assert!(driver.asked_sends().is_empty());
+        driver.expects(["detach closed error=amqp:invalid-field"]);
+        assert!(driver.submitted_sends().is_empty());
     }
     // Later transfers may repeat the fields of the first.
     let mut driver = Driver::sending();
     driver.sends(&first(0), &text("x"));
     driver.sends(&transfer(0), &[]);
-    driver.asked_send();
+    driver.submitted_send();
 }
 
 #[test]
@@ -151,14 +151,14 @@ fn amqp_2_7_5_the_first_transfer_must_have_id_and_tag() {
     ] {
         let mut driver = Driver::sending();
         driver.sends(&lacking, &text("x"));
-        driver.hears(["detach closed error=amqp:invalid-field"]);
+        driver.expects(["detach closed error=amqp:invalid-field"]);
     }
     let mut driver = Driver::sending();
-    let unsaid = Transfer {
+    let omitted = Transfer {
         message_format,
         ..transfer(0)
     };
-    driver.sends(&unsaid, &text("x"));
+    driver.sends(&omitted, &text("x"));
     assert_eq!(body(&mut driver), "x");
 }
 
@@ -174,26 +174,27 @@ fn amqp_2_8_7_a_tag_has_at_most_32_octets() {
             },
             &text("x"),
         );
-        assert_eq!(driver.asked_sends().len(), usize::from(is_taken));
-        assert_eq!(driver.said().len(), usize::from(!is_taken));
+        assert_eq!(driver.submitted_sends().len(), usize::from(is_taken));
+        assert_eq!(driver.frames().len(), usize::from(!is_taken));
     }
 }
 
 #[test]
 fn amqp_2_8_15_a_relayed_message_without_to_fails_a_precondition() {
-    let to_anybody = TargetOrCoordinator::Target(Box::new(target()));
+    let anonymous = TargetOrCoordinator::Target(Box::new(target()));
     let mut driver = Driver::begun();
     driver.attach(&Attach {
-        target: Some(to_anybody),
+        target: Some(anonymous),
         initial_delivery_count: Some(0),
         ..link(Role::Sender, 0)
     });
     driver.sends(&transfer(0), &text("x"));
-    driver
-        .hears(["disposition settled state=rejected(amqp:precondition-failed[delivery-tag:tag])"]);
+    driver.expects([
+        "disposition settled state=rejected(amqp:precondition-failed[delivery-tag:tag])",
+    ]);
     let to_orders = b"\0\x53\x73\xc0\x0b\x03\x40\x40\xa1\x06orders";
     driver.sends(&transfer(1), &[to_orders, &text("x")[..]].concat());
-    assert_eq!(&*driver.asked_send().message.address, "orders");
+    assert_eq!(&*driver.submitted_send().message.address, "orders");
 }
 
 #[test]
@@ -207,17 +208,17 @@ fn amqp_2_8_18_a_message_that_fits_neither_memory_nor_a_file_detaches() {
     driver.attach(&sends_to("orders", 0));
     driver.sends(&first(0), &text(&"x".repeat(900)));
     driver.sends(&part(), &[0; 100]);
-    driver.hears(["detach closed error=amqp:link:message-size-exceeded"]);
-    assert!(driver.asked_sends().is_empty());
+    driver.expects(["detach closed error=amqp:link:message-size-exceeded"]);
+    assert!(driver.submitted_sends().is_empty());
     // The limit covers all links together; complete and aborted messages do not count.
     driver.attach(&sends_to("orders", 1));
     driver.attach(&sends_to("orders", 2));
     let on = |handle, transfer| Transfer { handle, ..transfer };
     driver.sends(&on(1, first(1)), &text(&"x".repeat(900)));
     driver.sends(&on(2, first(2)), &[0; 100]);
-    driver.hears(["detach handle=2 closed error=amqp:link:message-size-exceeded"]);
+    driver.expects(["detach handle=2 closed error=amqp:link:message-size-exceeded"]);
     driver.sends(&on(1, part()), &[]);
-    assert_eq!(driver.asked_sends().len(), 1);
+    assert_eq!(driver.submitted_sends().len(), 1);
 }
 
 #[test]
@@ -238,7 +239,7 @@ fn amqp_2_7_5_one_settled_part_settles_the_message() {
         );
         let settled = two;
         driver.sends(&Transfer { settled, ..part() }, &[]);
-        let send = driver.asked_send();
+        let send = driver.submitted_send();
         assert_eq!(send.ticket.is_some(), is_answered);
     }
 }
@@ -271,7 +272,7 @@ fn amqp_2_7_5_an_aborted_message_is_discarded() {
         driver.sends(&abort, &text("gone as well"));
         driver.sends(&transfer(1), &text("next"));
         assert_eq!(body(&mut driver), "next");
-        driver.hears([]);
+        driver.expects([]);
     }
 }
 
@@ -294,7 +295,7 @@ fn amqp_2_8_11_another_message_format_is_rejected() {
         b"whatever",
     );
     driver.sends(&part(), b" that is");
-    driver.hears([
+    driver.expects([
         "disposition first=0 settled state=rejected(amqp:not-implemented)",
         "disposition first=1 settled state=rejected(amqp:not-implemented)",
     ]);
@@ -307,8 +308,8 @@ fn amqp_2_8_11_another_message_format_is_rejected() {
         },
         b"whatever",
     );
-    driver.hears(["detach closed error=amqp:not-implemented"]);
-    assert!(driver.asked_sends().is_empty());
+    driver.expects(["detach closed error=amqp:not-implemented"]);
+    assert!(driver.submitted_sends().is_empty());
 }
 
 #[test]
@@ -316,9 +317,9 @@ fn amqp_2_8_15_a_full_address_rejects() {
     let full = || Refusal::AddressFull("orders".into());
     let mut driver = Driver::sending();
     driver.sends(&transfer(0), &text("x"));
-    let send = driver.asked_send();
+    let send = driver.submitted_send();
     driver.refuse(send.ticket, full());
-    driver.hears([
+    driver.expects([
         "flow drain",
         "disposition settled state=rejected(amqp:resource-limit-exceeded)",
     ]);
@@ -331,9 +332,9 @@ fn amqp_2_8_15_a_full_address_rejects() {
     let mut driver = Driver::with(options).open(&open()).begin(&begin());
     driver.attach(&sends_to("orders", 0));
     driver.sends(&transfer(0), &text("x"));
-    let send = driver.asked_send();
+    let send = driver.submitted_send();
     driver.refuse(send.ticket, full());
-    driver.hears(["disposition settled state=modified(delivery-failed)"]);
+    driver.expects(["disposition settled state=modified(delivery-failed)"]);
 }
 
 #[test]
@@ -347,7 +348,7 @@ fn amqp_3_2_a_message_that_cannot_be_read_is_rejected() {
         let mut driver = Driver::sending();
         let id = id as u32;
         driver.sends(&transfer(id), payload);
-        driver.hears(["disposition settled state=rejected(amqp:decode-error)"]);
+        driver.expects(["disposition settled state=rejected(amqp:decode-error)"]);
         let settled = true;
         driver.sends(
             &Transfer {
@@ -356,8 +357,8 @@ fn amqp_3_2_a_message_that_cannot_be_read_is_rejected() {
             },
             payload,
         );
-        driver.hears(["detach closed error=amqp:decode-error"]);
-        assert!(driver.asked_sends().is_empty());
+        driver.expects(["detach closed error=amqp:decode-error"]);
+        assert!(driver.submitted_sends().is_empty());
     }
 }
 
@@ -366,12 +367,12 @@ fn amqp_2_6_13_a_resumed_delivery_that_we_do_not_know_is_ignored() {
     let tag_without_state = [0xa0, 3, b't', b'a', b'g', 0x40];
     let unsettled = Some(crate::driver::map(1, &tag_without_state));
     let mut driver = Driver::begun();
-    driver.says(&Attach {
+    driver.sends_frame(&Attach {
         unsettled,
         ..sends_to("orders", 0)
     });
-    driver.agrees();
-    driver.hears(["attach !unsettled", "flow"]);
+    driver.completes_all();
+    driver.expects(["attach !unsettled", "flow"]);
     let resume = true;
     driver.sends(
         &Transfer {
@@ -382,7 +383,7 @@ fn amqp_2_6_13_a_resumed_delivery_that_we_do_not_know_is_ignored() {
     );
     driver.sends(&Transfer { resume, ..first(1) }, &text("old, too"));
     driver.sends(&part(), &[]);
-    driver.hears([]);
+    driver.expects([]);
     driver.sends(&transfer(2), &text("anew"));
     assert_eq!(body(&mut driver), "anew");
 }
@@ -397,12 +398,12 @@ fn amqp_2_6_14_a_large_message_goes_out_in_parts() {
     for handle in [0, 1] {
         driver.attach(&receives_from("orders", handle));
     }
-    driver.gives(0, 10);
-    driver.gives(1, 10);
+    driver.grants(0, 10);
+    driver.grants(1, 10);
     driver.deliver(1, message("before"));
     driver.deliver(0, message(&"x".repeat(1_000)));
     driver.deliver(1, message("behind"));
-    driver.hears([
+    driver.expects([
         "transfer handle=1 delivery-id=0 delivery-tag=00000000 message-format=0 !more",
         "transfer handle=0 delivery-id=1 delivery-tag=00000001 message-format=0 more",
         "transfer handle=0 !delivery-id !delivery-tag !message-format more",
@@ -433,14 +434,14 @@ fn a_long_body_goes_to_a_file_as_it_comes() {
         Command::Upload(_, UploadCommand::Append(_))
     ));
     driver.done(ticket(&commands[1]));
-    let send = driver.asked_send();
+    let send = driver.submitted_send();
     assert!(send.upload.is_some());
     driver.done(send.ticket);
-    driver.hears(["disposition first=0 state=accepted"]);
+    driver.expects(["disposition first=0 state=accepted"]);
     // A client that detaches in mid-message leaves no file behind.
     driver.sends(&first(1), one);
     driver.asked();
-    driver.says(&detach(0, true));
+    driver.sends_frame(&detach(0, true));
     assert_eq!(
         driver.asked(),
         [Command::Upload(
@@ -463,7 +464,7 @@ fn a_long_message_that_is_refused_as_it_ends_leaves_its_link_alone() {
     driver.sends(&part(), two);
     let end = ticket(&driver.asked()[1]);
     driver.refuse(begin.ticket, Refusal::AddressFull("orders".into()));
-    driver.hears([
+    driver.expects([
         "flow drain",
         "disposition first=0 settled state=rejected(amqp:resource-limit-exceeded)",
     ]);
@@ -472,7 +473,7 @@ fn a_long_message_that_is_refused_as_it_ends_leaves_its_link_alone() {
     assert!(driver.asked().is_empty(), "the engine has yet to answer");
     driver.refuse(end, Refusal::Unknown("upload"));
     assert_eq!(body(&mut driver), "next");
-    driver.hears([]);
+    driver.expects([]);
 }
 
 #[test]
@@ -480,13 +481,13 @@ fn amqp_2_6_12_a_message_has_its_outcome_even_if_its_link_is_gone() {
     let mut driver = Driver::sending();
     driver.sends(&transfer(0), &text("one"));
     driver.sends(&transfer(1), &text("two"));
-    let sends = driver.asked_sends();
-    driver.says(&detach(0, true));
-    driver.hears(["detach handle=0"]);
+    let sends = driver.submitted_sends();
+    driver.sends_frame(&detach(0, true));
+    driver.expects(["detach handle=0"]);
     driver.attach(&sends_to("invoices", 0));
     driver.done(sends[0].ticket);
     driver.refuse(sends[1].ticket, Refusal::AddressFull("orders".into()));
-    driver.hears([
+    driver.expects([
         "disposition first=0 settled state=accepted",
         "disposition first=1 settled state=rejected(amqp:resource-limit-exceeded)",
     ]);
@@ -503,14 +504,18 @@ fn a_body_in_a_file_goes_out_as_it_is_read() {
     let next = windows.filter(|it| matches!(it, Command::Download(_, DownloadCommand::Next)));
     assert_eq!(next.count(), 2);
     let window = |window| Event::Window(DownloadId(1), Bytes::from_static(window));
-    driver.said();
-    driver.tell(window(b"abc"));
-    driver.tell(window(b"def"));
-    let said = driver.said();
-    let payload: Vec<_> = said.iter().flat_map(|said| said.payload.to_vec()).collect();
+    driver.frames();
+    driver.notify(window(b"abc"));
+    driver.notify(window(b"def"));
+    let output = driver.frames();
+    let payload: Vec<_> = output
+        .iter()
+        .flat_map(|output| output.payload.to_vec())
+        .collect();
     assert!(payload.windows(6).any(|six| six == b"abcdef"));
     assert!(
-        said.last()
+        output
+            .last()
             .is_some_and(|last| last.is("transfer delivery-id=1 body=behind"))
     );
 }
@@ -523,7 +528,7 @@ fn a_refused_message_is_rejected_once_however_many_transfers_follow() {
     let mut driver = Driver::sending();
     driver.sends(&Transfer { state, ..first(0) }, &text("x"));
     driver.sends(&part(), &[]);
-    driver.hears(["disposition first=0 state=rejected(amqp:transaction:unknown-id)"]);
+    driver.expects(["disposition first=0 state=rejected(amqp:transaction:unknown-id)"]);
     driver.sends(&transfer(1), &text("next"));
     assert_eq!(body(&mut driver), "next");
 }

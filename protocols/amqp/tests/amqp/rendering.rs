@@ -91,22 +91,22 @@ pub struct Sent {
 
 impl Sent {
     /// Parses all frames in the broker's output.
-    pub fn all(mut said: &[u8]) -> Vec<Self> {
+    pub fn all(mut output: &[u8]) -> Vec<Self> {
         let mut all = Vec::new();
-        while !said.is_empty() {
-            let (one, length) = Self::first(said);
+        while !output.is_empty() {
+            let (one, length) = Self::first(output);
             all.push(one);
-            said = &said[length..];
+            output = &output[length..];
         }
         all
     }
 
-    fn first(said: &[u8]) -> (Self, usize) {
-        if let [b'A', b'M', b'Q', b'P', id, major, minor, revision, ..] = said {
+    fn first(output: &[u8]) -> (Self, usize) {
+        if let [b'A', b'M', b'Q', b'P', id, major, minor, revision, ..] = output {
             let header = format!("AMQP {id} {major}.{minor}.{revision}");
             return (Self::plain(&header), 8);
         }
-        let frame = Frame::next(said, usize::MAX).expect("a valid frame");
+        let frame = Frame::next(output, usize::MAX).expect("a valid frame");
         let frame = frame.expect("a whole frame");
         if frame.body.is_empty() {
             let empty = format!("empty channel={}", frame.channel);
@@ -137,14 +137,14 @@ impl Sent {
     /// Whether the frame has this name and at least these fields. `!name`: it lacks that field.
     pub fn is(&self, expected: &str) -> bool {
         let mut expected = expected.split_whitespace();
-        let says = |name: &str| {
+        let has = |name: &str| {
             let ends = |rest: &str| rest.is_empty() || rest.starts_with(['=', '.']);
             let mut words = self.words.iter();
             words.any(|word| word.strip_prefix(name).is_some_and(ends))
         };
         expected.next() == self.words.first().map(String::as_str)
             && expected.all(|word| match word.strip_prefix('!') {
-                Some(name) => !says(name),
+                Some(name) => !has(name),
                 None => self.words.iter().any(|it| it == word),
             })
     }
@@ -266,13 +266,13 @@ fn first(fields: Items<'_>) -> Value<'_> {
 }
 
 fn fields_of(fields: Items<'_>, names: &str) -> String {
-    let said = names.split_whitespace().zip(fields.iter());
-    let said = said.filter_map(|(name, value)| match value.expect("a value") {
+    let output = names.split_whitespace().zip(fields.iter());
+    let output = output.filter_map(|(name, value)| match value.expect("a value") {
         Value::Null | Value::Boolean(false) => None,
         Value::Boolean(true) => Some(name.to_owned()),
         value => Some(text(&value)),
     });
-    said.collect::<Vec<_>>().join(",")
+    output.collect::<Vec<_>>().join(",")
 }
 
 fn list(items: impl Iterator<Item = String>) -> String {
