@@ -185,7 +185,7 @@ mod tests {
     use super::*;
     use crate::message::PropertiesBuilder;
 
-    /// An AMQP message as it is stored: `head` stands behind an empty properties section.
+    /// An AMQP message as it is stored: `head` follows an empty properties section.
     fn stored(kind: Kind, head: &[u8], body: &[u8], content_type: Option<&str>) -> Message {
         let mut message = Message::new("q".into(), kind, Bytes::copy_from_slice(body));
         let head = [b"\0\x53\x73\x45", head].concat();

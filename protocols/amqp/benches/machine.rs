@@ -120,7 +120,7 @@ impl Client {
             .input
             .extend_from_slice(&ProtocolHeader(ProtocolId::Amqp).bytes());
         client.reads();
-        client.hears(Event::LoggedIn(Ticket(0), Identity::default()));
+        client.notify(Event::LoggedIn(Ticket(0), Identity::default()));
         client.sends_frame(&Open {
             container_id: "bench",
             hostname: None,
@@ -161,7 +161,7 @@ impl Client {
         read.expect("in order");
     }
 
-    fn hears(&mut self, event: Event) {
+    fn notify(&mut self, event: Event) {
         self.machine.event(Now::default(), event, &mut self.out);
     }
 
@@ -179,7 +179,7 @@ impl Client {
                 _ => None,
             };
             if let Some(ticket) = ticket {
-                self.hears(Event::Done(ticket));
+                self.notify(Event::Done(ticket));
             }
         }
         self.drains();
@@ -272,7 +272,7 @@ fn send(what: &str, size: usize, settled: bool, jms: bool) {
             if let Command::Send(_, send) = command
                 && let Some(ticket) = send.ticket
             {
-                client.hears(Event::Done(ticket));
+                client.notify(Event::Done(ticket));
             }
         }
         client.drains();
@@ -311,7 +311,7 @@ fn deliver(what: &str, size: usize, jms: bool) {
     report(what, || {
         for _ in 0..BATCH {
             number += 1;
-            client.hears(Event::Deliver(Delivery {
+            client.notify(Event::Deliver(Delivery {
                 consumer: ConsumerId(1),
                 delivery: DeliveryId(number),
                 packet: None,

@@ -27,7 +27,7 @@ use crate::convert::{JAVA_OBJECT, TYPE, annotation, pairs};
 const MESSAGE_ANNOTATIONS: Descriptor<'static> = Descriptor::Code(0x72);
 const APPLICATION_PROPERTIES: Descriptor<'static> = Descriptor::Code(0x74);
 
-/// The parts of a message that follow the bytes that [`write`] has appended.
+/// The parts of a message that follow the bytes that [`write()`] has appended.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct Remainder<'a> {
     /// The body, if it is in memory and has not been written.

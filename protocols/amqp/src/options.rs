@@ -175,6 +175,8 @@ fn mechanisms(value: &str) -> Result<Vec<String>, &'static str> {
     let known = |name: &&str| Options::MECHANISMS.contains(name);
     match !names.is_empty() && names.iter().all(known) {
         true => Ok(names.into_iter().map(str::to_owned).collect()),
-        false => Err("some of PLAIN, ANONYMOUS, EXTERNAL, SCRAM-SHA-256 and SCRAM-SHA-512"),
+        false => Err(
+            "a comma-separated choice of PLAIN, ANONYMOUS, EXTERNAL, SCRAM-SHA-256 and SCRAM-SHA-512",
+        ),
     }
 }

@@ -112,12 +112,12 @@ impl Outbox {
     /// Updates the window from the `next-incoming-id` and `incoming-window` of the client's flow frame.
     pub fn update_window(&mut self, next_incoming: Option<u32>, window: u32) {
         let limit = next_incoming.unwrap_or(0).wrapping_add(window);
-        let room = limit.wrapping_sub(self.next_transfer);
+        let capacity = limit.wrapping_sub(self.next_transfer);
         // The transfers in flight may already exceed a window that the client has reduced.
-        self.window = if room > u32::MAX / 2 && window < u32::MAX / 2 {
+        self.window = if capacity > u32::MAX / 2 && window < u32::MAX / 2 {
             0
         } else {
-            room
+            capacity
         };
     }
 
@@ -337,14 +337,14 @@ impl Sending {
             return Some(true);
         }
         self.refill(cx);
-        let room = cx.remote_open.frame_size_max - HEAD_MAX;
+        let capacity = cx.remote_open.frame_size_max - HEAD_MAX;
         let mut parts = Vec::new();
         let mut length = 0;
-        while length < room
+        while length < capacity
             && let Some(mut part) = self.ready.pop_front()
         {
-            if part.len() > room - length {
-                let rest = part.split_off(room - length);
+            if part.len() > capacity - length {
+                let rest = part.split_off(capacity - length);
                 self.ready.push_front(rest);
             }
             length += part.len();

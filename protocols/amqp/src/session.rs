@@ -8,7 +8,7 @@ mod pipelined;
 mod rejection;
 mod settle_second;
 mod transactional;
-pub(crate) mod unsettled;
+mod unsettled;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;

@@ -80,7 +80,7 @@ pub(crate) fn request(
     cx: &mut Context<'_>,
 ) {
     let beside_map = length - attach.unsettled.map_or(0, |map| map.0.encoded.len());
-    let room = cx
+    let map_bytes = cx
         .remote_open
         .frame_size_max
         .saturating_sub(beside_map + ADDED);
@@ -91,7 +91,7 @@ pub(crate) fn request(
         expiry,
         unsettled: unsettled(attach, cx.options),
         is_incomplete: attach.incomplete_unsettled,
-        room: (room / ENTRY).max(1),
+        room: (map_bytes / ENTRY).max(1),
         ticket: endpoint.request().ticket(),
     };
     let attach = TerminusCommand::Attach(Box::new(attach));

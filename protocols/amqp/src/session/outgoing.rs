@@ -2,9 +2,7 @@
 //! Outgoing deliveries, from the engine's event to the client's disposition [AMQP 2.6.12, 2.7.6].
 
 use bytes::Bytes;
-use hind_model::command::{
-    ConsumerCommand, Deliveries as Chosen, Outcome as EngineOutcome, Settle,
-};
+use hind_model::command::{ConsumerCommand, Deliveries, Outcome as EngineOutcome, Settle};
 use hind_model::event::{Delivery, Refusal};
 use hind_model::id::{ConsumerId, DeliveryId, DownloadId, TransactionId};
 
@@ -230,7 +228,7 @@ impl RemoteDisposition {
         let request = Request::Settle(self.channel, number, settlement.kind);
         let is_awaited = !self.is_settled && transaction.is_none();
         let settle = Settle {
-            deliveries: Chosen::One(outgoing.delivery),
+            deliveries: Deliveries::One(outgoing.delivery),
             outcome: outgoing.txn_state.engine_outcome(settlement.engine_outcome),
             transaction,
             ticket: is_awaited.then(|| request.ticket()),

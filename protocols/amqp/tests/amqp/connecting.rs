@@ -291,7 +291,7 @@ fn amqp_2_4_5_the_idle_timeout_closes() {
 
 #[test]
 fn amqp_2_4_5_the_announced_idle_timeout_is_half_of_ours() {
-    for (parameter, told) in [
+    for (parameter, announced) in [
         ("60000", "open idle-time-out=30000"),
         ("0", "open !idle-time-out"),
     ] {
@@ -299,7 +299,7 @@ fn amqp_2_4_5_the_announced_idle_timeout_is_half_of_ours() {
         let mut driver = Driver::with(options.expect("a valid parameter")).authenticated();
         driver.sends_frame(&open());
         driver.completes_all();
-        driver.expects([told]);
+        driver.expects([announced]);
     }
 }
 

@@ -54,9 +54,9 @@ fn real_clients_are_answered_as_they_were() {
         let mut driver = Driver::new();
         let (mut expected, mut answered) = (Vec::new(), Vec::new());
         for frame in frames.lines() {
-            let (who, frame) = frame.split_at(2);
+            let (direction, frame) = frame.split_at(2);
             let frame = bytes(frame);
-            if who == "> " {
+            if direction == "> " {
                 driver.writes(&frame);
                 if driver.is_asked_to_log_in() {
                     driver.accept_login();

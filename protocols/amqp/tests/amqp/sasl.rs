@@ -55,7 +55,7 @@ fn assert_refused(mut driver: Driver, outcome: &str) {
 
 #[test]
 fn amqp_5_3_a_header_of_sasl_is_answered_with_the_mechanisms() {
-    for (configured, told) in [
+    for (configured, announced) in [
         ("PLAIN,ANONYMOUS", "[PLAIN,ANONYMOUS]"),
         ("EXTERNAL", "[EXTERNAL]"),
         // The host provides no SCRAM, but the list must not be empty.
@@ -64,7 +64,7 @@ fn amqp_5_3_a_header_of_sasl_is_answered_with_the_mechanisms() {
         let options = Options::parse([("saslMechanisms", configured)]);
         let mut driver = Driver::with(options.expect("a valid parameter"));
         driver.header(ProtocolId::Sasl);
-        let mechanisms = format!("sasl-mechanisms channel=0 sasl-server-mechanisms={told}");
+        let mechanisms = format!("sasl-mechanisms channel=0 sasl-server-mechanisms={announced}");
         driver.expects(["AMQP 3 1.0.0", &mechanisms]);
     }
 }

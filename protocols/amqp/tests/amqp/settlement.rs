@@ -267,7 +267,7 @@ fn amqp_3_4_1_received_decides_nothing() {
 fn amqp_3_5_3_settling_without_an_outcome_applies_the_default() {
     let released = [0, 0x53, 0x26, 0x45];
     let accepted = [0, 0x53, 0x24, 0x45];
-    for (asked, told, engine_outcome) in [
+    for (asked, announced, engine_outcome) in [
         (
             None,
             "attach source.default-outcome=modified(delivery-failed)",
@@ -296,7 +296,7 @@ fn amqp_3_5_3_settling_without_an_outcome_applies_the_default() {
         let mut driver = Driver::begun();
         driver.sends_frame(&receives(source, 0));
         driver.completes_all();
-        driver.expects([told]);
+        driver.expects([announced]);
         driver.grants(0, 1);
         driver.deliver(0, message("x"));
         let state = None;
