@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A whole broker in a process: node, disk, doors, and the thread that looks after them.
+//! The embedding API: starts a whole broker, with its node, disks, acceptors and supervisor, in this process.
 
 use std::net::SocketAddr;
 use std::sync::atomic::AtomicU64;
@@ -20,7 +20,8 @@ use crate::connection::reattach::Names;
 use crate::disk::parking::Parking;
 use crate::disk::store_lock::StoreLock;
 use crate::logging::catalogue::server;
-use crate::logging::lines::{self, Line};
+use crate::logging::line::Line;
+use crate::logging::lines;
 use crate::logging::quota::Quota;
 use crate::options::{BrokerOptions, Watch};
 use crate::peer::Peers;
@@ -29,7 +30,7 @@ use crate::runtime::backlog::Backlog;
 use crate::runtime::turn::{DiskPort, NodeInterface, Turn};
 use crate::startup::disks::{Disks, failing, prepare};
 use crate::supervisor::Supervisor;
-use crate::supervisor::analyzer::{self, Ward};
+use crate::supervisor::analyzer::{self, Monitored};
 use crate::supervisor::deferred::{DeferredEffect, DeferredEffects};
 use crate::system::allocator;
 use crate::system::clock::Clock;
@@ -50,14 +51,14 @@ pub struct BrokerHandle {
     addresses: watch::Receiver<Vec<(String, SocketAddr)>>,
     ended: watch::Receiver<Option<Ending>>,
     disks: Arc<Disks>,
-    /// If the disk is shared with another broker.
+    /// The lock of the shared store, if there is one.
     store: Option<Arc<StoreLock>>,
     stop: mpsc::UnboundedSender<()>,
 }
 
 impl Broker {
-    /// Locks the data directory, opens the disk, starts the threads, and tells the node that the process is up. The
-    /// doors open when the node says so. A store that is shared is opened when the node has its lock.
+    /// Locks the data directory, opens the disks, and starts the threads and the node. The acceptors open when the node asks
+    /// for it. A shared store is opened when the node has its lock.
     ///
     /// # Errors
     /// The data directory cannot be used, or the system refuses threads or signals.
@@ -67,18 +68,18 @@ impl Broker {
     ) -> Result<BrokerHandle, StartError> {
         let began = Instant::now();
         if options.frugal {
-            allocator::be_frugal();
+            allocator::minimize_retention();
         }
-        say_start(&options);
+        log_start(&options);
         if options.signals {
             raise_descriptor_limit();
         }
-        let reserve = Arc::new(Parking::new(options.workers));
-        let runtime = runtime(&options, &reserve)?;
+        let parking = Arc::new(Parking::new(options.workers));
+        let runtime = runtime(&options, &parking)?;
         let inside = runtime.enter();
         let signals = options.signals.then(Signals::new).transpose();
-        let signals = signals.map_err(failing("cannot take signals"))?;
-        let disks = Arc::new(Disks::new(&options, reserve));
+        let signals = signals.map_err(failing("the signal handlers cannot be installed"))?;
+        let disks = Arc::new(Disks::new(&options, parking));
         let deferred = Arc::new(DeferredEffects::default());
         let context = Arc::new(context(&options, node, disks.port(&options), &deferred));
         let turn = Arc::clone(&context.turn);
@@ -101,16 +102,16 @@ impl Broker {
         }
         for watch in &options.watches {
             let (watch, turn) = (Arc::clone(watch), Arc::clone(&turn));
-            tokio::spawn(keep_looking(watch, turn, Arc::clone(&deferred)));
+            tokio::spawn(poll_for_changes(watch, turn, Arc::clone(&deferred)));
         }
         if let Some(analyzer) = &options.critical_analyzer {
-            let ward = Ward {
+            let monitored = Monitored {
                 turn: Arc::downgrade(&turn),
                 disks: Arc::downgrade(&disks),
                 serves: context.serves.subscribe(),
                 stop: stop.clone(),
             };
-            let started = analyzer::start(analyzer, ward);
+            let started = analyzer::start(analyzer, monitored);
             started.map_err(failing("the critical analyzer cannot be started"))?;
         }
         let supervisor = Supervisor::new(options, context, kept, address_sender, began);
@@ -128,7 +129,7 @@ impl Broker {
         if let Some(store) = &store {
             let turn = Arc::clone(&turn);
             let watched = store.monitor(clock, move |event| turn.submit(Input::Store(event)));
-            watched.map_err(failing("the lock of the store cannot be watched"))?;
+            watched.map_err(failing("the lock of the shared store cannot be monitored"))?;
         }
         drop(inside);
         Ok(BrokerHandle {
@@ -143,11 +144,11 @@ impl Broker {
     }
 }
 
-async fn keep_looking(watch: Arc<dyn Watch>, turn: Arc<Turn>, deferred: Arc<DeferredEffects>) {
+async fn poll_for_changes(watch: Arc<dyn Watch>, turn: Arc<Turn>, deferred: Arc<DeferredEffects>) {
     loop {
         tokio::time::sleep(watch.period()).await;
         let watch = Arc::clone(&watch);
-        // One that panics has said so, and changes nothing.
+        // A panic is reported by the panic hook, and changes nothing.
         if let Ok(Some(news)) = spawn_blocking(move || watch.look()).await {
             turn.submit(news.input);
             if !(news.gone.is_empty() && news.come.is_empty()) {
@@ -157,8 +158,8 @@ async fn keep_looking(watch: Arc<dyn Watch>, turn: Arc<Turn>, deferred: Arc<Defe
     }
 }
 
-/// Allows this process as many file descriptors as it may allow itself, as the JVM does: the usual soft limit of 1,024
-/// is for programs that use `select`.
+/// Raises the soft limit of file descriptors to the hard limit, as the JVM does. The usual soft limit of 1,024 is meant for
+/// programs that use `select`.
 fn raise_descriptor_limit() {
     let limit = getrlimit(Resource::Nofile);
     let raised = Rlimit {
@@ -166,10 +167,10 @@ fn raise_descriptor_limit() {
         maximum: limit.maximum,
     };
     if let Err(error) = setrlimit(Resource::Nofile, raised) {
-        Line::server_warn(format!(
-            "the limit of file descriptors stays as it is: {error}"
-        ))
-        .say();
+        server::DESCRIPTOR_LIMIT_UNCHANGED.log(format!(
+            "Cannot raise the limit of open files: {error}. Fewer clients may be able to connect; raise it with ulimit -n \
+             or LimitNOFILE."
+        ));
     }
 }
 
@@ -224,16 +225,16 @@ pub fn starting_line(options: &BrokerOptions) -> Line {
     ))
 }
 
-fn say_start(options: &BrokerOptions) {
-    starting_line(options).say();
-    lines::journal(options.journal.is_some()).say();
-    options.start_lines.iter().for_each(Line::say);
+fn log_start(options: &BrokerOptions) {
+    starting_line(options).log();
+    lines::journal(options.journal.is_some()).log();
+    options.start_lines.iter().for_each(Line::log);
     for (module, key) in &options.modules {
-        lines::protocol(module, key).say();
+        lines::protocol(module, key).log();
     }
 }
 
-/// Whoever cannot remember how he has voted does not vote; everything else goes on.
+/// A broker that cannot read its earlier votes does not vote, but serves normally.
 fn open_vote_server(options: &BrokerOptions, context: &SharedContext) {
     let (Some(member), Some(_)) = (&options.voted_for, &options.journal) else {
         return;
@@ -243,15 +244,18 @@ fn open_vote_server(options: &BrokerOptions, context: &SharedContext) {
         member: Some(member.clone()),
     };
     match VoteServer::open(options, context.clock) {
-        // Once in the life of a broker.
+        // Called once for each broker, so the cell is empty.
         Ok(vote_server) => drop(context.vote_server.set(Arc::new(vote_server))),
         Err(error) => {
-            Line::server_error(format!("this broker does not vote on other pairs: {error}")).say();
+            server::VOTE_SERVER_FAILED.log(format!(
+                "Cannot open the vote state: {error}. This broker serves clients, but does not vote on other pairs; check \
+                 the file and restart the broker."
+            ));
         }
     }
 }
 
-/// The lock of a store that another broker uses, too; nobody has asked for it yet.
+/// The lock of a shared store, not yet requested.
 fn store_lock(options: &BrokerOptions) -> Result<Option<Arc<StoreLock>>, StartError> {
     let Some(store) = &options.store else {
         return Ok(None);
@@ -264,23 +268,22 @@ fn store_lock(options: &BrokerOptions) -> Result<Option<Arc<StoreLock>>, StartEr
     Ok(Some(Arc::new(lock)))
 }
 
-fn runtime(options: &BrokerOptions, reserve: &Arc<Parking>) -> Result<Runtime, StartError> {
-    let reserve = Arc::clone(reserve);
+fn runtime(options: &BrokerOptions, parking: &Arc<Parking>) -> Result<Runtime, StartError> {
+    let parking = Arc::clone(parking);
     runtime::Builder::new_multi_thread()
         .worker_threads(options.workers.max(1))
         .max_blocking_threads(options.login.concurrency.max(1) + 4)
         .thread_keep_alive(Duration::from_secs(2))
         .thread_name("hind-worker")
         .thread_stack_size(1 << 20)
-        .on_thread_park(move || reserve.parked())
+        .on_thread_park(move || parking.parked())
         .enable_all()
         .build()
         .map_err(failing("the worker threads cannot be started"))
 }
 
 impl BrokerHandle {
-    /// Where clients are accepted: acceptor name and address. Waits until the doors are open; empty when the broker
-    /// ended before.
+    /// The name and address of each open acceptor. Waits until they are open; empty if the broker ends first.
     pub fn addresses(&self) -> Vec<(String, SocketAddr)> {
         let mut addresses = self.addresses.clone();
         self.block_on(async move {
@@ -292,7 +295,7 @@ impl BrokerHandle {
 
     /// Asks the broker to stop in order; [`BrokerHandle::wait`] for it.
     pub fn stop(&self) {
-        // Nobody listens any more once it has ended, which is what was asked for.
+        // The send fails only if the broker has ended already.
         let _ = self.stop.send(());
     }
 
@@ -326,7 +329,7 @@ impl BrokerHandle {
             .map(|runtime| runtime.block_on(future))
     }
 
-    /// The way to the node, for whoever embeds the broker.
+    /// Access to the node, for a program that embeds the broker.
     pub fn turn(&self) -> &Arc<Turn> {
         &self.turn
     }

@@ -103,6 +103,42 @@ pub(crate) mod connection {
     pub use crate::socket::outbox;
 }
 
+pub(crate) mod allocator {
+    #[deprecated(note = "use LOW_MEMORY_BYTES")]
+    pub use crate::system::allocator::LOW_MEMORY_BYTES as LITTLE;
+    #[deprecated(note = "use minimize_retention")]
+    pub use crate::system::allocator::minimize_retention as be_frugal;
+    #[deprecated(note = "use trim")]
+    pub use crate::system::allocator::trim as give_back;
+}
+
+pub(crate) mod analyzer {
+    #[deprecated(note = "use Monitored")]
+    pub use crate::supervisor::analyzer::Monitored as Ward;
+}
+
+pub(crate) mod assembly {
+    #[deprecated(note = "use set_domain_authenticator")]
+    pub use crate::startup::assembly::set_domain_authenticator as judge;
+}
+
+pub(crate) mod login_modules {
+    #[deprecated(note = "use cluster_credentials")]
+    pub use crate::auth::login_modules::cluster_credentials as member;
+    #[deprecated(note = "use with_cluster_user")]
+    pub use crate::auth::login_modules::with_cluster_user as with_members;
+}
+
+pub(crate) mod markers {
+    #[deprecated(note = "use take")]
+    pub use crate::supervisor::markers::take as look;
+}
+
+pub(crate) mod pairing {
+    #[deprecated(note = "use pair_settings")]
+    pub use crate::startup::pairing::pair_settings as half;
+}
+
 pub(crate) mod network_check {
     #[deprecated(note = "use supervisor::network::wait_for_network")]
     pub use crate::supervisor::network::wait_for_network;
@@ -179,6 +215,27 @@ impl Peers {
     #[deprecated(note = "use queue().push")]
     pub fn carry_out(self: &Arc<Self>, requests: &mut Vec<PeerRequest>) {
         self.queue().push(requests);
+    }
+}
+
+#[doc(hidden)]
+impl crate::acceptor::registry::Acceptors {
+    #[deprecated(note = "use coordinated_by")]
+    pub fn behind(&self, lock: &str) -> Vec<String> {
+        self.coordinated_by(lock)
+    }
+
+    #[deprecated(note = "use disconnect_after")]
+    pub fn hurry_after(&self, grace: std::time::Duration) {
+        self.disconnect_after(grace);
+    }
+}
+
+#[doc(hidden)]
+impl crate::supervisor::watchdog::Watchdog {
+    #[deprecated(note = "use check")]
+    pub fn look(&mut self, turn: &Turn) -> Option<crate::logging::line::Line> {
+        self.check(turn)
     }
 }
 

@@ -27,7 +27,9 @@ use crate::acceptor::tls;
 use crate::arbiter::{ArbiterClient, Coordinators};
 use crate::connection::SharedContext;
 use crate::disk::store_lock::StoreLock;
-use crate::logging::lines::{self, Announcer, Line};
+use crate::logging::catalogue::{journal, limits, log_files, server};
+use crate::logging::line::Line;
+use crate::logging::lines::{self, Announcer};
 use crate::logging::pair_lines;
 use crate::network_check;
 use crate::options::{AcceptorOptions, BrokerOptions};
@@ -41,15 +43,15 @@ use crate::system::signals::Signals;
 /// How a broker ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Ending {
-    /// In order.
+    /// It stopped in order.
     Stopped,
-    /// It stands by from now on, and has to be started again as if its process had just come up.
+    /// It has become passive, and must be started again as if its process were new.
     Again,
-    /// In order, because it is cut off from the network: it has to be started again when that is back.
+    /// It stopped in order because the network check failed, and must be started again when the check passes.
     CutOff,
-    /// Because something failed; the log says what.
+    /// It stopped after a failure, which the log names.
     Failed,
-    /// At once, because `KILL_ME` appeared.
+    /// It stopped at once, because the marker file `KILL_ME` appeared.
     Killed,
 }
 
@@ -69,18 +71,18 @@ pub struct Supervisor {
     addresses: watch::Sender<Vec<(String, SocketAddr)>>,
     began: Instant,
     failed: bool,
-    /// A backup has taken over, and says so when its acceptors are open.
+    /// A backup has taken over, which is logged once its acceptors are open.
     takes_over: bool,
     /// Producers are blocked by the disk, so it is measured more often than `disk-scan-period`.
     is_disk_full: bool,
-    /// It stops because it is cut off from the network, and nobody else has asked for that.
-    is_cut_off: bool,
-    /// The clients that it has waited for are gone, or have had their time.
-    abandoned: Arc<Notify>,
+    /// The broker is stopping only because the network check failed.
+    is_network_unhealthy: bool,
+    /// Notified when a graceful shutdown has no clients left, or has timed out.
+    drained: Arc<Notify>,
 }
 
 impl Supervisor {
-    /// Nothing is done before [`Supervisor::run`]. The doors' addresses are told to `addresses` when they open.
+    /// Nothing happens before [`Supervisor::run`]. The addresses of the acceptors are sent to `addresses` when they open.
     pub fn new(
         mut options: BrokerOptions,
         context: Arc<SharedContext>,
@@ -91,8 +93,8 @@ impl Supervisor {
         let connections = TaskTracker::new();
         let acceptors = std::mem::take(&mut options.acceptors);
         if let Some(directory) = &options.marker_directory {
-            // Left over from the last run: it was meant for that one.
-            markers::look(directory, true);
+            // A marker file that exists already was meant for the previous run.
+            markers::take(directory, true);
         }
         if options.journal.is_none() {
             options.disk_scan_period = None;
@@ -120,8 +122,8 @@ impl Supervisor {
             failed: false,
             takes_over: false,
             is_disk_full: false,
-            is_cut_off: false,
-            abandoned: Arc::default(),
+            is_network_unhealthy: false,
+            drained: Arc::default(),
         }
     }
 
@@ -142,10 +144,10 @@ impl Supervisor {
         );
         let mut scan = every(self.options.disk_scan_period);
         let mut watch = every(Some(watchdog::PERIOD));
-        let mut last_moment = None;
+        let mut stop_deadline = None;
         let check = self.options.network_check.clone();
-        let mut cut_off = std::pin::pin!(network_check::until_cut_off(check));
-        let abandoned = Arc::clone(&self.abandoned);
+        let mut unhealthy = std::pin::pin!(network_check::until_unhealthy(check));
+        let drained = Arc::clone(&self.drained);
         let disks = Arc::clone(&self.disks);
         let ending = loop {
             tokio::select! {
@@ -157,96 +159,102 @@ impl Supervisor {
                 _ = tick(&mut watch) => self.watch(),
                 _ = tick(&mut scan) => self.scan(),
                 () = disks.space.changed() => self.scan(),
-                _ = tick(&mut markers) => match self.look_for_markers() {
+                _ = tick(&mut markers) => match self.take_marker() {
                     Some(Marker::Kill) => return Ending::Killed,
-                    Some(Marker::Stop) => self.ask_to_stop(&mut last_moment).await,
+                    Some(Marker::Stop) => self.request_stop(&mut stop_deadline).await,
                     Some(Marker::Activate) => {
                         self.context.turn.submit(Input::Operator(Operation::Force));
                     }
                     None => {}
                 },
-                () = Signals::next_reporting(&mut signals, || self.state()) => self.ask_to_stop(&mut last_moment).await,
-                Some(()) = stopping.recv() => self.ask_to_stop(&mut last_moment).await,
-                () = abandoned.notified() => self.ask_to_stop(&mut last_moment).await,
-                () = &mut cut_off, if last_moment.is_none() => {
-                    network_check::say_cut_off(&self.options.name);
+                () = Signals::next_reporting(&mut signals, || self.state()) => self.request_stop(&mut stop_deadline).await,
+                Some(()) = stopping.recv() => self.request_stop(&mut stop_deadline).await,
+                () = drained.notified() => self.request_stop(&mut stop_deadline).await,
+                () = &mut unhealthy, if stop_deadline.is_none() => {
+                    network_check::log_unhealthy(&self.options.name);
                     self.options.patience = None;
-                    self.ask_to_stop(&mut last_moment).await;
-                    self.is_cut_off = true;
+                    self.request_stop(&mut stop_deadline).await;
+                    self.is_network_unhealthy = true;
                 }
-                () = until(last_moment) => {
-                    Line::server_error("the broker did not stop in time: it ends now".to_owned()).say();
+                () = until(stop_deadline) => {
+                    server::STOP_TIMED_OUT.log(format!(
+                        "The orderly stop did not complete within {:?}, so the broker exits now. Check whether the disk responds.",
+                        self.options.stop_timeout
+                    ));
                     break Ending::Failed;
                 }
             }
         };
-        self.leave(ending).await;
+        self.shut_down(ending).await;
         match ending {
             _ if self.failed => Ending::Failed,
-            Ending::Stopped if self.is_cut_off => Ending::CutOff,
+            Ending::Stopped if self.is_network_unhealthy => Ending::CutOff,
             ending => ending,
         }
     }
 
-    /// One chore. `Some` when it is the last one.
+    /// Carries out one effect. `Some` if it ends the broker.
     async fn carry_out(&mut self, effect: DeferredEffect) -> Option<Ending> {
         match effect {
             DeferredEffect::Notice(Notice::Active) => self.announce_active(),
             DeferredEffect::Notice(notice) => self.notice(notice),
             DeferredEffect::Lost(lines) => {
-                Line::server_warn(format!("{lines} lines came too fast to be logged")).say();
+                log_files::LINES_DROPPED.log(format!(
+                    "Dropped {lines} log lines: events occurred faster than they could be logged. No message is affected."
+                ));
             }
             DeferredEffect::Turning(HaEvent::BackupServes) => self.takes_over = true,
             // Scripts wait for these lines, and this broker is about to exit.
             DeferredEffect::Turning(
                 HaEvent::StandsBy | HaEvent::InSync | HaEvent::AwaitsLock { .. },
             ) if self.failed => {}
-            DeferredEffect::Turning(turning) => self.log_turning(&turning),
+            DeferredEffect::Turning(event) => self.log_ha_event(&event),
             DeferredEffect::Arbiter(asked) => {
                 if let Some(arbiter) = &self.arbiter {
                     arbiter.ask(asked);
                 }
             }
-            DeferredEffect::Store(request) => self.at_store(request),
-            DeferredEffect::Door(HostCommand::Ajar) => self.open_doors(false),
-            DeferredEffect::Door(HostCommand::Open) => self.open_doors(true),
+            DeferredEffect::Store(request) => self.handle_store_request(request),
+            DeferredEffect::Door(HostCommand::Ajar) => self.open_acceptors(false),
+            DeferredEffect::Door(HostCommand::Open) => self.open_acceptors(true),
             DeferredEffect::Door(HostCommand::Again) => return Some(Ending::Again),
             DeferredEffect::Door(HostCommand::Close) => {
                 self.context.serves.send_replace(false);
                 self.acceptors.close().await;
-                self.acceptors.hurry_after(self.options.stop_grace);
+                self.acceptors.disconnect_after(self.options.stop_grace);
             }
             DeferredEffect::Door(HostCommand::Start(acceptor)) => {
-                let said = self.acceptors.start(&acceptor);
-                let lines = said.unwrap_or_else(|line| vec![line]);
-                lines.iter().for_each(Line::say);
+                let result = self.acceptors.start(&acceptor);
+                let lines = result.unwrap_or_else(|line| vec![line]);
+                lines.iter().for_each(Line::log);
                 self.addresses.send_replace(self.acceptors.addresses());
             }
             DeferredEffect::Door(HostCommand::Stop(acceptor)) => {
-                /// Whoever has asked for it over this very acceptor may hear that it is done.
+                /// Time for the reply to reach a management client that uses this very acceptor.
                 const GRACE: Duration = Duration::from_millis(100);
-                let said = self.acceptors.stop(&acceptor, GRACE).await;
-                said.iter().for_each(Line::say);
+                let line = self.acceptors.stop(&acceptor, GRACE).await;
+                line.iter().for_each(Line::log);
                 self.addresses.send_replace(self.acceptors.addresses());
             }
             DeferredEffect::Door(HostCommand::Lock(name, wanted)) => {
                 self.coordinators.want(&name, wanted)
             }
-            DeferredEffect::Rebuild(gone, come) => self.rebuild(&gone, come).await,
+            DeferredEffect::Rebuild(removed, added) => {
+                self.replace_acceptors(&removed, added).await
+            }
             DeferredEffect::Lock(name, state, done) => {
-                self.obey_lock(&name, state).await;
+                self.apply_lock_state(&name, state).await;
                 self.context.turn.submit(Input::Lock(name, state));
-                // Whoever has asked may be gone with the broker.
+                // The coordinator may have ended with the broker.
                 let _ = done.send(());
             }
             DeferredEffect::Door(HostCommand::Exit(true)) => return Some(Ending::Stopped),
             DeferredEffect::Door(HostCommand::Exit(false)) => return Some(Ending::Failed),
             DeferredEffect::NodeBroke => {
-                Line::server_error(
-                    "a fault in the broker: it ends now, what was acknowledged is on disk"
-                        .to_owned(),
-                )
-                .say();
+                server::NODE_PANICKED.log(
+                    "Internal error: the broker exits. Acknowledged durable messages are in the journal. Start it again, \
+                     and report the panic message on standard error as a bug."
+                );
                 return Some(Ending::Failed);
             }
         }
@@ -256,14 +264,14 @@ impl Supervisor {
     fn notice(&mut self, notice: Notice) {
         match &notice {
             Notice::Identified { node_id } => {
-                // Said once in the life of a broker.
+                // The node id is announced once for each run.
                 let _ = self.context.node_id.set(node_id.as_str().into());
             }
             Notice::DiskFull(_) => self.is_disk_full = true,
             Notice::DiskFree(_) => self.is_disk_full = false,
             _ => {}
         }
-        self.announcer.lines(notice).iter().for_each(Line::say);
+        self.announcer.lines(notice).iter().for_each(Line::log);
     }
 
     /// Logs the lines that scripts wait for before they connect, unless the acceptors could not be opened.
@@ -273,22 +281,22 @@ impl Supervisor {
             return;
         }
         if takes_over {
-            self.log_turning(&HaEvent::BackupServes);
+            self.log_ha_event(&HaEvent::BackupServes);
         }
         self.notice(Notice::Active);
-        allocator::give_back();
+        allocator::trim();
     }
 
-    fn log_turning(&self, turning: &HaEvent) {
+    fn log_ha_event(&self, event: &HaEvent) {
         let Announcer {
             version, node_id, ..
         } = &self.announcer;
-        let lines = pair_lines::lines(turning, version, node_id);
-        lines.iter().for_each(Line::say);
+        let lines = pair_lines::lines(event, version, node_id);
+        lines.iter().for_each(Line::log);
     }
 
-    /// Opens them, to peers only or to clients as well.
-    fn open_doors(&mut self, to_clients: bool) {
+    /// Opens the acceptors, to peers only or to clients as well.
+    fn open_acceptors(&mut self, to_clients: bool) {
         // The node ignores measurements until it serves, and needs one before the first producer.
         self.scan();
         self.context.serves.send_replace(to_clients);
@@ -298,11 +306,11 @@ impl Supervisor {
         if !self.acceptors.is_open() {
             match self.acceptors.open() {
                 Ok(lines) => {
-                    lines.iter().for_each(Line::say);
+                    lines.iter().for_each(Line::log);
                     self.addresses.send_replace(self.acceptors.addresses());
                 }
                 Err(line) => {
-                    line.say();
+                    line.log();
                     self.failed = true;
                     self.context.turn.submit(Input::Operator(Operation::Stop));
                 }
@@ -311,46 +319,46 @@ impl Supervisor {
         self.disks.fill_pool();
     }
 
-    /// The configuration has other acceptors now.
-    async fn rebuild(&mut self, gone: &[String], come: Vec<AcceptorOptions>) {
-        for name in gone {
-            let said = self.acceptors.remove(name).await;
-            said.iter().for_each(Line::say);
+    /// Removes and adds acceptors after a reload.
+    async fn replace_acceptors(&mut self, removed: &[String], added: Vec<AcceptorOptions>) {
+        for name in removed {
+            let line = self.acceptors.remove(name).await;
+            line.iter().for_each(Line::log);
         }
         if let Some(period) = self.options.refresh_period {
-            tls::watch(&come, period);
+            tls::watch(&added, period);
         }
-        for acceptor in come {
-            let said = self
+        for acceptor in added {
+            let result = self
                 .acceptors
                 .add(acceptor, &self.context, &self.connections);
-            let lines = said.unwrap_or_else(|line| vec![line]);
-            lines.iter().for_each(Line::say);
+            let lines = result.unwrap_or_else(|line| vec![line]);
+            lines.iter().for_each(Line::log);
         }
         self.addresses.send_replace(self.acceptors.addresses());
     }
 
-    /// Opens the acceptors behind a lock that is held, and closes them when it is not.
-    async fn obey_lock(&mut self, name: &str, state: LockState) {
-        Line::server_info(format!("lock coordinator {name}: {}", state.word())).say();
-        for acceptor in self.acceptors.behind(name) {
+    /// Opens the acceptors of a lock coordinator while it holds its lock, and closes them otherwise.
+    async fn apply_lock_state(&mut self, name: &str, state: LockState) {
+        Line::server_info(format!("Lock coordinator {name} is now {}", state.word())).log();
+        for acceptor in self.acceptors.coordinated_by(name) {
             let lines = match state {
                 LockState::Locked => {
-                    let said = self.acceptors.start(&acceptor);
-                    said.unwrap_or_else(|line| vec![line])
+                    let result = self.acceptors.start(&acceptor);
+                    result.unwrap_or_else(|line| vec![line])
                 }
                 _ => {
-                    let said = self.acceptors.stop(&acceptor, Duration::ZERO).await;
-                    said.into_iter().collect()
+                    let result = self.acceptors.stop(&acceptor, Duration::ZERO).await;
+                    result.into_iter().collect()
                 }
             };
-            lines.iter().for_each(Line::say);
+            lines.iter().for_each(Line::log);
         }
         self.addresses.send_replace(self.acceptors.addresses());
     }
 
-    /// Does what the node wants done about the lock of the store.
-    fn at_store(&mut self, request: StoreRequest) {
+    /// Carries out a request of the node about the shared store and its lock.
+    fn handle_store_request(&mut self, request: StoreRequest) {
         let Some(store) = &self.store else { return };
         match request {
             StoreRequest::Open => {
@@ -359,7 +367,9 @@ impl Supervisor {
                 let opened =
                     tokio::task::block_in_place(|| self.disks.open_shared(options, turn, store));
                 if let Err(error) = opened {
-                    Line::server_error(error.to_string()).say();
+                    journal::SHARED_STORE_FAILED.log(format!(
+                        "Cannot open the shared store: {error}. The broker stops."
+                    ));
                     self.failed = true;
                     self.context.turn.submit(Input::Operator(Operation::Stop));
                 }
@@ -368,23 +378,25 @@ impl Supervisor {
             StoreRequest::Sign(signature) => {
                 let event = match store.sign(&signature) {
                     Ok(()) => StoreEvent::Signed(signature.legacy),
-                    Err(error) => StoreEvent::Lost(format!("the lock cannot be written: {error}")),
+                    Err(error) => StoreEvent::Lost(format!(
+                        "the lock file of the shared store cannot be written: {error}"
+                    )),
                 };
                 self.context.turn.submit(Input::Store(event));
             }
         }
     }
 
-    async fn ask_to_stop(&mut self, last_moment: &mut Option<tokio::time::Instant>) {
-        self.is_cut_off = false;
-        if last_moment.is_some() || self.waits_for_clients().await {
+    async fn request_stop(&mut self, stop_deadline: &mut Option<tokio::time::Instant>) {
+        self.is_network_unhealthy = false;
+        if stop_deadline.is_some() || self.begin_graceful_shutdown().await {
             return;
         }
-        *last_moment = Some(tokio::time::Instant::now() + self.options.stop_timeout);
-        // Clients that are told to go come back at once, and are not to be cut off in the middle of a question.
+        *stop_deadline = Some(tokio::time::Instant::now() + self.options.stop_timeout);
+        // Disconnected clients reconnect at once, and must not be reset in the middle of a request.
         if self.context.peers.may_come() || self.store.is_some() {
-            // The other half takes closed doors for a dead process. So they stay open, and whoever comes is held until the other
-            // one serves, and sent on to it; or until the doors close, and sent away.
+            // The peer takes a closed port for a dead process, so the acceptors stay open. New clients are held until the peer
+            // serves and are then redirected, or are refused when the acceptors close.
             self.context.serves.send_replace(false);
         } else {
             self.acceptors.close().await;
@@ -392,10 +404,10 @@ impl Supervisor {
         self.context.turn.submit(Input::Operator(Operation::Stop));
     }
 
-    /// The first time that it is asked to stop, a broker that is to wait for its clients does (`graceful-shutdown-enabled`);
-    /// whoever asks again does not want to. The clients of a pair are served on by the other broker.
-    async fn waits_for_clients(&mut self) -> bool {
-        let Some(patience) = self.options.patience.take() else {
+    /// Starts a graceful shutdown (`graceful-shutdown-enabled`) at the first request to stop; a second request stops at once. A
+    /// broker of a pair does not wait, because its peer serves the clients.
+    async fn begin_graceful_shutdown(&mut self) -> bool {
+        let Some(timeout) = self.options.patience.take() else {
             return false;
         };
         if self.context.peers.may_come() || self.store.is_some() {
@@ -405,17 +417,17 @@ impl Supervisor {
         self.connections.close();
         let count = self.connections.len();
         Line::server_info(format!(
-            "waiting for {count} connections to end before the broker stops"
+            "Graceful shutdown: waiting for {count} connections to close"
         ))
-        .say();
-        let (connections, abandoned) = (self.connections.clone(), Arc::clone(&self.abandoned));
+        .log();
+        let (connections, drained) = (self.connections.clone(), Arc::clone(&self.drained));
         tokio::spawn(async move {
-            match patience {
-                // Whoever is left is cut off.
-                Some(patience) => drop(tokio::time::timeout(patience, connections.wait()).await),
+            match timeout {
+                // The remaining clients are disconnected.
+                Some(timeout) => drop(tokio::time::timeout(timeout, connections.wait()).await),
                 None => connections.wait().await,
             }
-            abandoned.notify_one();
+            drained.notify_one();
         });
         true
     }
@@ -425,16 +437,16 @@ impl Supervisor {
         state_report::state(&self.context, uptime, &acceptors, self.connections.len())
     }
 
-    fn look_for_markers(&self) -> Option<Marker> {
-        markers::look(
+    fn take_marker(&self) -> Option<Marker> {
+        markers::take(
             self.options.marker_directory.as_deref()?,
             self.options.kill_allowed,
         )
     }
 
     fn watch(&mut self) {
-        if let Some(line) = self.watchdog.look(&self.context.turn) {
-            line.say();
+        if let Some(line) = self.watchdog.check(&self.context.turn) {
+            line.log();
         }
         if self.is_disk_full {
             self.scan();
@@ -445,11 +457,14 @@ impl Supervisor {
         if let Err(error) = self.report_disk()
             && self.context.quota.admits("", "disk-scan", 1).is_some()
         {
-            Line::server_warn(format!("the disk cannot be measured: {error}")).say();
+            limits::DISK_SCAN_FAILED.log(format!(
+                "Cannot measure the free disk space: {error}. The disk limits act on the last measurement; check the data \
+                 directories."
+            ));
         }
     }
 
-    /// Tells the node how full the disk is. `disk-scan-period` -1 turns the configured limits off, but not the reserve.
+    /// Reports the disk usage to the node. `disk-scan-period` -1 turns the configured limits off, but not the reserve.
     fn report_disk(&mut self) -> std::io::Result<()> {
         let Some(space) = self.disks.space.measure()? else {
             return Ok(());
@@ -466,27 +481,27 @@ impl Supervisor {
         Ok(())
     }
 
-    /// Closes the doors, lets connections say their last words, and says the last line.
-    async fn leave(&mut self, ending: Ending) {
-        /// Clients that have been told to go may take so long to take it in.
+    /// Closes the acceptors, lets the connections finish, and logs the last line.
+    async fn shut_down(&mut self, ending: Ending) {
+        /// Time for the clients to read the broker's close frames.
         const GRACE: Duration = Duration::from_secs(2);
         self.acceptors.close().await;
         self.coordinators.end().await;
         if let Some(store) = &self.store {
-            // Another one waits for it, and those who are told to go have nothing to do with it any more.
+            // Release the store first: the peer waits for it, and the closing connections no longer need it.
             self.failed |=
                 !tokio::task::block_in_place(|| self.disks.close(ending != Ending::Killed));
             store.leave();
         }
         self.connections.close();
-        // Whoever has not gone by then is cut off with the process.
+        // Connections that remain end with the process.
         let _ = tokio::time::timeout(GRACE, self.connections.wait()).await;
         lines::stopped(
             &self.options.version,
             &self.announcer.node_id,
             self.began.elapsed(),
         )
-        .say();
+        .log();
     }
 }
 

@@ -14,7 +14,7 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use super::{Acceptor, Admission, Metered};
-use crate::logging::lines::Line;
+use crate::logging::catalogue::acceptors;
 
 /// Descriptors that clients do not get: 64 for pages and large bodies, 32 for the journal, [`SCREENED`], and the rest for
 /// listeners, logs, peers, arbiters and LDAP.
@@ -60,20 +60,19 @@ impl Acceptor {
     /// Handles a connection for which no [`ClientPermit`] is left. Peers and voters use the clients' ports, so it is closed
     /// only when it turns out to be neither. Waits while too many others are being examined.
     pub(super) async fn screen(self: &Arc<Self>, socket: TcpStream, peer: SocketAddr) {
-        if let Some(left_out) = self.context.quota.admits("", "descriptors", 1) {
+        if let Some(suppressed) = self.context.quota.admits("", "descriptors", 1) {
             let limit = descriptor_limit();
-            let refused = match left_out {
+            let refused = match suppressed {
                 0 => String::new(),
                 count => format!(" {count} others were refused since the last such line."),
             };
-            Line::server_warn(format!(
+            acceptors::DESCRIPTORS_EXHAUSTED.log(format!(
                 "Connection limit reached: clients may use {} of the process's {limit} file descriptors. Refusing new \
                  clients, such as {peer} on acceptor {}, until others disconnect. Raise the hard limit of open files \
                  (ulimit -n, LimitNOFILE) to allow more.{refused}",
                 clients_allowed(limit),
                 self.options.name
-            ))
-            .say();
+            ));
         }
         let slot = SCREENING.acquire().await;
         // A socket that is gone already fails at the first read.

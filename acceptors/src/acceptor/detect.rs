@@ -1,73 +1,71 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Which protocol a client speaks, by its first bytes.
-
-use std::net::SocketAddr;
+//! Detects the protocol of a connection from its first bytes.
 
 use hind_ha::arbiter::codec as votes;
 use hind_ha::peer::codec;
 
-use super::{Acceptor, proxy};
+use super::proxy;
 use crate::connection::Protocol;
-use crate::logging::lines::Line;
 
-/// What the first bytes say.
+/// The result of protocol detection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Detected {
-    /// This protocol.
+    /// A client of this protocol.
     Protocol(Protocol),
     /// Another broker.
     Peer,
     /// Another broker that asks for a vote.
     Voter,
-    /// A proxy that says whose connection this is.
+    /// A header of the PROXY protocol.
     Proxy,
     /// An HTTP request: a WebSocket is about to be opened.
     Http,
-    /// Not enough to tell.
+    /// More bytes are needed.
     More,
-    /// Nothing that is spoken here.
+    /// No protocol of this acceptor.
     Unknown,
 }
 
 /// The most bytes a decision may need.
 pub const BYTES_MAX: usize = 128;
 
-/// Looks at the first bytes of a client of an acceptor that speaks `spoken`.
+/// Classifies the first bytes of a connection to an acceptor with these `protocols`.
 ///
-/// An acceptor of one protocol leaves everything but HTTP and proxies to that protocol's machine, which knows how to complain.
-pub fn detect(bytes: &[u8], spoken: &[Protocol]) -> Detected {
+/// An acceptor of one protocol leaves everything but HTTP and PROXY headers to that protocol's machine, which reports errors in
+/// its own format.
+pub fn detect(bytes: &[u8], protocols: &[Protocol]) -> Detected {
     if proxy::begins(bytes) {
         return Detected::Proxy;
     }
-    // Brokers meet where Core is spoken, as those in Java do.
-    if spoken.contains(&Protocol::Core) {
+    // As in Artemis, brokers connect to each other's Core acceptors.
+    if protocols.contains(&Protocol::Core) {
         for (magic, detected) in [
             (codec::MAGIC, Detected::Peer),
             (votes::MAGIC, Detected::Voter),
         ] {
-            match opens_with(bytes, magic) {
+            match starts_with(bytes, magic) {
                 Match::Yes => return detected,
                 Match::Maybe => return Detected::More,
                 Match::No => {}
             }
         }
     }
-    if let [only] = spoken {
-        return match opens_with(bytes, b"GET ") {
+    if let [only] = protocols {
+        return match starts_with(bytes, b"GET ") {
             Match::Yes => Detected::Http,
             Match::Maybe => Detected::More,
             Match::No => Detected::Protocol(*only),
         };
     }
     let mut undecided = false;
-    for protocol in spoken {
+    for protocol in protocols {
         match looks_like(bytes, *protocol) {
             Match::Yes => return Detected::Protocol(*protocol),
             Match::Maybe => undecided = true,
             Match::No => {}
         }
     }
-    match opens_with(bytes, b"GET ") {
+    match starts_with(bytes, b"GET ") {
         Match::Yes => Detected::Http,
         Match::Maybe => Detected::More,
         Match::No if undecided && bytes.len() < BYTES_MAX => Detected::More,
@@ -75,7 +73,7 @@ pub fn detect(bytes: &[u8], spoken: &[Protocol]) -> Detected {
     }
 }
 
-/// The protocol the bytes look like, spoken here or not; for the log.
+/// The protocol that the bytes resemble, whether or not it is enabled; for the log.
 pub fn guess(bytes: &[u8]) -> Option<Protocol> {
     Protocol::ALL
         .into_iter()
@@ -91,16 +89,16 @@ enum Match {
 
 fn looks_like(bytes: &[u8], protocol: Protocol) -> Match {
     match protocol {
-        Protocol::Core => opens_with(bytes, b"ARTEMIS"),
-        Protocol::HornetQ => opens_with(bytes, b"HORNETQ"),
-        Protocol::Amqp => opens_with(bytes, b"AMQP"),
+        Protocol::Core => starts_with(bytes, b"ARTEMIS"),
+        Protocol::HornetQ => starts_with(bytes, b"HORNETQ"),
+        Protocol::Amqp => starts_with(bytes, b"AMQP"),
         Protocol::Mqtt => mqtt(bytes),
         Protocol::Stomp => stomp(bytes),
         Protocol::OpenWire => open_wire(bytes),
     }
 }
 
-fn opens_with(bytes: &[u8], opening: &[u8]) -> Match {
+fn starts_with(bytes: &[u8], opening: &[u8]) -> Match {
     if bytes.starts_with(opening) {
         Match::Yes
     } else if opening.starts_with(bytes) {
@@ -113,7 +111,7 @@ fn opens_with(bytes: &[u8], opening: &[u8]) -> Match {
 /// `CONNECT` or `STOMP`, after end-of-lines left by a telnet user or a client's heart-beat.
 fn stomp(bytes: &[u8]) -> Match {
     let frame = bytes.trim_ascii_start();
-    match (opens_with(frame, b"CONNECT"), opens_with(frame, b"STOMP")) {
+    match (starts_with(frame, b"CONNECT"), starts_with(frame, b"STOMP")) {
         (Match::Yes, _) | (_, Match::Yes) => Match::Yes,
         (Match::No, Match::No) => Match::No,
         _ => Match::Maybe,
@@ -138,8 +136,8 @@ fn mqtt(bytes: &[u8]) -> Match {
     };
     let name = &rest[length + 1..];
     match (
-        opens_with(name, b"\0\x04MQTT"),
-        opens_with(name, b"\0\x06MQIsdp"),
+        starts_with(name, b"\0\x04MQTT"),
+        starts_with(name, b"\0\x06MQIsdp"),
     ) {
         (Match::Yes, _) | (_, Match::Yes) => Match::Yes,
         (Match::No, Match::No) => Match::No,
@@ -151,35 +149,8 @@ fn mqtt(bytes: &[u8]) -> Match {
 fn open_wire(bytes: &[u8]) -> Match {
     match bytes {
         [] | [0] | [0, _] | [0, _, _] | [0, _, _, _] => Match::Maybe,
-        [0, _, _, _, command @ ..] => opens_with(command, b"\x01ActiveMQ"),
+        [0, _, _, _, command @ ..] => starts_with(command, b"\x01ActiveMQ"),
         _ => Match::No,
-    }
-}
-
-/// Clients that speak what is not spoken here.
-impl Acceptor {
-    pub(super) fn not_built(&self, protocol: Protocol, peer: SocketAddr) {
-        self.say(protocol.word(), 1, || {
-            Line::server_warn(format!(
-                "acceptor {}: closed the connection from {peer}, which speaks {}: that protocol is not built yet",
-                self.options.name,
-                protocol.word()
-            ))
-        });
-    }
-
-    pub(super) fn not_spoken(&self, read: &[u8], peer: SocketAddr) {
-        let (kind, what) = match guess(read) {
-            Some(protocol) => (protocol.word(), protocol.word()),
-            None => ("unknown", "no protocol known here"),
-        };
-        self.say(kind, 1, || {
-            Line::server_warn(format!(
-                "acceptor {}: closed the connection from {peer}, which speaks {what}; spoken here: {}",
-                self.options.name,
-                self.words()
-            ))
-        });
     }
 }
 
@@ -232,9 +203,9 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_spoken_here_is_unknown_but_named_for_the_log() {
-        let spoken = [Stomp, Mqtt];
-        assert_eq!(detect(b"AMQP\x00", &spoken), Unknown);
+    fn a_protocol_that_is_not_enabled_is_unknown_but_named_for_the_log() {
+        let protocols = [Stomp, Mqtt];
+        assert_eq!(detect(b"AMQP\x00", &protocols), Unknown);
         assert_eq!(guess(b"AMQP\x00"), Some(Amqp));
         assert_eq!(guess(b"\x16\x03\x01"), None);
     }
@@ -249,7 +220,7 @@ mod tests {
     }
 
     #[test]
-    fn blank_lines_without_end_are_given_up() {
+    fn endless_blank_lines_are_an_unknown_protocol() {
         assert_eq!(detect(&[b'\n'; BYTES_MAX - 1], &Protocol::ALL), More);
         assert_eq!(detect(&[b'\n'; BYTES_MAX], &Protocol::ALL), Unknown);
     }

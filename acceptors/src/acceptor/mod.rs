@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! An acceptor: accepts clients, recognises what they speak, and starts their connections.
+//! An acceptor: accepts clients, detects their protocol, and starts their connections.
 
 mod descriptors;
 pub mod detect;
+mod log_lines;
 pub mod options;
 mod proxy;
 pub mod registry;
@@ -35,22 +36,22 @@ use crate::acceptor::registry::Closing;
 use crate::auth::login::LoginChecker;
 use crate::connection::wire::Wire;
 use crate::connection::{Connection, End, Entrance, Handshake, Protocol, SharedContext};
-use crate::logging::lines::Line;
+use crate::logging::catalogue::acceptors;
 use crate::socket::Socket;
-use crate::socket::login_budget::{self, Metered};
+use crate::socket::login_budget::Metered;
 use crate::system::entropy;
 use descriptors::ClientPermit;
 use detect::Detected;
 use proxy::Origin;
-use standby::Served;
+use standby::ServedBy;
 
 #[doc(hidden)]
 pub use crate::compat::acceptor::*;
 
-/// The machine of a connection.
-type Speaker = Box<dyn protocol::Connection>;
+/// The protocol state machine of a connection.
+type ProtocolMachine = Box<dyn protocol::Connection>;
 
-/// Lines a minute about what clients of one acceptor do wrong, per kind.
+/// The limit of log lines a minute for each acceptor and kind of client error.
 const LINES_PER_MINUTE: u32 = 10;
 
 /// Which connections are served.
@@ -65,29 +66,29 @@ enum Admission {
 #[derive(Debug)]
 struct Acceptor {
     options: AcceptorOptions,
-    spoken: Vec<Protocol>,
+    protocols: Vec<Protocol>,
     context: Arc<SharedContext>,
-    /// Who checks the logins of those who come through it.
+    /// Checks the logins on this acceptor.
     login: Arc<LoginChecker>,
     connections: TaskTracker,
     connected: AtomicUsize,
-    /// An operator has stopped it. It may go on listening, for peers.
+    /// Management or a lock coordinator has stopped it. It may still listen, for peers.
     stopped: AtomicBool,
-    /// What those who come now are told to go by.
+    /// The tokens that new connections watch.
     closing: Mutex<Closing>,
     relays: relay::Relays,
 }
 
 impl Acceptor {
-    fn words(&self) -> String {
-        let words: Vec<_> = self.spoken.iter().map(|it| it.word()).collect();
-        words.join(",")
+    fn protocol_names(&self) -> String {
+        let names: Vec<_> = self.protocols.iter().map(|it| it.word()).collect();
+        names.join(",")
     }
 
-    /// Accepts until it is to close.
+    /// Accepts connections until `closing` is cancelled.
     async fn accept(self: Arc<Self>, listener: TcpListener, closing: CancellationToken) {
         /// Without free file descriptors, trying again at once would only burn the processor.
-        const BREATH: Duration = Duration::from_millis(100);
+        const RETRY_DELAY: Duration = Duration::from_millis(100);
         loop {
             let accepted = tokio::select! {
                 accepted = listener.accept() => accepted,
@@ -100,25 +101,26 @@ impl Acceptor {
                 },
                 Err(error) if is_clients_fault(&error) => {}
                 Err(error) => {
-                    self.say("accept", 1, || {
-                        Line::server_error(format!(
-                            "acceptor {} cannot accept clients: {error}",
+                    self.log_limited("accept", 1, || {
+                        acceptors::ACCEPT_FAILED.line(format!(
+                            "Acceptor {} cannot accept connections: {error}. New clients wait while it retries; check the \
+                             limit of open files and the free memory.",
                             self.options.name
                         ))
                     });
-                    tokio::time::sleep(BREATH).await;
+                    tokio::time::sleep(RETRY_DELAY).await;
                 }
             }
         }
-        // Whatever it ends with, nobody else can be accepted.
-        let _ = self.accept_rest(listener);
+        // Any error, `WouldBlock` included, means that no more connections can be accepted.
+        let _ = self.drain_backlog(listener);
     }
 
-    /// Accepts whoever has come through before the socket closes: the system would reset them, and a JMS client to which that
-    /// happens while it asks its first question waits 30 s for the answer.
-    fn accept_rest(self: &Arc<Self>, listener: TcpListener) -> io::Result<()> {
+    /// Accepts the connections in the listen backlog before the socket closes. The kernel would reset them, and a JMS client
+    /// that is reset during its first request waits 30 s for the response.
+    fn drain_backlog(self: &Arc<Self>, listener: TcpListener) -> io::Result<()> {
         let listener = listener.into_std()?;
-        // No more than can have waited, however fast others come.
+        // Bounded by the backlog, however fast new connections arrive.
         for _ in 0..self.options.backlog {
             let Some(permit) = ClientPermit::take() else {
                 break;
@@ -131,77 +133,65 @@ impl Acceptor {
     }
 
     fn admit(self: &Arc<Self>, socket: TcpStream, peer: SocketAddr, permit: ClientPermit) {
-        let place = Place::take(self);
+        let slot = ConnectionSlot::take(self);
         if let Some(limit) = self.options.connections_allowed
             && self.connected.load(Ordering::Relaxed) > limit
         {
-            self.say("limit", LINES_PER_MINUTE, || {
-                Line::server_warn(format!(
-                    "AMQ222206: Connection limit of {limit} reached. Refusing connection from {peer}."
+            self.log_limited("limit", LINES_PER_MINUTE, || {
+                acceptors::CONNECTION_LIMIT.line(format!(
+                    "Connection limit of {limit} reached. Refusing connection from {peer}."
                 ))
             });
             return;
         }
-        // A socket that is gone already says so at the first read.
+        // A broken socket fails at the first read.
         let _ = socket.set_nodelay(self.options.tcp_no_delay);
         let (acceptor, closing) = (Arc::clone(self), self.closing.lock().clone());
         self.connections.spawn(async move {
-            let serving = acceptor.serve(socket, peer, closing.silent);
-            closing.hurry.run_until_cancelled(serving).await;
-            drop((place, permit));
+            let serving = acceptor.serve(socket, peer, closing.handshakes);
+            closing.disconnect.run_until_cancelled(serving).await;
+            drop((slot, permit));
         });
     }
 
-    /// Lets a connection begin, and run to its end. What its beginning needs is given back before it may be idle for long.
-    async fn serve(&self, socket: TcpStream, peer: SocketAddr, silent: CancellationToken) {
+    /// Runs a connection from its handshake to its end. The handshake's future is boxed, so that its memory is freed before the
+    /// connection becomes idle.
+    async fn serve(&self, socket: TcpStream, peer: SocketAddr, handshakes: CancellationToken) {
         let account = self.context.login_budget.open();
         let socket = Metered::new(socket, Arc::clone(&account));
-        let entering = Box::pin(self.enter(socket, peer, silent, Admission::All));
+        let entering = Box::pin(self.enter(socket, peer, handshakes, Admission::All));
         if let Some((connection, peer)) = entering.await {
             let end = connection.serve().await;
-            self.ended(peer, &end);
+            self.log_end(peer, &end);
         }
         if account.was_refused() {
-            self.over_login_budget(peer);
+            self.log_over_login_budget(peer);
         }
     }
 
-    fn over_login_budget(&self, peer: SocketAddr) {
-        self.say("login budget", LINES_PER_MINUTE, || {
-            Line::server_warn(format!(
-                "Closed the connection from {peer} on acceptor {}: connections that have not logged in have used up their \
-                 shared budget of {} MiB. Clients that need at most {} KiB to log in are not affected. If this continues, \
-                 restrict who can reach the acceptor.",
-                self.options.name,
-                login_budget::LIMIT >> 20,
-                login_budget::ALLOWANCE >> 10
-            ))
-        });
-    }
-
-    /// Finds out where the client is, and begins its connection.
+    /// Reads the PROXY header if one is required, and starts the connection. Returns it with the client's address.
     async fn enter(
         &self,
         mut socket: Metered,
         peer: SocketAddr,
-        silent: CancellationToken,
+        handshakes: CancellationToken,
         admission: Admission,
     ) -> Option<(Box<Connection>, SocketAddr)> {
         let mut origin = Origin { peer, proxy: None };
         if self.options.proxy_protocol {
-            let header = pin!(self.proxied(&mut socket, origin));
+            let header = pin!(self.read_proxy_header(&mut socket, origin));
             origin = self
-                .timely(header, self.handshake(), peer, &silent)
+                .handshake_step(header, self.handshake(), peer, &handshakes)
                 .await?
                 .ok()?;
         }
         Some((
-            self.begin(socket, origin, silent, admission).await?,
+            self.begin(socket, origin, handshakes, admission).await?,
             origin.peer,
         ))
     }
 
-    /// The time for a handshake that begins now.
+    /// The deadline of a handshake that begins now.
     fn handshake(&self) -> Option<Handshake> {
         self.options.handshake_timeout.map(|timeout| Handshake {
             until: self.context.clock.monotonic().after(timeout),
@@ -209,39 +199,40 @@ impl Acceptor {
         })
     }
 
-    /// What a step of the handshake comes to, unless its time is over before, or the doors close. The step stays where it
-    /// is: each place that it was moved to would be memory of every client that says nothing.
-    async fn timely<T>(
+    /// The result of a handshake step; `None` if the deadline passes or the acceptor closes first. The caller pins the step,
+    /// because each move would add to the memory of every silent client.
+    async fn handshake_step<T>(
         &self,
         step: Pin<&mut impl Future<Output = T>>,
         handshake: Option<Handshake>,
         peer: SocketAddr,
-        silent: &CancellationToken,
+        handshakes: &CancellationToken,
     ) -> Option<T> {
         let until = handshake.map(|handshake| self.context.clock.at(handshake.until));
         tokio::select! {
             biased;
             done = step => Some(done),
-            () = silence(silent) => None,
+            () = closed_with_grace(handshakes) => None,
             () = sleep_until(until) => {
                 let timeout = handshake.map_or(Duration::ZERO, |handshake| handshake.timeout);
-                self.ended(peer, &End::HandshakeTimeout(timeout));
+                self.log_end(peer, &End::HandshakeTimeout(timeout));
                 None
             }
         }
     }
 
-    /// Recognises the protocol within the time for the handshake.
+    /// Performs the TLS handshake and detects the protocol. Then starts the connection, or on a passive broker relays or
+    /// redirects the client.
     async fn begin(
         &self,
         socket: Metered,
         origin: Origin,
-        silent: CancellationToken,
+        handshakes: CancellationToken,
         admission: Admission,
     ) -> Option<Box<Connection>> {
         let peer = origin.peer;
         if self.refuses_tls_while_passive()
-            && let Served::Elsewhere(_) = self.served(&silent).await
+            && let ServedBy::Other(_) = self.served(&handshakes).await
         {
             return None;
         }
@@ -249,32 +240,34 @@ impl Acceptor {
             None => Socket::Accepted(socket),
             Some(tls) => tokio::select! {
                 biased;
-                socket = Box::pin(self.secure(tls, socket, peer)) => socket?,
-                () = silence(&silent) => return None,
+                socket = Box::pin(self.accept_tls(tls, socket, peer)) => socket?,
+                () = closed_with_grace(&handshakes) => return None,
             },
         };
         let handshake = self.handshake();
         let (wire, protocol, read) = {
-            let first_bytes = pin!(self.recognise(socket, peer));
-            self.timely(first_bytes, handshake, peer, &silent).await??
+            let first_bytes = pin!(self.detect_protocol(socket, peer));
+            self.handshake_step(first_bytes, handshake, peer, &handshakes)
+                .await??
         };
         if admission == Admission::PeersOnly || self.stopped.load(Ordering::Relaxed) {
             return None;
         }
         let Some((id, machine)) = self.machine(protocol, peer) else {
-            self.not_built(protocol, peer);
+            self.log_not_implemented(protocol, peer);
             return None;
         };
-        match self.served(&silent).await {
-            Served::Here => {
+        match self.served(&handshakes).await {
+            ServedBy::ThisBroker => {
                 Some(self.connection(wire, protocol, (id, machine), read, origin, handshake))
             }
-            Served::Elsewhere(topology) => {
+            ServedBy::Other(topology) => {
                 let (mut wire, mut read) = (wire, read);
                 if let (Protocol::Core | Protocol::HornetQ, Wire::Plain(socket)) =
                     (protocol, &mut wire)
                 {
-                    if Box::pin(self.relay((socket, peer), &mut read, &topology, &silent)).await {
+                    if Box::pin(self.relay((socket, peer), &mut read, &topology, &handshakes)).await
+                    {
                         return None;
                     }
                     // This broker may have taken over while it looked for the active one.
@@ -285,14 +278,18 @@ impl Acceptor {
                         );
                     }
                 }
-                standby::send_on(&self.context, wire, machine, topology, read).await;
+                standby::redirect(&self.context, wire, machine, topology, read).await;
                 None
             }
         }
     }
 
-    /// What speaks the protocol, for a new connection; `None`: nothing does yet.
-    fn machine(&self, protocol: Protocol, peer: SocketAddr) -> Option<(ConnectionId, Speaker)> {
+    /// The id and state machine for a new connection; `None` if the protocol is not implemented.
+    fn machine(
+        &self,
+        protocol: Protocol,
+        peer: SocketAddr,
+    ) -> Option<(ConnectionId, ProtocolMachine)> {
         let served = self.options.protocols.iter();
         let machine = served
             .filter(|served| served.protocol == protocol)
@@ -315,13 +312,13 @@ impl Acceptor {
         &self,
         wire: Wire,
         protocol: Protocol,
-        (id, mut machine): (ConnectionId, Speaker),
+        (id, mut machine): (ConnectionId, ProtocolMachine),
         read: BytesMut,
         origin: Origin,
         handshake: Option<Handshake>,
     ) -> Box<Connection> {
         if let Some(topology) = self.context.turn.topology() {
-            // It has nothing to say before it has heard anything.
+            // A machine writes nothing before its first input.
             let event = Event::Topology(topology);
             machine.event(self.context.clock.now(), event, &mut Outbound::default());
         }
@@ -340,8 +337,8 @@ impl Acceptor {
         Connection::begin(context, id, wire, machine, read, facts, entrance)
     }
 
-    /// Reads until it is clear what is spoken. `None` when the connection is over.
-    async fn recognise(
+    /// Reads until the protocol is detected. `None`: the connection is closed, or was handed to the peers or the vote server.
+    async fn detect_protocol(
         &self,
         mut socket: Socket,
         peer: SocketAddr,
@@ -354,7 +351,7 @@ impl Acceptor {
             if more.ok()? == 0 {
                 return None;
             }
-            match detect::detect(&read, &self.spoken) {
+            match detect::detect(&read, &self.protocols) {
                 Detected::Protocol(protocol) => {
                     return Some((Wire::Plain(socket), protocol, read));
                 }
@@ -374,11 +371,11 @@ impl Acceptor {
                 Detected::Http => return Box::pin(self.web_socket(socket, read, peer)).await,
                 Detected::More => {}
                 Detected::Proxy if !self.options.proxy_protocol => {
-                    self.wrong_about_proxy(peer);
+                    self.log_proxy_violation(peer);
                     return None;
                 }
                 Detected::Proxy | Detected::Unknown => {
-                    self.not_spoken(&read, peer);
+                    self.log_not_enabled(&read, peer);
                     return None;
                 }
             }
@@ -396,9 +393,9 @@ impl Acceptor {
                 Some((Wire::WebSocket(Box::new(socket)), protocol, BytesMut::new()))
             }
             Err(error) => {
-                self.say("websocket", LINES_PER_MINUTE, || {
-                    Line::server_warn(format!(
-                        "acceptor {}: no WebSocket with {peer}: {error}",
+                self.log_limited("websocket", LINES_PER_MINUTE, || {
+                    acceptors::WEB_SOCKET_FAILED.line(format!(
+                        "WebSocket handshake with {peer} on acceptor {} failed: {error}. The connection is closed.",
                         self.options.name
                     ))
                 });
@@ -406,56 +403,14 @@ impl Acceptor {
             }
         }
     }
-
-    fn ended(&self, peer: SocketAddr, end: &End) {
-        let name = &self.options.name;
-        let failed = |why: &str| {
-            Line::server_warn(format!(
-                "AMQ222067: Connection failure has been detected: {why} (client {peer}, acceptor {name})"
-            ))
-        };
-        match end {
-            End::Gone(_) | End::Orderly | End::Moved => {}
-            End::Refused(why) => self.say("refused", LINES_PER_MINUTE, || failed(why)),
-            End::Violation(violation) => {
-                self.say("violation", LINES_PER_MINUTE, || failed(&violation.to_string()));
-            }
-            End::HandshakeTimeout(timeout) => self.say("handshake", LINES_PER_MINUTE, || {
-                Line::server_error(format!(
-                    "AMQ224088: Timeout ({} seconds) on acceptor \"{name}\" during protocol handshake with {peer} has \
-                     occurred.",
-                    timeout.as_secs_f32()
-                ))
-            }),
-            End::Panicked => self.say("panic", LINES_PER_MINUTE, || {
-                Line::server_error(format!(
-                    "acceptor {name}: a fault in the broker ended the connection of {peer}; other clients go on"
-                ))
-            }),
-        }
-    }
-
-    /// Logs what a client can provoke, within the quota.
-    fn say(&self, kind: &'static str, per_minute: u32, line: impl FnOnce() -> Line) {
-        if let Some(left_out) = self
-            .context
-            .quota
-            .admits(&self.options.name, kind, per_minute)
-        {
-            let mut line = line();
-            if left_out > 0 {
-                line.text += &format!(" ({left_out} more like it were not logged)");
-            }
-            line.say();
-        }
-    }
 }
 
-/// The doors have closed, and whoever had just come through has had a moment to say what it speaks: it can be told then.
-async fn silence(closing: &CancellationToken) {
-    const MOMENT: Duration = Duration::from_millis(500);
+/// Completes shortly after the acceptor closes. A client that has just connected can meanwhile show its protocol, and then gets
+/// a proper refusal.
+async fn closed_with_grace(closing: &CancellationToken) {
+    const GRACE: Duration = Duration::from_millis(500);
     closing.cancelled().await;
-    tokio::time::sleep(MOMENT).await;
+    tokio::time::sleep(GRACE).await;
 }
 
 async fn sleep_until(moment: Option<tokio::time::Instant>) {
@@ -474,18 +429,18 @@ fn is_clients_fault(error: &io::Error) -> bool {
     )
 }
 
-/// One of the connections an acceptor counts.
+/// Counts one connection towards `connectionsAllowed` until it is dropped.
 #[derive(Debug)]
-struct Place(Arc<Acceptor>);
+struct ConnectionSlot(Arc<Acceptor>);
 
-impl Place {
+impl ConnectionSlot {
     fn take(acceptor: &Arc<Acceptor>) -> Self {
         acceptor.connected.fetch_add(1, Ordering::Relaxed);
         Self(Arc::clone(acceptor))
     }
 }
 
-impl Drop for Place {
+impl Drop for ConnectionSlot {
     fn drop(&mut self) {
         self.0.connected.fetch_sub(1, Ordering::Relaxed);
     }

@@ -24,9 +24,9 @@ pub struct AcceptorOptions {
     pub hosts: Vec<String>,
     /// The port; 0 for any free one.
     pub port: u16,
-    /// What may be spoken here, in the order of the configuration.
+    /// The enabled protocols, in the order of the configuration.
     pub protocols: Vec<Served>,
-    /// How long a client may take until it has a session; `None` for ever.
+    /// `handshake-timeout`: how long a client may take to open a session; `None` for no limit.
     pub handshake_timeout: Option<Duration>,
     /// `connectionsAllowed`; `None` for any number.
     pub connections_allowed: Option<usize>,
@@ -36,17 +36,17 @@ pub struct AcceptorOptions {
     pub send_buffer: Option<usize>,
     /// `tcpReceiveBufferSize` in bytes; `None` leaves it to the system.
     pub receive_buffer: Option<usize>,
-    /// `backlog`: connections the system may hold ready.
+    /// `backlog`: the length of the kernel's queue of connections that are not yet accepted.
     pub backlog: u32,
     /// It is open while this lock coordinator holds its lock; `None`: always.
     pub lock: Option<Arc<str>>,
-    /// `proxyProtocolEnabled`: every connection begins with a header that says whose it is.
+    /// `proxyProtocolEnabled`: every connection begins with a PROXY header.
     pub proxy_protocol: bool,
-    /// How TLS is spoken, if it is: then nothing else is.
+    /// The TLS configuration. With one, the acceptor takes no plaintext connections.
     pub tls: Option<Arc<hind_tls::Server>>,
-    /// Who checks logins here (`securityDomain`); `None`: whoever does so for the broker.
+    /// `securityDomain`: the realm that checks logins here; `None` for the broker's realm.
     pub login: Option<Domain>,
-    /// Who knows the clients of AMQP that log in by SCRAM (`saslLoginConfigScope`); `None`: whoever checks the others.
+    /// `saslLoginConfigScope`: the realm for SCRAM logins of AMQP clients; `None` for the realm of other logins.
     pub scram: Option<Domain>,
     /// Why the acceptor stays closed; `None` opens it.
     pub closed_reason: Option<String>,
@@ -98,12 +98,12 @@ impl AcceptorOptions {
 pub struct Domain {
     /// Its name.
     pub name: String,
-    /// Its modules at work; `None` where login.config is not asked.
+    /// The checker that runs its login modules; `None` if login.config is not used.
     pub desk: Option<Arc<LoginChecker>>,
 }
 
 impl Domain {
-    /// One that has not been read.
+    /// A realm without a checker yet.
     pub fn named(name: &str) -> Self {
         Self {
             name: name.to_owned(),
@@ -112,12 +112,12 @@ impl Domain {
     }
 }
 
-/// A protocol an acceptor speaks.
+/// A protocol that is enabled on an acceptor.
 #[derive(Clone)]
 pub struct Served {
-    /// Which one.
+    /// The protocol.
     pub protocol: Protocol,
-    /// What makes its machines; `None` while the protocol is not built.
+    /// The factory of its state machines; `None` if the protocol is not implemented.
     pub machine: Option<Machine>,
 }
 
@@ -130,22 +130,22 @@ impl fmt::Debug for Served {
     }
 }
 
-/// Makes the machine of one connection.
+/// Creates the protocol state machine of one connection.
 pub type Machine = Arc<dyn Fn(&Opening) -> Box<dyn protocol::Connection> + Send + Sync>;
 
-/// What is known of a connection when its machine is made.
+/// The facts about a new connection that its state machine is created with.
 #[derive(Clone, Debug)]
 pub struct Opening {
-    /// Its number.
+    /// The connection's id.
     pub id: ConnectionId,
     /// The client's address.
     pub peer: SocketAddr,
     /// Unpredictable, for session ids.
     pub seed: u64,
-    /// When.
+    /// The current time.
     pub now: Now,
-    /// Which node it has come to.
+    /// The broker's node id.
     pub node_id: Arc<str>,
-    /// The ways to log in there by an exchange instead of a password; the same for all who come through one acceptor.
+    /// The challenge-response mechanisms, such as SCRAM. They are the same for all connections of an acceptor.
     pub methods: Arc<[Arc<dyn Method>]>,
 }

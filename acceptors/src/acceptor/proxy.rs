@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The PROXY protocol, versions 1 and 2: a proxy says whose connection it passes on, before TLS and everything else (manual,
-//! chapter PROXY Protocol).
+//! The PROXY protocol, versions 1 and 2: a header before TLS and all other data gives the client's address (manual, chapter
+//! PROXY Protocol).
 //!
-//! An acceptor wants the header of everybody or takes it from nobody: one that guessed would let any client choose its address.
+//! An acceptor requires the header on every connection or accepts it on none. An optional header would let any client forge its
+//! address.
 
 use std::io;
 use std::net::SocketAddr;
@@ -12,26 +13,26 @@ use proxy_header::{Error, ParseConfig, ProxyHeader};
 use tokio::io::AsyncReadExt;
 
 use super::{Acceptor, LINES_PER_MINUTE};
-use crate::logging::lines::Line;
+use crate::logging::catalogue::acceptors;
 use crate::socket::login_budget::Metered;
 
 /// What a header begins with, by its version.
 const SIGNATURES: [(&str, &[u8]); 2] = [("V1", b"PROXY "), ("V2", b"\r\n\r\n\0\r\nQUIT\n")];
 
-/// Where a client is.
+/// The origin of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Origin {
-    /// Its own address.
+    /// The client's address.
     pub peer: SocketAddr,
-    /// Who has said so, if the socket has not.
+    /// The proxy that reported the address, if there is one.
     pub proxy: Option<ProxyFacts>,
 }
 
-/// What the first bytes of a connection come to.
+/// The result of parsing the first bytes of a connection.
 #[derive(PartialEq, Eq, Debug)]
 enum Header {
-    /// A whole one of so many bytes; without an origin the connection is the proxy's own, to see whether the broker lives.
-    Whole(usize, Option<Origin>),
+    /// A complete header of this length. Without an origin, the connection is the proxy's own health check.
+    Complete(usize, Option<Origin>),
     Unfinished,
     Missing,
 }
@@ -42,7 +43,7 @@ pub(super) fn begins(bytes: &[u8]) -> bool {
 }
 
 fn read(bytes: &[u8]) -> Header {
-    // The parser waits for more than some clients say before they wait for an answer themselves.
+    // The parser needs more bytes than some clients send before they wait for a response.
     let mut signatures = SIGNATURES.into_iter();
     let found = signatures.find(|(_, it)| bytes.starts_with(it) || it.starts_with(bytes));
     let Some((version, _)) = found else {
@@ -50,14 +51,14 @@ fn read(bytes: &[u8]) -> Header {
     };
     match ProxyHeader::parse(bytes, ParseConfig::default()) {
         Ok((header, length)) => {
-            let origin = header.proxied_address().map(|said| Origin {
-                peer: said.source,
+            let origin = header.proxied_address().map(|addresses| Origin {
+                peer: addresses.source,
                 proxy: Some(ProxyFacts {
-                    address: said.destination,
+                    address: addresses.destination,
                     version,
                 }),
             });
-            Header::Whole(length, origin)
+            Header::Complete(length, origin)
         }
         Err(Error::BufferTooShort) => Header::Unfinished,
         Err(_) => Header::Missing,
@@ -65,11 +66,15 @@ fn read(bytes: &[u8]) -> Header {
 }
 
 impl Acceptor {
-    /// Takes the header from the socket, and not a byte of what follows it: 65,551 bytes at most.
+    /// Reads the header, at most 65,551 bytes, and none of the bytes after it.
     ///
     /// # Errors
-    /// The other side is gone, or has said something else; then the log says so.
-    pub(super) async fn proxied(&self, socket: &mut Metered, direct: Origin) -> io::Result<Origin> {
+    /// The connection has ended, or does not start with a header. The latter is logged.
+    pub(super) async fn read_proxy_header(
+        &self,
+        socket: &mut Metered,
+        direct: Origin,
+    ) -> io::Result<Origin> {
         const STEP: usize = 256;
         let mut bytes = Vec::new();
         loop {
@@ -81,26 +86,26 @@ impl Acceptor {
             }
             bytes.truncate(taken + seen);
             match read(&bytes) {
-                Header::Whole(length, origin) => {
+                Header::Complete(length, origin) => {
                     socket.read_exact(&mut bytes[taken..length]).await?;
                     return Ok(origin.unwrap_or(direct));
                 }
                 Header::Unfinished => socket.read_exact(&mut bytes[taken..]).await?,
                 Header::Missing => {
-                    self.wrong_about_proxy(direct.peer);
+                    self.log_proxy_violation(direct.peer);
                     return Err(io::ErrorKind::InvalidData.into());
                 }
             };
         }
     }
 
-    /// A client has sent no header where one is wanted, or one where none is.
-    pub(super) fn wrong_about_proxy(&self, peer: SocketAddr) {
+    /// Logs that a required header is missing, or that an unexpected one was sent.
+    pub(super) fn log_proxy_violation(&self, peer: SocketAddr) {
         let (name, enabled) = (&self.options.name, self.options.proxy_protocol);
         let usage = if enabled { "did not use" } else { "used" };
-        self.say("proxy", LINES_PER_MINUTE, || {
-            Line::server_warn(format!(
-                "AMQ224152: Closing connection from {peer} for PROXY Protocol violation. Acceptor {name} uses \
+        self.log_limited("proxy", LINES_PER_MINUTE, || {
+            acceptors::PROXY_VIOLATION.line(format!(
+                "Closing connection from {peer} for PROXY Protocol violation. Acceptor {name} uses \
                  proxyProtocolEnabled={enabled}, but connection {usage} PROXY Protocol."
             ))
         });
@@ -126,7 +131,7 @@ mod tests {
                 }),
             };
             let found = read(&[header, b"AMQP"].concat());
-            assert_eq!(found, Header::Whole(header.len(), Some(origin)));
+            assert_eq!(found, Header::Complete(header.len(), Some(origin)));
             for cut in 1..header.len() {
                 assert_eq!(read(&header[..cut]), Header::Unfinished, "{version} {cut}");
             }
@@ -134,14 +139,14 @@ mod tests {
     }
 
     #[test]
-    fn a_proxy_may_speak_for_itself() {
+    fn the_header_of_a_health_check_has_no_origin() {
         for own in [&b"PROXY UNKNOWN\r\n"[..], b"\r\n\r\n\0\r\nQUIT\n\x20\0\0\0"] {
-            assert_eq!(read(own), Header::Whole(own.len(), None));
+            assert_eq!(read(own), Header::Complete(own.len(), None));
         }
     }
 
     #[test]
-    fn anything_else_is_none_as_soon_as_that_shows() {
+    fn other_bytes_are_a_missing_header_without_waiting_for_more() {
         let endless = [b"PROXY TCP4 ".as_slice(), &[b'1'; 107]].concat();
         for bytes in [
             &b"A"[..],

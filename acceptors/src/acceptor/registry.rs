@@ -18,58 +18,60 @@ use super::Acceptor;
 use super::relay::Relays;
 use crate::acceptor::options::AcceptorOptions;
 use crate::connection::SharedContext;
-use crate::logging::lines::{self, Line};
+use crate::logging::catalogue::acceptors;
+use crate::logging::line::Line;
+use crate::logging::lines;
 
 /// All acceptors of a broker.
 #[derive(Debug)]
 pub struct Acceptors {
     all: Vec<Arc<Acceptor>>,
-    open: Vec<Open>,
+    open: Vec<Listener>,
     is_open: bool,
     closing: Closing,
 }
 
-/// What clients are told through when the doors close; made anew when they open.
+/// The tokens that end connections when their acceptor closes. They are replaced when it opens.
 #[derive(Clone, Debug, Default)]
 pub(super) struct Closing {
-    /// Cancelled at once: clients that have not said yet what they speak.
-    pub silent: CancellationToken,
-    /// Cancelled when clients have had their time to leave.
-    pub hurry: CancellationToken,
+    /// Cancelled at once. Ends the connections whose protocol is not yet detected.
+    pub handshakes: CancellationToken,
+    /// Cancelled after the grace period. Ends all connections.
+    pub disconnect: CancellationToken,
 }
 
-/// A socket that accepts clients.
+/// A listening socket and its accept task.
 #[derive(Debug)]
-struct Open {
+struct Listener {
     name: String,
     address: SocketAddr,
     closing: CancellationToken,
     accepting: JoinHandle<()>,
 }
 
-/// Sockets that do not accept anybody yet.
+/// Listening sockets without an accept task yet.
 type Bound = Vec<(TcpListener, SocketAddr)>;
 
 impl Closing {
-    /// Also cancelled by itself.
-    fn of_one(&self) -> Self {
+    /// Tokens for one acceptor, which are also cancelled with these.
+    fn child(&self) -> Self {
         Self {
-            silent: self.silent.child_token(),
-            hurry: self.hurry.child_token(),
+            handshakes: self.handshakes.child_token(),
+            disconnect: self.disconnect.child_token(),
         }
     }
 
-    fn hurry_after(&self, grace: Duration) {
-        let hurry = self.hurry.clone();
+    fn disconnect_after(&self, grace: Duration) {
+        let disconnect = self.disconnect.clone();
         tokio::spawn(async move {
             tokio::time::sleep(grace).await;
-            hurry.cancel();
+            disconnect.cancel();
         });
     }
 }
 
 impl Acceptors {
-    /// Acceptors that are closed. Their connections are counted by `connections`.
+    /// Creates the acceptors, closed. `connections` tracks the tasks of their connections.
     pub fn new(
         options: Vec<AcceptorOptions>,
         context: &Arc<SharedContext>,
@@ -85,10 +87,10 @@ impl Acceptors {
         }
     }
 
-    /// One more, which opens if the others are open. Says what it has done.
+    /// Adds an acceptor, and opens it if the others are open. Returns the lines to log.
     ///
     /// # Errors
-    /// It cannot be bound. The line says why.
+    /// The line to log if it cannot be bound.
     pub fn add(
         &mut self,
         options: AcceptorOptions,
@@ -107,38 +109,38 @@ impl Acceptors {
         }
     }
 
-    /// Closes one for good, and cuts off whoever has come through it. Says what it has done.
+    /// Removes an acceptor and disconnects its clients. Returns the line to log.
     pub async fn remove(&mut self, name: &str) -> Option<Line> {
-        let place = self.all.iter().position(|it| it.options.name == name)?;
-        let acceptor = self.all.remove(place);
+        let index = self.all.iter().position(|it| it.options.name == name)?;
+        let acceptor = self.all.remove(index);
         let closing = acceptor.closing.lock().clone();
-        closing.silent.cancel();
-        self.shut(name).await;
-        closing.hurry.cancel();
+        closing.handshakes.cancel();
+        self.close_listeners(name).await;
+        closing.disconnect.cancel();
         Some(lines::acceptor_removed(name))
     }
 
-    /// Nobody can come to it any more: its port is free.
-    async fn shut(&mut self, name: &str) {
+    /// Closes the listening sockets of an acceptor, and waits until its port is free.
+    async fn close_listeners(&mut self, name: &str) {
         for open in self.open.extract_if(.., |open| open.name == name) {
             open.closing.cancel();
-            // That it has panicked was said.
+            // The panic hook has reported any panic.
             let _ = open.accepting.await;
         }
     }
 
-    /// Binds all of them, which are closed, then starts to accept at all of them. Says what it has done.
+    /// Binds all acceptors, which must be closed, and then starts to accept on all. Returns the lines to log.
     ///
     /// # Errors
-    /// One cannot be bound: then none is open. The line says which and why.
+    /// The line to log if one cannot be bound. None is open then.
     pub fn open(&mut self) -> Result<Vec<Line>, Line> {
         let mut lines = Vec::new();
         let mut bound = Vec::new();
-        // Whoever needs a lock opens with that.
+        // An acceptor with a lock coordinator opens when that gets its lock.
         for acceptor in self.all.iter().filter(|it| it.options.lock.is_none()) {
             bound.push((Arc::clone(acceptor), acceptor.bind(&mut lines)?));
         }
-        // Whoever serves now knows of none that was stopped.
+        // A stop by management does not outlast an activation.
         for acceptor in &self.all {
             let waits = acceptor.options.lock.is_some();
             acceptor.stopped.store(waits, Ordering::Relaxed);
@@ -151,17 +153,17 @@ impl Acceptors {
         Ok(lines)
     }
 
-    /// Starts one of them again. Says what it has done.
+    /// Starts a stopped acceptor. Returns the lines to log.
     ///
     /// # Errors
-    /// It cannot be bound. The line says why.
+    /// The line to log if it cannot be bound.
     pub fn start(&mut self, name: &str) -> Result<Vec<Line>, Line> {
         let mut lines = Vec::new();
         let Some(acceptor) = self.named(name) else {
             return Ok(lines);
         };
-        if self.closing.silent.is_cancelled() {
-            // All doors are closing.
+        if self.closing.handshakes.is_cancelled() {
+            // All acceptors are closing.
             return Ok(lines);
         }
         if !self.open.iter().any(|open| open.name == name) {
@@ -174,27 +176,28 @@ impl Acceptors {
         Ok(lines)
     }
 
-    /// Stops one of them: its clients are cut off after `grace`, and nobody comes through it any more. Says what it has done.
+    /// Stops an acceptor: it admits no more clients, and disconnects its clients after `grace`. Returns the line to log.
     pub async fn stop(&mut self, name: &str, grace: Duration) -> Option<Line> {
         let acceptor = self.named(name)?;
         if acceptor.stopped.swap(true, Ordering::Relaxed) {
             return None;
         }
-        let closing = std::mem::replace(&mut *acceptor.closing.lock(), self.closing.of_one());
-        closing.silent.cancel();
-        closing.hurry_after(grace);
-        // A peer that is refused would take this broker for dead: then the socket stays, and clients are turned away.
+        let closing = std::mem::replace(&mut *acceptor.closing.lock(), self.closing.child());
+        closing.handshakes.cancel();
+        closing.disconnect_after(grace);
+        // A peer takes a refused connection for a dead broker, so in a pair the socket stays open and only clients are
+        // refused.
         if !acceptor.context.peers.may_come() {
-            self.shut(name).await;
+            self.close_listeners(name).await;
         }
         Some(lines::acceptor_stopped(name))
     }
 
-    /// Which of them are open while this lock is held.
-    pub fn behind(&self, lock: &str) -> Vec<String> {
+    /// The names of the acceptors that this lock coordinator opens and closes.
+    pub fn coordinated_by(&self, lock: &str) -> Vec<String> {
         let all = self.all.iter().map(|acceptor| &acceptor.options);
-        let behind = all.filter(|it| it.lock.as_deref() == Some(lock));
-        behind.map(|it| it.name.clone()).collect()
+        let coordinated = all.filter(|it| it.lock.as_deref() == Some(lock));
+        coordinated.map(|it| it.name.clone()).collect()
     }
 
     fn named(&self, name: &str) -> Option<Arc<Acceptor>> {
@@ -203,11 +206,11 @@ impl Acceptors {
     }
 
     fn accept(&mut self, acceptor: &Arc<Acceptor>, listeners: Bound) {
-        *acceptor.closing.lock() = self.closing.of_one();
+        *acceptor.closing.lock() = self.closing.child();
         for (listener, address) in listeners {
             let closing = CancellationToken::new();
             let accepting = Arc::clone(acceptor).accept(listener, closing.clone());
-            self.open.push(Open {
+            self.open.push(Listener {
                 name: acceptor.options.name.clone(),
                 address,
                 closing,
@@ -216,38 +219,38 @@ impl Acceptors {
         }
     }
 
-    /// Whether they are open.
+    /// Whether the acceptors are open.
     pub fn is_open(&self) -> bool {
         self.is_open
     }
 
-    /// Accepts nobody any more: afterwards nobody can come. Connections go on.
+    /// Closes all listening sockets. Established connections continue.
     pub async fn close(&mut self) {
-        self.closing.silent.cancel();
+        self.closing.handshakes.cancel();
         self.is_open = false;
         for open in &self.open {
             open.closing.cancel();
         }
         for open in self.open.drain(..) {
-            // That it has panicked was said.
+            // The panic hook has reported any panic.
             let _ = open.accepting.await;
         }
     }
 
-    /// Cuts off whoever is still connected after `grace`: a client that does not read does not hear that it is to go.
-    pub fn hurry_after(&self, grace: Duration) {
-        self.closing.hurry_after(grace);
+    /// Disconnects the remaining clients after `grace`. A client that does not read would never see the broker's close frame.
+    pub fn disconnect_after(&self, grace: Duration) {
+        self.closing.disconnect_after(grace);
     }
 
     /// Where clients are accepted now: acceptor name and address.
     pub fn addresses(&self) -> Vec<(String, SocketAddr)> {
-        let named = |open: &Open| (open.name.clone(), open.address);
+        let named = |open: &Listener| (open.name.clone(), open.address);
         self.open.iter().map(named).collect()
     }
 }
 
 impl Acceptor {
-    /// One that nobody has come through yet.
+    /// An acceptor that is not bound yet.
     fn closed(
         options: AcceptorOptions,
         core_ports: &Arc<[u16]>,
@@ -257,7 +260,7 @@ impl Acceptor {
         let own = options.login.as_ref().and_then(|it| it.desk.as_ref());
         let login = own.unwrap_or(&context.login);
         Arc::new(Self {
-            spoken: options.protocols.iter().map(|it| it.protocol).collect(),
+            protocols: options.protocols.iter().map(|it| it.protocol).collect(),
             login: Arc::clone(login),
             options,
             context: Arc::clone(context),
@@ -269,12 +272,12 @@ impl Acceptor {
         })
     }
 
-    /// Listens wherever it is to, if it is not to stay closed. Adds what is to be said about it.
+    /// Listens on each of its hosts, unless it has a `closed_reason`. Appends the lines to log.
     fn bind(&self, lines: &mut Vec<Line>) -> Result<Bound, Line> {
         let options = &self.options;
         if let Some(why) = &options.closed_reason {
-            let text = format!("acceptor {} stays closed: {why}", options.name);
-            lines.push(Line::server_warn(text));
+            let text = format!("Acceptor {} is not started: {why}", options.name);
+            lines.push(acceptors::NOT_STARTED.line(text));
             return Ok(Vec::new());
         }
         let mut bound = Vec::new();
@@ -282,7 +285,7 @@ impl Acceptor {
             let listeners = bind(options, host)
                 .map_err(|error| lines::not_listening(&options.name, host, options.port, &error))?;
             let port = listeners[0].1.port();
-            lines.push(lines::listening(host, port, &self.words()));
+            lines.push(lines::listening(host, port, &self.protocol_names()));
             bound.extend(listeners);
         }
         Ok(bound)
@@ -311,7 +314,7 @@ fn bind(options: &AcceptorOptions, host: &str) -> io::Result<Bound> {
     }
     match missing {
         Some(error) if bound.is_empty() => Err(error),
-        _ if bound.is_empty() => Err(io::Error::other("the name has no address")),
+        _ if bound.is_empty() => Err(io::Error::other("the host name resolves to no address")),
         _ => Ok(bound),
     }
 }

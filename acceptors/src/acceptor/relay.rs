@@ -22,7 +22,7 @@ use super::Acceptor;
 use super::descriptors::ClientPermit;
 use crate::acceptor::options::AcceptorOptions;
 use crate::connection::Protocol;
-use crate::logging::lines::Line;
+use crate::logging::line::Line;
 use crate::socket::Socket;
 
 /// Connections that one acceptor relays at a time. Each holds two buffers of 8 KiB.
@@ -44,7 +44,7 @@ pub(super) struct Relays {
     permits: Semaphore,
     /// The last probe and when it ended. Locked during a probe, so that concurrent clients share it.
     probed: tokio::sync::Mutex<Option<(Instant, Option<ActiveBroker>)>>,
-    turned_away: Mutex<TurnedAway>,
+    redirected: Mutex<RedirectedHosts>,
 }
 
 impl Relays {
@@ -53,7 +53,7 @@ impl Relays {
             core_ports,
             permits: Semaphore::new(RELAYS_MAX),
             probed: tokio::sync::Mutex::default(),
-            turned_away: Mutex::default(),
+            redirected: Mutex::default(),
         }
     }
 
@@ -79,9 +79,9 @@ impl Relays {
 /// A client before 2.18 cannot follow a redirect, and reconnects to the same broker for ever. It shows its version only
 /// after it has been let in, so it is recognised by coming back.
 #[derive(Debug, Default)]
-struct TurnedAway(BTreeMap<IpAddr, (Instant, Instant)>);
+struct RedirectedHosts(BTreeMap<IpAddr, (Instant, Instant)>);
 
-impl TurnedAway {
+impl RedirectedHosts {
     const HOSTS_MAX: usize = 4096;
     /// The clients of one host reconnect within their retry interval of each other, 2 s by default.
     const STUCK_AFTER: Duration = Duration::from_secs(3);
@@ -128,7 +128,7 @@ impl Acceptor {
         let Some(Some(mut upstream)) = closing.run_until_cancelled(connecting).await else {
             return false;
         };
-        self.say("relay", 1, || {
+        self.log_limited("relay", 1, || {
             Line::server_info(format!(
                 "Acceptor {} relays the Core client {peer} to the active broker {}. The connection ends if this broker stops.",
                 self.options.name, upstream.active.address
@@ -151,7 +151,7 @@ impl Acceptor {
             FirstRequest::Topology => true,
             FirstRequest::FailoverCheck if topology.active.is_some() => {
                 let now = self.context.clock.monotonic();
-                self.relays.turned_away.lock().visit(host, now)
+                self.relays.redirected.lock().visit(host, now)
             }
             FirstRequest::FailoverCheck | FirstRequest::Other => false,
         }
@@ -162,7 +162,7 @@ impl Acceptor {
     pub(super) fn refuses_tls_while_passive(&self) -> bool {
         let is_core = |it: &Protocol| matches!(it, Protocol::Core | Protocol::HornetQ);
         self.options.tls.is_some()
-            && self.spoken.iter().any(is_core)
+            && self.protocols.iter().any(is_core)
             && !self.context.peers.dialer().has_tls()
     }
 
@@ -229,7 +229,7 @@ impl Acceptor {
         }
         // The port is inferred, so it gets no client's credentials before it has answered for the same node.
         let active = active.with_port_offset(offset)?;
-        let dialect = match self.spoken.contains(&Protocol::Core) {
+        let dialect = match self.protocols.contains(&Protocol::Core) {
             true => Dialect::Artemis,
             false => Dialect::HornetQ,
         };
@@ -245,12 +245,13 @@ impl Acceptor {
         let watching = async {
             loop {
                 tokio::time::sleep(PERIOD).await;
-                let (now, heard) = (
+                let (now, confirmed) = (
                     self.context.clock.monotonic(),
                     self.context.turn.served_elsewhere(),
                 );
-                let is_heard = heard.is_some_and(|heard| now <= heard.after(2 * PERIOD));
-                if !is_heard && Box::pin(self.active_broker(topology)).await.is_none() {
+                let is_confirmed =
+                    confirmed.is_some_and(|confirmed| now <= confirmed.after(2 * PERIOD));
+                if !is_confirmed && Box::pin(self.active_broker(topology)).await.is_none() {
                     return;
                 }
             }
@@ -359,7 +360,7 @@ mod tests {
 
     #[test]
     fn a_host_counts_as_stuck_only_while_it_keeps_coming_back() {
-        let mut turned_away = TurnedAway::default();
+        let mut redirected = RedirectedHosts::default();
         for (host, second, is_stuck) in [
             (1, 0, false),
             (1, 2, false),
@@ -370,16 +371,16 @@ mod tests {
         ] {
             let now = Instant::from_nanos(second * 1_000_000_000);
             let host = IpAddr::from([10, 0, 0, host]);
-            assert_eq!(turned_away.visit(host, now), is_stuck, "{host}, {second}");
+            assert_eq!(redirected.visit(host, now), is_stuck, "{host}, {second}");
         }
     }
 
     #[test]
     fn the_list_of_hosts_is_bounded() {
-        let mut turned_away = TurnedAway::default();
+        let mut redirected = RedirectedHosts::default();
         for host in 0..5_000_u32 {
-            turned_away.visit(IpAddr::from(host.to_be_bytes()), Instant::from_nanos(0));
+            redirected.visit(IpAddr::from(host.to_be_bytes()), Instant::from_nanos(0));
         }
-        assert_eq!(turned_away.0.len(), TurnedAway::HOSTS_MAX);
+        assert_eq!(redirected.0.len(), RedirectedHosts::HOSTS_MAX);
     }
 }

@@ -10,13 +10,14 @@ use tokio::task::spawn_blocking;
 
 use super::{Acceptor, LINES_PER_MINUTE};
 use crate::acceptor::options::AcceptorOptions;
-use crate::logging::lines::Line;
+use crate::logging::catalogue::security;
+use crate::logging::line::Line;
 use crate::socket::login_budget::Metered;
 use crate::socket::{self, Socket};
 
 impl Acceptor {
-    /// Lets a client begin with TLS. `None`: it has not, and the log says why.
-    pub(super) async fn secure(
+    /// Performs the TLS handshake with a client. `None`: it failed, which is logged unless the client just disconnected.
+    pub(super) async fn accept_tls(
         &self,
         tls: &Server,
         socket: Metered,
@@ -26,20 +27,20 @@ impl Acceptor {
             Ok(socket) => return Some(socket),
             Err(why) => why?,
         };
-        self.say("tls", LINES_PER_MINUTE, || {
-            Line::server_warn(format!(
-                "AMQ222208: SSL handshake failed for client from {peer}: {why}."
+        self.log_limited("tls", LINES_PER_MINUTE, || {
+            security::CLIENT_HANDSHAKE_FAILED.line(format!(
+                "SSL handshake failed for client from {peer}: {why}."
             ))
         });
         None
     }
 }
 
-/// Reads the files of all acceptors that ask for it again when they have changed, from now on.
+/// Starts a task for each acceptor with `sslAutoReload`, which calls [`refresh`] every `period`.
 pub fn watch(acceptors: &[AcceptorOptions], period: Duration) {
     for acceptor in acceptors {
         if let Some(tls) = acceptor.tls.as_ref().filter(|tls| tls.reloads()) {
-            tokio::spawn(keep_fresh(
+            tokio::spawn(refresh_periodically(
                 acceptor.name.clone(),
                 Arc::downgrade(tls),
                 period,
@@ -48,31 +49,32 @@ pub fn watch(acceptors: &[AcceptorOptions], period: Duration) {
     }
 }
 
-/// Ends with the acceptor.
-async fn keep_fresh(acceptor: String, tls: Weak<Server>, period: Duration) {
+/// Refreshes the stores periodically, until the acceptor is dropped.
+async fn refresh_periodically(acceptor: String, tls: Weak<Server>, period: Duration) {
     loop {
         tokio::time::sleep(period).await;
         let (acceptor, Some(tls)) = (acceptor.clone(), tls.upgrade()) else {
             return;
         };
-        // One that panics has said so, and changes nothing.
+        // A panic is reported by the panic hook, and leaves the old keys in use.
         let _ = spawn_blocking(move || refresh(&acceptor, &tls)).await;
     }
 }
 
-/// Reads the files of an acceptor again if one has changed, and says what became of it.
+/// Reloads the key store and trust store of an acceptor if one has changed, and logs the result.
 pub fn refresh(acceptor: &str, tls: &Server) {
     match tls.refresh() {
         Ok((false, _)) => {}
         Ok((true, warnings)) => {
-            let text = format!("acceptor {acceptor} has read its key store and trust store again");
-            Line::server_info(text).say();
-            let warnings = warnings.into_iter().map(Line::server_warn);
-            warnings.for_each(|line| line.say());
+            let text = format!("Reloaded the key store and trust store of acceptor {acceptor}");
+            Line::server_info(text).log();
+            for warning in warnings {
+                security::CERTIFICATE_NOT_VALID.log(warning);
+            }
         }
-        Err(error) => Line::server_error(format!(
-            "acceptor {acceptor} goes on with the keys it had: {error}"
-        ))
-        .say(),
+        Err(error) => security::KEY_RELOAD_FAILED.log(format!(
+            "Cannot reload the key store and trust store of acceptor {acceptor}: {error}. It keeps its previous keys; \
+             correct the file."
+        )),
     }
 }

@@ -34,7 +34,7 @@ fn payload_max(options: &AcceptorOptions) -> usize {
     configured.min(options.web_socket_frame_max).max(1)
 }
 
-/// The sub-protocols of a protocol, in the client's words.
+/// The names by which a client requests this protocol in `Sec-WebSocket-Protocol`.
 fn sub_protocols(protocol: Protocol) -> &'static [&'static str] {
     match protocol {
         Protocol::Stomp => &["v12.stomp", "v11.stomp", "v10.stomp"],
@@ -44,35 +44,35 @@ fn sub_protocols(protocol: Protocol) -> &'static [&'static str] {
     }
 }
 
-/// Which protocol a client means by its sub-protocols: the first one the acceptor speaks. A client that names none
-/// means STOMP, as the oldest clients do.
+/// The first offered sub-protocol that the acceptor supports. A client that offers none gets STOMP, which the oldest clients
+/// expect.
 fn choose(offered: &[&str], options: &AcceptorOptions) -> Option<(Protocol, Option<&'static str>)> {
-    let spoken = || options.protocols.iter().map(|served| served.protocol);
+    let protocols = || options.protocols.iter().map(|served| served.protocol);
     if offered.is_empty() {
-        return spoken()
+        return protocols()
             .find(|protocol| *protocol == Protocol::Stomp)
             .map(|protocol| (protocol, None));
     }
     offered.iter().find_map(|name| {
-        spoken().find_map(|protocol| {
+        protocols().find_map(|protocol| {
             let chosen = sub_protocols(protocol).iter().find(|word| *word == name)?;
             Some((protocol, Some(*chosen)))
         })
     })
 }
 
-/// What the headers of this name list, between commas.
+/// The comma-separated values of the headers with this name.
 fn listed<'a>(request: &'a Request, name: &'static str) -> impl Iterator<Item = &'a str> {
     let values = request.headers().get_all(name).into_iter();
     let lists = values.filter_map(|value| value.to_str().ok());
     lists.flat_map(|list| list.split(',')).map(str::trim)
 }
 
-/// Answers the opening handshake of which `read` has been read already.
+/// Performs the opening handshake, whose first bytes are in `read`.
 ///
 /// # Errors
-/// The client is gone, is no WebSocket client, or wants a sub-protocol that is not spoken here (it has been told in HTTP
-/// in both cases).
+/// The client has disconnected, sent no WebSocket request, or requested an unsupported sub-protocol. In the last two cases it
+/// has received an HTTP error.
 pub async fn accept(
     mut socket: Socket,
     read: Bytes,
@@ -115,7 +115,13 @@ pub async fn accept(
         tokio_tungstenite::accept_hdr_async_with_config(rewound, answer, Some(config)).await
     {
         refuse(socket, &error, options).await;
-        return Err(io::Error::other(error));
+        return Err(match error {
+            // The library reports only the status of the refusal above.
+            tungstenite::Error::Http(_) if chosen.is_none() => {
+                io::Error::other("the acceptor supports none of the requested sub-protocols")
+            }
+            error => io::Error::other(error),
+        });
     }
     let (protocol, _) = chosen.ok_or(io::ErrorKind::InvalidData)?;
     let negotiated = Negotiated {
@@ -130,8 +136,7 @@ pub async fn accept(
     Ok((socket, protocol))
 }
 
-/// Tells an HTTP client that it cannot be served, in its own language; a browser then shows words instead of a broken
-/// connection. Best effort: the client may be gone.
+/// Sends an HTTP error, so that a browser shows a text instead of a broken connection. Best effort: the client may be gone.
 async fn refuse(mut socket: Socket, error: &tungstenite::Error, options: &AcceptorOptions) {
     if let Some(answer) = refusal(error, options) {
         let _ = socket.write_all(answer.as_bytes()).await;
@@ -158,15 +163,15 @@ fn refusal(error: &tungstenite::Error, options: &AcceptorOptions) -> Option<Stri
         ),
         _ => false,
     };
-    let spoken = options.protocols.iter().map(|it| it.protocol);
-    let words: Vec<_> = spoken
+    let protocols = options.protocols.iter().map(|it| it.protocol);
+    let names: Vec<_> = protocols
         .filter(|it| !sub_protocols(*it).is_empty())
         .map(Protocol::word)
         .collect();
     let (status, headers, body) = if upgrade {
         let body = format!(
             "This port speaks {} over WebSocket, and no other HTTP.\n",
-            words.join(", ")
+            names.join(", ")
         );
         let headers =
             "Connection: Upgrade, close\r\nUpgrade: websocket\r\nSec-WebSocket-Version: 13\r\n";
@@ -227,7 +232,7 @@ mod tests {
     use super::*;
     use crate::acceptor::options::Served;
 
-    fn spoken(protocols: &[Protocol]) -> AcceptorOptions {
+    fn acceptor(protocols: &[Protocol]) -> AcceptorOptions {
         let served = protocols.iter().map(|protocol| Served {
             protocol: *protocol,
             machine: None,
@@ -236,9 +241,9 @@ mod tests {
     }
 
     #[test]
-    fn the_first_sub_protocol_that_is_spoken_here_is_chosen() {
-        let both = spoken(&[Protocol::Stomp, Protocol::Mqtt]);
-        let stomp = spoken(&[Protocol::Stomp]);
+    fn the_first_supported_sub_protocol_is_chosen() {
+        let both = acceptor(&[Protocol::Stomp, Protocol::Mqtt]);
+        let stomp = acceptor(&[Protocol::Stomp]);
         let table: [(&[&str], &AcceptorOptions, _); 6] = [
             (
                 &["v12.stomp", "v11.stomp"],
@@ -257,7 +262,7 @@ mod tests {
             ),
             (&[], &both, Some((Protocol::Stomp, None))),
             (&["mqtt"], &stomp, None),
-            (&[], &spoken(&[Protocol::Amqp]), None),
+            (&[], &acceptor(&[Protocol::Amqp]), None),
         ];
         for (offered, options, expected) in table {
             assert_eq!(choose(offered, options), expected, "{offered:?}");

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Authenticates users and reads their roles in an LDAP directory (manual, chapter Authentication & Authorization).
 //!
-//! One connection for each login that is not remembered: a directory that has come back is found at once, and none is kept busy by
-//! brokers that ask nothing.
+//! Each uncached login opens its own connection, so a directory that is back is found at once, and an idle broker holds none.
 
 use std::collections::{BTreeSet, VecDeque};
 use std::io;
@@ -17,8 +16,8 @@ use ldap3::{LdapConn, LdapConnSettings, Scope, SearchEntry, SearchResult, ldap_e
 use ldapdn::escape::unescape_ldap_value_string_cow;
 use ldapdn::parse::dn_from_str;
 
-/// How long the directory may take where nothing is said about it: whoever logs in waits meanwhile.
-const PATIENCE: Duration = Duration::from_secs(10);
+/// The default for the connection and read timeouts. The client waits meanwhile.
+const DEFAULT_TIMEOUT: Duration = Duration::from_secs(10);
 /// How many roles may follow from roles.
 const ROLES_MAX: usize = 1_000;
 /// What a directory answers to a wrong password (RFC 4511, `invalidCredentials`).
@@ -26,8 +25,8 @@ const INVALID_CREDENTIALS: u32 = 49;
 /// Result codes of a search that continues on another server: `partialResults` of LDAPv2, and `referral`.
 const REFERRALS: [u32; 2] = [9, 10];
 
-/// What the directory says of a login; blocks until then. Without `tls`, `ldaps://` servers are verified against the system's
-/// trust store. Appends a log text to `failures` for each server that failed.
+/// Queries the directory about a login, and blocks until it answers. Without `tls`, `ldaps://` servers are verified against the
+/// system's trust store. Appends a log text to `failures` for each server that failed.
 pub(super) fn ask(
     ldap: &LdapLogin,
     tls: Option<&Client>,
@@ -75,8 +74,8 @@ impl<'a> Directory<'a> {
         if server.url.ends_with("://") {
             return Err(io::Error::other("connectionURL names no host").into());
         }
-        let patience = ldap.connection_timeout.unwrap_or(PATIENCE);
-        let mut settings = LdapConnSettings::new().set_conn_timeout(patience);
+        let timeout = ldap.connection_timeout.unwrap_or(DEFAULT_TIMEOUT);
+        let mut settings = LdapConnSettings::new().set_conn_timeout(timeout);
         if let Some(tls) = tls {
             settings = settings.set_config(tls.config());
         }
@@ -86,7 +85,7 @@ impl<'a> Directory<'a> {
             server,
             connection,
         };
-        directory.identify()?;
+        directory.bind_as_broker()?;
         Ok(directory)
     }
 
@@ -109,12 +108,12 @@ impl<'a> Directory<'a> {
     }
 
     fn connection(&mut self) -> &mut LdapConn {
-        let patience = self.ldap.read_timeout.unwrap_or(PATIENCE);
-        self.connection.with_timeout(patience)
+        let timeout = self.ldap.read_timeout.unwrap_or(DEFAULT_TIMEOUT);
+        self.connection.with_timeout(timeout)
     }
 
-    /// The broker itself asks from now on.
-    fn identify(&mut self) -> Result<()> {
+    /// Binds as the broker's own user, if one is configured.
+    fn bind_as_broker(&mut self) -> Result<()> {
         if let Some(user) = &self.ldap.user {
             let password = &self.ldap.password;
             self.connection().simple_bind(user, password)?.success()?;
@@ -148,7 +147,7 @@ impl<'a> Directory<'a> {
         Ok(entries.map(SearchEntry::construct).collect())
     }
 
-    /// The name of a user's entry, and the roles that stand there.
+    /// The distinguished name of a user's entry, and the roles that it lists.
     fn find(&mut self, user: &str) -> Result<Option<(String, Vec<String>)>> {
         let ldap = self.ldap;
         let Some(filter) = &ldap.user_filter else {
@@ -174,9 +173,9 @@ impl<'a> Directory<'a> {
             return Ok(false);
         }
         bound.success()?;
-        // What follows the user may not be allowed to see.
+        // The user may lack permission for the role search.
         match self.ldap.user {
-            Some(_) => self.identify()?,
+            Some(_) => self.bind_as_broker()?,
             None => drop(self.connection().simple_bind("", "")?.success()?),
         }
         Ok(true)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Checks logins beside the turn: password hashes are made to be slow.
+//! Checks logins outside the turn, because password hashes are slow by design.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -23,20 +23,20 @@ use crate::runtime::mailbox::Mailbox;
 #[doc(hidden)]
 pub use crate::compat::login::*;
 
-/// Who checks logins, and how.
+/// The options of a [`LoginChecker`].
 #[derive(Clone)]
 pub struct LoginOptions {
     /// The login modules.
     pub authenticator: Arc<dyn Authenticator>,
-    /// `authentication-cache-size`: successful logins remembered; 0 for none.
+    /// `authentication-cache-size`: the number of successful logins that are cached; 0 for none.
     pub cache_size: usize,
-    /// `security-invalidation-interval`: for how long.
+    /// `security-invalidation-interval`: how long a login stays cached.
     pub cache_for: Duration,
     /// How long the answer to a wrong password is held back.
     pub failure_delay: Duration,
     /// Checks that may run at once.
     pub concurrency: usize,
-    /// Who may have how many sessions.
+    /// The users' `max-sessions` limits.
     pub seats: Arc<SessionPermits>,
 }
 
@@ -63,72 +63,72 @@ impl fmt::Debug for LoginOptions {
     }
 }
 
-/// Somebody who wants to log in: what he says of himself, and what his connection says of him.
+/// A login attempt: the client's credentials and TLS certificate.
 #[derive(Clone, Default, Debug)]
 pub struct Applicant {
     /// Name and password.
     pub credentials: Credentials,
-    /// The certificate that he has shown in the handshake of TLS: he has its key, and somebody who is trusted vouches for it.
+    /// The client's certificate, verified in the TLS handshake.
     pub certificate: Option<Arc<Certificate>>,
 }
 
 /// The login modules.
 pub trait Authenticator: Send + Sync {
-    /// Who the client is. May take its time: it is called on a thread that may block.
+    /// Authenticates a client. It is called on a thread that may block.
     ///
     /// # Errors
-    /// No module lets the client in.
+    /// No login module accepts the client.
     fn check(&self, applicant: &Applicant) -> Result<Identity, Rejected>;
 
-    /// The ways to log in by an exchange instead of a password.
+    /// The challenge-response mechanisms, such as SCRAM.
     fn methods(&self) -> Vec<Arc<dyn Method>> {
         Vec::new()
     }
 
-    /// Whether a client's certificate can decide who it is.
+    /// Whether a client's certificate can determine its identity.
     fn reads_certificates(&self) -> bool {
         true
     }
 
-    /// Counts up when users or roles have changed: what was found out before is checked again.
+    /// Increases when users or roles change, which invalidates cached logins.
     fn generation(&self) -> u64 {
         0
     }
 }
 
-/// No login module lets the client in.
+/// The error for a client that no login module accepts.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Rejected;
 
-/// Takes logins, has a bounded number of them checked at a time, remembers the successful ones for a while and makes
-/// the others wait.
+/// Runs an [`Authenticator`] for a bounded number of logins at a time. It caches successful logins, and delays the response to
+/// failed ones.
 pub struct LoginChecker {
     options: LoginOptions,
     methods: Arc<[Arc<dyn Method>]>,
     slots: Semaphore,
-    known: Mutex<Known>,
+    cache: Mutex<LoginCache>,
 }
 
 impl fmt::Debug for LoginChecker {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("LoginDesk")
+        f.debug_struct("LoginChecker")
             .field("options", &self.options)
             .finish_non_exhaustive()
     }
 }
 
 impl LoginChecker {
-    /// A desk that knows nobody yet.
+    /// A checker with an empty cache.
     pub fn new(options: LoginOptions) -> Self {
         Self {
             slots: Semaphore::new(options.concurrency.max(1)),
-            known: Mutex::new(Known::default()),
+            cache: Mutex::new(LoginCache::default()),
             methods: options.authenticator.methods().into(),
             options,
         }
     }
 
-    /// The ways to log in by an exchange instead of a password.
+    /// The challenge-response mechanisms, such as SCRAM.
     pub fn methods(&self) -> Arc<[Arc<dyn Method>]> {
         Arc::clone(&self.methods)
     }
@@ -138,7 +138,8 @@ impl LoginChecker {
         self.options.authenticator.reads_certificates()
     }
 
-    /// Checks a login; the answer goes to `mailbox` with the login's ticket. `rejected` is told the user who is not let in.
+    /// Checks a login, and posts the result to `mailbox` with the login's ticket. If it fails, `rejected` is called with the
+    /// user name.
     pub fn check(
         self: &Arc<Self>,
         login: Login,
@@ -159,27 +160,27 @@ impl LoginChecker {
         let proven = match login.exchanged {
             Some(End::Proven(identity)) => Some(identity),
             _ if is_refuted => None,
-            _ => self.remembered(&applicant),
+            _ => self.cached(&applicant),
         };
         if let Some(identity) = proven {
             answer(&mailbox, self.admit(ticket, identity, takes_over));
             return;
         }
-        let (desk, connection) = (Arc::clone(self), Arc::downgrade(&mailbox));
+        let (checker, connection) = (Arc::clone(self), Arc::downgrade(&mailbox));
         drop(mailbox);
         tokio::spawn(async move {
             let user = applicant.credentials.user.clone();
             let certificate = applicant.certificate.clone();
             let found = match is_refuted {
                 true => Some(Err(Rejected)),
-                false => desk.ask(applicant, &connection).await,
+                false => checker.authenticate(applicant, &connection).await,
             };
             let Some(found) = found else { return };
             let event = match found {
-                Ok(identity) => desk.admit(ticket, identity, takes_over),
+                Ok(identity) => checker.admit(ticket, identity, takes_over),
                 Err(Rejected) => {
                     rejected(user.clone());
-                    tokio::time::sleep(desk.options.failure_delay).await;
+                    tokio::time::sleep(checker.options.failure_delay).await;
                     let subject = certificate.map(|it| it.subject().to_owned());
                     let refusal = Refusal::NotAuthenticated { user, subject };
                     Event::Refused(Some(ticket), refusal)
@@ -191,7 +192,7 @@ impl LoginChecker {
         });
     }
 
-    /// Who it is is known; whether he may have one more session is not.
+    /// Applies the session limit to an authenticated user.
     fn admit(&self, ticket: Ticket, identity: Identity, takes_over: Option<Arc<str>>) -> Event {
         match self.options.seats.take(identity, takes_over) {
             Ok(identity) => Event::LoggedIn(ticket, identity),
@@ -201,40 +202,40 @@ impl LoginChecker {
 
     /// `None` if the connection ended while the login was queued. Checking it anyway would let clients that connect and
     /// leave grow the queue without limit.
-    async fn ask(
+    async fn authenticate(
         self: &Arc<Self>,
         applicant: Applicant,
         connection: &Weak<Mailbox>,
     ) -> Option<Result<Identity, Rejected>> {
-        // The semaphore is never closed; were it, nobody would be let in.
+        // The semaphore is never closed.
         let _slot = self.slots.acquire().await.ok()?;
         connection.upgrade()?;
-        let desk = Arc::clone(self);
+        let checker = Arc::clone(self);
         let asked = tokio::task::spawn_blocking(move || {
-            let authenticator = &desk.options.authenticator;
+            let authenticator = &checker.options.authenticator;
             let generation = authenticator.generation();
             let identity = authenticator.check(&applicant)?;
-            desk.remember(&applicant, &identity, generation);
+            checker.add_to_cache(&applicant, &identity, generation);
             Ok(identity)
         });
-        // A login module that panics lets nobody in.
+        // A panic in a login module rejects the login.
         Some(asked.await.unwrap_or(Err(Rejected)))
     }
 
-    fn remembered(&self, applicant: &Applicant) -> Option<Identity> {
+    fn cached(&self, applicant: &Applicant) -> Option<Identity> {
         if self.options.cache_size == 0 {
             return None;
         }
         let generation = self.options.authenticator.generation();
-        self.known
+        self.cache
             .lock()
             .get(applicant, generation, self.options.cache_for)
     }
 
-    fn remember(&self, applicant: &Applicant, identity: &Identity, generation: u64) {
+    fn add_to_cache(&self, applicant: &Applicant, identity: &Identity, generation: u64) {
         if self.options.cache_size > 0 {
-            let mut known = self.known.lock();
-            known.put(
+            let mut cache = self.cache.lock();
+            cache.put(
                 applicant,
                 identity.clone(),
                 generation,
@@ -250,24 +251,24 @@ fn answer(mailbox: &Mailbox, event: Event) {
     }
 }
 
-/// Successful logins, the oldest first out. Passwords are kept only as a hash under two keys of this process.
+/// The cache of successful logins, evicted oldest first. Passwords are kept only as a hash under two keys of this process.
 #[derive(Debug, Default)]
-struct Known {
+struct LoginCache {
     keys: (RandomState, RandomState),
-    logins: FxHashMap<Fingerprint, Remembered>,
+    logins: FxHashMap<Fingerprint, CachedLogin>,
     order: VecDeque<Fingerprint>,
 }
 
 type Fingerprint = (u64, u64);
 
 #[derive(Debug)]
-struct Remembered {
+struct CachedLogin {
     identity: Identity,
     generation: u64,
     since: Instant,
 }
 
-impl Known {
+impl LoginCache {
     fn fingerprint(&self, applicant: &Applicant) -> Fingerprint {
         let credentials = &applicant.credentials;
         let both = (
@@ -284,17 +285,17 @@ impl Known {
             .then(|| found.identity.clone())
     }
 
-    fn put(&mut self, applicant: &Applicant, identity: Identity, generation: u64, room: usize) {
+    fn put(&mut self, applicant: &Applicant, identity: Identity, generation: u64, capacity: usize) {
         let fingerprint = self.fingerprint(applicant);
-        let remembered = Remembered {
+        let cached = CachedLogin {
             identity,
             generation,
             since: Instant::now(),
         };
-        if self.logins.insert(fingerprint, remembered).is_none() {
+        if self.logins.insert(fingerprint, cached).is_none() {
             self.order.push_back(fingerprint);
         }
-        while self.order.len() > room {
+        while self.order.len() > capacity {
             if let Some(oldest) = self.order.pop_front() {
                 self.logins.remove(&oldest);
             }
@@ -332,7 +333,7 @@ mod tests {
     async fn a_queued_login_is_not_checked_after_its_connection_has_ended() {
         let recording = Arc::new(Recording::default());
         let options = LoginOptions::new(Arc::<Recording>::clone(&recording));
-        let desk = Arc::new(LoginChecker::new(options));
+        let checker = Arc::new(LoginChecker::new(options));
         let (rejections, mut rejected) = tokio::sync::mpsc::unbounded_channel();
         let open = Arc::new(Mailbox::default());
         for (user, mailbox) in [("gone", Arc::default()), ("ann", Arc::clone(&open))] {
@@ -343,7 +344,7 @@ mod tests {
                 ticket: Ticket(0),
             };
             let rejections = rejections.clone();
-            desk.check(login, None, mailbox, move |user| {
+            checker.check(login, None, mailbox, move |user| {
                 drop(rejections.send(user))
             });
         }
@@ -353,22 +354,22 @@ mod tests {
     }
 
     #[test]
-    fn a_login_is_remembered_for_its_generation_its_time_and_its_room() {
+    fn a_cached_login_ends_by_eviction_a_new_generation_or_age() {
         let age = Duration::from_secs(60);
-        let mut known = Known::default();
+        let mut cache = LoginCache::default();
         for user in ["a", "b", "c"] {
-            known.put(&applicant(user, "secret"), Identity::default(), 1, 2);
+            cache.put(&applicant(user, "secret"), Identity::default(), 1, 2);
         }
-        let remembers = |known: &Known, user, generation, age| {
-            known
+        let is_cached = |cache: &LoginCache, user, generation, age| {
+            cache
                 .get(&applicant(user, "secret"), generation, age)
                 .is_some()
         };
-        assert!(!remembers(&known, "a", 1, age), "the oldest made room");
-        assert!(remembers(&known, "b", 1, age) && remembers(&known, "c", 1, age));
-        assert!(!remembers(&known, "c", 2, age), "the users have changed");
-        assert!(!remembers(&known, "c", 1, Duration::ZERO), "it is too old");
+        assert!(!is_cached(&cache, "a", 1, age), "the oldest is evicted");
+        assert!(is_cached(&cache, "b", 1, age) && is_cached(&cache, "c", 1, age));
+        assert!(!is_cached(&cache, "c", 2, age), "the users have changed");
+        assert!(!is_cached(&cache, "c", 1, Duration::ZERO), "it is too old");
         let wrong = applicant("c", "guess");
-        assert!(known.get(&wrong, 1, age).is_none());
+        assert!(cache.get(&wrong, 1, age).is_none());
     }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The login modules of a realm of login.config, asked over the instance's files (manual, chapter Authentication &
+//! The login modules of a realm of login.config, with the user and role files of the instance (manual, chapter Authentication &
 //! Authorization).
 
 use std::fs;
@@ -23,10 +23,13 @@ use parking_lot::Mutex;
 use super::login::{Applicant, Authenticator, Rejected};
 use super::scram;
 use crate::auth::ldap;
-use crate::logging::lines::Line;
+use crate::logging::catalogue::security;
 use crate::logging::quota::Quota;
 
-/// Lets everybody in under the name they give: `security-enabled` is false.
+#[doc(hidden)]
+pub use crate::compat::login_modules::*;
+
+/// Accepts every client under the name that it gives, for `security-enabled` false.
 #[derive(Clone, Copy, Debug)]
 pub struct Open;
 
@@ -47,35 +50,35 @@ impl Authenticator for Open {
     }
 }
 
-/// Lets other brokers of the cluster in by its user, and asks the login modules about everybody else.
-struct Members {
+/// Authenticates the cluster user itself, and leaves all other users to `others`.
+struct WithClusterUser {
     user: Credentials,
     others: Arc<dyn Authenticator>,
 }
 
-/// The login modules `others`, and the user of the cluster, if there is one.
-pub fn with_members(
+/// Extends `others` by the cluster user, if there is one.
+pub fn with_cluster_user(
     user: Option<&ClusterUser>,
     others: Arc<dyn Authenticator>,
 ) -> Arc<dyn Authenticator> {
     match user {
-        Some(user) => Arc::new(Members {
-            user: member(user),
+        Some(user) => Arc::new(WithClusterUser {
+            user: cluster_credentials(user),
             others,
         }),
         None => others,
     }
 }
 
-/// What a member of the cluster says of itself.
-pub fn member(user: &ClusterUser) -> Credentials {
+/// The credentials with which a cluster member logs in.
+pub fn cluster_credentials(user: &ClusterUser) -> Credentials {
     Credentials {
         user: Some(user.name.clone()),
         password: Some(user.password.clone()),
     }
 }
 
-impl Authenticator for Members {
+impl Authenticator for WithClusterUser {
     fn check(&self, applicant: &Applicant) -> Result<Identity, Rejected> {
         let credentials = &applicant.credentials;
         if credentials.user != self.user.user {
@@ -105,13 +108,13 @@ impl Authenticator for Members {
     }
 }
 
-/// Two realms.
+/// One realm for clients with a certificate, and another for the rest.
 struct Dual {
     certificates: Arc<dyn Authenticator>,
     others: Arc<dyn Authenticator>,
 }
 
-/// `certificates` judges clients that have shown a certificate, `others` everybody else (`certificate-domain`).
+/// Authenticates clients that present a certificate with `certificates` (`certificate-domain`), and the rest with `others`.
 pub fn dual(
     certificates: Arc<dyn Authenticator>,
     others: Arc<dyn Authenticator>,
@@ -144,9 +147,9 @@ impl Authenticator for Dual {
 #[derive(Debug)]
 pub struct RealmAuthenticator {
     realm: Realm,
-    /// The folder relative file names are seen from: that of login.config.
+    /// The base of relative file names: the folder of login.config.
     folder: PathBuf,
-    read: Mutex<Read>,
+    read: Mutex<LoadedFiles>,
     generation: AtomicU64,
     guest_warned: AtomicBool,
     quota: Quota,
@@ -155,7 +158,7 @@ pub struct RealmAuthenticator {
 }
 
 #[derive(Debug, Default)]
-struct Read {
+struct LoadedFiles {
     /// Shared with the logins under way.
     tables: Arc<Tables>,
     stamps: Vec<Stamp>,
@@ -170,7 +173,7 @@ impl RealmAuthenticator {
     /// # Errors
     /// A file cannot be read or understood; the text names it. A missing file counts as empty, as in Artemis.
     pub fn open(realm: Realm, folder: &Path) -> io::Result<Self> {
-        let mut read = Read::default();
+        let mut read = LoadedFiles::default();
         for module in realm.files() {
             let stamp = stamp(folder, module);
             Arc::make_mut(&mut read.tables).put(module, table(folder, module, stamp)?);
@@ -199,8 +202,8 @@ impl RealmAuthenticator {
         self
     }
 
-    /// Reads again what has changed. A file that has become unreadable leaves what was known in force, with a warning.
-    fn refresh(&self, read: &mut Read) {
+    /// Reloads changed files. If one has become unreadable, its previous content stays in force and a warning is logged.
+    fn refresh(&self, read: &mut LoadedFiles) {
         for (index, module) in self.realm.files().enumerate() {
             if !module.reload {
                 continue;
@@ -215,20 +218,20 @@ impl RealmAuthenticator {
                     Arc::make_mut(&mut read.tables).put(module, table);
                     self.generation.fetch_add(1, Ordering::Release);
                 }
-                Err(error) => Line::server_warn(format!("users are not read again: {error}")).say(),
+                Err(error) => log_reload_failure(&error),
             }
         }
     }
 
-    /// The users and roles as the files say now.
+    /// The current users and roles.
     fn tables(&self) -> Arc<Tables> {
         let mut read = self.read.lock();
         self.refresh(&mut read);
         Arc::clone(&read.tables)
     }
 
-    /// A directory that is out of reach lets nobody in; the log says so, now and then.
-    fn ask_directory(&self, ldap: &LdapLogin, what: Asked<'_>, of: &Credentials) -> Answer {
+    /// Queries an LDAP directory. An unreachable one accepts no login, which is logged once a minute.
+    fn query_directory(&self, ldap: &LdapLogin, what: Asked<'_>, of: &Credentials) -> Answer {
         let mut failures = Vec::new();
         let answer = ldap::ask(ldap, self.directory_tls.as_ref(), what, of, &mut failures);
         let (kind, consequence) = match answer {
@@ -244,20 +247,19 @@ impl RealmAuthenticator {
         if !failures.is_empty() && self.quota.admits("", kind, 1).is_some() {
             let failures = failures.join(" ");
             let text = format!("{failures} {consequence}; check the server and login.config.");
-            Line::server_warn(text).say();
+            security::LDAP_FAILED.log(text);
         }
         answer
     }
 
-    /// Says once that a wrong password makes a guest: Artemis does so silently.
+    /// Warns once that a failed login was admitted as a guest. Artemis does that silently.
     fn warn_of_guest(&self, user: Option<&str>, why: authentication::Reason) {
         if !self.guest_warned.swap(true, Ordering::Relaxed) {
             let user = user.unwrap_or("(none)");
-            Line::server_warn(format!(
-                "user {user} was let in as a guest although the login failed ({why}): GuestLoginModule is in force; \
-                 said once"
-            ))
-            .say();
+            security::GUEST_LOGIN.log(format!(
+                "The login of user {user} failed ({why}), but GuestLoginModule admitted the client as a guest. To refuse \
+                 such clients, remove that module from login.config (logged once)"
+            ));
         }
     }
 }
@@ -276,7 +278,7 @@ impl Authenticator for RealmAuthenticator {
             }),
         };
         let ask = |module: &LoginModule, what: Asked<'_>| match (module, what) {
-            (LoginModule::Ldap(ldap), _) => self.ask_directory(ldap, what, credentials),
+            (LoginModule::Ldap(ldap), _) => self.query_directory(ldap, what, credentials),
             (_, Asked::Roles(user)) => authentication::roles(module, &tables, user),
             (_, Asked::Who) => authentication::ask(module, &tables, &asked),
         };
@@ -310,6 +312,12 @@ impl Authenticator for RealmAuthenticator {
         self.refresh(&mut self.read.lock());
         self.generation.load(Ordering::Acquire)
     }
+}
+
+pub(super) fn log_reload_failure(error: &io::Error) {
+    security::USER_RELOAD_FAILED.log(format!(
+        "Cannot reload users and roles: {error}. The previous ones stay in force; correct the file."
+    ));
 }
 
 fn files(folder: &Path, module: &PropertiesLogin) -> [PathBuf; 2] {
@@ -399,7 +407,7 @@ mod tests {
         (folder, authenticator)
     }
 
-    fn lets_in(authenticator: &RealmAuthenticator, password: &str) -> bool {
+    fn accepts(authenticator: &RealmAuthenticator, password: &str) -> bool {
         let credentials = Credentials {
             user: Some("ann".to_owned()),
             password: Some(password.to_owned()),
@@ -412,9 +420,9 @@ mod tests {
     }
 
     #[test]
-    fn a_file_put_in_the_place_of_another_is_seen_whatever_its_time_and_length() {
+    fn a_replaced_user_file_is_reloaded_even_with_the_same_time_and_length() {
         let (folder, authenticator) = realm();
-        assert!(lets_in(&authenticator, "one"));
+        assert!(accepts(&authenticator, "one"));
         let users = folder.path().join(USERS);
         let modified = fs::metadata(&users).and_then(|old| old.modified());
         let other = folder.path().join("new");
@@ -423,7 +431,7 @@ mod tests {
         let same_time = file.set_modified(modified.expect("has a time"));
         same_time.expect("a time may be set");
         fs::rename(&other, &users).expect("takes its place");
-        assert!(lets_in(&authenticator, "two") && !lets_in(&authenticator, "one"));
+        assert!(accepts(&authenticator, "two") && !accepts(&authenticator, "one"));
         assert_eq!(authenticator.generation(), 1);
     }
 
@@ -433,7 +441,7 @@ mod tests {
         let before = authenticator.tables();
         assert!(Arc::ptr_eq(&before, &authenticator.tables()));
         fs::write(folder.path().join(USERS), "ann = three\n").expect("users");
-        assert!(lets_in(&authenticator, "three"));
+        assert!(accepts(&authenticator, "three"));
         assert!(!Arc::ptr_eq(&before, &authenticator.tables()));
     }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! `SCRAMPropertiesLoginModule`: users who prove that they know their passwords.
+//! `SCRAMPropertiesLoginModule`: SCRAM authentication against the user and role files.
 
 use std::io;
 use std::path::{Path, PathBuf};
@@ -12,8 +12,7 @@ use hind_model::security::exchange::{Exchange, Method, Step};
 use hind_model::security::user::Identity;
 use parking_lot::Mutex;
 
-use super::login_modules::{Stamp, stamp, user_files};
-use crate::logging::lines::Line;
+use super::login_modules::{Stamp, log_reload_failure, stamp, user_files};
 use crate::system::entropy;
 
 /// The users of one module, read again when their files change.
@@ -22,7 +21,7 @@ struct Source {
     module: PropertiesLogin,
     folder: PathBuf,
     read: Mutex<(Stamp, Arc<ScramUsers>)>,
-    /// Of this process.
+    /// A random secret of this process, for [`Challenge::begin`].
     secret: [u8; 16],
 }
 
@@ -35,9 +34,7 @@ impl Source {
                 let before = std::mem::replace(&mut read.0, now);
                 match user_files(&self.folder, &self.module, before) {
                     Ok(files) => read.1 = Arc::new(ScramUsers::new(&files)),
-                    Err(error) => {
-                        Line::server_warn(format!("users are not read again: {error}")).say();
-                    }
+                    Err(error) => log_reload_failure(&error),
                 }
             }
         }
@@ -82,7 +79,7 @@ impl Method for Scram {
     }
 
     fn begin(&self) -> Box<dyn Exchange> {
-        Box::new(Proving {
+        Box::new(ScramExchange {
             hash: self.hash,
             users: self.source.users(),
             secret: self.source.secret,
@@ -93,15 +90,15 @@ impl Method for Scram {
 
 /// One client's exchange.
 #[derive(Debug)]
-struct Proving {
+struct ScramExchange {
     hash: Hash,
     users: Arc<ScramUsers>,
     secret: [u8; 16],
     challenge: Option<Challenge>,
 }
 
-impl Proving {
-    /// `None`: what the client says is wrong.
+impl ScramExchange {
+    /// Handles the client's next message; `None` if it is invalid.
     fn next(&mut self, data: &[u8]) -> Option<Step> {
         let Some(challenge) = &self.challenge else {
             let nonce = format!("{:032x}", entropy::node_seed().ok()?);
@@ -124,7 +121,7 @@ impl Proving {
     }
 }
 
-impl Exchange for Proving {
+impl Exchange for ScramExchange {
     fn step(&mut self, data: Option<&[u8]>) -> Step {
         let next = data.and_then(|data| self.next(data));
         next.unwrap_or(Step::Refuse)

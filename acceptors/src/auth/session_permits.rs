@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How many sessions single users may have at a time (`max-sessions`; manual, chapter Resource Limits).
+//! The limit of concurrent sessions for each user (`max-sessions`; manual, chapter Resource Limits).
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Weak};
@@ -14,63 +14,63 @@ pub use crate::compat::session_permits::*;
 /// The session permits of all users who have a `max-sessions` limit.
 #[derive(Debug, Default)]
 pub struct SessionPermits {
-    by_user: BTreeMap<Arc<str>, Row>,
+    by_user: BTreeMap<Arc<str>, UserLimit>,
 }
 
 #[derive(Debug)]
-struct Row {
+struct UserLimit {
     allowed: u32,
-    /// Never more than allowed; some may be free again.
+    /// At most `allowed` permits, some of which may have been released.
     taken: Mutex<Vec<Weak<SessionPermit>>>,
 }
 
 impl SessionPermits {
-    /// So many for each of these users, and any number for everybody else.
+    /// Limits each of these users to the given number of sessions. Other users have no limit.
     pub fn new(allowed: impl IntoIterator<Item = (Arc<str>, u32)>) -> Self {
-        let row = |allowed| Row {
+        let limit = |allowed| UserLimit {
             allowed,
             taken: Mutex::default(),
         };
-        let rows = allowed
+        let limits = allowed
             .into_iter()
-            .map(|(user, allowed)| (user, row(allowed)));
+            .map(|(user, allowed)| (user, limit(allowed)));
         Self {
-            by_user: rows.collect(),
+            by_user: limits.collect(),
         }
     }
 
-    /// Gives the user a seat, if he needs one. `takes_over`: the client id whose earlier connection leaves the seat to this
-    /// one.
+    /// Adds a permit to the identity if its user has a limit. A connection that takes over the client id `takes_over` shares
+    /// the permit of the earlier connection.
     ///
     /// # Errors
-    /// All of his are taken.
+    /// All permits of the user are in use.
     pub fn take(
         &self,
         mut identity: Identity,
         takes_over: Option<Arc<str>>,
     ) -> Result<Identity, Refusal> {
-        let row = self.by_user.get(&identity.user);
-        let Some(row) = row.filter(|_| !identity.is_member) else {
+        let limit = self.by_user.get(&identity.user);
+        let Some(limit) = limit.filter(|_| !identity.is_member) else {
             return Ok(identity);
         };
-        let mut taken = row.taken.lock();
-        taken.retain(|seat| seat.strong_count() > 0);
+        let mut taken = limit.taken.lock();
+        taken.retain(|permit| permit.strong_count() > 0);
         let earlier = taken.iter().filter_map(Weak::upgrade);
         let mut earlier =
-            earlier.filter(|seat| takes_over.is_some() && seat.client_id == takes_over);
+            earlier.filter(|permit| takes_over.is_some() && permit.client_id == takes_over);
         identity.seat = earlier.next();
         if identity.seat.is_none() {
-            if taken.len() >= row.allowed as usize {
+            if taken.len() >= limit.allowed as usize {
                 return Err(Refusal::SessionLimit {
                     user: identity.user,
-                    allowed: row.allowed,
+                    allowed: limit.allowed,
                 });
             }
-            let seat = Arc::new(SessionPermit {
+            let permit = Arc::new(SessionPermit {
                 client_id: takes_over,
             });
-            taken.push(Arc::downgrade(&seat));
-            identity.seat = Some(seat);
+            taken.push(Arc::downgrade(&permit));
+            identity.seat = Some(permit);
         }
         Ok(identity)
     }
@@ -88,32 +88,34 @@ mod tests {
     }
 
     #[test]
-    fn a_seat_is_free_again_when_its_session_is_gone() {
-        let seats = SessionPermits::new([("ann".into(), 2)]);
-        let first = seats.take(ann(), None).expect("one of two");
-        let _second = seats.take(ann(), None).expect("two of two");
-        let refused = seats.take(ann(), None).expect_err("a third");
+    fn a_permit_is_free_again_when_its_session_is_gone() {
+        let permits = SessionPermits::new([("ann".into(), 2)]);
+        let first = permits.take(ann(), None).expect("one of two");
+        let _second = permits.take(ann(), None).expect("two of two");
+        let refused = permits.take(ann(), None).expect_err("a third");
         assert_eq!(
             refused.to_string(),
             "AMQ229110: Too many sessions for user 'ann'. Sessions allowed: 2."
         );
         let copy = first.clone();
         drop(first);
-        assert!(seats.take(ann(), None).is_err(), "a copy still holds it");
+        assert!(permits.take(ann(), None).is_err(), "a copy still holds it");
         drop(copy);
-        assert!(seats.take(ann(), None).is_ok());
-        assert!(seats.take(Identity::default(), None).is_ok(), "others");
+        assert!(permits.take(ann(), None).is_ok());
+        assert!(permits.take(Identity::default(), None).is_ok(), "others");
     }
 
     #[test]
-    fn whoever_takes_a_client_id_over_takes_its_seat() {
-        let seats = SessionPermits::new([("ann".into(), 1)]);
-        let first = seats.take(ann(), Some("c".into())).expect("the only one");
-        assert!(seats.take(ann(), Some("d".into())).is_err());
-        let second = seats.take(ann(), Some("c".into())).expect("the same seat");
+    fn a_connection_that_takes_over_a_client_id_inherits_its_permit() {
+        let permits = SessionPermits::new([("ann".into(), 1)]);
+        let first = permits.take(ann(), Some("c".into())).expect("the only one");
+        assert!(permits.take(ann(), Some("d".into())).is_err());
+        let second = permits
+            .take(ann(), Some("c".into()))
+            .expect("the same permit");
         drop(first);
-        assert!(seats.take(ann(), None).is_err(), "it is still taken");
+        assert!(permits.take(ann(), None).is_err(), "it is still taken");
         drop(second);
-        assert!(seats.take(ann(), None).is_ok());
+        assert!(permits.take(ann(), None).is_ok());
     }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How this broker reaches others: in the clear or under TLS, as the connector says that leads there.
+//! Outgoing connections to other brokers and witnesses, with TLS if their connector has it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
@@ -11,26 +11,26 @@ use parking_lot::Mutex;
 use tokio_rustls::TlsConnector;
 
 use crate::connector::resolver::Resolver;
-use crate::logging::lines::Line;
+use crate::logging::catalogue::security;
 use crate::socket::Socket;
 
-/// The connectors of a broker. By itself there are none, and everybody is reached in the clear.
+/// Opens connections as the broker's connectors specify. The default has no connectors, and uses plain TCP.
 #[derive(Clone, Debug, Default)]
-pub struct Dialer(Arc<Ways>);
+pub struct Dialer(Arc<Connectors>);
 
 #[derive(Debug, Default)]
-struct Ways {
-    /// By address (`host:port`); `None`: in the clear.
+struct Connectors {
+    /// The TLS client of each connector, by address (`host:port`); `None` for plain TCP.
     named: BTreeMap<String, Option<Client>>,
-    /// How others reach this broker: so does it reach whoever no connector leads to.
+    /// The TLS client of the broker's own connector, used for addresses that no connector names.
     own: Option<Client>,
-    /// Whose certificates have been refused, and the log says so.
+    /// The addresses whose failed handshake has been logged.
     refused: Mutex<BTreeSet<String>>,
     resolver: Resolver,
 }
 
 impl Dialer {
-    /// One that knows these connectors by their addresses, and by `own` everybody who is found in another way.
+    /// A dialer for the connectors in `named`, by address. `own` applies to all other addresses, such as discovered ones.
     pub fn new(named: BTreeMap<String, Option<Client>>, own: Option<Client>) -> Self {
         Self::with_resolver(named, own, Resolver::default())
     }
@@ -40,7 +40,7 @@ impl Dialer {
         own: Option<Client>,
         resolver: Resolver,
     ) -> Self {
-        Self(Arc::new(Ways {
+        Self(Arc::new(Connectors {
             named,
             own,
             refused: Mutex::default(),
@@ -83,10 +83,10 @@ impl Dialer {
             Err(error) => {
                 let is_about_tls = error.kind() == io::ErrorKind::InvalidData;
                 if is_about_tls && refused.insert(address.to_owned()) {
-                    Line::server_warn(format!(
-                        "TLS handshake with {address} failed: {error}. It is unreachable until the certificates and trust stores of both sides match."
-                    ))
-                        .say();
+                    security::CONNECTOR_HANDSHAKE_FAILED.log(format!(
+                        "TLS handshake with {address} failed: {error}. It is unreachable until the certificates and trust \
+                         stores of both sides match."
+                    ));
                 }
                 Err(error)
             }

@@ -14,7 +14,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{timeout, timeout_at};
 
-use crate::logging::lines::Line;
+use crate::logging::catalogue::acceptors;
 
 /// The age at which the next use of a name looks it up again.
 const REFRESH_AGE: Duration = Duration::from_secs(1);
@@ -276,10 +276,9 @@ fn finish(name: &watch::Sender<Name>, host: &str, found: io::Result<Vec<SocketAd
     if let Some(warning) = warning {
         let settings = fs::read_to_string("/etc/resolv.conf").unwrap_or_default();
         let servers = name_servers(&settings);
-        Line::server_warn(format!(
+        acceptors::NAME_LOOKUP.log(format!(
             "{warning}; check the name and the system's resolver (name servers in /etc/resolv.conf: {servers})."
-        ))
-        .say();
+        ));
     }
 }
 

@@ -22,7 +22,8 @@ use tokio::task::JoinSet;
 use tokio::time::{self, timeout};
 use url::Url;
 
-use crate::logging::lines::Line;
+use crate::logging::catalogue::network_check;
+use crate::logging::line::Line;
 
 #[doc(hidden)]
 pub use crate::compat::network_check::*;
@@ -35,8 +36,8 @@ const GRACE: Duration = Duration::from_secs(1);
 /// The result for one address or URL.
 enum Outcome {
     Reachable,
-    /// With the text for the log.
-    Unreachable(String),
+    /// With the line for the log.
+    Unreachable(Line),
     /// A loopback address says nothing about the network.
     Ignored,
 }
@@ -58,16 +59,15 @@ pub(crate) async fn is_healthy(check: &NetworkCheck) -> bool {
     while let Some(outcome) = checks.join_next().await {
         match outcome {
             Ok(Outcome::Reachable) => return true,
-            Ok(Outcome::Unreachable(text)) => failures.push(text),
+            Ok(Outcome::Unreachable(line)) => failures.push(line),
             Ok(Outcome::Ignored) => {}
-            Err(error) => failures.push(format!("A network check did not complete: {error}")),
+            Err(error) => failures.push(network_check::CHECK_ABORTED.line(format!(
+                "A network check did not complete: {error}. Its address counts as unreachable."
+            ))),
         }
     }
-    let is_healthy = failures.is_empty();
-    for text in failures {
-        Line::server_warn(text).say();
-    }
-    is_healthy
+    failures.iter().for_each(Line::log);
+    failures.is_empty()
 }
 
 /// Whether sockets can be bound to this interface. Like Artemis, the check uses any interface if they cannot.
@@ -77,10 +77,10 @@ fn is_usable(interface: &str) -> bool {
     let bound = socket.and_then(|socket| bind_to(&socket, Some(interface)));
     if let Err(error) = &bound {
         let text = format!(
-            "AMQ202010: Failed to set NIC {}: {error}. The network check uses any interface; correct network-check-NIC.",
+            "Failed to set NIC {}: {error}. The network check uses any interface; correct network-check-NIC.",
             interface.escape_debug()
         );
-        WARNED.call_once(|| Line::server_warn(text).say());
+        WARNED.call_once(|| network_check::INTERFACE_UNUSABLE.log(text));
     }
     bound.is_ok()
 }
@@ -99,19 +99,18 @@ async fn check_url(url: String, limit: Duration) -> Outcome {
         Ok(parsed) => http::fetch(parsed, limit).await,
         Err(error) => {
             // A configuration error is logged even if another address answers.
-            let text = format!(
-                "AMQ202006: Failed to check Url {shown}: {error}. Correct network-check-URL-list."
-            );
-            Line::server_warn(text).say();
+            let text =
+                format!("Failed to check Url {shown}: {error}. Correct network-check-URL-list.");
+            network_check::INVALID_URL.log(text);
             Err(error.to_string())
         }
     };
     match fetched {
         Ok(()) => Outcome::Reachable,
-        Err(cause) => Outcome::Unreachable(format!(
-            "AMQ202003: Ping Url {shown} wasn't reacheable. Cause: {}",
+        Err(cause) => Outcome::Unreachable(network_check::URL_UNREACHABLE.line(format!(
+            "Ping Url {shown} wasn't reacheable. Cause: {}",
             cause.escape_debug()
-        )),
+        ))),
     }
 }
 
@@ -120,9 +119,10 @@ async fn check_name(name: String, check: NetworkCheck) -> Outcome {
     static DISCARDED: Once = Once::new();
     let shown = name.escape_debug();
     let unreachable = || {
-        Outcome::Unreachable(format!(
-            "AMQ202002: Ping Address {shown} wasn't reacheable."
-        ))
+        Outcome::Unreachable(
+            network_check::ADDRESS_UNREACHABLE
+                .line(format!("Ping Address {shown} wasn't reacheable.")),
+        )
     };
     let found = timeout(
         check.timeout + GRACE,
@@ -132,18 +132,16 @@ async fn check_name(name: String, check: NetworkCheck) -> Outcome {
     let found = match found.unwrap_or_else(|_| Err(io::Error::other("the name lookup timed out"))) {
         Ok(found) => found,
         Err(error) => {
-            Line::server_warn(format!(
-                "AMQ202007: Failed to check Address {shown}: {error}"
-            ))
-            .say();
+            network_check::NAME_NOT_RESOLVED
+                .log(format!("Failed to check Address {shown}: {error}"));
             return unreachable();
         }
     };
     let mut outcome = Outcome::Ignored;
     for address in found {
         if address.ip().is_loopback() {
-            let text = format!("AMQ202001: {shown} is a loopback address and will be discarded.");
-            DISCARDED.call_once(|| Line::server_warn(text).say());
+            let text = format!("{shown} is a loopback address and will be discarded.");
+            DISCARDED.call_once(|| network_check::LOOPBACK_IGNORED.log(text));
         } else if is_reachable(address, &check).await {
             return Outcome::Reachable;
         } else {
@@ -179,7 +177,7 @@ fn warn_of_command(error: &io::Error) {
     let text = format!(
         "Cannot run the network check's ping command: {error}. The built-in ICMP and TCP checks are used instead."
     );
-    WARNED.call_once(|| Line::server_warn(text).say());
+    WARNED.call_once(|| network_check::PING_COMMAND_FAILED.log(text));
 }
 
 /// Uses a socket, or the system's `ping` program if this process may not open one.
@@ -199,7 +197,7 @@ async fn answers_icmp(address: SocketAddr, check: &NetworkCheck) -> bool {
              refuse TCP port {ECHO} count as reachable. Install ping, or add the broker's group to \
              net.ipv4.ping_group_range."
         );
-        WARNED.call_once(|| Line::server_warn(text).say());
+        WARNED.call_once(|| network_check::ICMP_UNAVAILABLE.log(text));
         false
     })
 }
@@ -251,7 +249,7 @@ async fn ping(
 }
 
 /// Returns when the network check fails; never if no check is configured.
-pub(crate) async fn until_cut_off(check: Option<NetworkCheck>) {
+pub(crate) async fn until_unhealthy(check: Option<NetworkCheck>) {
     let Some(check) = check else {
         return std::future::pending().await;
     };
@@ -263,23 +261,23 @@ pub(crate) async fn until_cut_off(check: Option<NetworkCheck>) {
     }
 }
 
-/// The broker is taken from its clients.
-pub(crate) fn say_cut_off(name: &str) {
-    let text = format!("AMQ201001: Network is unhealthy, stopping service Hind::name={name}");
-    Line::server_warn(text).say();
+/// Logs that the broker stops because the network check has failed.
+pub(crate) fn log_unhealthy(name: &str) {
+    let text = format!("Network is unhealthy, stopping service Hind::name={name}");
+    network_check::UNHEALTHY.log(text);
 }
 
 /// Returns when the network check passes. `stopped`: the log already says that the broker was stopped.
-pub(crate) async fn until_back(check: &NetworkCheck, name: &str, mut stopped: bool) {
+pub(crate) async fn until_healthy(check: &NetworkCheck, name: &str, mut stopped: bool) {
     while !is_healthy(check).await {
         if !std::mem::replace(&mut stopped, true) {
-            say_cut_off(name);
+            log_unhealthy(name);
         }
         time::sleep(check.period).await;
     }
     if stopped {
-        let text = format!("AMQ201000: Network is healthy, starting service Hind::name={name}");
-        Line::server_info(text).say();
+        let text = format!("Network is healthy, starting service Hind::name={name}");
+        network_check::HEALTHY.log(text);
     }
 }
 

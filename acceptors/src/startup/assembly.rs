@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! From what broker.xml says to what the host is told: doors with the protocols they speak, folders, the journal.
+//! Builds the broker's options and its node from the settings: acceptors and their protocols, directories, journal.
 
 use std::fmt;
 use std::io;
@@ -16,7 +16,7 @@ use crate::auth::login::{Authenticator, LoginChecker};
 use crate::auth::login_modules;
 use crate::auth::session_permits::SessionPermits;
 use crate::disk::usage::{FreeSpaceLimit, Fullest};
-use crate::logging::lines::Line;
+use crate::logging::catalogue::security;
 use crate::options::{
     AcceptorOptions, BrokerOptions, Directories, Domain, JournalOptions, LoginOptions, Machine,
     Opening, Protocol, Served,
@@ -24,18 +24,21 @@ use crate::options::{
 use crate::runtime::turn::NodeInterface;
 use crate::startup::global_max_size::GlobalMaxSize;
 use crate::startup::pairing;
-use crate::system::allocator::LITTLE;
+use crate::system::allocator::LOW_MEMORY_BYTES;
 use crate::system::entropy;
 
-/// The version of Artemis this broker takes over from: said wherever it names itself.
+#[doc(hidden)]
+pub use crate::compat::assembly::*;
+
+/// The version of Artemis that Hind replaces, reported wherever the broker names its own version.
 pub const COMPATIBLE_WITH: &str = "2.44.0";
 
 /// An acceptor parameter whose value its protocol does not understand.
 #[derive(Debug)]
 pub struct BadParameter {
-    /// Where the acceptor or connector stands.
+    /// The position of the acceptor or connector in the configuration.
     pub position: Position,
-    /// Which one, and what was expected.
+    /// The parameter and the expected value.
     pub what: String,
 }
 
@@ -47,7 +50,7 @@ impl fmt::Display for BadParameter {
 
 impl std::error::Error for BadParameter {}
 
-/// What the host is told for these settings. Relative folders are seen from `instance`.
+/// The broker's options for these settings. Relative directories are resolved against `instance`.
 ///
 /// # Errors
 /// Every parameter that a protocol does not understand.
@@ -56,10 +59,10 @@ pub fn options(
     instance: &Path,
     authenticator: Arc<dyn Authenticator>,
 ) -> Result<BrokerOptions, Vec<BadParameter>> {
-    // Without security everybody is let in, whatever he says.
+    // Without security every client is accepted, so the cluster user's password is not checked either.
     let member = settings.cluster.user.as_ref();
     let member = member.filter(|_| settings.security.enabled);
-    let authenticator = login_modules::with_members(member, authenticator);
+    let authenticator = login_modules::with_cluster_user(member, authenticator);
     let mut options = BrokerOptions::new(&settings.name, authenticator);
     let mut errors = Vec::new();
     for acceptor in settings
@@ -92,7 +95,7 @@ pub fn options(
     let memory = GlobalMaxSize::of(settings);
     options.start_lines = memory.lines();
     options.backlog_limit = memory.backlog_limit();
-    options.frugal = memory.bytes.is_some_and(|bytes| bytes < LITTLE);
+    options.frugal = memory.bytes.is_some_and(|bytes| bytes < LOW_MEMORY_BYTES);
     if let Some(journal) = &mut options.journal {
         journal.read_ahead = !options.frugal;
     }
@@ -115,8 +118,8 @@ pub fn options(
     options.backup = settings.ha_policy.is_backup();
     options.network_check.clone_from(&settings.network_check);
     let analyzer = &settings.critical_analyzer;
-    let looks_on = analyzer.enabled && !analyzer.timeout.is_zero();
-    options.critical_analyzer = looks_on.then(|| analyzer.clone());
+    let is_enabled = analyzer.enabled && !analyzer.timeout.is_zero();
+    options.critical_analyzer = is_enabled.then(|| analyzer.clone());
     options.lock_patience = Duration::from_secs(10);
     options.login.cache_size =
         usize::try_from(settings.security.authentication_cache_size).unwrap_or(usize::MAX);
@@ -127,8 +130,8 @@ pub fn options(
     Ok(options)
 }
 
-/// The same, with the key stores and trust stores opened that acceptors and connectors name. Relative names are looked for in the
-/// working directory, then in `folder`: that of broker.xml.
+/// As [`options`], and opens the key stores and trust stores of acceptors and connectors. Relative names are looked up in the
+/// working directory, then in `folder`, which holds broker.xml.
 ///
 /// # Errors
 /// Every parameter that a protocol does not understand, or every file or parameter of TLS that cannot be used.
@@ -143,8 +146,8 @@ pub fn secured(
     Ok(options)
 }
 
-/// Whether no other broker comes to its acceptors to see whether it lives: a door that closes for a moment is a dead process
-/// to the other half of a pair.
+/// Whether the broker is not part of a pair. Only then may an acceptor close briefly: a peer takes a closed port for a dead
+/// process.
 pub fn is_alone(settings: &Settings) -> bool {
     pairing::peers(settings).is_none() && pairing::store(settings).is_none()
 }
@@ -156,7 +159,7 @@ pub fn is_alone(settings: &Settings) -> bool {
 pub fn node(settings: &Settings) -> io::Result<Box<dyn NodeInterface>> {
     let seed = Seed(entropy::node_seed()?);
     let mut node = settings.node();
-    node.pair = pairing::half(settings);
+    node.pair = pairing::pair_settings(settings);
     node.store = pairing::store(settings);
     node.address = pairing::own_address(settings);
     node.engine.global_max_bytes = GlobalMaxSize::of(settings).bytes;
@@ -164,16 +167,16 @@ pub fn node(settings: &Settings) -> io::Result<Box<dyn NodeInterface>> {
     Ok(Box::new(Node::new(node, seed)))
 }
 
-/// Has the logins at all acceptors that name this domain judged by its own realm.
-pub fn judge(
+/// Makes `authenticator` check the logins on all acceptors that name this security domain.
+pub fn set_domain_authenticator(
     options: &mut BrokerOptions,
     settings: &Settings,
     domain: &str,
     authenticator: Arc<dyn Authenticator>,
 ) {
     let member = settings.cluster.user.as_ref();
-    let desk = Arc::new(LoginChecker::new(LoginOptions {
-        authenticator: login_modules::with_members(member, authenticator),
+    let checker = Arc::new(LoginChecker::new(LoginOptions {
+        authenticator: login_modules::with_cluster_user(member, authenticator),
         ..options.login.clone()
     }));
     let named = options
@@ -181,24 +184,25 @@ pub fn judge(
         .iter_mut()
         .flat_map(AcceptorOptions::domains);
     for named in named.filter(|it| it.name == domain) {
-        named.desk = Some(Arc::clone(&desk));
+        named.desk = Some(Arc::clone(&checker));
     }
 }
 
-/// Has the log name the acceptors that are to offer SCRAM and cannot, once their realms are known.
+/// Adds a start-up warning for each acceptor that lists SCRAM but cannot offer it. Call it after the realms are set.
 pub fn warn_of_scram(options: &mut BrokerOptions, settings: &Settings) {
     for acceptor in settings.acceptors.iter().filter(|it| it.offers_scram()) {
-        let Some(door) = options.acceptors.iter().find(|it| it.name == acceptor.name) else {
+        let Some(target) = options.acceptors.iter().find(|it| it.name == acceptor.name) else {
             continue;
         };
-        let mut domains = door.scram.iter().chain(&door.login);
+        let mut domains = target.scram.iter().chain(&target.login);
         let is_known = match domains.find_map(|it| it.desk.as_ref()) {
-            Some(desk) => !desk.methods().is_empty(),
+            Some(checker) => !checker.methods().is_empty(),
             None => !options.login.authenticator.methods().is_empty(),
         };
         if !is_known {
-            options.start_lines.push(Line::server_warn(format!(
-                "{}: acceptor {} does not offer SCRAM: no SCRAMPropertiesLoginModule is in force there (saslLoginConfigScope)",
+            options.start_lines.push(security::SCRAM_UNAVAILABLE.line(format!(
+                "{}: acceptor {} does not offer SCRAM: its realm has no SCRAMPropertiesLoginModule. Add one to \
+                 login.config, or name another realm with saslLoginConfigScope.",
                 acceptor.position, acceptor.name
             )));
         }
@@ -212,18 +216,20 @@ fn secure(
 ) -> Result<(), Vec<BadParameter>> {
     let mut errors = Vec::new();
     for acceptor in &settings.acceptors {
-        let mut doors = options.acceptors.iter_mut();
-        let (Some(tls), Some(door)) = (
+        let mut targets = options.acceptors.iter_mut();
+        let (Some(tls), Some(target)) = (
             acceptor.tls.clone(),
-            doors.find(|door| door.name == acceptor.name),
+            targets.find(|target| target.name == acceptor.name),
         ) else {
             continue;
         };
         match hind_tls::Server::open(tls, folder) {
             Ok((tls, warnings)) => {
-                door.tls = Some(Arc::new(tls));
-                door.closed_reason = None;
-                let warnings = warnings.into_iter().map(Line::server_warn);
+                target.tls = Some(Arc::new(tls));
+                target.closed_reason = None;
+                let warnings = warnings
+                    .iter()
+                    .map(|it| security::CERTIFICATE_NOT_VALID.line(it));
                 options.start_lines.extend(warnings);
             }
             Err(error) => errors.push(bad_parameter(acceptor, &error)),
@@ -301,7 +307,7 @@ fn acceptor_options(
     options.receive_buffer = acceptor.tcp_receive_buffer_size.map(|bytes| bytes as usize);
     options.backlog = acceptor.backlog.unwrap_or(options.backlog);
     if acceptor.tls.is_some() {
-        // Whoever forgets to open them does not serve in the clear.
+        // A caller that does not open the stores must not serve in plaintext.
         options.closed_reason = Some("its key stores have not been opened".to_owned());
     }
     for parameter in &acceptor.parameters {
@@ -324,7 +330,7 @@ fn acceptor_options(
     if acceptor.protocols.contains(&Word::Amqp)
         && let Ok(amqp) = hind_amqp::Options::parse(parameters(acceptor))
     {
-        // Clients put each frame of AMQP into one of their WebSocket.
+        // Clients put each AMQP frame into one WebSocket frame.
         let frame = amqp.frame_size_max as usize;
         options.web_socket_frame_max = options.web_socket_frame_max.max(frame);
     }
@@ -358,7 +364,11 @@ fn bad_parameter(acceptor: &Acceptor, error: &dyn fmt::Display) -> BadParameter 
 fn core(settings: &Settings, acceptor: &Acceptor) -> Result<Machine, BadParameter> {
     let mut options = hind_core::Options::parse(parameters(acceptor))
         .map_err(|error| bad_parameter(acceptor, &error))?;
-    options.cluster_user = settings.cluster.user.as_ref().map(login_modules::member);
+    options.cluster_user = settings
+        .cluster
+        .user
+        .as_ref()
+        .map(login_modules::cluster_credentials);
     options.reach = pairing::reach(settings).into();
     options.connection_ttl_override = settings.periods.connection_ttl_override;
     options.transaction_timeout = settings.periods.transaction_timeout;
@@ -389,7 +399,7 @@ fn amqp(settings: &Settings, acceptor: &Acceptor) -> Result<Machine, BadParamete
             env!("CARGO_PKG_VERSION")
         ),
     );
-    // Complete when the first client comes, as for MQTT.
+    // Completed at the first connection, as for MQTT.
     let complete = OnceLock::new();
     Ok(Arc::new(move |opening: &Opening| {
         let options = complete.get_or_init(|| {
@@ -411,7 +421,7 @@ fn mqtt(settings: &Settings, acceptor: &Acceptor) -> Result<Machine, BadParamete
     let mut options = hind_mqtt::Options::parse(parameters(acceptor))
         .map_err(|error| bad_parameter(acceptor, &error))?;
     options.addresses = settings.wildcards;
-    // Complete when the first client comes: only then is it known who judges the logins here.
+    // Completed at the first connection, because only then is the acceptor's realm known.
     let complete = OnceLock::new();
     Ok(Arc::new(move |opening: &Opening| {
         let options = complete.get_or_init(|| {

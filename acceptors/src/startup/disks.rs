@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The disks of a broker: the lock on its folders, the threads that write, and the way to them. Opened before the node
-//! starts, or, if the store is shared, when its lock is there.
+//! The storage of a broker: the locks on its directories, the disk threads and their queues. It is opened before the node
+//! starts, or for a shared store when the broker has its lock.
 
 use std::fmt;
 use std::io;
@@ -25,11 +25,11 @@ use crate::disk::parking::Parking;
 use crate::disk::space::{Space, Standby};
 use crate::disk::store_lock::StoreLock;
 use crate::disk::volatile::VolatileDisk;
-use crate::logging::lines::Line;
+use crate::logging::catalogue::{journal, pair};
 use crate::options::{BrokerOptions, Directories};
 use crate::runtime::turn::{DiskPort, Turn};
 
-/// Why a broker does not start.
+/// The step of the start that failed, and its cause.
 #[derive(Debug)]
 pub struct StartError {
     what: &'static str,
@@ -56,13 +56,13 @@ pub(crate) fn failing(what: &'static str) -> impl Fn(io::Error) -> StartError {
 pub struct Disks {
     queue: Arc<DiskQueue>,
     bulk: Arc<BulkQueue>,
-    reserve: Arc<Parking>,
+    parking: Arc<Parking>,
     opened: Mutex<Opened>,
     /// The free space and the reserves of their file systems.
     pub(crate) space: Space,
 }
 
-/// What there is once they are open.
+/// The resources that exist while the disks are open.
 #[derive(Default)]
 struct Opened {
     locks: Vec<LockFile>,
@@ -80,8 +80,9 @@ impl fmt::Debug for Disks {
 }
 
 impl Disks {
-    /// None is open yet; what is asked of them waits. Of much writing they tell the `reserve`.
-    pub fn new(options: &BrokerOptions, reserve: Arc<Parking>) -> Self {
+    /// Creates the queues; requests wait in them until [`Disks::open`]. The journal's queue reports sustained writing to
+    /// `parking`.
+    pub fn new(options: &BrokerOptions, parking: Arc<Parking>) -> Self {
         let journal = options.journal.as_ref();
         let longest = journal.map_or(Duration::ZERO, |journal| journal.buffer_timeout);
         let fast = if options.workers > 1 {
@@ -92,11 +93,11 @@ impl Disks {
         let bulk = Arc::new(BulkQueue::default());
         let queue = DiskQueue::new(longest, fast)
             .beside(Arc::clone(&bulk))
-            .served_by(Arc::clone(&reserve));
+            .served_by(Arc::clone(&parking));
         Self {
             queue: Arc::new(queue),
             bulk,
-            reserve,
+            parking,
             opened: Mutex::default(),
             space: Space::default(),
         }
@@ -110,7 +111,7 @@ impl Disks {
         }
     }
 
-    /// Locks the folders and starts the threads; `turn` hears their answers.
+    /// Locks the directories and starts the threads, which submit their completions to `turn`.
     ///
     /// # Errors
     /// The folders cannot be used, or the system refuses threads.
@@ -180,27 +181,29 @@ impl Disks {
             )
             .map_err(failing("the free disk space cannot be measured"))?;
         opened.pool = Some(Arc::clone(disk.pool()));
-        let thread = start_disk(disk, fence.clone(), &self.queue, &self.reserve, turn)?;
+        let thread = start_disk(disk, fence.clone(), &self.queue, &self.parking, turn)?;
         opened.threads.push(thread);
         let thread = start_bulk(bulk, fence, &self.bulk, turn)?;
         opened.threads.push(thread);
         Ok(())
     }
 
-    /// For how long the journal has been busy with what it does now.
+    /// How long the journal has been busy with its current operation.
     pub fn busy_for(&self) -> Option<Duration> {
         self.queue.busy_for()
     }
 
-    /// Begins to prepare journal files ahead, if there are any to prepare and nobody has begun.
+    /// Starts to preallocate journal files, unless there is no journal or that has started already.
     pub fn fill_pool(&self) {
         let pool = self.opened.lock().pool.take();
         if let Some(Err(error)) = pool.map(|pool| pool.start_filling()) {
-            Line::server_warn(format!("journal files cannot be prepared ahead: {error}")).say();
+            journal::PREALLOCATION_FAILED.log(format!(
+                "Cannot start to preallocate journal files: {error}. Writes may be slower."
+            ));
         }
     }
 
-    /// Ends the threads once they have done what is queued, then lets go of the lock; whether they could. A killed broker
+    /// Ends the threads after their queued work, then releases the locks. Returns `false` if a thread panicked. A killed broker
     /// does not `wait` for them.
     pub fn close(&self, wait: bool) -> bool {
         self.queue.close();
@@ -228,7 +231,7 @@ fn lock(options: &BrokerOptions) -> Result<Vec<LockFile>, StartError> {
     let refused = failing("the data directory cannot be locked");
     let journal = &options.directories.journal;
     let lock = LockFile::lock_within(journal, options.lock_patience, |error| {
-        Line::server_info(format!("AMQ221034: Waiting to obtain the lock: {error}")).say();
+        pair::AWAITING_PRIMARY_LOCK.log(format!("Waiting to obtain the lock: {error}"));
     });
     let mut locks = vec![lock.map_err(&refused)?];
     let Some(directory) = &options.directories.lock else {
@@ -237,12 +240,11 @@ fn lock(options: &BrokerOptions) -> Result<Vec<LockFile>, StartError> {
     match data_directory::create(directory).and_then(|()| LockFile::exclude_artemis(directory)) {
         Ok(lock) => locks.push(lock),
         Err(error) if error.kind() == io::ErrorKind::WouldBlock => return Err(refused(error)),
-        Err(error) => Line::server_warn(format!(
+        Err(error) => journal::LOCK_DIRECTORY_FAILED.log(format!(
             "Cannot lock node-manager-lock-directory {}: {error}. Nothing keeps Artemis from starting on this \
              broker's data; make the directory writable.",
             directory.display()
-        ))
-        .say(),
+        )),
     }
     Ok(locks)
 }
@@ -259,7 +261,7 @@ fn sync_at_first_start(directories: &Directories) -> io::Result<()> {
     ])
 }
 
-/// A folder that has to be there, or may be made.
+/// Checks that a directory exists, or creates it if `create` is set.
 pub(crate) fn prepare(directory: &Path, create: bool) -> Result<(), StartError> {
     if directory.as_os_str().is_empty() || directory.is_dir() {
         return Ok(());
@@ -279,11 +281,11 @@ fn start_disk(
     mut disk: Disk,
     fence: Option<Arc<Fence>>,
     queue: &Arc<DiskQueue>,
-    reserve: &Arc<Parking>,
+    parking: &Arc<Parking>,
     turn: &Arc<Turn>,
 ) -> Result<JoinHandle<()>, StartError> {
-    let (turn, reserve) = (Arc::clone(turn), Arc::clone(reserve));
-    let kept = Arc::clone(&reserve);
+    let (turn, parking) = (Arc::clone(turn), Arc::clone(parking));
+    let parked = Arc::clone(&parking);
     let workers = Handle::current();
     let runtime = workers.clone();
     let mut journal: Executor = Box::new(move |requests| disk.execute_all(requests.drain(..)));
@@ -294,16 +296,16 @@ fn start_disk(
         journal,
         Arc::clone(queue),
         move |completions| {
-            reserve.round(&runtime);
+            parking.round(&runtime);
             let inputs = completions.into_iter().map(Input::Disk);
-            match reserve.is_complete() {
+            match parking.is_complete() {
                 true => turn.leave_to_worker(inputs),
                 false => turn.submit_all(inputs),
             }
         },
         // A task from outside wakes a sleeping worker, which then looks at the sockets.
         move || {
-            kept.dismiss();
+            parked.dismiss();
             drop(workers.spawn(std::future::ready(())));
         },
     )

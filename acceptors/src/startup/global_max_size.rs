@@ -4,14 +4,15 @@
 use hind_config::broker::paging::{COMPUTED_GLOBAL_MAX_SIZE, GlobalMaxSize as Written};
 use hind_config::{Effective, Origin, Settings};
 
-use crate::logging::lines::Line;
+use crate::logging::catalogue::limits;
+use crate::logging::line::Line;
 use crate::system::memory::Memory;
 
-/// What is on its way is at most so much, in bytes, however much memory there is.
+/// The upper bound of the backlog limit, in bytes.
 const BACKLOG_MAX: u64 = 64 << 20;
-/// And it may be so much, however little there is.
+/// The lower bound of the backlog limit, in bytes.
 const BACKLOG_MIN: u64 = 1 << 20;
-/// What is on its way may take this part of what messages in memory may take.
+/// The backlog limit is `global-max-size` divided by this.
 const BACKLOG_SHARE: u64 = 8;
 
 /// The limit in force, and where it comes from.
@@ -32,7 +33,7 @@ impl GlobalMaxSize {
         Self::within(settings, Memory::granted())
     }
 
-    /// The limit of these settings with so much memory.
+    /// The limit of these settings with the given memory.
     pub fn within(settings: &Settings, memory: Option<Memory>) -> Self {
         let (bytes, origin) = match settings.limits.global_max_size {
             Written::Bytes(bytes) => (Some(bytes), written(settings)),
@@ -40,7 +41,7 @@ impl GlobalMaxSize {
                 let share = memory.as_ref().map(|memory| share(memory.bytes, percent));
                 let whole = memory
                     .as_ref()
-                    .map_or("a memory that is not known".to_owned(), Memory::to_string);
+                    .map_or("an unknown amount of memory".to_owned(), Memory::to_string);
                 (share, Origin::Computed(format!("{percent}% of {whole}")))
             }
         };
@@ -51,35 +52,35 @@ impl GlobalMaxSize {
         }
     }
 
-    /// How many bytes may be on their way to the node or to the disk: little of what messages may take, because nothing
-    /// counts them there, and never more than [`BACKLOG_MAX`].
+    /// How many bytes may be queued for the node or the disk. `global-max-size` does not count them, so this is a small share
+    /// of it, between 1 and 64 MiB.
     pub fn backlog_limit(&self) -> u64 {
         let share = self.bytes.map_or(u64::MAX, |bytes| bytes / BACKLOG_SHARE);
         share.clamp(BACKLOG_MIN, BACKLOG_MAX)
     }
 
-    /// What is said of it at start; a warning when it limits nothing.
+    /// The lines to log at the start, with a warning if the limit is missing or above the memory.
     pub fn lines(&self) -> Vec<Line> {
         let Some(bytes) = self.bytes else {
-            return vec![Line::server_warn(
-                "the memory of this machine is not known: global-max-size is unlimited unless it is written"
-                    .to_owned(),
+            return vec![limits::MEMORY_UNKNOWN.line(
+                "Cannot determine the available memory, so messages in memory have no global limit. Set global-max-size \
+                 in broker.xml."
             )];
         };
-        let said = format!(
-            "AMQ221057: Global Max Size is being defined as {bytes} bytes ({})",
+        let text = format!(
+            "Global Max Size is being defined as {bytes} bytes ({})",
             self.origin
         );
-        let mut lines = vec![Line::server_info(said)];
+        let mut lines = vec![limits::GLOBAL_MAX_SIZE.line(text)];
         if let Some(memory) = self.memory.as_ref().filter(|memory| bytes > memory.bytes) {
-            lines.push(Line::server_warn(format!(
-                "AMQ222205: OutOfMemoryError possible! global-max-size is {bytes} bytes, but there are only {memory}"
+            lines.push(limits::GLOBAL_MAX_SIZE_TOO_HIGH.line(format!(
+                "OutOfMemoryError possible! global-max-size is {bytes} bytes, but there are only {memory}"
             )));
         }
         lines
     }
 
-    /// The values in force with the number in the place of what it is computed from.
+    /// The effective settings, with the computed size in place of the percentage.
     pub fn effective(&self, settings: &Settings) -> Vec<Effective> {
         let mut effective = settings.effective().to_vec();
         let computed = effective
@@ -93,7 +94,7 @@ impl GlobalMaxSize {
     }
 }
 
-/// So many percent, rounded down.
+/// `percent` of `bytes`, rounded down.
 fn share(bytes: u64, percent: u8) -> u64 {
     let share = u128::from(bytes) * u128::from(percent) / 100;
     u64::try_from(share).unwrap_or(u64::MAX)
@@ -111,7 +112,7 @@ fn written(settings: &Settings) -> Origin {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::logging::lines::Level;
+    use crate::logging::line::Level;
     use crate::system::memory::MemorySource;
 
     fn settings(inside: &str) -> Settings {
@@ -130,7 +131,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_written_is_half_of_the_memory() {
+    fn the_default_is_half_of_the_memory() {
         let settings = settings("");
         let size = GlobalMaxSize::within(&settings, memory(128 << 20));
         let origin = "50% of 134217728 bytes allowed by /g/memory.max";
@@ -152,7 +153,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_rules_and_more_than_there_is_warns() {
+    fn a_configured_size_applies_and_warns_if_it_exceeds_the_memory() {
         let settings = settings("<global-max-size>100M</global-max-size>");
         let roomy = GlobalMaxSize::within(&settings, memory(128 << 20));
         assert_eq!(
@@ -172,7 +173,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_on_its_way_follows_the_memory() {
+    fn the_backlog_limit_follows_the_memory_within_its_bounds() {
         let backlog = |mebibytes: u64| {
             let size = GlobalMaxSize::within(&settings(""), memory(mebibytes << 20));
             size.backlog_limit() >> 20
@@ -184,7 +185,7 @@ mod tests {
     }
 
     #[test]
-    fn another_share_may_be_asked_for_and_without_a_known_memory_there_is_no_limit() {
+    fn a_configured_percentage_applies_and_unknown_memory_gives_no_limit() {
         let settings = settings(
             "<global-max-size-percent-of-jvm-max-memory>25</global-max-size-percent-of-jvm-max-memory>",
         );

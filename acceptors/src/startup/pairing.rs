@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! From what broker.xml says of a pair to what its node and its host are told.
+//! Derives the options for pairs, arbiters and clusters from the settings.
 
 use std::collections::BTreeMap;
 use std::path::Path;
@@ -25,11 +25,14 @@ use crate::options::{Dials, PeerOptions};
 use crate::peer::cluster::ClusterOptions;
 use crate::startup::assembly::BadParameter;
 
-/// Of two neither could be gone.
+#[doc(hidden)]
+pub use crate::compat::pairing::*;
+
+/// With two voters, the loss of either would end the majority.
 const VOTERS_MIN: usize = 3;
 
-/// Which half of a replicated pair this broker is, if it is one.
-pub fn half(settings: &Settings) -> Option<PairSettings> {
+/// The node's settings if this broker belongs to a replicated pair.
+pub fn pair_settings(settings: &Settings) -> Option<PairSettings> {
     let (replication, connection) = replicated(settings)?;
     Some(PairSettings {
         primary: matches!(replication.role, ReplicationRole::Primary { .. }),
@@ -40,7 +43,7 @@ pub fn half(settings: &Settings) -> Option<PairSettings> {
             Peers::Static { connectors, .. } => {
                 match brokers(connectors, &replication.arbiter).as_slice() {
                     [other] => Some(other.as_str().into()),
-                    // In a cluster of several pairs most are of another one.
+                    // In a cluster of several pairs, any of them could be the peer.
                     _ => None,
                 }
             }
@@ -60,17 +63,17 @@ pub fn half(settings: &Settings) -> Option<PairSettings> {
     })
 }
 
-/// Who decides which half of a replicated pair serves, if a third party does. Relative folders are seen from `instance`.
+/// The arbiter of a replicated pair. Relative directories are resolved against `instance`.
 pub fn arbiter(settings: &Settings, instance: &Path) -> Option<ArbiterOptions> {
     match &replicated(settings)?.0.arbiter {
         Arbiter::Witnesses(connectors) => Some(ArbiterOptions::Voters {
             seats: connectors.iter().map(address).collect(),
-            member: member(settings)?,
+            member: cluster_greeting(settings)?,
         }),
         Arbiter::Lock(service) => Some(ArbiterOptions::Lock(lock(service, instance))),
         Arbiter::Members(vote) => Some(ArbiterOptions::Cluster(VoterSearch {
-            member: member(settings)?,
-            enough: enough(vote),
+            member: cluster_greeting(settings)?,
+            enough: voters_needed(vote),
         })),
     }
 }
@@ -85,7 +88,7 @@ fn coordination(role: &ReplicationRole) -> Option<NodeId> {
     }
 }
 
-/// Where a lock is kept.
+/// The options of a lock manager.
 fn lock(service: &LockService, instance: &Path) -> LockOptions {
     match service {
         LockService::File { locks_folder } => LockOptions::Files(instance.join(locks_folder)),
@@ -94,7 +97,7 @@ fn lock(service: &LockService, instance: &Path) -> LockOptions {
     }
 }
 
-/// The locks that decide whether some acceptors are open. Relative folders are seen from `instance`.
+/// The lock coordinators, which open and close acceptors. Relative directories are resolved against `instance`.
 pub fn coordinators(settings: &Settings, instance: &Path) -> Vec<CoordinatorOptions> {
     let all = settings.lock_coordinators.iter();
     let all = all.map(|it| CoordinatorOptions {
@@ -107,22 +110,23 @@ pub fn coordinators(settings: &Settings, instance: &Path) -> Vec<CoordinatorOpti
     all.collect()
 }
 
-/// How many brokers have to vote, if they are to at all.
-fn enough(vote: &Vote) -> Option<usize> {
+/// The number of voters from which the cluster decides; `None` if an isolation policy turns voting off.
+fn voters_needed(vote: &Vote) -> Option<usize> {
     let wanted = vote.quorum_size.unwrap_or_default() as usize;
     vote.isolation_policy
         .is_none()
         .then_some(wanted.max(VOTERS_MIN))
 }
 
-/// Whose brokers this one votes for: those of its cluster. Over a shared disk two would remember in one file.
+/// The cluster credentials that a broker must present to get this one's vote. `None` for a shared store, whose two brokers
+/// would keep their votes in one file.
 pub fn voted_for(settings: &Settings) -> Option<Greeting> {
     let is_shared = matches!(settings.ha_policy, HaPolicy::SharedStore(_));
-    member(settings).filter(|_| !is_shared)
+    cluster_greeting(settings).filter(|_| !is_shared)
 }
 
-/// How members of the cluster greet each other.
-fn member(settings: &Settings) -> Option<Greeting> {
+/// The credentials that cluster members present to each other.
+fn cluster_greeting(settings: &Settings) -> Option<Greeting> {
     let user = settings.cluster.user.as_ref()?;
     Some(Greeting {
         user: user.name.clone(),
@@ -130,7 +134,7 @@ fn member(settings: &Settings) -> Option<Greeting> {
     })
 }
 
-/// Where other brokers are. A single witness among them is none, but of several any may be one, the other half included.
+/// The addresses of the other brokers. A single witness is left out; of several, any may also be a broker, even the peer.
 fn brokers(connectors: &[Connector], arbiter: &Arbiter) -> Vec<String> {
     let is_witness =
         |it: &&Connector| matches!(arbiter, Arbiter::Witnesses(all) if all[..] == [(*it).clone()]);
@@ -138,7 +142,7 @@ fn brokers(connectors: &[Connector], arbiter: &Arbiter) -> Vec<String> {
     brokers.map(address).collect()
 }
 
-/// Which half of a pair over one disk this broker is, if it is one.
+/// The node's settings if this broker belongs to a shared-store pair.
 pub fn store(settings: &Settings) -> Option<StoreSettings> {
     let HaPolicy::SharedStore(store) = &settings.ha_policy else {
         return None;
@@ -156,8 +160,8 @@ pub fn store(settings: &Settings) -> Option<StoreSettings> {
     })
 }
 
-/// How the host finds the other half: the backup keeps a link to the primary, whichever of them serves; of two primaries the one
-/// with the higher address.
+/// How the broker connects to its peer. The backup dials the primary, whichever is active; of two primaries, the one with the
+/// higher address dials.
 pub fn peers(settings: &Settings) -> Option<PeerOptions> {
     let (replication, connection) = replicated(settings)?;
     let dials = match &replication.role {
@@ -174,7 +178,7 @@ pub fn peers(settings: &Settings) -> Option<PeerOptions> {
         Peers::Discovered(group) => (Vec::new(), Some(group.clone())),
     };
     Some(PeerOptions {
-        greeting: member(settings).unwrap_or_default(),
+        greeting: cluster_greeting(settings).unwrap_or_default(),
         dial,
         dials,
         announce: settings.cluster.broadcast_groups.clone(),
@@ -182,7 +186,7 @@ pub fn peers(settings: &Settings) -> Option<PeerOptions> {
     })
 }
 
-/// How it finds the other nodes of its cluster, if it is in one. A pair looks for its other half by itself.
+/// How the broker finds the other nodes of its cluster, if it has one. [`peers`] covers the peer of a pair.
 pub fn cluster(settings: &Settings) -> Option<ClusterOptions> {
     let connection = settings.cluster.connection(None)?;
     let pair = replicated(settings);
@@ -217,14 +221,14 @@ pub fn cluster(settings: &Settings) -> Option<ClusterOptions> {
     })
 }
 
-/// Where the other nodes of its cluster reach a broker that is no half of a pair.
+/// The address at which the cluster reaches a broker that is not part of a pair.
 pub fn own_address(settings: &Settings) -> Option<Arc<str>> {
     let connection = settings.cluster.connection(None)?;
     settings.cluster.user.as_ref()?;
     Some(address(&connection.connector).into())
 }
 
-/// How this broker reaches others. Relative names of files are looked for in the working directory, then in `folder`.
+/// The dialer for the broker's connectors. Relative file names are looked up in the working directory, then in `folder`.
 ///
 /// # Errors
 /// A file or a parameter of TLS cannot be used.
@@ -248,14 +252,14 @@ fn own_connector(settings: &Settings) -> Option<&Connector> {
     Some(&connection.connector)
 }
 
-/// Whether the brokers of its cluster are reached under TLS, as its own connector says it.
+/// Whether the broker's own connector has TLS, which is assumed for the whole cluster.
 pub fn has_tls(settings: &Settings) -> bool {
     let own = own_connector(settings).map(address);
     let mut links = settings.connectors.iter();
     links.any(|link| link.tls.is_some() && Some(&link.address) == own.as_ref())
 }
 
-/// What else clients and brokers have to know to reach a broker of this cluster, as its connector says it.
+/// The parameters of the broker's own connector other than host and port, which clients and brokers need to reach the cluster.
 pub fn reach(settings: &Settings) -> Vec<(String, String)> {
     const ADDRESS: [&str; 2] = ["host", "port"];
     let own = own_connector(settings).map(|own| own.parameters.clone());

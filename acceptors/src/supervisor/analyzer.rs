@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The critical analyzer: what is done about a broker that has been busy with one thing for minutes (`critical-analyzer`).
+//! The critical analyzer: logs, stops or halts a broker whose node or journal is stuck (`critical-analyzer`).
 //!
-//! It has a thread of its own, because whatever it looks for may keep all workers.
+//! It has a thread of its own, because a stuck component may block all workers.
 
 use std::io;
 use std::process;
@@ -12,79 +12,79 @@ use std::time::Duration;
 use hind_config::broker::core::{CriticalAnalyzer, CriticalAnalyzerPolicy};
 use tokio::sync::{mpsc, watch};
 
-use crate::logging::lines::Line;
+use crate::logging::catalogue::server;
 use crate::runtime::turn::Turn;
 use crate::startup::disks::Disks;
 
-/// How a process ends that halts itself, as Artemis does.
-const HALTED: i32 = 70;
+#[doc(hidden)]
+pub use crate::compat::analyzer::*;
 
-/// What it looks at, and whom it tells.
+/// The exit status of a halt, as in Artemis.
+const HALT_STATUS: i32 = 70;
+
+/// The components that the analyzer monitors, and its means to stop the broker.
 #[derive(Debug)]
-pub struct Ward {
+pub struct Monitored {
     pub turn: Weak<Turn>,
     pub disks: Weak<Disks>,
-    /// Whether clients are served. A broker that only begins to may read its journal for long.
+    /// Whether clients are served. Until then, loading the journal may legitimately take long.
     pub serves: watch::Receiver<bool>,
     /// Stops the broker in order.
     pub stop: mpsc::UnboundedSender<()>,
 }
 
-/// Looks on until the broker is gone.
+/// Starts the analyzer's thread, which runs until the broker is dropped.
 ///
 /// # Errors
 /// The thread cannot be started.
-pub fn start(settings: &CriticalAnalyzer, ward: Ward) -> io::Result<()> {
+pub fn start(settings: &CriticalAnalyzer, monitored: Monitored) -> io::Result<()> {
     let CriticalAnalyzer {
         check_period,
         policy,
         ..
     } = *settings;
-    let mut suspicion = Suspicion::new(settings.timeout);
-    let look_on = move || {
-        let mut said = false;
+    let mut detector = StallDetector::new(settings.timeout);
+    let monitor = move || {
+        let mut has_reported = false;
         loop {
             thread::sleep(check_period);
-            let Some(busy) = ward.busy() else { return };
-            let Some(part) = suspicion.look(busy) else {
-                said = false;
+            let Some(busy) = monitored.busy() else { return };
+            let Some(component) = detector.check(busy) else {
+                has_reported = false;
                 continue;
             };
             match policy {
-                CriticalAnalyzerPolicy::Log if said => {}
+                CriticalAnalyzerPolicy::Log if has_reported => {}
                 CriticalAnalyzerPolicy::Log => {
-                    say(format!("AMQ224081: The component {part} is not responsive"));
+                    server::UNRESPONSIVE
+                        .log(format!("The component {component} is not responsive"));
                 }
-                CriticalAnalyzerPolicy::Shutdown if !said => {
-                    say(format!(
-                        "AMQ224080: The broker is stopped, as the component {part} is not responsive"
+                CriticalAnalyzerPolicy::Shutdown if !has_reported => {
+                    server::STOPPING_UNRESPONSIVE.log(format!(
+                        "The broker is stopped, as the component {component} is not responsive"
                     ));
-                    // Whoever would hear it may be gone.
-                    let _ = ward.stop.send(());
+                    // The supervisor may have ended already.
+                    let _ = monitored.stop.send(());
                 }
-                // Also if an orderly stop has come to nothing.
+                // Also if the orderly stop has not completed by the next check.
                 CriticalAnalyzerPolicy::Halt | CriticalAnalyzerPolicy::Shutdown => {
-                    say(format!(
-                        "AMQ224079: The process is killed, as the component {part} is not responsive"
+                    server::HALTED.log(format!(
+                        "The process is killed, as the component {component} is not responsive"
                     ));
-                    process::exit(HALTED);
+                    process::exit(HALT_STATUS);
                 }
             }
-            said = true;
+            has_reported = true;
         }
     };
     let thread = thread::Builder::new().name("hind-analyzer".to_owned());
-    thread.stack_size(128 * 1024).spawn(look_on).map(drop)
-}
-
-fn say(text: String) {
-    Line::server_error(text).say();
+    thread.stack_size(128 * 1024).spawn(monitor).map(drop)
 }
 
 type Busy = [(&'static str, Option<Duration>); 2];
 
-impl Ward {
-    /// For how long each part has been busy with one thing; `None` when the broker is gone.
+impl Monitored {
+    /// How long each component has been busy with one operation; `None` when the broker is gone.
     fn busy(&self) -> Option<Busy> {
         let (turn, disks): (Arc<Turn>, Arc<Disks>) = (self.turn.upgrade()?, self.disks.upgrade()?);
         Some(match *self.serves.borrow() {
@@ -94,13 +94,14 @@ impl Ward {
     }
 }
 
-/// A part is stuck that is found late twice in a row: after a machine has slept, everything is late once.
-struct Suspicion {
+/// Reports a component that exceeds the timeout at two checks in a row. One is not enough: after the machine was suspended,
+/// every component is late once.
+struct StallDetector {
     timeout: Duration,
     late: Option<&'static str>,
 }
 
-impl Suspicion {
+impl StallDetector {
     fn new(timeout: Duration) -> Self {
         Self {
             timeout,
@@ -108,10 +109,10 @@ impl Suspicion {
         }
     }
 
-    fn look(&mut self, busy: Busy) -> Option<&'static str> {
+    fn check(&mut self, busy: Busy) -> Option<&'static str> {
         let is_late = |time: Option<Duration>| time.is_some_and(|time| time >= self.timeout);
         let late = busy.into_iter().find(|(_, time)| is_late(*time));
-        let late = late.map(|(part, _)| part);
+        let late = late.map(|(component, _)| component);
         let before = std::mem::replace(&mut self.late, late);
         late.filter(|_| late == before)
     }
@@ -122,18 +123,18 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_part_is_stuck_that_is_late_twice_in_a_row() {
-        let mut suspicion = Suspicion::new(Duration::from_secs(2));
-        let mut look = |node, journal| {
+    fn a_component_that_is_late_twice_in_a_row_is_stuck() {
+        let mut detector = StallDetector::new(Duration::from_secs(2));
+        let mut check = |node, journal| {
             let seconds = |time: Option<u64>| time.map(Duration::from_secs);
-            suspicion.look([("node", seconds(node)), ("journal", seconds(journal))])
+            detector.check([("node", seconds(node)), ("journal", seconds(journal))])
         };
-        assert_eq!(look(None, Some(1)), None);
-        assert_eq!(look(None, Some(9)), None);
-        assert_eq!(look(None, None), None);
-        assert_eq!(look(None, Some(2)), None);
-        assert_eq!(look(None, Some(3)), Some("journal"));
-        assert_eq!(look(Some(2), Some(4)), None);
-        assert_eq!(look(Some(3), None), Some("node"));
+        assert_eq!(check(None, Some(1)), None);
+        assert_eq!(check(None, Some(9)), None);
+        assert_eq!(check(None, None), None);
+        assert_eq!(check(None, Some(2)), None);
+        assert_eq!(check(None, Some(3)), Some("journal"));
+        assert_eq!(check(Some(2), Some(4)), None);
+        assert_eq!(check(Some(3), None), Some("node"));
     }
 }

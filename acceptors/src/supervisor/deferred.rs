@@ -24,19 +24,19 @@ pub use crate::compat::deferred::*;
 pub enum DeferredEffect {
     /// A command to the host.
     Door(HostCommand),
-    /// Something to log.
+    /// A notice of the engine, for the log.
     Notice(Notice),
-    /// Something to log about the pair.
+    /// An event of the pair, for the log.
     Turning(HaEvent),
-    /// Something to ask the arbiter.
+    /// A request to the arbiter.
     Arbiter(Asked),
-    /// How it stands with the lock of a coordinator; to be answered when its acceptors are open or closed.
+    /// The new state of a coordinator's lock. The sender is answered when its acceptors have opened or closed.
     Lock(Arc<str>, LockState, oneshot::Sender<()>),
-    /// Acceptors that are to close for good, and those that are to open.
+    /// The names of the acceptors to remove, and the acceptors to add.
     Rebuild(Vec<String>, Vec<AcceptorOptions>),
-    /// Something about the lock of a shared store.
+    /// A request about the lock of a shared store.
     Store(StoreRequest),
-    /// So many notices came faster than they could be logged, and are lost.
+    /// The number of notices that were dropped because the queue was full.
     Lost(u64),
     /// The node panicked.
     NodeBroke,
@@ -59,27 +59,27 @@ impl DeferredEffects {
     /// Notices that may wait to be logged.
     const NOTICES_MAX: usize = 10_000;
 
-    /// Adds the doors and notices of a turn. Doors open before the log says that the broker is active: whoever waits
-    /// for that line connects at once.
+    /// Takes the host commands and notices of a turn. Acceptors open before the log says that the broker is active, because
+    /// scripts connect as soon as they see that line.
     pub fn add(&self, effects: &mut Effects) {
-        let (doors, notices) = (&mut effects.doors, &mut effects.notices);
+        let (commands, notices) = (&mut effects.doors, &mut effects.notices);
         let mut list = self.list.lock();
         // A backup, too, is announced only after its acceptors have opened.
-        if matches!(doors.first(), Some(HostCommand::Ajar)) {
+        if matches!(commands.first(), Some(HostCommand::Ajar)) {
             list.deferred
-                .push_back(DeferredEffect::Door(doors.remove(0)));
+                .push_back(DeferredEffect::Door(commands.remove(0)));
         }
         list.deferred
             .extend(effects.turnings.drain(..).map(DeferredEffect::Turning));
         list.deferred
             .extend(effects.arbiter.drain(..).map(DeferredEffect::Arbiter));
-        // A broker that ends has written what it leaves before it lets go.
+        // A stopping broker writes its final state to the store before it releases the lock.
         list.deferred
             .extend(effects.store.drain(..).map(DeferredEffect::Store));
         for notice in notices.drain(..) {
             if matches!(notice, Notice::Active) {
                 list.deferred
-                    .extend(doors.drain(..).map(DeferredEffect::Door));
+                    .extend(commands.drain(..).map(DeferredEffect::Door));
             }
             if list.deferred.len() < Self::NOTICES_MAX {
                 list.deferred.push_back(DeferredEffect::Notice(notice));
@@ -88,12 +88,12 @@ impl DeferredEffects {
             }
         }
         list.deferred
-            .extend(doors.drain(..).map(DeferredEffect::Door));
+            .extend(commands.drain(..).map(DeferredEffect::Door));
         drop(list);
         self.added.notify_one();
     }
 
-    /// Adds one that no turn has left.
+    /// Adds an effect that does not come from a turn.
     pub fn put(&self, effect: DeferredEffect) {
         self.list.lock().deferred.push_back(effect);
         self.added.notify_one();

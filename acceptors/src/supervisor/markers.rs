@@ -6,7 +6,10 @@ use std::fs;
 use std::path::Path;
 use std::time::Duration;
 
-/// How often the directory is looked at.
+#[doc(hidden)]
+pub use crate::compat::markers::*;
+
+/// The interval at which the directory is polled.
 pub const PERIOD: Duration = Duration::from_millis(500);
 
 /// What a marker asks for.
@@ -14,15 +17,15 @@ pub const PERIOD: Duration = Duration::from_millis(500);
 pub enum Marker {
     /// Stop in order.
     Stop,
-    /// End at once.
+    /// Exit at once.
     Kill,
-    /// Serve although the other half of the pair may hold newer messages.
+    /// Force activation, although the peer may hold newer messages.
     Activate,
 }
 
-/// Looks for a marker and removes it. Left-overs of the last run are removed by looking once before the start.
-/// `KILL_ME` is obeyed only if that is allowed, and left alone otherwise.
-pub fn look(directory: &Path, kill_allowed: bool) -> Option<Marker> {
+/// Removes one marker file and returns its request. One call before the start discards a marker of the previous run. `KILL_ME`
+/// is left in place unless `kill_allowed`.
+pub fn take(directory: &Path, kill_allowed: bool) -> Option<Marker> {
     let found = |name| fs::remove_file(directory.join(name)).is_ok();
     if kill_allowed && found("KILL_ME") {
         Some(Marker::Kill)

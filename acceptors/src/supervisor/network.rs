@@ -6,12 +6,12 @@ use std::io;
 use tokio::{runtime, time};
 
 use super::markers::{self, Marker};
-use crate::network_check::until_back;
+use crate::network_check::until_healthy;
 use crate::options::BrokerOptions;
 use crate::system::signals::Signals;
 
-/// Waits until the network is there, if the broker is to look at it. `stopped`: it was not there, and the broker was stopped
-/// for that. Whether the broker may start now; otherwise it has been told to end.
+/// Waits until the network check passes, if one is configured. `stopped`: the broker has just been stopped by that check.
+/// Returns `false` if a signal or marker file asks the broker to exit first.
 ///
 /// # Errors
 /// The system refuses threads or signals.
@@ -25,23 +25,23 @@ pub fn wait_for_network(options: &BrokerOptions, stopped: bool) -> io::Result<bo
     runtime.block_on(async {
         let mut signals = options.signals.then(Signals::new).transpose()?;
         if let Some(directory) = options.marker_directory.as_deref().filter(|_| !stopped) {
-            // Left over from the last run: it was meant for that one.
-            markers::look(directory, true);
+            // A marker file that exists already was meant for the previous run.
+            markers::take(directory, true);
         }
         tokio::select! {
-            () = until_back(check, &options.name, stopped) => Ok(true),
+            () = until_healthy(check, &options.name, stopped) => Ok(true),
             () = Signals::next(&mut signals) => Ok(false),
-            () = until_told_to_stop(options) => Ok(false),
+            () = until_stop_marker(options) => Ok(false),
         }
     })
 }
 
-async fn until_told_to_stop(options: &BrokerOptions) {
+async fn until_stop_marker(options: &BrokerOptions) {
     let Some(directory) = &options.marker_directory else {
         return std::future::pending().await;
     };
-    let look = || markers::look(directory, options.kill_allowed);
-    while !matches!(look(), Some(Marker::Stop | Marker::Kill)) {
+    let marker = || markers::take(directory, options.kill_allowed);
+    while !matches!(marker(), Some(Marker::Stop | Marker::Kill)) {
         time::sleep(markers::PERIOD).await;
     }
 }

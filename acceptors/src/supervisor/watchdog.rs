@@ -1,35 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Notices turns that take too long: everybody waits for them.
+//! Detects turns that take too long, because they stall all clients.
 
 use std::time::Duration;
 
-use crate::logging::lines::Line;
+use crate::logging::catalogue::server;
+use crate::logging::line::Line;
 use crate::runtime::turn::Turn;
 
-/// How often the turn is looked at.
+/// The interval between two checks.
 pub const PERIOD: Duration = Duration::from_secs(1);
 
-/// Remembers whether the running turn has been complained about.
+/// Warns once about each slow turn.
 #[derive(Debug, Default)]
 pub struct Watchdog {
-    complained: bool,
+    has_warned: bool,
 }
 
 impl Watchdog {
     /// A turn is meant to take a millisecond.
     const TOO_LONG: Duration = Duration::from_secs(1);
 
-    /// Says so, once per turn, when the turn that runs now takes too long.
-    pub fn look(&mut self, turn: &Turn) -> Option<Line> {
+    /// The warning to log, if the running turn is too slow and has not been reported yet.
+    pub fn check(&mut self, turn: &Turn) -> Option<Line> {
         let Some(running) = turn.running_for().filter(|it| *it > Self::TOO_LONG) else {
-            self.complained = false;
+            self.has_warned = false;
             return None;
         };
-        if std::mem::replace(&mut self.complained, true) {
+        if std::mem::replace(&mut self.has_warned, true) {
             return None;
         }
-        Some(Line::server_warn(format!(
-            "the broker has been busy with one turn for {:.1} seconds: all clients wait",
+        Some(server::SLOW_TURN.line(format!(
+            "The broker has been busy with one batch of commands for {:.1} seconds, and all clients wait. Check the host \
+             for CPU starvation or swapping.",
             running.as_secs_f64()
         )))
     }

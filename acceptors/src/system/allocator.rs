@@ -1,13 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Memory that is freed goes back to the system: what the start has used, and all of it where there is little.
+//! Makes glibc return freed memory to the system: once after the start, and continuously where memory is scarce.
 
-/// Below this `global-max-size`, in bytes, memory is little.
-pub const LITTLE: u64 = 256 << 20;
+#[doc(hidden)]
+pub use crate::compat::allocator::*;
 
-/// Has glibc keep one heap instead of some for each thread, and give back what is larger than 256 KiB as soon as it is
-/// freed: what pages are read into and what many threads hold in turn would otherwise stay, half used, and a control
-/// group of 128 MiB is lost on that. Does nothing under another C library.
-pub fn be_frugal() {
+/// Below this `global-max-size`, in bytes, the broker calls [`minimize_retention`].
+pub const LOW_MEMORY_BYTES: u64 = 256 << 20;
+
+/// Makes glibc use one arena for all threads, and unmap blocks above 256 KiB as soon as they are freed. Otherwise page buffers
+/// and per-thread arenas stay half used, which exhausts a control group of 128 MiB. Does nothing under another C library.
+pub fn minimize_retention() {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     #[expect(
         unsafe_code,
@@ -20,9 +22,9 @@ pub fn be_frugal() {
     }
 }
 
-/// Gives back what has been freed so far. Recovery reads the log in large parts, and glibc keeps what they were read into
-/// for the next one of that size, which may never come. Does nothing under another C library.
-pub fn give_back() {
+/// Returns freed memory to the system. Recovery reads the journal into large buffers, which glibc would keep for later
+/// allocations of that size. Does nothing under another C library.
+pub fn trim() {
     #[cfg(all(target_os = "linux", target_env = "gnu"))]
     #[expect(
         unsafe_code,

@@ -24,7 +24,7 @@ impl Clock {
         Self { origin: uptime() }
     }
 
-    /// What time it is.
+    /// The current monotonic and wall-clock time.
     pub fn now(&self) -> Now {
         Now {
             monotonic: self.monotonic(),

@@ -8,7 +8,7 @@ use rustix::rand::{GetRandomFlags, getrandom};
 /// A seed for one connection.
 ///
 /// # Errors
-/// The system has no randomness to give (a kernel older than 3.17, or a forbidding sandbox).
+/// `getrandom` is unavailable: the kernel is older than 3.17, or a sandbox forbids it.
 pub fn seed() -> io::Result<u64> {
     bytes().map(u64::from_ne_bytes)
 }

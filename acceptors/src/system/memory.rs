@@ -5,21 +5,21 @@ use std::fmt;
 use std::fs;
 use std::path::{Path, PathBuf};
 
-/// What the process may use, and who says so.
+/// The memory that the process may use, and the source of that limit.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Memory {
-    /// How many bytes.
+    /// The limit in bytes.
     pub bytes: u64,
-    /// Who says so.
+    /// What sets the limit.
     pub source: MemorySource,
 }
 
-/// Who limits the memory.
+/// The source of a memory limit.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum MemorySource {
-    /// There is no more in the machine.
+    /// The machine's physical memory.
     Machine,
-    /// A control group: the file that says so, `memory.max` (version 2) or `memory.limit_in_bytes` (version 1).
+    /// A control group, by the file with its limit: `memory.max` (version 2) or `memory.limit_in_bytes` (version 1).
     ControlGroup(PathBuf),
 }
 
@@ -35,12 +35,12 @@ impl fmt::Display for Memory {
 }
 
 impl Memory {
-    /// What this process has been granted now; `None` where the system does not say.
+    /// The current limit of this process; `None` if the system does not report one.
     pub fn granted() -> Option<Self> {
         Self::under(Path::new("/"))
     }
 
-    /// The same for the system whose files are seen under `root`.
+    /// As [`Memory::granted`], with the system's files below `root`.
     fn under(root: &Path) -> Option<Self> {
         let groups = ControlGroups::of_this_process(root)
             .map(|groups| groups.limits(root))
@@ -103,7 +103,7 @@ impl ControlGroups {
                 .lines()
                 .find_map(|line| mount(line, kind, option));
             if let (Some(group), Some((top, mount))) = (group, mount) {
-                // The group as seen from the mount: one outside of what is mounted is as high as can be looked.
+                // The group relative to the mount. For a group outside the mounted part, only the top of the mount is visible.
                 let below = Path::new(group).strip_prefix(top).unwrap_or(Path::new(""));
                 limits.extend(limits_upwards(root, Path::new(mount), below, file));
             }
@@ -153,7 +153,7 @@ mod tests {
 
     const V2: &str = "30 23 0:26 / /sys/fs/cgroup rw,nosuid - cgroup2 cgroup2 rw,nsdelegate\n";
 
-    /// A system of these files; what it grants.
+    /// The limit on a system with these files.
     fn granted(files: &[(&str, &str)]) -> Option<String> {
         let root = tempfile::tempdir().expect("a directory");
         for (name, text) in files {
@@ -214,7 +214,7 @@ mod tests {
     }
 
     #[test]
-    fn version_1_the_memory_controller_is_asked_and_its_no_limit_is_none() {
+    fn version_1_the_memory_controller_limits_unless_it_is_unlimited() {
         let files = |own| {
             granted(&[
                 ("proc/meminfo", "MemTotal: 2048 kB\n"),
@@ -298,7 +298,7 @@ mod tests {
     }
 
     #[test]
-    fn version_1_the_limits_of_the_groups_around_count_too() {
+    fn version_1_the_limits_of_parent_groups_count_too() {
         let limited = |own, around| {
             granted(&[
                 ("proc/meminfo", "MemTotal:        8046412 kB\n"),
@@ -368,7 +368,7 @@ mod tests {
     }
 
     #[test]
-    fn files_that_say_nothing_of_use_limit_nothing() {
+    fn malformed_control_group_files_set_no_limit() {
         for (cgroup, mountinfo, max) in [
             ("", V2, "100\n"),
             ("0::/a\n", "", "100\n"),
@@ -389,7 +389,7 @@ mod tests {
     }
 
     #[test]
-    fn this_machine_grants_something() {
+    fn the_memory_of_this_machine_is_found() {
         let memory = Memory::granted().expect("a system with /proc");
         assert!(memory.bytes > 1 << 20, "{memory}");
     }

@@ -6,7 +6,7 @@ use std::io;
 
 use tokio::signal::unix::{Signal, SignalKind, signal};
 
-use crate::logging::lines::Line;
+use crate::logging::line::Line;
 
 /// SIGTERM, SIGINT, SIGHUP and SIGQUIT.
 #[derive(Debug)]
@@ -19,10 +19,10 @@ pub struct Signals {
 }
 
 impl Signals {
-    /// Takes them from now on; for a process, once. Must be called inside a runtime.
+    /// Installs the handlers, which stay for the life of the process. Must be called inside a runtime.
     ///
     /// # Errors
-    /// The system refuses.
+    /// A handler cannot be installed.
     pub fn new() -> io::Result<Self> {
         let hangup = SignalKind::hangup();
         Ok(Self {
@@ -57,7 +57,7 @@ impl Signals {
                 _ = int.recv() => return,
                 Some(()) = async { hangup.as_mut()?.recv().await } => return,
                 _ = quit.recv() => {
-                    Line::server_info(format!("State on SIGQUIT: {}; {}", state(), process())).say();
+                    Line::server_info(format!("State on SIGQUIT: {}; {}", state(), process())).log();
                 }
             }
         }

@@ -17,7 +17,7 @@ fn seen() -> Arc<Seen> {
 }
 
 #[test]
-fn a_client_logs_in_and_what_it_puts_is_answered_when_it_is_on_disk() {
+fn a_durable_send_is_answered_when_it_is_on_disk() {
     let (seen, directory) = (seen(), TempDir::new().expect("a directory"));
     let broker = start(&seen, durable_options(&seen, directory.path()));
     let mut client = Client::login(address(&broker));
@@ -34,7 +34,7 @@ fn a_client_logs_in_and_what_it_puts_is_answered_when_it_is_on_disk() {
 }
 
 #[test]
-fn answers_to_one_client_come_in_order_whoever_runs_the_turn() {
+fn answers_to_one_client_come_in_order_whichever_worker_runs_the_turn() {
     let (seen, directory) = (seen(), TempDir::new().expect("a directory"));
     let broker = start(&seen, durable_options(&seen, directory.path()));
     let address = address(&broker);
@@ -63,7 +63,7 @@ fn answers_to_one_client_come_in_order_whoever_runs_the_turn() {
 }
 
 #[test]
-fn without_persistence_puts_are_answered_all_the_same() {
+fn without_persistence_durable_sends_are_still_answered() {
     let seen = seen();
     let broker = start(&seen, options(&seen));
     let mut client = Client::login(address(&broker));
@@ -97,7 +97,7 @@ fn a_client_whose_send_buffer_is_smaller_than_a_frame_does_not_wait_for_a_delaye
 }
 
 #[test]
-fn a_wrong_login_is_answered_late_and_a_right_one_remembered() {
+fn a_failed_login_is_answered_late_and_a_successful_one_is_cached() {
     let seen = seen();
     let mut options = options(&seen);
     options.login.failure_delay = Duration::from_millis(150);
@@ -156,7 +156,7 @@ fn a_violation_is_answered_and_the_connection_closed() {
 }
 
 #[test]
-fn a_client_that_says_nothing_or_half_a_line_is_closed_after_the_handshake_timeout() {
+fn a_client_that_sends_nothing_or_half_a_line_is_closed_after_the_handshake_timeout() {
     let seen = seen();
     let mut options = options(&seen);
     options.acceptors[0].handshake_timeout = Some(Duration::from_millis(200));
@@ -179,7 +179,7 @@ fn a_client_that_says_nothing_or_half_a_line_is_closed_after_the_handshake_timeo
 }
 
 #[test]
-fn a_client_beyond_the_limit_is_closed_and_its_place_is_free_again() {
+fn a_client_beyond_the_limit_is_closed_and_a_disconnect_frees_a_slot() {
     let seen = seen();
     let mut options = options(&seen);
     options.acceptors[0].connections_allowed = Some(2);
@@ -190,7 +190,7 @@ fn a_client_beyond_the_limit_is_closed_and_its_place_is_free_again() {
     assert!(Client::connect(address).is_closed());
     drop(first);
     Seen::await_at_least(&seen.disconnected, 1);
-    // The place is given back a moment after the node knows.
+    // The slot is freed a moment after the node learns of the disconnect.
     let again = std::iter::repeat_with(|| {
         let mut client = Client::connect(address);
         let _ = client.socket.write_all(b"login ann\n");
@@ -275,7 +275,7 @@ fn a_large_frame_arrives_over_many_reads() {
 }
 
 #[test]
-fn a_client_gone_without_a_word_leaves_once() {
+fn a_dropped_connection_is_reported_to_the_node_once() {
     let seen = seen();
     let broker = start(&seen, options(&seen));
     let address = address(&broker);
@@ -292,7 +292,7 @@ fn a_client_gone_without_a_word_leaves_once() {
 }
 
 #[test]
-fn machines_and_nodes_are_told_when_their_deadline_has_come() {
+fn protocol_machines_and_the_node_are_woken_at_their_deadlines() {
     let seen = seen();
     let broker = start(&seen, options(&seen));
     let mut client = Client::login(address(&broker));
@@ -303,7 +303,7 @@ fn machines_and_nodes_are_told_when_their_deadline_has_come() {
 }
 
 #[test]
-fn a_broker_that_stops_tells_its_clients() {
+fn a_stopping_broker_notifies_its_clients() {
     let seen = seen();
     let broker = start(&seen, options(&seen));
     let address = address(&broker);
@@ -317,7 +317,7 @@ fn a_broker_that_stops_tells_its_clients() {
 }
 
 #[test]
-fn a_broker_stops_though_clients_neither_speak_nor_read() {
+fn a_broker_stops_though_clients_neither_write_nor_read() {
     let seen = seen();
     let mut options = options(&seen);
     options.stop_grace = Duration::from_millis(200);
@@ -334,7 +334,7 @@ fn a_broker_stops_though_clients_neither_speak_nor_read() {
 }
 
 #[test]
-fn a_port_that_is_taken_fails_the_broker_and_opens_no_other_door() {
+fn a_port_that_is_taken_fails_the_broker_and_opens_no_other_acceptor() {
     let seen = seen();
     let taken = TcpListener::bind((Ipv4Addr::LOCALHOST, 0)).expect("binds");
     let mut options = options(&seen);
@@ -377,7 +377,7 @@ fn a_broker_that_may_not_be_killed_leaves_the_marker_alone() {
 }
 
 #[test]
-fn the_node_is_told_how_full_the_disk_is() {
+fn disk_usage_is_reported_to_the_node_periodically() {
     let (seen, directory) = (seen(), TempDir::new().expect("a directory"));
     let mut options = durable_options(&seen, directory.path());
     options.disk_scan_period = Some(Duration::from_millis(20));
@@ -399,7 +399,7 @@ fn one_data_directory_serves_one_broker_at_a_time() {
 }
 
 #[test]
-fn protocols_not_built_or_not_spoken_are_closed_at_once_on_a_shared_port() {
+fn unimplemented_and_disabled_protocols_are_closed_at_once_on_a_shared_port() {
     let seen = seen();
     let mut options = options(&seen);
     options.acceptors[0].protocols.push(Served {
@@ -418,7 +418,7 @@ fn protocols_not_built_or_not_spoken_are_closed_at_once_on_a_shared_port() {
 }
 
 #[test]
-fn every_host_of_an_acceptor_is_listened_at() {
+fn an_acceptor_listens_on_each_of_its_hosts() {
     let seen = seen();
     let mut options = options(&seen);
     options.acceptors[0].hosts = vec!["127.0.0.1".into(), "127.0.0.2".into()];

@@ -204,17 +204,17 @@ fn a_turn_that_takes_too_long_is_complained_about_once() {
         }
     });
     let mut watchdog = Watchdog::default();
-    assert_eq!(watchdog.look(&turn), None);
+    assert_eq!(watchdog.check(&turn), None);
     std::thread::scope(|scope| {
         scope.spawn(|| turn.submit(Input::Start));
         let line = loop {
-            match watchdog.look(&turn) {
+            match watchdog.check(&turn) {
                 Some(line) => break line,
                 None => std::thread::sleep(Duration::from_millis(20)),
             }
         };
-        assert!(line.text.contains("busy with one turn"), "{}", line.text);
-        assert_eq!(watchdog.look(&turn), None, "once is enough");
+        assert!(line.text.contains("busy with one batch"), "{}", line.text);
+        assert_eq!(watchdog.check(&turn), None, "once is enough");
         release.send(()).expect("the node waits");
     });
     assert_eq!(turn.running_for(), None);

@@ -79,7 +79,7 @@ fn frames_of_either_kind_come_in_and_binary_ones_go_out() {
 }
 
 #[test]
-fn text_goes_out_where_the_acceptor_says_so() {
+fn the_text_encoder_type_sends_text_frames() {
     let (_, broker) = broker(|acceptor| acceptor.web_socket_text = true);
     let (mut socket, chosen) = open(address(&broker), "").expect("opens");
     assert_eq!(chosen, None);
@@ -111,7 +111,7 @@ fn mqtt_6_0_0_1_mqtt_is_spoken_in_binary_frames_only() {
 }
 
 #[test]
-fn a_sub_protocol_that_is_not_spoken_is_refused() {
+fn an_unsupported_sub_protocol_is_refused() {
     let (seen, broker) = broker(|_| {});
     assert!(open(address(&broker), "mqtt").is_none());
     assert!(open(address(&broker), "soap, v12.stomp").is_some());

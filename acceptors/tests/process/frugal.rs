@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What glibc is told where memory is little, in a process of its own because that cannot be taken back.
+//! The allocator settings for scarce memory. They cannot be undone, so the test has a process of its own.
 
 use std::sync::Arc;
 
 use crate::toy::resident;
 use hind_acceptors::system::allocator;
 
-/// Fills and frees buffers of a read from a page in several threads, and keeps something small from in between.
+/// Fills and frees page-sized buffers in several threads, and keeps small allocations from in between.
 fn churn(kept: &mut Vec<Arc<[u8]>>) {
     const THREADS: usize = 4;
     const ROUNDS: usize = 40;
@@ -29,9 +29,9 @@ fn churn(kept: &mut Vec<Arc<[u8]>>) {
 }
 
 #[test]
-fn what_is_freed_is_given_back_whatever_small_things_stand_between() {
+fn freed_buffers_return_to_the_system_despite_small_allocations_between_them() {
     crate::isolated(|| {
-        allocator::be_frugal();
+        allocator::minimize_retention();
         let mut kept = Vec::new();
         churn(&mut kept);
         let before = resident();

@@ -38,12 +38,12 @@ fn a_run_leaves_the_lines_that_scripts_wait_for() {
         options.acceptors.push(amqp);
         let mut closed = toy::acceptor(&seen);
         closed.name = "secure".into();
-        closed.closed_reason = Some("sslEnabled is not built yet".into());
+        closed.closed_reason = Some("its key store is missing".into());
         options.acceptors.push(closed);
         let broker = start(&seen, options);
         let addresses = broker.addresses();
         let [(_, address), (_, amqp)] = addresses[..] else {
-            panic!("two doors are open, not {addresses:?}");
+            panic!("two acceptors are open, not {addresses:?}");
         };
         for _ in 0..5 {
             let mut client = Client::connect(amqp);
@@ -64,10 +64,10 @@ fn a_run_leaves_the_lines_that_scripts_wait_for() {
             "AMQ221013: Using Hind Journal",
             "AMQ221043: Protocol module found: [hind-stomp]. Adding protocol support for: STOMP",
             &format!("AMQ221020: Started EPOLL Acceptor at 127.0.0.1:{port} for protocols [STOMP]"),
-            "acceptor secure stays closed: sslEnabled is not built yet",
+            "HIND2008: Acceptor secure is not started: its key store is missing",
             "AMQ221007: Server is now active",
             "AMQ221001: Hind Message Broker version",
-            "which speaks AMQP: that protocol is not built yet",
+            "the client uses AMQP, which Hind does not implement",
             "AMQ222067: Connection failure has been detected: bad [toy 1.1]",
             "AMQ221002: Hind Message Broker version",
         ];
@@ -86,7 +86,7 @@ fn a_run_leaves_the_lines_that_scripts_wait_for() {
             );
         }
         assert_eq!(
-            text.matches("which speaks AMQP").count(),
+            text.matches("the client uses AMQP").count(),
             1,
             "once a minute"
         );

@@ -177,7 +177,7 @@ fn broker_options(
         .flat_map(|realms| &realms.acceptors)
     {
         let modules = modules(instance, configuration, realm)?;
-        assembly::judge(&mut options, settings, &realm.name, modules);
+        assembly::set_domain_authenticator(&mut options, settings, &realm.name, modules);
     }
     assembly::warn_of_scram(&mut options, settings);
     options.marker_directory = Some(folder.to_path_buf());

@@ -336,7 +336,7 @@ fn files_that_change_while_the_broker_runs_count_at_once() {
         "<addresses><address name=\"new\"><anycast><queue name=\"new\"/></anycast></address>";
     let changed = written.replace("<addresses>", queue);
     place.write("i/etc/broker.xml", &changed);
-    broker.wait_for("acceptor tls has read its key store and trust store again");
+    broker.wait_for("Reloaded the key store and trust store of acceptor tls");
     broker.wait_for("AMQ221056: Reloading configuration: addresses");
     broker.wait_for("AMQ221003: Deploying ANYCAST queue new on address new");
     broker.wait_for("AMQ221087: Configuration reload completed");
@@ -415,7 +415,7 @@ fn a_graceful_shutdown_waits_for_clients_to_leave() {
     assert_eq!(&answer, b"CONNECTED");
     std::thread::scope(|scope| {
         let stop = scope.spawn(|| place.artemis(&["stop"]).status);
-        broker.wait_for("waiting for 1 connections to end before the broker stops");
+        broker.wait_for("Graceful shutdown: waiting for 1 connections to close");
         assert!(
             TcpStream::connect(("127.0.0.1", broker.port)).is_err(),
             "nobody else is let in"

@@ -9,4 +9,49 @@ subject! {
     START_FAILED = AMQ224104, Error,
         meaning: "An acceptor cannot listen at its address. If that happens while the broker starts, the broker stops.",
         action: "Stop the process that uses the port, or correct the acceptor's host and port.";
+    CONNECTION_FAILED = AMQ222067, Warn,
+        meaning: "A client was refused or violated its protocol, and its connection was closed.",
+        action: "Correct the client, according to the reason in the line.";
+    CONNECTION_LIMIT = AMQ222206, Warn,
+        meaning: "An acceptor has reached `connectionsAllowed`, and refuses further connections.",
+        action: "Look for clients that leak connections, or raise the limit.";
+    HANDSHAKE_TIMED_OUT = AMQ224088, Error,
+        meaning: "A connection did not complete its protocol handshake within `handshake-timeout`, and was closed.",
+        action: "Check the client's protocol and TLS settings. Health checks that leave a connection open also cause \
+            this.";
+    PROXY_VIOLATION = AMQ224152, Warn,
+        meaning: "A connection lacked the PROXY header that the acceptor requires, or sent one that it does not expect, \
+            and was closed.",
+        action: "Make `proxyProtocolEnabled` agree with the proxy's configuration.";
+    ACCEPT_FAILED = HIND2001, Error,
+        meaning: "The operating system refused to accept a connection, usually for lack of file descriptors or memory. \
+            New clients wait while the broker retries.",
+        action: "Raise the limit of open files, or free memory.";
+    DESCRIPTORS_EXHAUSTED = HIND2002, Warn,
+        meaning: "Clients hold all the file descriptors that they may use. New clients are refused; peers and voters are \
+            not.",
+        action: "Raise the hard limit of open files with `ulimit -n` or `LimitNOFILE`.";
+    LOGIN_BUDGET_EXHAUSTED = HIND2003, Warn,
+        meaning: "Connections that have not logged in have used up their shared memory budget, and one was closed.",
+        action: "If it continues, restrict which hosts can reach the acceptor.";
+    PROTOCOL_NOT_ENABLED = HIND2004, Warn,
+        meaning: "A client used a protocol that is unknown or not enabled on the acceptor, and was disconnected.",
+        action: "Check the client's port and TLS setting, or add the protocol to the acceptor's `protocols`.";
+    PROTOCOL_NOT_IMPLEMENTED = HIND2005, Warn,
+        meaning: "A client used a protocol that Hind does not implement, such as OpenWire, and was disconnected.",
+        action: "Use a Core, AMQP, MQTT or STOMP client.";
+    WEB_SOCKET_FAILED = HIND2006, Warn,
+        meaning: "An HTTP request was no valid WebSocket handshake for this acceptor, and its connection was closed.",
+        action: "Check the client's port and sub-protocol. An acceptor serves no other HTTP.";
+    CONNECTION_PANICKED = HIND2007, Error,
+        meaning: "A bug ended one connection. Other clients are not affected.",
+        action: "Report the panic message from the broker's standard error.";
+    NOT_STARTED = HIND2008, Warn,
+        meaning: "An acceptor is not started, for the reason in the line. This occurs in a program that embeds the broker \
+            and has not opened its key stores.",
+        action: "Correct the cause and restart the broker.";
+    NAME_LOOKUP = HIND2009, Warn,
+        meaning: "The host name of a peer or arbiter does not resolve, or resolves slowly. Its last known addresses are \
+            used, if there are any.",
+        action: "Check the name and the name servers.";
 }

@@ -22,4 +22,14 @@ subject! {
         meaning: "A broker wrote to the shared store after it had [lost the lock](ha.md#when-the-lock-is-lost). Those \
             records are not applied.",
         action: "Delete the copy that the line names when you no longer need it.";
+    SHARED_STORE_FAILED = HIND4003, Error,
+        meaning: "The broker obtained the lock of the shared store, but cannot open its data. It stops.",
+        action: "Check the mount and the permissions of the data directories, then start the broker again.";
+    LOCK_DIRECTORY_FAILED = HIND4004, Warn,
+        meaning: "`node-manager-lock-directory` cannot be locked. The broker runs, but nothing keeps Artemis from \
+            starting on its data.",
+        action: "Make the directory writable.";
+    PREALLOCATION_FAILED = HIND4005, Warn,
+        meaning: "The thread that preallocates journal files cannot be started. Writes may be slower.",
+        action: "Check the process's limits of threads and memory.";
 }

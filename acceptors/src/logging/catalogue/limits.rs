@@ -55,4 +55,16 @@ subject! {
     PAGE_READ_FAILED = HIND3102, Warn,
         meaning: "A page file cannot be read. Delivery from it waits, and the broker retries.",
         action: "If it persists, check the disk, the permissions of the paging directory and the limit on open files.";
+    GLOBAL_MAX_SIZE = AMQ221057, Info,
+        meaning: "The value of `global-max-size`, and where it comes from.";
+    GLOBAL_MAX_SIZE_TOO_HIGH = AMQ222205, Warn,
+        meaning: "`global-max-size` exceeds the memory of the machine or control group, so the process can be killed \
+            before it pages.",
+        action: "Lower `global-max-size`, or give the broker more memory.";
+    MEMORY_UNKNOWN = HIND3103, Warn,
+        meaning: "The available memory cannot be determined, so messages in memory have no global limit.",
+        action: "Set `global-max-size`.";
+    DISK_SCAN_FAILED = HIND3104, Warn,
+        meaning: "Free disk space cannot be measured. The disk limits act on the last measurement.",
+        action: "Check that the data directories exist and are mounted.";
 }

@@ -11,4 +11,8 @@ subject! {
     COMPRESSION_FAILED = HIND1202, Warn,
         meaning: "A log archive could not be compressed, and stays uncompressed.",
         action: "Check the permissions and free space of the log directory.";
+    LINES_DROPPED = HIND1203, Warn,
+        meaning: "Events occurred faster than they could be logged, and their lines were dropped. Messages are not \
+            affected.",
+        action: "Use a faster log destination, or turn off the audit log of messages.";
 }

@@ -61,6 +61,7 @@ pub(crate) mod network_check;
 mod page;
 pub(crate) mod pair;
 pub(crate) mod peers;
+pub mod security;
 pub(crate) mod server;
 
 /// All subjects, in the order of their ids.
@@ -69,6 +70,7 @@ pub const SUBJECTS: &[Subject] = &[
     configuration::SUBJECT,
     log_files::SUBJECT,
     acceptors::SUBJECT,
+    security::SUBJECT,
     messages::SUBJECT,
     limits::SUBJECT,
     journal::SUBJECT,

@@ -18,4 +18,33 @@ subject! {
         meaning: "A changed configuration is being applied.";
     RELOADED = AMQ221087, Info,
         meaning: "A changed configuration has been applied.";
+    HALTED = AMQ224079, Error,
+        meaning: "The critical analyzer found a component stuck for longer than `critical-analyzer-timeout`. The process \
+            exits with status 70, because the policy is `HALT` or an orderly stop did not complete.",
+        action: "For the component `journal`, check the disk; for `node`, report a bug. Start the broker again.";
+    STOPPING_UNRESPONSIVE = AMQ224080, Error,
+        meaning: "The critical analyzer found a stuck component, and stops the broker under the policy `SHUTDOWN`.",
+        action: "As for `AMQ224079`.";
+    UNRESPONSIVE = AMQ224081, Error,
+        meaning: "The critical analyzer found a stuck component. Under the policy `LOG` the broker keeps running.",
+        action: "For the component `journal`, check the disk; for `node`, report a bug.";
+    STOP_TIMED_OUT = HIND1001, Error,
+        meaning: "An orderly stop did not complete in time, and the broker exits with a failure. Acknowledged durable \
+            messages are in the journal.",
+        action: "Check whether the disk responds.";
+    NODE_PANICKED = HIND1002, Error,
+        meaning: "A bug stopped the message processing, and the broker exits. Acknowledged durable messages are in the \
+            journal.",
+        action: "Start the broker again. Report the panic message from its standard error.";
+    SLOW_TURN = HIND1003, Warn,
+        meaning: "One batch of commands has been running for more than a second. All clients wait for it.",
+        action: "Check the host for CPU starvation and swapping, and the container's CPU limit.";
+    DESCRIPTOR_LIMIT_UNCHANGED = HIND1004, Warn,
+        meaning: "The broker could not raise its soft limit of open files to the hard limit, so fewer clients may be able \
+            to connect.",
+        action: "Raise the limit with `ulimit -n` or `LimitNOFILE`.";
+    VOTE_SERVER_FAILED = HIND1005, Error,
+        meaning: "The broker cannot open `votes.state`, so it does not vote on the other pairs of its cluster. It serves \
+            clients normally.",
+        action: "Check that file and the disk, then restart the broker.";
 }

@@ -32,7 +32,7 @@ pub fn recover(arguments: &RecoverArguments) -> Outcome {
             "persistence-enabled is false: this broker keeps no data to recover",
         ));
     }
-    if pairing::half(settings).is_some() && !arguments.force {
+    if pairing::pair_settings(settings).is_some() && !arguments.force {
         return Err(Failure::new(
             "this broker is part of a replicated pair, and repairs itself when both brokers run. If the other one is gone \
              for good, add --force; should it return with its data, its messages are delivered a second time",

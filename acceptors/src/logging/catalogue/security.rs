@@ -1,0 +1,34 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Log messages about logins and TLS.
+
+subject! {
+    "Logins and TLS";
+
+    CLIENT_HANDSHAKE_FAILED = AMQ222208, Warn,
+        meaning: "The TLS handshake with a client failed, and its connection was closed.",
+        action: "Check that the client uses TLS, that each side trusts the certificate of the other, and that they share \
+            a protocol version and cipher suite.";
+    CONNECTOR_HANDSHAKE_FAILED = HIND2101, Warn,
+        meaning: "The TLS handshake with another broker or a witness failed, so it is unreachable.",
+        action: "Check the certificates and trust stores of both sides.";
+    CERTIFICATE_NOT_VALID = HIND2102, Warn,
+        meaning: "A certificate in a key store has expired or is not yet valid. Clients that verify it cannot connect.",
+        action: "Renew the certificate, or correct the host's clock.";
+    KEY_RELOAD_FAILED = HIND2103, Error,
+        meaning: "A changed key store or trust store cannot be read. The acceptor keeps its previous keys.",
+        action: "Correct the file. It is read again when it changes.";
+    USER_RELOAD_FAILED = HIND2104, Warn,
+        meaning: "A changed file of users or roles cannot be read. The previous users and roles stay in force.",
+        action: "Correct the file. It is read again when it changes.";
+    LDAP_FAILED = HIND2105, Warn,
+        meaning: "An LDAP server cannot be queried. Unless another server of `connectionURL` answers, the directory \
+            authenticates no user and grants no role.",
+        action: "Check the server, and the URL and credentials in `login.config`.";
+    GUEST_LOGIN = HIND2106, Warn,
+        meaning: "A login failed, and `GuestLoginModule` admitted the client as a guest. Logged once.",
+        action: "To refuse such clients, remove the module from `login.config`, or set its `credentialsInvalidate`.";
+    SCRAM_UNAVAILABLE = HIND2107, Warn,
+        meaning: "An acceptor lists a SCRAM mechanism, but its realm has no `SCRAMPropertiesLoginModule`, so SCRAM is not \
+            offered.",
+        action: "Add the module to the realm that `saslLoginConfigScope` names.";
+}
