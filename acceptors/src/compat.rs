@@ -5,16 +5,20 @@
 
 use std::io;
 use std::sync::Arc;
+use std::time::Duration;
 
 use hind_ha::input::Input;
 use hind_ha::peer::PeerRequest;
 
+use crate::acceptor::registry::Acceptors;
 use crate::disk::store_lock::StoreLock;
+use crate::logging::line::Line;
 use crate::peer::Peers;
 use crate::runtime::backlog::Backlog;
 use crate::runtime::deferred::DeferredQueue;
 use crate::runtime::turn::{DiskPort, NodeInterface, Turn};
 use crate::supervisor::deferred::DeferredEffects;
+use crate::supervisor::watchdog::Watchdog;
 use crate::system::clock::Clock;
 
 pub(crate) mod root {
@@ -147,6 +151,8 @@ pub(crate) mod network_check {
 pub(crate) mod lines {
     #[deprecated(note = "use broker::starting_line")]
     pub use crate::broker::starting_line as starting;
+    #[deprecated(note = "use logging::line")]
+    pub use crate::logging::line::{Level, Logger};
 }
 
 pub(crate) mod turn {
@@ -219,22 +225,30 @@ impl Peers {
 }
 
 #[doc(hidden)]
-impl crate::acceptor::registry::Acceptors {
+impl Acceptors {
     #[deprecated(note = "use coordinated_by")]
     pub fn behind(&self, lock: &str) -> Vec<String> {
         self.coordinated_by(lock)
     }
 
     #[deprecated(note = "use disconnect_after")]
-    pub fn hurry_after(&self, grace: std::time::Duration) {
+    pub fn hurry_after(&self, grace: Duration) {
         self.disconnect_after(grace);
     }
 }
 
 #[doc(hidden)]
-impl crate::supervisor::watchdog::Watchdog {
+impl Line {
+    #[deprecated(note = "use log")]
+    pub fn say(&self) {
+        self.log();
+    }
+}
+
+#[doc(hidden)]
+impl Watchdog {
     #[deprecated(note = "use check")]
-    pub fn look(&mut self, turn: &Turn) -> Option<crate::logging::line::Line> {
+    pub fn look(&mut self, turn: &Turn) -> Option<Line> {
         self.check(turn)
     }
 }

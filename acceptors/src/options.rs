@@ -18,7 +18,7 @@ use crate::arbiter::{ArbiterOptions, CoordinatorOptions};
 use crate::auth::login::Authenticator;
 use crate::connector::dialer::Dialer;
 use crate::disk::usage::{FreeSpaceLimit, Fullest};
-use crate::logging::lines::Line;
+use crate::logging::line::Line;
 use crate::peer::cluster::ClusterOptions;
 
 pub use hind_ha::input::Input;

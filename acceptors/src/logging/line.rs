@@ -84,11 +84,6 @@ impl Line {
         }
     }
 
-    /// The former name of [`Line::log`].
-    pub fn say(&self) {
-        self.log();
-    }
-
     /// Writes the line to the log.
     pub fn log(&self) {
         macro_rules! emit {

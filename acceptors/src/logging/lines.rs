@@ -12,7 +12,8 @@ use hind_model::address::routing_type::RoutingType;
 
 use super::catalogue::{acceptors, journal, messages, server};
 use super::limit_lines;
-pub use super::line::{Level, Line, Logger};
+#[doc(hidden)]
+pub use super::line::Line;
 
 #[doc(hidden)]
 pub use crate::compat::lines::*;

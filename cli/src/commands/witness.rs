@@ -5,7 +5,7 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 
 use hind_acceptors::arbiter::witness::{self, Greeting, WitnessOptions};
-use hind_acceptors::logging::lines::Line;
+use hind_acceptors::logging::catalogue::security;
 use hind_acceptors::logging::log::{self, LogOptions};
 
 use hind_tls::{Options, Server};
@@ -80,7 +80,8 @@ fn tls(arguments: &Arguments) -> Result<Option<Arc<Server>>, Failure> {
     })?;
     let opened = Server::open(options, Path::new("."));
     let (server, warnings) = opened.map_err(|error| Failure::new(error.to_string()))?;
-    let warnings = warnings.into_iter().map(Line::server_warn);
-    warnings.for_each(|line| line.say());
+    for warning in warnings {
+        security::CERTIFICATE_NOT_VALID.log(warning);
+    }
     Ok(Some(Arc::new(server)))
 }

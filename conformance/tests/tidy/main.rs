@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 mod clauses;
 mod documents;
 mod layers;
+mod log_lines;
 mod names;
 mod order;
 mod ratchet;
@@ -291,6 +292,17 @@ fn names_say_what_a_thing_is() {
     report(
         &names::findings(&files()),
         "Call it by the field's word for it.",
+    );
+}
+
+#[test]
+fn every_warning_and_error_comes_from_the_log_catalogue() {
+    let files = files();
+    let mut findings = log_lines::uncatalogued(&files);
+    findings.extend(log_lines::unused_entries(&files));
+    report(
+        &findings,
+        "Log through an entry of acceptors/src/logging/catalogue, as docs/contributing.md describes.",
     );
 }
 
