@@ -4,7 +4,7 @@
 // a benchmark measures wall time and prints it; nothing here is part of the engine
 #![allow(clippy::disallowed_methods, clippy::print_stdout)]
 
-use hind_engine::routing::wildcard::AddressTree;
+use hind_engine::address::wildcard::AddressTree;
 use hind_model::address::name::WildcardSyntax;
 use hind_model::selector::{Fields, Selector, Value};
 use hind_model::settings::Matches;

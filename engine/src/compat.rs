@@ -8,6 +8,9 @@ pub(crate) mod root {
     pub use hind_model::{
         command, event, id, message, protocol, random, security, selector, time, topology, words,
     };
+
+    #[deprecated(note = "use hind_engine::storage::index_set")]
+    pub use crate::storage::index_set;
 }
 
 pub(crate) mod address {
@@ -15,6 +18,17 @@ pub(crate) mod address {
     pub use hind_model::address::{name, routing_type, settings};
     #[deprecated(note = "use hind_model::settings::matches")]
     pub use hind_model::settings::matches;
+
+    #[deprecated(note = "use hind_engine::flow_control")]
+    pub mod disk_budget {
+        pub use crate::flow_control::DiskSpace;
+    }
+
+    #[deprecated(note = "it has no public items")]
+    pub mod lifecycle {}
+
+    #[deprecated(note = "it has no public items")]
+    pub mod resource {}
 }
 
 pub(crate) mod client_session {
@@ -44,4 +58,16 @@ pub(crate) mod xa {
 pub(crate) mod facts {
     #[deprecated(note = "use NodeRequest")]
     pub use crate::management::facts::NodeRequest as Errand;
+}
+
+pub(crate) mod routing {
+    #[deprecated(note = "use hind_engine::address::wildcard")]
+    pub use crate::address::wildcard;
+    #[deprecated(note = "use hind_engine::state::duplicate_id_cache")]
+    pub use crate::state::duplicate_id_cache;
+}
+
+pub(crate) mod transaction {
+    #[deprecated(note = "use hind_engine::state::prepared")]
+    pub use crate::state::prepared;
 }

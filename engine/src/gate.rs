@@ -6,7 +6,7 @@ use std::collections::VecDeque;
 use hind_model::event::Event;
 use hind_model::id::{ConnectionId, LargeId, MessageId, QueueId, Ticket};
 
-use crate::queue::consumer::ConsumerKey;
+use crate::consumer_key::ConsumerKey;
 use crate::storage::Position;
 use crate::storage::record::PagePlace;
 

@@ -4,18 +4,24 @@
 
 pub mod address;
 pub mod audit;
+mod body_references;
 pub mod client_session;
 mod compat;
-mod deadlines;
+mod consumer_key;
+mod context;
+mod delivery;
 pub mod engine;
+mod failure;
+pub mod flow_control;
 pub mod gate;
-pub mod index_set;
-mod jobs;
 pub mod large_message;
 pub mod management;
 pub mod merge;
+mod mqtt_session;
 pub mod notice;
+mod paging;
 pub mod queue;
+mod queue_operation;
 mod recent_map;
 pub mod retained;
 pub mod routing;
@@ -25,6 +31,7 @@ pub mod state;
 pub mod storage;
 pub mod terminus;
 pub mod transaction;
+mod turn;
 
 #[doc(hidden)]
 pub use compat::root::*;

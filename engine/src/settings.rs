@@ -1,8 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The engine's settings, and their changes at run time by a reload or by management.
 
+pub(crate) mod address_json;
+pub(crate) mod divert_json;
 pub mod made;
 pub mod reload;
+pub(crate) mod security_json;
 
 pub use hind_model::settings::{
     AddressDeployment, EngineSettings as Settings, Limits, QueueDeployment,

@@ -2,9 +2,16 @@
 //! Everything durable, and the one way it changes: [`State::apply`]. Live operation, recovery and a standby call it
 //! with the same records, so they end with the same state.
 
+pub(crate) mod deleted_backlog;
 mod digest;
+pub mod duplicate_id_cache;
 mod files;
 mod lost_bindings;
+mod memory;
+mod pause;
+pub mod prepared;
+mod retained;
+mod settings;
 
 use std::collections::hash_map::Entry;
 use std::collections::{BTreeMap, BTreeSet};
@@ -18,12 +25,11 @@ use smallvec::SmallVec;
 use crate::address::ledger::Ledger;
 use crate::address::pages::Pages;
 use crate::address::registry::Addresses;
+use crate::body_references::References;
 use crate::client_session::ClientSessions;
-use crate::large_message::References;
 use crate::queue::Queue;
 use crate::recent_map::RecentMap;
 use crate::retained::Retained;
-use crate::routing::duplicate_id_cache::DuplicateIdCaches;
 use crate::settings::Settings;
 use crate::settings::made::MadeSettings;
 use crate::storage::Liveness;
@@ -31,7 +37,8 @@ use crate::storage::record::{
     AddressRecord, BranchStart, ClientSessionRecord, Key, MergedRecord, MessageRecord, PagePlace,
     PageRecord, QueueRecord, Record, Route, SubscriptionRecord,
 };
-use crate::transaction::prepared::PreparedBranches;
+use duplicate_id_cache::DuplicateIdCaches;
+use prepared::PreparedBranches;
 
 /// A message of the log and the durable queues it is still on.
 #[derive(Debug)]

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-pub use hind_engine::address::disk_budget::DiskSpace;
+pub use hind_engine::flow_control::DiskSpace;
 use hind_engine::management::facts::{ConnectionFacts, LockState};
 use hind_engine::settings::reload::Reloadable;
 use hind_engine::storage::request::Completion;

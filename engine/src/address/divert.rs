@@ -1,20 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Diverts: what is sent to one address goes to others as well, or instead (manual, chapter Diverting and Splitting Message
-//! Flows). `routing/diverted.rs` has the way a message takes.
+//! The diverts of the broker, indexed by name and address (manual, chapter Diverting and Splitting Message Flows).
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use hind_model::address::name::WildcardSyntax;
-use hind_model::event::Refusal;
 use hind_model::id::AddressId;
 use hind_model::message::Message;
 use hind_model::selector::Selector;
 
-use crate::engine::{Engine, Turn};
-use crate::notice::Notice;
-use crate::routing::wildcard::AddressTree;
-use crate::storage::record::{SettingKind, SettingRecord};
+use super::wildcard::AddressTree;
 
 pub use hind_model::settings::{ADD_HEADERS, DivertDeployment, DivertRouting};
 
@@ -23,7 +18,7 @@ pub use hind_model::settings::{ADD_HEADERS, DivertDeployment, DivertRouting};
 pub struct Divert {
     /// As described.
     pub deployment: DivertDeployment,
-    filter: Option<Selector>,
+    pub(crate) filter: Option<Selector>,
 }
 
 impl Divert {
@@ -102,7 +97,7 @@ impl Diverts {
         }
     }
 
-    fn insert(&mut self, divert: Arc<Divert>) {
+    pub(crate) fn insert(&mut self, divert: Arc<Divert>) {
         let address = divert.deployment.address.clone();
         let name = divert.deployment.name.clone();
         match self.by_address.get_mut(&address) {
@@ -119,7 +114,7 @@ impl Diverts {
         self.by_name.get(name).map(Arc::as_ref)
     }
 
-    fn remove(&mut self, name: &str) -> bool {
+    pub(crate) fn remove(&mut self, name: &str) -> bool {
         let Some(divert) = self.by_name.remove(name) else {
             return false;
         };
@@ -131,47 +126,5 @@ impl Diverts {
             }
         }
         true
-    }
-}
-
-impl Engine {
-    /// Those that operators have made while the broker ran are there again, but for one whose name the configuration has
-    /// given to another.
-    pub(crate) fn restore_diverts(&mut self, turn: &mut Turn<'_>) {
-        let made = self.state.made.of(SettingKind::Divert);
-        let made = made.filter(|record| !self.diverts.by_name.contains_key(&record.name));
-        let made: Vec<SettingRecord> = made.cloned().collect();
-        for record in made {
-            let made = crate::management::divert::parse(&record.text);
-            let made = made.map_err(|failure| failure.0.unwrap_or_default());
-            let end = made.and_then(|it| self.create_divert(it).map_err(|it| it.to_string()));
-            if let Err(why) = end {
-                let queue = record.name;
-                turn.notices.push(Notice::BadFilter { queue, why });
-            }
-        }
-    }
-
-    /// Makes a divert, in place of one of the same name. It is in no log: whoever makes it makes it again after a restart,
-    /// as the configuration does.
-    ///
-    /// # Errors
-    /// [`Refusal::InvalidSelector`] if its filter is none.
-    pub fn create_divert(&mut self, deployment: DivertDeployment) -> Result<(), Refusal> {
-        let filter = Selector::parse(&deployment.filter)
-            .map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
-        self.diverts.remove(&deployment.name);
-        self.diverts.insert(Arc::new(Divert { deployment, filter }));
-        Ok(())
-    }
-
-    /// Ends a divert; whether there was one of that name.
-    pub fn destroy_divert(&mut self, name: &str) -> bool {
-        self.diverts.remove(name)
-    }
-
-    /// The diverts there are.
-    pub fn diverts(&self) -> &Diverts {
-        &self.diverts
     }
 }

@@ -9,7 +9,7 @@ use hind_model::message::Message;
 use smallvec::SmallVec;
 
 use super::origins::Origins;
-use crate::index_set::IndexSet;
+use crate::storage::index_set::IndexSet;
 use crate::storage::record::{Mark, MessageRecord, PageRecord, Route, Share};
 
 /// Whether a page's file can be relied on.

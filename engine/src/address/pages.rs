@@ -1,18 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The pages of all addresses: which there are, and what is left of each for which queue.
 
+#[cfg(test)]
+mod tests;
+
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
 
 use hind_model::id::{AddressId, LargeId, PageId, QueueId};
 use hind_model::message::Message;
 
-pub use super::page::{Page, Stage, Unwritten};
-use crate::large_message::References;
+use crate::body_references::References;
 use crate::storage::Liveness;
 use crate::storage::record::{
     Key, Mark, MessageRecord, PagePlace, PageRecord, PagedRecord, Route, Share,
 };
+
+pub use super::page::{Page, Stage, Unwritten};
 
 /// What pages hold of one address.
 #[derive(Debug, Default)]
@@ -376,6 +380,3 @@ impl Pages {
         assert_eq!(left, listed, "what is left of pages, by queue");
     }
 }
-
-#[cfg(test)]
-mod tests;

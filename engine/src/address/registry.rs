@@ -12,9 +12,9 @@ use rustc_hash::FxHashMap;
 
 use super::ledger::Ledger;
 use super::paging::Paging;
+use crate::address::wildcard::AddressTree;
 use crate::notice::RateLimitedCondition;
 use crate::recent_map::RecentMap;
-use crate::routing::wildcard::AddressTree;
 use crate::storage::record::AddressRecord;
 
 /// One address: what the log says of it, the queues bound to it, and what is remembered while the broker runs.

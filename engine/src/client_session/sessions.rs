@@ -11,7 +11,7 @@ use rustc_hash::FxHashMap;
 
 use super::packets::Packets;
 use super::weight;
-use crate::queue::consumer::ConsumerKey;
+use crate::consumer_key::ConsumerKey;
 use crate::storage::record::{
     ClientSessionRecord, Flight, Key, Record, SignedWill, SubscriptionRecord,
 };

@@ -6,31 +6,17 @@ use std::time::Duration;
 use bytes::Bytes;
 use hind_model::command::{DownloadCommand, DownloadOpen};
 use hind_model::event::Event;
-use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, DownloadId, LargeId, MessageId};
+use hind_model::id::{ConnectionId, ConsumerId, DownloadId, LargeId, MessageId};
 use hind_model::message::LargeBody;
 use hind_model::protocol::InflationFailure;
 
-use crate::engine::{Engine, Turn};
+use super::LargeMessages;
+use crate::context::Context;
 use crate::notice::Notice;
+use crate::session::transfer::Download;
 use crate::storage::large_message::Chunks;
 use crate::storage::request::{LargeRequest, Request};
-
-/// A body on its way out. It needs the body until its last window has been read, whatever becomes of the message.
-#[derive(Clone, Copy, Debug)]
-pub struct Download {
-    /// What is read.
-    pub body: LargeBody,
-    /// Whose delivery it is.
-    pub consumer: ConsumerId,
-    /// Which delivery.
-    pub delivery: DeliveryId,
-    /// The next chunk to be asked for.
-    next: u64,
-    /// It is among those of its client that are read.
-    begun: bool,
-    /// Windows that are asked for and wait until others of the client are over.
-    held: u32,
-}
+use crate::turn::Turn;
 
 /// A read that the disk has not answered.
 #[derive(Clone, Copy, Debug)]
@@ -42,30 +28,32 @@ pub(super) struct Read {
     probe: bool,
 }
 
-impl Engine {
+impl LargeMessages {
     /// A client reads a body.
     pub(crate) fn download(
         &mut self,
+        cx: &mut Context,
         from: ConnectionId,
         id: DownloadId,
         command: DownloadCommand,
         turn: &mut Turn<'_>,
     ) {
         match command {
-            DownloadCommand::Open(open) => self.open_download(from, id, &open, turn),
-            DownloadCommand::Next => self.read_next(from, id, turn),
-            DownloadCommand::Close => self.close_download(from, id, turn),
+            DownloadCommand::Open(open) => self.open_download(cx, from, id, &open, turn),
+            DownloadCommand::Next => self.read_next(cx, from, id, turn),
+            DownloadCommand::Close => self.close_download(cx, from, id, turn),
             DownloadCommand::Resume => turn.events.push((from, Event::Window(id, Bytes::new()))),
             DownloadCommand::NotInflated {
                 consumer,
                 message,
                 why,
-            } => self.note_not_inflated(from, consumer, message, why, turn),
+            } => self.note_not_inflated(cx, from, consumer, message, why, turn),
         }
     }
 
     fn note_not_inflated(
         &mut self,
+        cx: &mut Context,
         from: ConnectionId,
         consumer: ConsumerId,
         message: MessageId,
@@ -73,12 +61,12 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) {
         const LOGGED_EVERY: Duration = Duration::from_secs(10);
-        let client = self.clients.get(from);
+        let client = cx.clients.get(from);
         let queue = client.and_then(|client| client.consumers.get(&consumer));
-        let Some(queue) = queue.and_then(|queue| self.state.queues.get(*queue)) else {
+        let Some(queue) = queue.and_then(|queue| cx.state.queues.get(*queue)) else {
             return;
         };
-        let condition = &mut self.large.not_inflated;
+        let condition = &mut self.not_inflated;
         if condition.begins(turn.now.monotonic, LOGGED_EVERY) {
             turn.notices.push(Notice::NotInflated {
                 queue: queue.name().clone(),
@@ -91,14 +79,15 @@ impl Engine {
 
     fn open_download(
         &mut self,
+        cx: &mut Context,
         from: ConnectionId,
         id: DownloadId,
         open: &DownloadOpen,
         turn: &mut Turn<'_>,
     ) {
         // Between delivery and download the message may have been taken away, and its body with it.
-        let is_there = self.state.large_count(open.body.id) > 0;
-        let Some(client) = self.clients.get_mut(from) else {
+        let is_there = cx.state.large_count(open.body.id) > 0;
+        let Some(client) = cx.clients.get_mut(from) else {
             return;
         };
         if !is_there || open.body.size == 0 || client.downloads.contains_key(&id) {
@@ -114,16 +103,22 @@ impl Engine {
             held: 0,
         };
         client.downloads.insert(id, download);
-        self.state.large.acquire(open.body.id);
+        cx.state.large.acquire(open.body.id);
         let last = Chunks(open.body).count() - 1;
-        self.read(open.body, last, (from, id), true, turn);
+        self.read_body_chunk(open.body, last, (from, id), true, turn);
     }
 
     /// The client has room for one more window. If it reads too many bodies already, that waits until one of them is over:
     /// what has been read and cannot go out takes memory.
-    fn read_next(&mut self, from: ConnectionId, id: DownloadId, turn: &mut Turn<'_>) {
-        let most = self.settings.limits.downloads;
-        let Some(client) = self.clients.get_mut(from) else {
+    fn read_next(
+        &mut self,
+        cx: &mut Context,
+        from: ConnectionId,
+        id: DownloadId,
+        turn: &mut Turn<'_>,
+    ) {
+        let most = cx.settings.limits.downloads;
+        let Some(client) = cx.clients.get_mut(from) else {
             return;
         };
         let Some(download) = client.downloads.get_mut(&id) else {
@@ -140,11 +135,11 @@ impl Engine {
         if download.next < Chunks(download.body).count() {
             let (body, chunk) = (download.body, download.next);
             download.next += 1;
-            self.read(body, chunk, (from, id), false, turn);
+            self.read_body_chunk(body, chunk, (from, id), false, turn);
         }
     }
 
-    fn read(
+    fn read_body_chunk(
         &mut self,
         body: LargeBody,
         chunk: u64,
@@ -153,7 +148,7 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) {
         let span = Chunks(body).span(chunk);
-        self.large.reads.push_back(Read {
+        self.reads.push_back(Read {
             body,
             chunk,
             to,
@@ -167,21 +162,22 @@ impl Engine {
     }
 
     /// The disk has answered the oldest read of this body. Answers for other bodies overtake one that waits for a repair.
-    pub(super) fn read_back(
+    pub(super) fn chunk_read(
         &mut self,
+        cx: &mut Context,
         body: LargeId,
         offset: u64,
         read: Result<Bytes, String>,
         turn: &mut Turn<'_>,
     ) {
-        let oldest = self.large.reads.iter().position(|it| it.body.id == body);
-        let Some(of) = oldest.and_then(|at| self.large.reads.remove(at)) else {
+        let oldest = self.reads.iter().position(|it| it.body.id == body);
+        let Some(of) = oldest.and_then(|at| self.reads.remove(at)) else {
             return;
         };
         let span = Chunks(of.body).span(of.chunk);
         assert_eq!((of.body.id, span.offset), (body, offset), "in order");
         let (from, id) = of.to;
-        let client = self.clients.get(from);
+        let client = cx.clients.get(from);
         if client.is_none_or(|client| !client.downloads.contains_key(&id)) {
             return;
         }
@@ -196,31 +192,32 @@ impl Engine {
             })
         });
         match opened {
-            Err(why) => self.lose_body(body, &why, turn),
+            Err(why) => self.lose_body(cx, body, &why, turn),
             Ok(_) if of.probe => {}
             Ok(window) => {
                 turn.events.push((from, Event::Window(id, window)));
                 if of.chunk + 1 == Chunks(of.body).count() {
-                    self.close_download(from, id, turn);
+                    self.close_download(cx, from, id, turn);
                 }
             }
         }
     }
 
     /// Nothing more is read; one that waited for that begins.
-    pub(crate) fn close_download(
+    pub(super) fn close_download(
         &mut self,
+        cx: &mut Context,
         from: ConnectionId,
         id: DownloadId,
         turn: &mut Turn<'_>,
     ) {
-        let Some(client) = self.clients.get_mut(from) else {
+        let Some(client) = cx.clients.get_mut(from) else {
             return;
         };
         let Some(download) = client.downloads.remove(&id) else {
             return;
         };
-        self.state.large.release(download.body.id);
+        cx.state.large.release(download.body.id);
         if !download.begun {
             return;
         }
@@ -230,18 +227,18 @@ impl Engine {
             .next()
             .map(|(id, it)| (*id, std::mem::take(&mut it.held)))
         {
-            (0..held).for_each(|_| self.read_next(from, next, turn));
+            (0..held).for_each(|_| self.read_next(cx, from, next, turn));
         }
     }
+}
 
-    /// The client is gone.
-    pub(crate) fn close_downloads(&mut self, from: ConnectionId) {
-        let Some(client) = self.clients.get_mut(from) else {
-            return;
-        };
-        client.downloading = 0;
-        for download in std::mem::take(&mut client.downloads).into_values() {
-            self.state.large.release(download.body.id);
-        }
+/// The client is gone.
+pub(crate) fn close_downloads(cx: &mut Context, from: ConnectionId) {
+    let Some(client) = cx.clients.get_mut(from) else {
+        return;
+    };
+    client.downloading = 0;
+    for download in std::mem::take(&mut client.downloads).into_values() {
+        cx.state.large.release(download.body.id);
     }
 }

@@ -5,29 +5,37 @@ use hind_model::command::Deliveries;
 use hind_model::event::Event;
 use hind_model::id::{ConnectionId, DownloadId, LargeId, MessageId, QueueId};
 
-use crate::engine::{Engine, Turn, Unit};
+use super::LargeMessages;
+use crate::context::Context;
 use crate::notice::Notice;
 use crate::queue::Place;
-use crate::queue::settle::Departure;
+use crate::queue::tally::Departure;
+use crate::queue_operation::remove::remove_message;
+use crate::session::transfer::Download;
 use crate::storage::request::{LargeRequest, Request};
+use crate::turn::{Turn, Unit};
 
-use super::Download;
-
-impl Engine {
+impl LargeMessages {
     /// A body cannot be read: whoever was reading it is told, and its messages leave the queues, because nobody could be
     /// given them and they would stand in the way of the others. The operator is told of each, and the file is kept.
     ///
     /// What consumers have already been given is left to them.
-    pub(super) fn lose_body(&mut self, body: LargeId, why: &str, turn: &mut Turn<'_>) {
+    pub(super) fn lose_body(
+        &mut self,
+        cx: &mut Context,
+        body: LargeId,
+        why: &str,
+        turn: &mut Turn<'_>,
+    ) {
         turn.storage
             .ask(Request::Large(LargeRequest::SetAside(body)));
         let mut lost: Vec<(QueueId, MessageId)> = Vec::new();
-        for (from, id, download) in self.downloads_of(body) {
-            self.close_download(from, id, turn);
+        for (from, id, download) in downloads_of(cx, body) {
+            self.close_download(cx, from, id, turn);
             turn.events.push((from, Event::DownloadFailed(id)));
-            lost.extend(self.take_delivery(from, download));
+            lost.extend(take_delivery(cx, from, download));
         }
-        for queue in self.state.queues.iter() {
+        for queue in cx.state.queues.iter() {
             let idle = queue.entries().filter(|(_, entry)| {
                 entry.place != Place::Delivering
                     && entry.message.body.large().is_some_and(|it| it.id == body)
@@ -38,7 +46,7 @@ impl Engine {
         }
         let mut unit = Unit::new();
         for (queue_id, message) in lost {
-            let Some(queue) = self.state.queues.get_mut(queue_id) else {
+            let Some(queue) = cx.state.queues.get_mut(queue_id) else {
                 continue;
             };
             if queue.entry(message).is_none() {
@@ -50,45 +58,45 @@ impl Engine {
                 body,
                 why: why.to_owned(),
             });
-            self.acknowledgement(queue_id, message, Departure::Killed, &mut unit, turn);
-            self.mark_dirty(queue_id);
+            remove_message(cx, queue_id, message, Departure::Killed, &mut unit, turn);
+            cx.mark_dirty(queue_id);
         }
-        self.commit(None, &unit, true, turn);
+        cx.commit(None, &unit, true, turn);
     }
+}
 
-    fn downloads_of(&self, body: LargeId) -> Vec<(ConnectionId, DownloadId, Download)> {
-        let mut of_body = Vec::new();
-        for (from, client) in self.clients.sorted() {
-            let downloads = client.downloads.iter();
-            let reading = downloads.filter(|(_, download)| download.body.id == body);
-            of_body.extend(reading.map(|(id, download)| (from, *id, *download)));
-        }
-        of_body
+fn downloads_of(cx: &Context, body: LargeId) -> Vec<(ConnectionId, DownloadId, Download)> {
+    let mut of_body = Vec::new();
+    for (from, client) in cx.clients.sorted() {
+        let downloads = client.downloads.iter();
+        let reading = downloads.filter(|(_, download)| download.body.id == body);
+        of_body.extend(reading.map(|(id, download)| (from, *id, *download)));
     }
+    of_body
+}
 
-    /// Takes the message of a failed download out of its consumer's hands.
-    fn take_delivery(
-        &mut self,
-        from: ConnectionId,
-        download: Download,
-    ) -> Option<(QueueId, MessageId)> {
-        let client = self.clients.get(from)?;
-        let queue_id = *client.consumers.get(&download.consumer)?;
-        let queue = self.state.queues.get_mut(queue_id)?;
-        let key = (from, download.consumer);
-        let given = queue
-            .consumers
-            .get(&key)?
-            .unsettled
-            .message(download.delivery)?;
-        let body = queue.entry(given)?.message.body.large()?;
-        if body.id != download.body.id {
-            // The client has another consumer under the same number by now.
-            return None;
-        }
-        let consumer = queue.consumers.get_mut(&key)?;
-        let delivery = Deliveries::One(download.delivery);
-        let message = consumer.unsettled.settle(delivery).pop()?;
-        Some((queue_id, message))
+/// Takes the message of a failed download out of its consumer's hands.
+fn take_delivery(
+    cx: &mut Context,
+    from: ConnectionId,
+    download: Download,
+) -> Option<(QueueId, MessageId)> {
+    let client = cx.clients.get(from)?;
+    let queue_id = *client.consumers.get(&download.consumer)?;
+    let queue = cx.state.queues.get_mut(queue_id)?;
+    let key = (from, download.consumer);
+    let given = queue
+        .consumers
+        .get(&key)?
+        .unsettled
+        .message(download.delivery)?;
+    let body = queue.entry(given)?.message.body.large()?;
+    if body.id != download.body.id {
+        // The client has another consumer under the same number by now.
+        return None;
     }
+    let consumer = queue.consumers.get_mut(&key)?;
+    let delivery = Deliveries::One(download.delivery);
+    let message = consumer.unsettled.settle(delivery).pop()?;
+    Some((queue_id, message))
 }

@@ -8,24 +8,23 @@
 //!
 //! A body is deleted when nobody needs it any more ([`References`]) and that is durable.
 
-mod download;
+pub(crate) mod download;
 mod loss;
-mod references;
 mod upload;
 
 use std::collections::{BTreeMap, VecDeque};
 
-pub use download::Download;
-pub use references::References;
-pub use upload::Upload;
-
 use hind_model::id::{ConnectionId, LargeId, UploadId};
 
-use crate::engine::{Engine, Turn};
+use crate::context::Context;
 use crate::gate::Held;
 use crate::notice::{Notice, RateLimitedCondition};
 use crate::storage::request::{LargeCompletion, LargeRequest, Request};
+use crate::turn::Turn;
 use download::Read;
+
+pub use crate::body_references::References;
+pub use crate::session::transfer::{Download, Upload};
 
 /// What the engine knows of bodies beside what messages say: those that come in, and what was asked of the disk.
 #[derive(Debug, Default)]
@@ -36,43 +35,34 @@ pub(crate) struct LargeMessages {
     reads: VecDeque<Read>,
     /// Bytes on their way to the disk.
     unwritten: u64,
-    /// Bytes of memory in which uploads collect what is not enough for the disk yet.
-    collecting: u64,
     /// Limits the rate of [`Notice::NotInflated`].
     not_inflated: RateLimitedCondition,
 }
 
-impl Engine {
+impl LargeMessages {
     /// Bytes of bodies on their way to the disk: for back-pressure.
-    pub fn large_backlog(&self) -> u64 {
-        self.large.unwritten
-    }
-
-    /// Bytes of memory that unfinished chunks of uploads take, for as long as their clients like: they count as messages
-    /// in memory do.
-    pub fn collecting(&self) -> u64 {
-        self.large.collecting
-    }
-
-    /// The log has been read back: looks for files that nothing needs.
-    pub(crate) fn find_large_files(&mut self, turn: &mut Turn<'_>) {
-        self.state.take_unneeded_bodies();
-        turn.storage.ask(Request::Large(LargeRequest::List));
+    pub(crate) fn unwritten_bytes(&self) -> u64 {
+        self.unwritten
     }
 
     /// The disk has answered about the body of a large message.
-    pub fn large_answered(&mut self, completion: LargeCompletion, turn: &mut Turn<'_>) {
+    pub(crate) fn handle_completion(
+        &mut self,
+        cx: &mut Context,
+        completion: LargeCompletion,
+        turn: &mut Turn<'_>,
+    ) {
         match completion {
-            LargeCompletion::Files(files) => self.large_files_found(&files, turn),
-            LargeCompletion::Appended(body, length) => self.appended(body, length, turn),
-            LargeCompletion::Sealed(body) => self.sealed(body, turn),
+            LargeCompletion::Files(files) => self.large_files_found(cx, &files, turn),
+            LargeCompletion::Appended(body, length) => self.appended(cx, body, length, turn),
+            LargeCompletion::Sealed(body) => self.sealed(cx, body, turn),
             LargeCompletion::Read {
                 body,
                 offset,
                 bytes,
-            } => self.read_back(body, offset, Ok(bytes), turn),
+            } => self.chunk_read(cx, body, offset, Ok(bytes), turn),
             LargeCompletion::Unreadable { body, offset, why } => {
-                self.read_back(body, offset, Err(why), turn);
+                self.chunk_read(cx, body, offset, Err(why), turn);
             }
             LargeCompletion::SetAside(_, file) => {
                 if !file.is_empty() {
@@ -84,8 +74,8 @@ impl Engine {
 
     /// Unreferenced files were left by a process that died, or stayed when their last message had gone. A missing
     /// file is noticed when it is read, where a pair can still repair it.
-    fn large_files_found(&mut self, files: &[LargeId], turn: &mut Turn<'_>) {
-        let (state, large) = (&self.state, &self.large);
+    fn large_files_found(&mut self, cx: &mut Context, files: &[LargeId], turn: &mut Turn<'_>) {
+        let (state, large) = (&cx.state, &self);
         // The disk looked before this run had a file; a number may be used again if the log lost it in a crash.
         let unneeded = files
             .iter()
@@ -95,31 +85,37 @@ impl Engine {
                 .ask(Request::Large(LargeRequest::Delete(*file)));
         }
     }
+}
 
-    /// The end of a turn: what nobody needs any more is deleted as soon as that is durable.
-    pub(crate) fn let_large_go(&mut self, turn: &mut Turn<'_>) {
-        let unneeded = self.state.take_unneeded_bodies();
-        if unneeded.is_empty() {
-            return;
-        }
-        // A file that is gone cannot come back with an acknowledgement that was written and not synced.
-        turn.storage.sync_collected();
-        let position = turn.storage.appended();
-        for body in unneeded {
-            if self.gate.is_open(position) {
-                self.delete_large(body, turn);
-            } else {
-                self.gate.hold(position, Held::LargeMessage(body));
-            }
+/// The log has been read back: looks for files that nothing needs.
+pub(crate) fn find_large_files(cx: &mut Context, turn: &mut Turn<'_>) {
+    cx.state.take_unneeded_bodies();
+    turn.storage.ask(Request::Large(LargeRequest::List));
+}
+
+/// The end of a turn: what nobody needs any more is deleted as soon as that is durable.
+pub(crate) fn delete_unreferenced(cx: &mut Context, turn: &mut Turn<'_>) {
+    let unneeded = cx.state.take_unneeded_bodies();
+    if unneeded.is_empty() {
+        return;
+    }
+    // A file that is gone cannot come back with an acknowledgement that was written and not synced.
+    turn.storage.sync_collected();
+    let position = turn.storage.appended();
+    for body in unneeded {
+        if cx.gate.is_open(position) {
+            delete_large(cx, body, turn);
+        } else {
+            cx.gate.hold(position, Held::LargeMessage(body));
         }
     }
+}
 
-    /// It is durable that nobody needs the body.
-    pub(crate) fn delete_large(&mut self, body: LargeId, turn: &mut Turn<'_>) {
-        let needed = self.state.large_count(body) > 0;
-        debug_assert!(!needed, "what has gone stays gone");
-        if !needed {
-            turn.storage.ask(Request::Large(LargeRequest::Delete(body)));
-        }
+/// It is durable that nobody needs the body.
+pub(crate) fn delete_large(cx: &mut Context, body: LargeId, turn: &mut Turn<'_>) {
+    let needed = cx.state.large_count(body) > 0;
+    debug_assert!(!needed, "what has gone stays gone");
+    if !needed {
+        turn.storage.ask(Request::Large(LargeRequest::Delete(body)));
     }
 }

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Operations of Artemis that Hind lacks: the error gives the reason, or what to do instead.
 
-use super::operation::Failure;
+use crate::failure::Failure;
 
 const USERS: &str = "users are changed in the files of the instance, which `artemis user` does there, and not by management";
 const COUNTERS: &str =

@@ -4,9 +4,12 @@
 
 use std::sync::Arc;
 
+use hind_model::json::Json;
+
 use super::facts::{AcceptorFacts, LockState, NodeRequest};
-use super::json::Json;
-use super::operation::{Attribute, Call, Failure, Operation, Outcome};
+use super::operation::{Attribute, Call, Operation, Outcome};
+use crate::failure::Failure;
+use crate::routing::notification::FACTORY;
 
 /// What can be read.
 pub(super) const ATTRIBUTES: &[Attribute<AcceptorFacts>] = &[
@@ -25,8 +28,8 @@ pub(super) const ATTRIBUTES: &[Attribute<AcceptorFacts>] = &[
     Attribute {
         getter: "isStarted",
         read: |of| {
-            let stopped = &of.engine.management.stopped_acceptors;
-            let is_locked = |lock| of.engine.lock_state(lock) == LockState::Locked;
+            let stopped = &of.management.stopped_acceptors;
+            let is_locked = |lock| of.management.lock_state(lock) == LockState::Locked;
             let is_open = of.at.lock.as_ref().is_none_or(is_locked);
             (is_open && !stopped.contains(&of.at.name)).into()
         },
@@ -47,10 +50,6 @@ pub(super) const OPERATIONS: &[&[Operation<usize>]] = &[&[
     },
 ]];
 
-/// What consoles look for to know that it is a socket.
-pub(super) const FACTORY: &str =
-    "org.apache.activemq.artemis.core.remoting.impl.netty.NettyAcceptorFactory";
-
 /// The parameters of an acceptor, by name.
 pub(super) fn parameters(acceptor: &AcceptorFacts) -> Json {
     let parameters = acceptor.parameters.iter();
@@ -60,35 +59,35 @@ pub(super) fn parameters(acceptor: &AcceptorFacts) -> Json {
 impl Call<'_, '_> {
     fn start_acceptor(&mut self, place: usize) -> Outcome {
         let name = self.acceptor(place)?;
-        let lock = self.engine.settings.management.acceptors[place]
+        let lock = self.router.cx.settings.management.acceptors[place]
             .lock
             .as_ref();
-        if let Some(lock) = lock.filter(|it| self.engine.lock_state(it) != LockState::Locked) {
+        if let Some(lock) = lock.filter(|it| self.management.lock_state(it) != LockState::Locked) {
             let why = format!("this broker does not hold the lock of {lock}");
             return Err(Failure::new(why));
         }
-        let management = &mut self.engine.management;
+        let management = &mut self.management;
         // Also of one that is started as far as is known here: its socket may have been taken by somebody else.
         let errand = NodeRequest::StartAcceptor(Arc::clone(&name));
         management.errands.push(errand);
         if management.stopped_acceptors.remove(&name) {
-            self.engine.notify_of_acceptor(place, true, self.turn);
+            self.router.notify_of_acceptor(place, true, self.turn);
         }
         Ok(Json::Null)
     }
 
     fn stop_acceptor(&mut self, place: usize) -> Outcome {
         let name = self.acceptor(place)?;
-        let management = &mut self.engine.management;
+        let management = &mut self.management;
         if management.stopped_acceptors.insert(Arc::clone(&name)) {
             management.errands.push(NodeRequest::StopAcceptor(name));
-            self.engine.notify_of_acceptor(place, false, self.turn);
+            self.router.notify_of_acceptor(place, false, self.turn);
         }
         Ok(Json::Null)
     }
 
     fn acceptor(&self, place: usize) -> Result<Arc<str>, Failure> {
-        let acceptors = &self.engine.settings.management.acceptors;
+        let acceptors = &self.router.cx.settings.management.acceptors;
         let acceptor = acceptors.get(place).ok_or(Failure(None))?;
         Ok(Arc::clone(&acceptor.name))
     }

@@ -9,17 +9,24 @@ mod pages;
 
 use std::collections::BTreeSet;
 
-pub(super) use change::{Action, Change};
-pub(super) use listing::{Form, Listing};
-
 use hind_model::id::{ConnectionId, MessageId, QueueId, SessionId};
 use hind_model::message::Message;
 
-use super::operation::{Call, Failure, Outcome};
+use super::operation::{Call, Outcome};
 use super::request::Reply;
-use crate::engine::{Engine, Turn};
+use super::{Management, send_reply};
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::paging::Depager;
 use crate::queue::overview::Seen;
 use crate::queue::page_cursor::Place;
+use crate::routing::Router;
+use crate::turn::Turn;
+use change::{apply_change, end_change};
+use pages::{has_paged_backlog, scan_after_pages, scan_pages};
+
+pub(super) use change::{Action, Change};
+pub(super) use listing::{Form, Listing};
 
 /// Messages examined in one turn.
 const PORTION: usize = 1_024;
@@ -89,8 +96,7 @@ pub(crate) struct Pending {
 impl Call<'_, '_> {
     /// Begins a sweep. A short one ends at once; otherwise the reply waits, and the value returned here is not used.
     pub(super) fn sweep(&mut self, queue: QueueId, task: Task) -> Outcome {
-        let (engine, turn) = (&mut *self.engine, &mut *self.turn);
-        let is_busy = engine.management.sweeps_under_way() >= SWEEPS_MAX;
+        let is_busy = self.management.sweeps_under_way() >= SWEEPS_MAX;
         let (id, is_change, start) = match &task {
             Task::Change(change) => (change.id(), true, Seen::default()),
             Task::List(it) if it.of_scheduled => (None, false, Seen::Scheduled(0, MessageId(0))),
@@ -105,21 +111,21 @@ impl Call<'_, '_> {
             queue,
             task,
             step: Step::Memory(start),
-            last: engine.last_id(),
+            last: self.router.cx.last_id(),
             met: BTreeSet::new(),
         };
-        let of = engine.state.queues.get(queue);
+        let of = self.router.cx.state.queues.get(queue);
         match id {
             Some(id) if of.is_some_and(|queue| queue.entry(id).is_some()) => {
-                engine.visit(&mut sweep, id, turn);
+                visit(self.router, &mut sweep, id, self.turn);
                 sweep.step = Step::Over;
             }
             Some(_) => sweep.step = Step::Pages(Place::default(), 0),
-            None => engine.sweep_memory(&mut sweep, turn),
+            None => scan_memory(self.router, &mut sweep, self.turn),
         }
         let has_seen_memory = !matches!(sweep.step, Step::Memory(_));
-        if sweep.is_over() || has_seen_memory && !engine.has_more_behind(queue) {
-            let (outcome, is_truncated) = engine.end_sweep(sweep, turn);
+        if sweep.is_over() || has_seen_memory && !has_paged_backlog(&self.router.cx, queue) {
+            let (outcome, is_truncated) = finish_bulk_operation(&self.router.cx, sweep, self.turn);
             self.is_truncated = is_truncated;
             return outcome;
         }
@@ -127,102 +133,111 @@ impl Call<'_, '_> {
             return Err(busy());
         }
         self.later = Some(sweep);
-        Ok(super::json::Json::Null)
+        Ok(hind_model::json::Json::Null)
     }
 }
 
-fn busy() -> Failure {
-    Failure::new("AMQ229245: Management controller is busy with another task. Please try again")
-}
-
-impl Engine {
+impl Management {
     /// Continues the oldest sweep by one portion, and replies if it has ended.
-    pub(crate) fn go_on_sweeping(&mut self, turn: &mut Turn<'_>) {
-        let Some(mut pending) = self.management.sweeps.pop_front() else {
+    pub(crate) fn continue_bulk_operation(
+        &mut self,
+        router: &mut Router,
+        depager: &mut Depager,
+        turn: &mut Turn<'_>,
+    ) {
+        let Some(mut pending) = self.sweeps.pop_front() else {
             return;
         };
         let sweep = &mut pending.sweep;
         match sweep.step {
             _ if sweep.is_over() => {}
-            Step::Memory(_) => self.sweep_memory(sweep, turn),
+            Step::Memory(_) => scan_memory(router, sweep, turn),
             Step::Pages(place, at_least) => {
-                if let Some(part) = self.sweep_pages(sweep, (place, at_least), turn) {
-                    let reading = &mut self.management.reading;
+                if let Some(part) = scan_pages(router, depager, sweep, (place, at_least), turn) {
+                    let reading = &mut self.reading;
                     return reading.entry(part).or_default().push(pending);
                 }
             }
-            Step::Behind(after) => self.sweep_behind(sweep, after, turn),
+            Step::Behind(after) => scan_after_pages(router, sweep, after, turn),
             Step::Over => {}
         }
         if !pending.sweep.is_over() {
-            self.management.sweeps.push_back(pending);
+            self.sweeps.push_back(pending);
             return;
         }
         let from = pending.sweep.from;
-        let (outcome, is_truncated) = self.end_sweep(pending.sweep, turn);
-        self.wait_for_everything(from, turn);
+        let (outcome, is_truncated) = finish_bulk_operation(&router.cx, pending.sweep, turn);
+        router.cx.wait_for_everything(from, turn);
         let reply = pending.reply.map(|reply| reply.truncated(is_truncated));
         // The client may have gone, or may not send to the reply address: then it cannot be told.
-        let _ = self.reply(from, pending.session, reply, outcome, turn);
+        let _ = send_reply(router, from, pending.session, reply, outcome, turn);
     }
+}
 
-    /// The result, and whether it is truncated.
-    fn end_sweep(&self, sweep: BulkOperation, turn: &mut Turn<'_>) -> (Outcome, bool) {
-        match sweep.task {
-            Task::Change(change) => (self.end_change(sweep.queue, change, turn), false),
-            Task::List(listing) => {
-                let is_truncated = listing.is_truncated();
-                (Ok(listing.result(turn.now.wall)), is_truncated)
-            }
+/// The result, and whether it is truncated.
+fn finish_bulk_operation(
+    cx: &Context,
+    sweep: BulkOperation,
+    turn: &mut Turn<'_>,
+) -> (Outcome, bool) {
+    match sweep.task {
+        Task::Change(change) => (end_change(cx, sweep.queue, change, turn), false),
+        Task::List(listing) => {
+            let is_truncated = listing.is_truncated();
+            (Ok(listing.result(turn.now.wall)), is_truncated)
         }
     }
+}
 
-    /// The next portion of what is in memory.
-    fn sweep_memory(&mut self, sweep: &mut BulkOperation, turn: &mut Turn<'_>) {
-        let mut examined = 0;
-        while examined < PORTION
-            && !sweep.is_over()
-            && let Step::Memory(seen) = sweep.step
-        {
-            let Some(queue) = self.state.queues.get(sweep.queue) else {
-                sweep.step = Step::Over;
-                return;
-            };
-            let (found, seen) = queue.look_further(seen, sweep.last, PORTION - examined);
-            sweep.step = seen.map_or(Step::Pages(Place::default(), 0), Step::Memory);
-            examined += found.len().max(1);
-            for id in found {
-                self.visit(sweep, id, turn);
-                let queue = self.state.queues.get(sweep.queue);
-                let entry = queue.and_then(|queue| queue.entry(id));
-                if entry.is_some_and(|entry| entry.paged.is_some()) {
-                    sweep.met.insert(id);
-                }
-            }
-        }
-    }
-
-    /// Applies the task to a message that is in memory.
-    fn visit(&mut self, sweep: &mut BulkOperation, id: MessageId, turn: &mut Turn<'_>) {
-        let queue = self.state.queues.get(sweep.queue);
-        let Some(entry) = queue.and_then(|queue| queue.entry(id)) else {
+/// The next portion of what is in memory.
+fn scan_memory(router: &mut Router, sweep: &mut BulkOperation, turn: &mut Turn<'_>) {
+    let mut examined = 0;
+    while examined < PORTION
+        && !sweep.is_over()
+        && let Step::Memory(seen) = sweep.step
+    {
+        let Some(queue) = router.cx.state.queues.get(sweep.queue) else {
+            sweep.step = Step::Over;
             return;
         };
-        let is_held = entry.place == crate::queue::Place::Delivering;
-        if is_held || sweep.is_over() || !sweep.concerns(&entry.message) {
-            return;
-        }
-        let is_scheduled = entry.scheduled > turn.now.wall;
-        match &mut sweep.task {
-            Task::List(listing) => listing.add(&entry.message, entry.attempts, is_scheduled),
-            Task::Change(change) => {
-                let subject = crate::queue::relocate::Subject {
-                    from: sweep.from,
-                    queue: sweep.queue,
-                    message: id,
-                };
-                self.apply_change(change, subject, is_scheduled, turn);
+        let (found, seen) = queue.look_further(seen, sweep.last, PORTION - examined);
+        sweep.step = seen.map_or(Step::Pages(Place::default(), 0), Step::Memory);
+        examined += found.len().max(1);
+        for id in found {
+            visit(router, sweep, id, turn);
+            let queue = router.cx.state.queues.get(sweep.queue);
+            let entry = queue.and_then(|queue| queue.entry(id));
+            if entry.is_some_and(|entry| entry.paged.is_some()) {
+                sweep.met.insert(id);
             }
         }
     }
+}
+
+/// Applies the task to a message that is in memory.
+fn visit(router: &mut Router, sweep: &mut BulkOperation, id: MessageId, turn: &mut Turn<'_>) {
+    let queue = router.cx.state.queues.get(sweep.queue);
+    let Some(entry) = queue.and_then(|queue| queue.entry(id)) else {
+        return;
+    };
+    let is_held = entry.place == crate::queue::Place::Delivering;
+    if is_held || sweep.is_over() || !sweep.concerns(&entry.message) {
+        return;
+    }
+    let is_scheduled = entry.scheduled > turn.now.wall;
+    match &mut sweep.task {
+        Task::List(listing) => listing.add(&entry.message, entry.attempts, is_scheduled),
+        Task::Change(change) => {
+            let subject = crate::management::relocate::Subject {
+                from: sweep.from,
+                queue: sweep.queue,
+                message: id,
+            };
+            apply_change(router, change, subject, is_scheduled, turn);
+        }
+    }
+}
+
+fn busy() -> Failure {
+    Failure::new("AMQ229245: Management controller is busy with another task. Please try again")
 }

@@ -1,15 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What management shows and the engine cannot know: said by the host.
 
-use std::net::SocketAddr;
 use std::sync::Arc;
 
 use hind_model::topology::Member;
 
-pub use hind_model::settings::{AcceptorFacts, BrokerFacts, LockFacts, MessageRbac};
-
 #[doc(hidden)]
 pub use crate::compat::facts::*;
+pub use crate::session::facts::{ConnectionFacts, ProxyFacts};
+pub use hind_model::settings::{AcceptorFacts, BrokerFacts, LockFacts, MessageRbac};
 
 /// How it stands with a lock.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -63,40 +62,4 @@ pub enum NodeRequest {
     FailOver,
     /// Another node of the cluster has told how it is reached.
     Meet(Member),
-}
-
-/// What is known of a client when it has connected.
-#[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct ConnectionFacts {
-    /// The protocol it speaks, as Artemis names it: `CORE`, `MQTT`, `STOMP` …
-    pub protocol: &'static str,
-    /// Where it comes from.
-    pub remote: Option<SocketAddr>,
-    /// Where it was accepted.
-    pub local: Option<SocketAddr>,
-    /// Who has said where it comes from, by the PROXY protocol.
-    pub proxy: Option<ProxyFacts>,
-}
-
-/// A proxy between a client and the broker.
-#[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub struct ProxyFacts {
-    /// Where the client has connected to.
-    pub address: SocketAddr,
-    /// Of the PROXY protocol, as Artemis names it: `V1` or `V2`.
-    pub version: &'static str,
-}
-
-impl ConnectionFacts {
-    /// Where it comes from, as `127.0.0.1:50000`.
-    pub fn remote(&self) -> String {
-        self.remote
-            .map_or_else(String::new, |address| address.to_string())
-    }
-
-    /// Where it was accepted.
-    pub fn local(&self) -> String {
-        self.local
-            .map_or_else(String::new, |address| address.to_string())
-    }
 }

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A message as management shows it.
 
+use hind_model::json::Json;
 use hind_model::message::{Body, Kind, Message, Value};
-
-use super::json::Json;
 
 /// A message as `listMessages` has it: its properties, and its head under their names. Long texts are cut after `limit`
 /// characters.

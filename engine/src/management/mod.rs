@@ -9,22 +9,20 @@
 mod absent;
 mod acceptor;
 mod address;
-pub(crate) mod address_settings;
+mod audit;
 mod broker;
 mod bulk_operation;
 pub(crate) mod divert;
 pub mod facts;
 mod message;
-mod notification;
 pub mod operation;
 mod queue;
+mod relocate;
 pub mod request;
 mod resource;
-pub(crate) mod security_settings;
+mod runtime_settings;
 mod send;
 mod view;
-
-pub use hind_model::json;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::sync::Arc;
@@ -34,183 +32,278 @@ use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, PageId, SessionId};
 use hind_model::security::permissions::Permission;
 use hind_model::selector::Selector;
+use hind_model::settings::AcceptorFacts;
 use hind_model::topology::Topology;
 
-use crate::audit::management::End;
-use crate::engine::{Engine, Turn, Unit};
-use crate::management::bulk_operation::{BulkOperation, Pending};
+use crate::consumer_key::ConsumerKey;
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
+use crate::routing::Router;
+use crate::turn::{Turn, Unit};
+use audit::{End, audit_end, audit_request};
+use bulk_operation::{BulkOperation, Pending};
 use facts::{Backup, LockState, NodeRequest};
-use operation::{Failure, Outcome};
+use operation::Outcome;
 use request::{Ask, Reply, Request};
+
+pub use hind_model::json;
+
+const NO_REQUEST: &str =
+    "a management request needs the property _AMQ_OperationName or _AMQ_Attribute";
 
 /// What management remembers for itself while the broker runs.
 #[derive(Debug, Default)]
 pub(crate) struct Management {
-    /// The NodeID that clients and clusters see.
-    pub node_id: Arc<str>,
     /// When the broker began to serve, ms since 1970.
-    pub started: u64,
+    started: u64,
     /// Connections since then.
-    pub connections: u64,
+    connections: u64,
     /// Sessions since then.
-    pub sessions: u64,
+    sessions: u64,
     /// Where the node is served, if that was ever told to clients.
-    pub topology: Topology,
+    topology: Topology,
     /// The other broker of the pair.
-    pub backup: Backup,
+    backup: Backup,
     /// Acceptors that an operator has stopped.
-    pub stopped_acceptors: BTreeSet<Arc<str>>,
+    stopped_acceptors: BTreeSet<Arc<str>>,
     /// How it stands with the locks of coordinators.
-    pub locks: BTreeMap<Arc<str>, LockState>,
+    locks: BTreeMap<Arc<str>, LockState>,
     /// What others are to do, until somebody does.
-    pub errands: Vec<NodeRequest>,
+    errands: Vec<NodeRequest>,
     /// What the disk holds in all and what is free of it, in bytes.
-    pub disk: (u64, u64),
-    /// What users were not allowed to do, until it is notified of: whose, what, on which address.
-    pub denied: Vec<(Arc<str>, Permission, Arc<str>)>,
+    disk: (u64, u64),
     /// What takes more than a turn, and who waits for it.
-    pub sweeps: VecDeque<Pending>,
+    sweeps: VecDeque<Pending>,
     /// The same, while a part of a page is read for it.
-    pub reading: BTreeMap<(PageId, u64), Vec<Pending>>,
+    reading: BTreeMap<(PageId, u64), Vec<Pending>>,
 }
 
 impl Management {
+    /// Whether a bulk operation can continue at once.
+    pub(crate) fn has_bulk_operations(&self) -> bool {
+        !self.sweeps.is_empty()
+    }
+
     /// How many sweeps have begun and are not over.
     fn sweeps_under_way(&self) -> usize {
         self.sweeps.len() + self.reading.values().map(Vec::len).sum::<usize>()
     }
 }
 
-impl Engine {
-    /// Tells the engine the NodeID that management shows.
-    pub fn identify(&mut self, node_id: String) {
-        self.management.node_id = node_id.into();
-    }
+/// A request that has run and has not been answered yet.
+#[derive(Debug)]
+pub(crate) struct Executed {
+    /// What the engine must close before [`Management::conclude`].
+    pub closes: Vec<Close>,
+    /// `None`: the message was malformed.
+    request: Option<Request>,
+    reply: Option<Reply>,
+    outcome: Outcome,
+    later: Option<BulkOperation>,
+}
 
+/// What an operation wants closed. Only the engine can do that, since it involves several subsystems.
+#[derive(Clone, Copy, Debug)]
+pub(crate) enum Close {
+    Consumer(ConsumerKey),
+    Session(ConnectionId, SessionId),
+}
+
+impl Management {
     /// Tells the engine what clients are told of where the node is served.
-    pub fn learn(&mut self, topology: &Topology) {
-        self.management.topology = topology.clone();
+    pub(crate) fn set_topology(&mut self, topology: &Topology) {
+        self.topology = topology.clone();
     }
 
     /// What it was told last.
-    pub fn topology(&self) -> Option<&Topology> {
-        let topology = &self.management.topology;
+    pub(crate) fn topology(&self) -> Option<&Topology> {
+        let topology = &self.topology;
         (!topology.node_id.is_empty()).then_some(topology)
     }
 
     /// Tells the engine how the other broker of its pair is.
-    pub fn see(&mut self, backup: Backup) {
-        self.management.backup = backup;
+    pub(crate) fn set_backup_state(&mut self, backup: Backup) {
+        self.backup = backup;
     }
 
     /// What operators have asked for and somebody else has to do.
-    pub fn errands(&mut self) -> Vec<NodeRequest> {
-        std::mem::take(&mut self.management.errands)
+    pub(crate) fn take_node_requests(&mut self) -> Vec<NodeRequest> {
+        std::mem::take(&mut self.errands)
     }
 
-    /// Whether a message is for management, and for no queue.
-    pub(crate) fn is_request(&self, send: &Send) -> bool {
-        send.message.address == self.settings.management.address
+    /// Queues a request for the node.
+    pub(crate) fn request_of_node(&mut self, request: NodeRequest) {
+        self.errands.push(request);
     }
 
-    /// A client asks something of management. It is carried out at once, also within a transaction.
-    pub(crate) fn manage(
+    /// Records when the broker became active, in ms since 1970.
+    pub(crate) fn record_start(&mut self, wall: u64) {
+        self.started = wall;
+    }
+
+    /// Records the size of the disk and its free space, in bytes.
+    pub(crate) fn record_disk_usage(&mut self, total: u64, free: u64) {
+        self.disk = (total, free);
+    }
+
+    /// Counts a new connection.
+    pub(crate) fn count_connection(&mut self) {
+        self.connections += 1;
+    }
+
+    /// Counts a new session.
+    pub(crate) fn count_session(&mut self) {
+        self.sessions += 1;
+    }
+
+    /// After a reload: an acceptor whose configuration has changed is a new one, and is not stopped.
+    pub(crate) fn reopen_changed_acceptors(&mut self, cx: &Context, before: &[AcceptorFacts]) {
+        let now = &cx.settings.management.acceptors;
+        let is_unchanged = |name: &Arc<str>| {
+            let mut same = before.iter().filter(|it| it.name == *name);
+            same.any(|it| now.contains(it))
+        };
+        self.stopped_acceptors.retain(is_unchanged);
+    }
+
+    /// How many page reads are under way for bulk operations.
+    pub(crate) fn bulk_reads(&self) -> usize {
+        self.reading.len()
+    }
+
+    /// Authorises a request and runs it. `None`: an MQTT client has sent this packet before.
+    ///
+    /// # Errors
+    /// The user lacks the `manage` permission.
+    pub(crate) fn execute(
         &mut self,
+        router: &mut Router,
         from: ConnectionId,
         session: SessionId,
         send: &Send,
         turn: &mut Turn<'_>,
-    ) -> Result<(), Refusal> {
-        if send.upload.is_some() {
-            self.abort_upload_of(from, send, turn);
-            return Err(Refusal::LimitReached("size of a request to management"));
-        }
-        self.authorize(from, session, Permission::Manage, &send.message.address)?;
+    ) -> Result<Option<Executed>, Refusal> {
+        router
+            .cx
+            .authorize(from, session, Permission::Manage, &send.message.address)?;
         if let Some(packet) = send.packet {
-            if self.has_sent(from, packet, turn)? {
-                return Ok(());
+            if is_duplicate_packet(&mut router.cx, from, packet, turn)? {
+                return Ok(None);
             }
             let mut unit = Unit::new();
-            self.remember_sent(from, packet, &mut unit);
-            self.commit(Some(from), &unit, true, turn);
+            record_packet(&mut router.cx, from, packet, &mut unit);
+            router.cx.commit(Some(from), &unit, true, turn);
         }
-        let reply = Reply::to(&send.message, &self.settings.wildcard);
-        let (end, later, is_truncated) = match Request::read(&send.message) {
-            Some(Ok(request)) => self.ask(from, session, &request, turn),
-            Some(Err(why)) => (Err(Failure::new(why)), None, false),
-            None => (Err(Failure(None)), None, false),
+        let reply = Reply::to(&send.message, &router.cx.settings.wildcard);
+        let request = Request::read(&send.message).unwrap_or_else(|| Err(NO_REQUEST.to_owned()));
+        let request = match request {
+            Ok(request) => request,
+            Err(why) => {
+                let (request, outcome, later, closes) =
+                    (None, Err(Failure::new(why)), None, Vec::new());
+                return Ok(Some(Executed {
+                    request,
+                    reply,
+                    outcome,
+                    later,
+                    closes,
+                }));
+            }
         };
+        if router.cx.settings.audit.base || router.cx.settings.audit.resource {
+            audit_request(&router.cx, from, &request, turn);
+        }
+        let mut call = operation::Call {
+            management: self,
+            router,
+            turn,
+            from,
+            session,
+            later: None,
+            closes: Vec::new(),
+            is_truncated: false,
+        };
+        let outcome = call.answer(&request);
+        Ok(Some(Executed {
+            request: Some(request),
+            reply: reply.map(|reply| reply.truncated(call.is_truncated)),
+            outcome,
+            later: call.later,
+            closes: call.closes,
+        }))
+    }
+
+    /// Replies to an executed request, or queues its bulk operation.
+    ///
+    /// # Errors
+    /// The user may not send to the reply address.
+    pub(crate) fn conclude(
+        &mut self,
+        router: &mut Router,
+        from: ConnectionId,
+        session: SessionId,
+        executed: Executed,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        let Executed {
+            request,
+            reply,
+            outcome,
+            later,
+            ..
+        } = executed;
+        if let Some(request) = &request {
+            if router.cx.settings.audit.base || router.cx.settings.audit.resource {
+                let end = if outcome.is_ok() {
+                    End::Done
+                } else {
+                    End::Failed
+                };
+                audit_end(&router.cx, from, request, end, turn);
+            }
+            if matches!(request.ask, Ask::Operation(..)) {
+                // The reply waits for all that the operation has changed, in whichever client's name.
+                router.cx.wait_for_everything(from, turn);
+            }
+        }
         if let Some(sweep) = later {
-            self.management.sweeps.push_back(Pending {
+            self.sweeps.push_back(Pending {
                 session,
                 reply,
                 sweep,
             });
             return Ok(());
         }
-        let reply = reply.map(|reply| reply.truncated(is_truncated));
-        self.reply(from, session, reply, end, turn)
+        send_reply(router, from, session, reply, outcome, turn)
     }
+}
 
-    /// Says how it went, if somebody wants to know.
-    fn reply(
-        &mut self,
-        from: ConnectionId,
-        session: SessionId,
-        reply: Option<Reply>,
-        end: Outcome,
-        turn: &mut Turn<'_>,
-    ) -> Result<(), Refusal> {
-        let Some(reply) = reply else {
-            return Ok(());
-        };
-        let reply = Send {
-            message: reply.message(end).into(),
-            retain: false,
-            packet: None,
-            routing: None,
-            transaction: None,
-            upload: None,
-            ticket: None,
-        };
-        // However full its address is: who asks may be about to make room, and does not wait for himself.
-        let target = self.locate(from, session, &reply, turn)?;
-        self.take(from, session, reply, target, Unit::new(), turn);
-        Ok(())
-    }
-
-    /// Carries out an authorised request. Returns its outcome, what takes more than this turn, and whether the result is truncated.
-    fn ask(
-        &mut self,
-        from: ConnectionId,
-        session: SessionId,
-        request: &Request,
-        turn: &mut Turn<'_>,
-    ) -> (Outcome, Option<BulkOperation>, bool) {
-        let is_heard = self.settings.audit.base || self.settings.audit.resource;
-        if is_heard {
-            self.audit_request(from, request, turn);
-        }
-        let mut call = operation::Call {
-            engine: self,
-            turn,
-            from,
-            session,
-            later: None,
-            is_truncated: false,
-        };
-        let end = call.answer(request);
-        let (later, is_truncated) = (call.later, call.is_truncated);
-        if is_heard {
-            let end = if end.is_ok() { End::Done } else { End::Failed };
-            self.audit_end(from, request, end, turn);
-        }
-        if matches!(request.ask, Ask::Operation(..)) {
-            // Whatever the operation has changed, in whoever's name.
-            self.wait_for_everything(from, turn);
-        }
-        (end, later, is_truncated)
-    }
+/// Says how it went, if somebody wants to know.
+fn send_reply(
+    router: &mut Router,
+    from: ConnectionId,
+    session: SessionId,
+    reply: Option<Reply>,
+    end: Outcome,
+    turn: &mut Turn<'_>,
+) -> Result<(), Refusal> {
+    let Some(reply) = reply else {
+        return Ok(());
+    };
+    let reply = Send {
+        message: reply.message(end).into(),
+        retain: false,
+        packet: None,
+        routing: None,
+        transaction: None,
+        upload: None,
+        ticket: None,
+    };
+    // However full its address is: who asks may be about to make room, and does not wait for himself.
+    let target = router.locate(from, session, &reply, turn)?;
+    router.accept(from, session, reply, target, Unit::new(), turn);
+    Ok(())
 }
 
 /// The filter that somebody gives; none if it is blank.

@@ -4,30 +4,17 @@
 
 use std::sync::Arc;
 
-use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, SessionId};
+use hind_model::json::Json;
 use hind_model::time::Now;
 
-use super::json::Json;
-use crate::engine::{Engine, Turn};
-use crate::management::bulk_operation::BulkOperation;
+use super::bulk_operation::BulkOperation;
+use super::{Close, Management};
+use crate::context::Context;
+use crate::routing::Router;
+use crate::turn::Turn;
 
-/// Why something was not done, as the client is told; `None`: no reason is given.
-#[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Failure(pub Option<String>);
-
-impl Failure {
-    /// A failure with a reason.
-    pub fn new(why: impl Into<String>) -> Self {
-        Self(Some(why.into()))
-    }
-}
-
-impl From<Refusal> for Failure {
-    fn from(refusal: Refusal) -> Self {
-        Self::new(refusal.to_string())
-    }
-}
+pub use crate::failure::Failure;
 
 /// How an operation ends: with a value, `null` for none.
 pub type Outcome = Result<Json, Failure>;
@@ -112,7 +99,8 @@ impl<'a> Arguments<'a> {
 /// An operation under way: the broker, and who asks.
 #[derive(Debug)]
 pub struct Call<'a, 't> {
-    pub(crate) engine: &'a mut Engine,
+    pub(super) management: &'a mut Management,
+    pub(super) router: &'a mut Router,
     pub(crate) turn: &'a mut Turn<'t>,
     pub(crate) from: ConnectionId,
     pub(crate) session: SessionId,
@@ -120,12 +108,29 @@ pub struct Call<'a, 't> {
     pub(super) later: Option<BulkOperation>,
     /// A limit has cut the result short.
     pub(super) is_truncated: bool,
+    /// Consumers and sessions that the engine is to close before the reply.
+    pub(super) closes: Vec<Close>,
+}
+
+impl Call<'_, '_> {
+    /// A resource or row as attributes and columns read it.
+    pub(super) fn look<'a, T: ?Sized>(&'a self, at: &'a T) -> Look<'a, T> {
+        Look {
+            management: self.management,
+            router: self.router,
+            cx: &self.router.cx,
+            now: self.turn.now,
+            at,
+        }
+    }
 }
 
 /// Something to look at, and the time at which.
 #[derive(Debug)]
 pub struct Look<'a, T: ?Sized> {
-    pub(crate) engine: &'a Engine,
+    pub(super) management: &'a Management,
+    pub(super) router: &'a Router,
+    pub(super) cx: &'a Context,
     pub(crate) now: Now,
     pub(crate) at: &'a T,
 }

@@ -5,14 +5,14 @@
 use std::borrow::Cow;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use hind_model::address::name::WildcardSyntax;
+use hind_model::json::Json;
 use hind_model::message::properties::{NATIVE_MESSAGE_ID, TEXT_IS_NULL, Value};
 use hind_model::message::{Body, Kind, Message, PropertiesBuilder};
 use hind_model::value::core::Utf16;
 
-use super::json::Json;
 use super::operation::Outcome;
-use bytes::Bytes;
 
 const RESOURCE: &str = "_AMQ_ResourceName";
 const OPERATION: &str = "_AMQ_OperationName";
@@ -23,7 +23,6 @@ const SUCCEEDED: &str = "_AMQ_OperationSucceeded";
 const TRUNCATED: &str = "_AMQ_ResultTruncated";
 const REPLY_TO: &str = "JMSReplyTo";
 const CORRELATION_ID: &str = "JMSCorrelationID";
-
 /// What MQTT 5.0 has for these; a user property's name follows its place.
 const RESPONSE_TOPIC: &str = "mqtt.response.topic";
 const CORRELATION_DATA: &str = "mqtt.correlation.data";
@@ -36,7 +35,6 @@ const MQTT: WildcardSyntax = WildcardSyntax {
     single_word: '+',
     routing_enabled: true,
 };
-
 /// So many bytes of parameters are read: they take several times as much while they are looked at.
 const PARAMETERS_MAX: usize = 1 << 20;
 

@@ -2,17 +2,16 @@
 //! The resources by their names, and the way from a request to the line of a table.
 
 use hind_model::id::{AddressId, QueueId};
+use hind_model::json::Json;
 use hind_model::security::permissions::Permission;
 
-use super::json::Json;
-use super::operation::{
-    Arguments, Asked, Attribute, Call, Failure, Look, Operation, Outcome, attribute, find,
-};
+use super::operation::{Arguments, Asked, Attribute, Call, Operation, Outcome, attribute, find};
 use super::request::{Ask, Request};
 use super::{absent, acceptor, address, broker, divert, queue};
 use crate::address::registry::Address;
-use crate::engine::Engine;
+use crate::failure::Failure;
 use crate::queue::Queue;
+use crate::routing::Router;
 
 /// Something that can be managed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -27,20 +26,20 @@ enum Resource {
 }
 
 impl Resource {
-    fn named(name: &str, engine: &Engine) -> Option<Self> {
+    fn named(name: &str, router: &Router) -> Option<Self> {
         if name == "broker" {
             return Some(Self::Broker);
         }
         let (kind, name) = name.split_once('.')?;
         Some(match kind {
-            "address" => Self::Address(engine.state.addresses.id(name)?),
-            "queue" => Self::Queue(engine.state.queues.named(name)?.id()),
+            "address" => Self::Address(router.cx.state.addresses.id(name)?),
+            "queue" => Self::Queue(router.cx.state.queues.named(name)?.id()),
             "acceptor" => {
-                let mut acceptors = engine.settings.management.acceptors.iter();
+                let mut acceptors = router.cx.settings.management.acceptors.iter();
                 Self::Acceptor(acceptors.position(|acceptor| *acceptor.name == *name)?)
             }
             "divert" => {
-                let mut diverts = engine.diverts().iter();
+                let mut diverts = router.diverts().iter();
                 Self::Divert(diverts.position(|divert| *divert.deployment.name == *name)?)
             }
             _ => return None,
@@ -51,8 +50,8 @@ impl Resource {
 impl Call<'_, '_> {
     /// Carries out a request.
     pub(super) fn answer(&mut self, request: &Request) -> Outcome {
-        let (name, engine) = (&request.resource, &*self.engine);
-        let resource = Resource::named(name, engine);
+        let name = &request.resource;
+        let resource = Resource::named(name, self.router);
         match &request.ask {
             Ask::Operation(operation, parameters) => {
                 let missing = || format!("AMQ229067: Cannot find resource with name {name}");
@@ -80,7 +79,7 @@ impl Call<'_, '_> {
 
     /// Whether the user may call a method of a resource, if that is asked.
     fn may_call(&mut self, resource: &str, method: &str) -> Result<(), Failure> {
-        let Some(rbac) = &self.engine.settings.management.message_rbac else {
+        let Some(rbac) = &self.router.cx.settings.management.message_rbac else {
             return Ok(());
         };
         let views = rbac.view.iter().any(|begin| method.starts_with(&**begin));
@@ -91,7 +90,7 @@ impl Call<'_, '_> {
         };
         let name = format!("{}.{resource}.{method}", rbac.prefix).into();
         let (from, session) = (self.from, self.session);
-        Ok(self.engine.authorize(from, session, permission, &name)?)
+        Ok(self.router.cx.authorize(from, session, permission, &name)?)
     }
 
     fn invoke(&mut self, resource: Resource, name: &str, parameters: &[Json]) -> Outcome {
@@ -126,7 +125,7 @@ impl Call<'_, '_> {
 
     /// The getter and the value of an attribute, if there is one of that name.
     fn read(&self, resource: Resource, asked: Asked<'_>) -> Option<(String, Json)> {
-        let state = &self.engine.state;
+        let state = &self.router.cx.state;
         match resource {
             Resource::Broker => self
                 .value(broker::ATTRIBUTES, &(), asked)
@@ -140,11 +139,11 @@ impl Call<'_, '_> {
                 self.value(queue::ATTRIBUTES, queue, asked)
             }
             Resource::Acceptor(place) => {
-                let acceptor = self.engine.settings.management.acceptors.get(place)?;
+                let acceptor = self.router.cx.settings.management.acceptors.get(place)?;
                 self.value(acceptor::ATTRIBUTES, acceptor, asked)
             }
             Resource::Divert(place) => {
-                let divert = self.engine.diverts().iter().nth(place)?;
+                let divert = self.router.diverts().iter().nth(place)?;
                 self.value(divert::ATTRIBUTES, divert, asked)
             }
         }
@@ -157,17 +156,13 @@ impl Call<'_, '_> {
         asked: Asked<'_>,
     ) -> Option<(String, Json)> {
         let attribute = attribute(table, asked)?;
-        let value = (attribute.read)(Look {
-            engine: self.engine,
-            now: self.turn.now,
-            at,
-        });
+        let value = (attribute.read)(self.look(at));
         Some((attribute.getter.to_owned(), value))
     }
 
     /// An attribute that only repeats the configuration.
     fn configured(&self, asked: Asked<'_>) -> Option<(String, Json)> {
-        let mut configuration = self.engine.settings.management.configuration.iter();
+        let mut configuration = self.router.cx.settings.management.configuration.iter();
         let found = configuration.find(|(getter, _)| asked.is(getter));
         found.map(|(getter, value)| (getter.clone(), value.clone()))
     }

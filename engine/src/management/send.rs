@@ -5,11 +5,12 @@ use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
 use hind_model::command::Send;
 use hind_model::event::Refusal;
+use hind_model::json::Json;
 use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
 
-use super::json::Json;
-use super::operation::{Arguments, Call, Failure, Outcome};
-use crate::engine::Unit;
+use super::operation::{Arguments, Call, Outcome};
+use crate::failure::Failure;
+use crate::turn::Unit;
 
 impl Call<'_, '_> {
     /// `sendMessage(headers, type, body, durable, user, password, createMessageId)`. The answer is the message's id.
@@ -17,7 +18,7 @@ impl Call<'_, '_> {
     /// It is sent by whoever asks. Artemis logs in with the user and password given: nobody but the host can do that, so
     /// another name than the asker's own is refused.
     pub(super) fn send_message(&mut self, address: &str, with: Arguments<'_>) -> Outcome {
-        let own = self.engine.user_of(self.from, self.session);
+        let own = self.router.cx.user_of(self.from, self.session);
         let user = with.text(4).filter(|user| !user.is_empty());
         if let Some(user) = user.filter(|user| **user != *own) {
             let user = Some(user.to_owned());
@@ -40,7 +41,7 @@ impl Call<'_, '_> {
         message.priority = 0;
         message.timestamp = self.turn.now.wall;
         message.user_id = (with.flag(6) == Some(true)).then(|| {
-            let id = self.engine.random.uuid();
+            let id = self.router.cx.random.uuid();
             format!("ID:{id}").into()
         });
         message.properties = properties(with.get(0));
@@ -54,11 +55,11 @@ impl Call<'_, '_> {
             ticket: None,
         };
         // What has to be made for it is made first: the next id is the message's.
-        self.engine
+        self.router
             .target(self.from, self.session, &send, self.turn)?;
-        let id = self.engine.last_id().0 + 1;
+        let id = self.router.cx.last_id().0 + 1;
         let (from, session) = (self.from, self.session);
-        self.engine
+        self.router
             .send_with(from, session, send, Unit::new(), self.turn)?;
         Ok(id.to_string().into())
     }

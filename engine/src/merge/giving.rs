@@ -7,11 +7,12 @@ use bytes::Bytes;
 use hind_model::id::{MessageId, PageId, PreparedId, QueueId};
 use smallvec::SmallVec;
 
-use super::{Item, Progress, branches, sessions};
+use super::{Item, branches, sessions};
 use crate::address::page::Stage;
 use crate::queue::Queue;
 use crate::state::State;
 use crate::storage::page::Entries;
+use crate::storage::record::merged::Progress;
 use crate::storage::record::{
     DuplicateIdRecord, LastAddress, MessageRecord, PagePlace, PagedRecord, Record, Route,
 };

@@ -9,19 +9,20 @@
 mod branches;
 mod giving;
 mod sessions;
-mod taking;
+pub(crate) mod taking;
 
 use bytes::{Bytes, BytesMut};
 use hind_model::id::{MessageId, PageId, PreparedId, QueueId};
 use hind_model::message::LargeBody;
 
+use crate::storage::index_set::IndexSet;
+use crate::storage::layout::{Reader, Sink};
+use crate::storage::record::{MergedRecord, Neighbours, Record};
+use crate::storage::{Branch, Position};
+
+pub use crate::storage::record::merged::Progress;
 pub use giving::{Consumed, Giving, Step};
 pub use taking::{PARKED, Taken, Taking};
-
-use crate::index_set::IndexSet;
-use crate::storage::layout::{Reader, Sink};
-use crate::storage::record::{MergedRecord, Neighbours, PagePlace, Record};
-use crate::storage::{Branch, Position};
 
 /// The end of a log that is no part of the pair's any more: by where it leaves the common part, which is true of no other.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
@@ -32,15 +33,6 @@ pub struct Tail {
     pub after: Position,
     /// No id of anything in the common part is higher.
     pub highest_id: u64,
-}
-
-/// How much of a tail is in the log of who takes it over.
-#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Progress {
-    /// Messages in memory up to this one.
-    pub message: MessageId,
-    /// Messages in pages up to this one; `None`: none yet.
-    pub place: Option<PagePlace>,
 }
 
 /// What one broker tells another of what it has.

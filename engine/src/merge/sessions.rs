@@ -7,10 +7,81 @@ use hind_model::client_session::SessionExpiry;
 use hind_model::id::{ClientSessionId, SubscriptionId};
 
 use super::Item;
-use super::taking::Taking;
-use crate::engine::{Engine, Turn};
+use super::taking::{Taking, queue_to_merge};
+use crate::context::Context;
+use crate::mqtt_session::attach::{exclude_publishers, set_session_timers};
+use crate::routing::Router;
 use crate::state::State;
 use crate::storage::record::{ClientSessionRecord, Record, SubscriptionRecord};
+use crate::turn::Turn;
+
+/// A session of the other broker. If its client has one here that is the one; if it has ended here it stays ended.
+pub(super) fn take_client_session(
+    cx: &mut Context,
+    taking: &mut Taking,
+    record: ClientSessionRecord,
+    turn: &mut Turn<'_>,
+) {
+    let there = record.id;
+    let here = cx.state.client_sessions.of_client(&record.client_id);
+    let outlives_connection = record.expiry != SessionExpiry::AT_ONCE;
+    let here = match here {
+        Some(session) => session.kept.then_some(session.id),
+        None if taking.is_new(there.0) && (outlives_connection || record.will.is_some()) => {
+            let id = ClientSessionId(cx.new_id(turn));
+            let left = match record.left {
+                0 => turn.now.wall.max(1),
+                left => left,
+            };
+            let record = ClientSessionRecord { id, left, ..record };
+            cx.commit(None, &[Record::ClientSession(record)], true, turn);
+            set_session_timers(cx, id);
+            // Otherwise it ends as soon as its will is published, and needs no subscriptions.
+            outlives_connection.then_some(id)
+        }
+        None => None,
+    };
+    if let Some(here) = here {
+        taking.sessions.insert(there, here);
+    }
+}
+
+/// A subscription of one of these, if the session has none of that filter here. Its queue is here, or is made.
+pub(super) fn take_subscription(
+    router: &mut Router,
+    taking: &Taking,
+    record: SubscriptionRecord,
+    turn: &mut Turn<'_>,
+) {
+    let Some(session) = taking.sessions.get(&record.session).copied() else {
+        return;
+    };
+    let filter = &record.subscription.filter;
+    let is_here = router
+        .cx
+        .state
+        .client_sessions
+        .subscription(session, filter);
+    let queue = taking.queue_named(&record.queue);
+    if is_here.is_some()
+        || queue.is_some_and(|queue| queue_to_merge(router, taking, queue, turn).is_none())
+    {
+        return;
+    }
+    let is_without_own = record.subscription.no_local;
+    let record = SubscriptionRecord {
+        id: SubscriptionId(router.cx.new_id(turn)),
+        session,
+        owed: None,
+        ..record
+    };
+    router
+        .cx
+        .commit(None, &[Record::Subscription(record)], true, turn);
+    if is_without_own {
+        exclude_publishers(&mut router.cx);
+    }
+}
 
 /// Sessions, and subscriptions in others, that are not in the common part.
 pub(super) fn apart(state: &State, highest_id: u64) -> Vec<Item> {
@@ -30,68 +101,4 @@ pub(super) fn apart(state: &State, highest_id: u64) -> Vec<Item> {
         }
     }
     items.into_iter().map(Item::Record).collect()
-}
-
-impl Engine {
-    /// A session of the other broker. If its client has one here that is the one; if it has ended here it stays ended.
-    pub(super) fn take_client_session(
-        &mut self,
-        taking: &mut Taking,
-        record: ClientSessionRecord,
-        turn: &mut Turn<'_>,
-    ) {
-        let there = record.id;
-        let here = self.state.client_sessions.of_client(&record.client_id);
-        let outlives_connection = record.expiry != SessionExpiry::AT_ONCE;
-        let here = match here {
-            Some(session) => session.kept.then_some(session.id),
-            None if taking.is_new(there.0) && (outlives_connection || record.will.is_some()) => {
-                let id = ClientSessionId(self.new_id(turn));
-                let left = match record.left {
-                    0 => turn.now.wall.max(1),
-                    left => left,
-                };
-                let record = ClientSessionRecord { id, left, ..record };
-                self.commit(None, &[Record::ClientSession(record)], true, turn);
-                self.date_client_session(id);
-                // Otherwise it ends as soon as its will is published, and needs no subscriptions.
-                outlives_connection.then_some(id)
-            }
-            None => None,
-        };
-        if let Some(here) = here {
-            taking.sessions.insert(there, here);
-        }
-    }
-
-    /// A subscription of one of these, if the session has none of that filter here. Its queue is here, or is made.
-    pub(super) fn take_subscription(
-        &mut self,
-        taking: &Taking,
-        record: SubscriptionRecord,
-        turn: &mut Turn<'_>,
-    ) {
-        let Some(session) = taking.sessions.get(&record.session).copied() else {
-            return;
-        };
-        let filter = &record.subscription.filter;
-        let is_here = self.state.client_sessions.subscription(session, filter);
-        let queue = taking.queue_named(&record.queue);
-        if is_here.is_some()
-            || queue.is_some_and(|queue| self.queue_to_merge(taking, queue, turn).is_none())
-        {
-            return;
-        }
-        let is_without_own = record.subscription.no_local;
-        let record = SubscriptionRecord {
-            id: SubscriptionId(self.new_id(turn)),
-            session,
-            owed: None,
-            ..record
-        };
-        self.commit(None, &[Record::Subscription(record)], true, turn);
-        if is_without_own {
-            self.exclude_publishers();
-        }
-    }
 }

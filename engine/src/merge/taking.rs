@@ -9,17 +9,22 @@ use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{AddressId, ClientSessionId, LargeId, MessageId, PageId, QueueId};
 use hind_model::message::{Body, LargeBody};
 
-use super::branches::Branches;
-use super::{Item, Progress, Tail};
-use crate::address::lifecycle::NewQueue;
-use crate::engine::{Engine, Turn, Unit};
-use crate::index_set::IndexSet;
+use super::branches::{Branches, adopt_branch, end_finished_branches};
+use super::sessions::{take_client_session, take_subscription};
+use super::{Item, Tail};
+use crate::context::Context;
 use crate::queue::Place;
-use crate::queue::settle::Departure;
+use crate::queue::tally::Departure;
+use crate::queue_operation::remove::{remove_messages, remove_paged};
+use crate::routing::Router;
+use crate::routing::bindings::NewQueue;
+use crate::storage::index_set::IndexSet;
+use crate::storage::record::merged::Progress;
 use crate::storage::record::{
     AddressRecord, DuplicateIdRecord, MergedRecord, MessageRecord, PagePlace, QueueRecord, Record,
     Route,
 };
+use crate::turn::{Turn, Unit};
 
 /// What the name of a queue begins with whose messages wait for an operator; the name of the queue they were on follows.
 pub const PARKED: &str = "parked.";
@@ -88,339 +93,346 @@ impl Taking {
     }
 }
 
-impl Engine {
-    /// Begins to take over a tail, or goes on with it. With `parks` its messages are not delivered with the others, but wait for
-    /// an operator on queues whose names begin with [`PARKED`].
-    pub fn begin_merging(&self, tail: Tail, parks: bool) -> (Taking, Progress) {
-        let progress = Progress::of(&tail, self.state.merged.as_ref());
-        let taking = Taking {
-            tail,
-            parks,
-            progress,
-            branches: Branches::default(),
-            addresses: BTreeMap::new(),
-            queues: BTreeMap::new(),
-            sessions: BTreeMap::new(),
-            taken: Taken::default(),
-        };
-        (taking, progress)
-    }
+/// Begins to take over a tail, or goes on with it. With `parks` its messages are not delivered with the others, but wait for
+/// an operator on queues whose names begin with [`PARKED`].
+pub(crate) fn begin_merging(cx: &Context, tail: Tail, parks: bool) -> (Taking, Progress) {
+    let progress = Progress::of(&tail, cx.state.merged.as_ref());
+    let taking = Taking {
+        tail,
+        parks,
+        progress,
+        branches: Branches::default(),
+        addresses: BTreeMap::new(),
+        queues: BTreeMap::new(),
+        sessions: BTreeMap::new(),
+        taken: Taken::default(),
+    };
+    (taking, progress)
+}
 
-    /// A number for the body of a large message that comes with a tail.
-    pub fn body_to_merge(&mut self, turn: &mut Turn<'_>) -> LargeId {
-        LargeId(self.new_id(turn))
-    }
+/// A number for the body of a large message that comes with a tail.
+pub(crate) fn body_to_merge(cx: &mut Context, turn: &mut Turn<'_>) -> LargeId {
+    LargeId(cx.new_id(turn))
+}
 
-    /// Takes over what the other broker says; its large body, if it has one, is on the disk here under that number.
-    pub fn merge(
-        &mut self,
-        taking: &mut Taking,
-        item: Item,
-        body: Option<LargeId>,
-        turn: &mut Turn<'_>,
-    ) {
-        match item {
-            Item::Left {
-                queue,
-                of,
-                messages,
-            } => {
-                taking.note_gone(&self.state, queue, of, &messages);
-                taking.taken.consumed += self.take_off_others(queue, of, &messages, turn);
-            }
-            Item::Branches(waiting) => self.end_others(taking, &waiting, turn),
-            Item::OfBranch(piece) => taking.add_piece(piece, body),
-            Item::LeftInPages { queue, pages } => {
-                let highest = PageId(taking.tail.highest_id);
-                taking.taken.consumed += self.take_off_pages(queue, highest, &pages, turn);
-            }
-            Item::Record(Record::Address(record)) => {
-                taking.addresses.insert(record.id, record);
-            }
-            Item::Record(Record::Queue(record)) => {
-                let id = record.id;
-                let is_made = !record.auto_created && taking.is_new(id.0);
-                taking.queues.insert(id, record);
-                // Subscribers count on it though nothing may have come for them yet.
-                if is_made && !taking.parks {
-                    self.queue_to_merge(taking, id, turn);
-                }
-            }
-            Item::Record(Record::Message(record)) => {
-                taking.progress.message = record.message.id;
-                self.take_message(taking, &record, body, turn);
-            }
-            Item::Record(Record::Paged(record)) => {
-                taking.progress.place = Some(record.place);
-                self.take_message(taking, &record.message, body, turn);
-            }
-            Item::Record(Record::Prepared(record)) => self.adopt(taking, record, turn),
-            Item::Record(Record::Retained(record)) => self.take_retained(&record, body, turn),
-            Item::Record(Record::DuplicateId(record)) => self.take_duplicate_id(record, turn),
-            Item::Record(Record::ClientSession(_) | Record::Subscription(_)) if taking.parks => {}
-            Item::Record(Record::ClientSession(record)) => {
-                self.take_client_session(taking, record, turn);
-            }
-            Item::Record(Record::Subscription(record)) => {
-                self.take_subscription(taking, record, turn);
-            }
-            Item::Record(Record::Acknowledge { queue, message }) => {
-                taking.taken.consumed += self.take_off_one(queue, message, None, turn);
-            }
-            Item::Record(Record::PageAcknowledge {
-                queue,
-                place,
-                message,
-            }) => {
-                taking.taken.consumed += self.take_off_one(queue, message, Some(place), turn);
-            }
-            Item::Record(_) => {}
+/// Takes over what the other broker says; its large body, if it has one, is on the disk here under that number.
+pub(crate) fn merge_item(
+    router: &mut Router,
+    taking: &mut Taking,
+    item: Item,
+    body: Option<LargeId>,
+    turn: &mut Turn<'_>,
+) {
+    match item {
+        Item::Left {
+            queue,
+            of,
+            messages,
+        } => {
+            taking.note_gone(&router.cx.state, queue, of, &messages);
+            taking.taken.consumed +=
+                remove_all_consumed(&mut router.cx, queue, of, &messages, turn);
         }
-    }
-
-    /// A message that both had was consumed there. Returns 1 if it was still waiting here.
-    fn take_off_one(
-        &mut self,
-        queue: QueueId,
-        message: MessageId,
-        place: Option<PagePlace>,
-        turn: &mut Turn<'_>,
-    ) -> u64 {
-        let entry = self
-            .state
-            .queues
-            .get(queue)
-            .and_then(|on| on.entry(message));
-        let in_memory = entry.map(|entry| entry.place);
-        let Some(place) = place.filter(|_| in_memory.is_none()) else {
-            if in_memory.is_none_or(|place| place == Place::Delivering) {
-                return 0;
+        Item::Branches(waiting) => end_finished_branches(router, taking, &waiting, turn),
+        Item::OfBranch(piece) => taking.add_piece(piece, body),
+        Item::LeftInPages { queue, pages } => {
+            let highest = PageId(taking.tail.highest_id);
+            taking.taken.consumed +=
+                remove_consumed_pages(&mut router.cx, queue, highest, &pages, turn);
+        }
+        Item::Record(Record::Address(record)) => {
+            taking.addresses.insert(record.id, record);
+        }
+        Item::Record(Record::Queue(record)) => {
+            let id = record.id;
+            let is_made = !record.auto_created && taking.is_new(id.0);
+            taking.queues.insert(id, record);
+            // Subscribers count on it though nothing may have come for them yet.
+            if is_made && !taking.parks {
+                queue_to_merge(router, taking, id, turn);
             }
-            self.remove(None, queue, &[message], Departure::Acknowledged, true, turn);
-            return 1;
-        };
-        let share = self
-            .state
-            .pages
-            .get(place.page)
-            .and_then(|page| page.share(queue));
-        if !share.is_some_and(|share| share.pending.contains(place.index)) {
+        }
+        Item::Record(Record::Message(record)) => {
+            taking.progress.message = record.message.id;
+            take_message(router, taking, &record, body, turn);
+        }
+        Item::Record(Record::Paged(record)) => {
+            taking.progress.place = Some(record.place);
+            take_message(router, taking, &record.message, body, turn);
+        }
+        Item::Record(Record::Prepared(record)) => adopt_branch(router, taking, record, turn),
+        Item::Record(Record::Retained(record)) => take_retained(router, &record, body, turn),
+        Item::Record(Record::DuplicateId(record)) => {
+            take_duplicate_id(&mut router.cx, record, turn)
+        }
+        Item::Record(Record::ClientSession(_) | Record::Subscription(_)) if taking.parks => {}
+        Item::Record(Record::ClientSession(record)) => {
+            take_client_session(&mut router.cx, taking, record, turn);
+        }
+        Item::Record(Record::Subscription(record)) => {
+            take_subscription(router, taking, record, turn);
+        }
+        Item::Record(Record::Acknowledge { queue, message }) => {
+            taking.taken.consumed += remove_consumed(&mut router.cx, queue, message, None, turn);
+        }
+        Item::Record(Record::PageAcknowledge {
+            queue,
+            place,
+            message,
+        }) => {
+            taking.taken.consumed +=
+                remove_consumed(&mut router.cx, queue, message, Some(place), turn);
+        }
+        Item::Record(_) => {}
+    }
+}
+
+/// A message that both had was consumed there. Returns 1 if it was still waiting here.
+fn remove_consumed(
+    cx: &mut Context,
+    queue: QueueId,
+    message: MessageId,
+    place: Option<PagePlace>,
+    turn: &mut Turn<'_>,
+) -> u64 {
+    let entry = cx.state.queues.get(queue).and_then(|on| on.entry(message));
+    let in_memory = entry.map(|entry| entry.place);
+    let Some(place) = place.filter(|_| in_memory.is_none()) else {
+        if in_memory.is_none_or(|place| place == Place::Delivering) {
             return 0;
         }
-        let mut unit = Unit::new();
-        self.acknowledge_in_page(queue, place, message, &mut unit, turn);
-        self.page_work.wanting.insert(queue);
-        self.commit(None, &unit, true, turn);
-        1
+        remove_messages(
+            cx,
+            None,
+            queue,
+            &[message],
+            Departure::Acknowledged,
+            true,
+            turn,
+        );
+        return 1;
+    };
+    let share = cx
+        .state
+        .pages
+        .get(place.page)
+        .and_then(|page| page.share(queue));
+    if !share.is_some_and(|share| share.pending.contains(place.index)) {
+        return 0;
     }
+    let mut unit = Unit::new();
+    remove_paged(cx, queue, place, message, &mut unit, turn);
+    cx.to_depage.insert(queue);
+    cx.commit(None, &unit, true, turn);
+    1
+}
 
-    /// A message that only the other one has, for the queues it was still on there.
-    fn take_message(
-        &mut self,
-        taking: &mut Taking,
-        record: &MessageRecord,
-        body: Option<LargeId>,
-        turn: &mut Turn<'_>,
-    ) {
-        let mut unit = Unit::new();
-        let routes: Vec<Route> = record
-            .routes
-            .iter()
-            .filter_map(|route| {
-                let queue = self.queue_to_merge(taking, route.queue, turn)?;
-                Some(Route { queue, ..*route })
-            })
-            .collect();
-        let progress = taking.progress();
-        let is_duplicate = self.is_duplicate(&record.message);
-        if is_duplicate || routes.is_empty() {
-            taking.taken.duplicates += u64::from(is_duplicate);
-            self.drop_body(body);
-            unit.push(progress);
-            return self.commit(None, &unit, true, turn);
-        }
-        let mut message = (*record.message).clone();
-        replace_body(&mut message.body, body);
-        let scheduled = routes.iter().map(|route| route.scheduled).max();
-        let queues: Vec<QueueId> = routes.iter().map(|route| route.queue).collect();
-        let routed = self.route_onto(message, &queues, scheduled.unwrap_or(0), turn);
-        routed.records(&mut unit);
-        let tried = routes.iter().filter(|route| route.count > 0);
-        unit.extend(tried.map(|route| Record::DeliveryCount {
-            queue: route.queue,
-            message: routed.message.id,
-            count: route.count,
-        }));
+/// A message that only the other one has, for the queues it was still on there.
+fn take_message(
+    router: &mut Router,
+    taking: &mut Taking,
+    record: &MessageRecord,
+    body: Option<LargeId>,
+    turn: &mut Turn<'_>,
+) {
+    let mut unit = Unit::new();
+    let routes: Vec<Route> = record
+        .routes
+        .iter()
+        .filter_map(|route| {
+            let queue = queue_to_merge(router, taking, route.queue, turn)?;
+            Some(Route { queue, ..*route })
+        })
+        .collect();
+    let progress = taking.progress();
+    let is_duplicate = router.is_duplicate(&record.message);
+    if is_duplicate || routes.is_empty() {
+        taking.taken.duplicates += u64::from(is_duplicate);
+        drop_body(&mut router.cx, body);
         unit.push(progress);
-        self.drop_body(body);
-        self.commit(None, &unit, true, turn);
-        self.arrive(None, routed, turn);
-        taking.taken.messages += 1;
+        return router.cx.commit(None, &unit, true, turn);
     }
+    let mut message = (*record.message).clone();
+    replace_body(&mut message.body, body);
+    let scheduled = routes.iter().map(|route| route.scheduled).max();
+    let queues: Vec<QueueId> = routes.iter().map(|route| route.queue).collect();
+    let routed = router.route_onto(message, &queues, scheduled.unwrap_or(0), turn);
+    routed.records(&mut unit);
+    let tried = routes.iter().filter(|route| route.count > 0);
+    unit.extend(tried.map(|route| Record::DeliveryCount {
+        queue: route.queue,
+        message: routed.message.id,
+        count: route.count,
+    }));
+    unit.push(progress);
+    drop_body(&mut router.cx, body);
+    router.cx.commit(None, &unit, true, turn);
+    router.arrive(None, routed, turn);
+    taking.taken.messages += 1;
+}
 
-    /// Unless a message has it by the end of the turn the body is not needed.
-    pub(super) fn drop_body(&mut self, body: Option<LargeId>) {
-        if let Some(body) = body {
-            self.state.large.offered(body);
+/// Unless a message has it by the end of the turn the body is not needed.
+pub(super) fn drop_body(cx: &mut Context, body: Option<LargeId>) {
+    if let Some(body) = body {
+        cx.state.large.offered(body);
+    }
+}
+
+/// The queue of that name here. One that only the other broker knows is made; so is one to which messages are sent by its
+/// name. Who has ended a subscription here does not want it back.
+pub(super) fn queue_to_merge(
+    router: &mut Router,
+    taking: &Taking,
+    id: QueueId,
+    turn: &mut Turn<'_>,
+) -> Option<QueueId> {
+    let record = taking.queues.get(&id)?;
+    if taking.parks {
+        return Some(parking_queue(router, &record.name, turn));
+    }
+    let is_new = taking.is_new(id.0);
+    // By id first: a salvaged state may only have a stand-in for the queue's record.
+    let common = router.cx.state.queues.get(id).filter(|_| !is_new);
+    if let Some(queue) = common.or_else(|| router.cx.state.queues.named(&record.name)) {
+        return Some(queue.id());
+    }
+    if !is_new && record.routing == RoutingType::Multicast {
+        return None;
+    }
+    let of = taking.addresses.get(&record.address)?;
+    let address = router.ensure_address(None, &of.name, &[record.routing], of.auto_created, turn);
+    let queue = NewQueue {
+        name: Arc::clone(&record.name),
+        address,
+        routing: record.routing,
+        filter: Arc::clone(&record.filter),
+        user: Arc::clone(&record.user),
+        options: QueueOptions::from_record(&record.options),
+        durable: true,
+        auto_created: record.auto_created,
+    };
+    Some(router.create_queue(None, queue, turn))
+}
+
+/// Where the messages of a queue wait for an operator.
+fn parking_queue(router: &mut Router, queue: &str, turn: &mut Turn<'_>) -> QueueId {
+    let name: Arc<str> = format!("{PARKED}{queue}").into();
+    if let Some(queue) = router.cx.state.queues.named(&name) {
+        return queue.id();
+    }
+    let routing = RoutingType::Anycast;
+    let address = router.ensure_address(None, &name, &[routing], false, turn);
+    let queue = NewQueue {
+        name,
+        address,
+        routing,
+        filter: "".into(),
+        user: "".into(),
+        options: QueueOptions::from_record(&[]),
+        durable: true,
+        auto_created: false,
+    };
+    router.create_queue(None, queue, turn)
+}
+
+/// Of the messages both had on a queue these are left: the others were consumed there, and are not delivered here unless
+/// somebody has them already.
+fn remove_all_consumed(
+    cx: &mut Context,
+    queue: QueueId,
+    (from, to): (MessageId, MessageId),
+    left: &[MessageId],
+    turn: &mut Turn<'_>,
+) -> u64 {
+    let Some(on) = cx.state.queues.get(queue) else {
+        return 0;
+    };
+    let mut gone: Vec<MessageId> = on
+        .entries()
+        .filter(|(id, entry)| {
+            (from..=to).contains(id)
+                && entry.paged.is_none()
+                && entry.place != Place::Delivering
+                && on.logs(&entry.message)
+                && left.binary_search(id).is_err()
+        })
+        .map(|(id, _)| id)
+        .collect();
+    gone.sort_unstable();
+    remove_messages(cx, None, queue, &gone, Departure::Acknowledged, true, turn);
+    gone.len() as u64
+}
+
+/// The same in pages. The last page that both had may have gone on differently on either side: it stays as it is.
+fn remove_consumed_pages(
+    cx: &mut Context,
+    queue: QueueId,
+    highest: PageId,
+    left: &[(PageId, IndexSet)],
+    turn: &mut Turn<'_>,
+) -> u64 {
+    let Some(on) = cx.state.queues.get(queue) else {
+        return 0;
+    };
+    let in_memory = on.entries().filter_map(|(id, entry)| {
+        let is_taken = entry.place == Place::Delivering;
+        Some((entry.paged?, (id, is_taken)))
+    });
+    let in_memory: BTreeMap<PagePlace, _> = in_memory.collect();
+    let pages = cx.state.pages.after(on.address_id(), PageId(0));
+    let mut common: Vec<PageId> = pages.map(|(id, _)| id).collect();
+    common.retain(|id| *id <= highest);
+    common.pop();
+    let mut gone = Vec::new();
+    for id in common {
+        let at = left.binary_search_by_key(&id, |(page, _)| *page);
+        let left = at.ok().map(|at| &left[at].1);
+        let share = cx.state.pages.get(id).and_then(|page| page.share(queue));
+        let pending = share.into_iter().flat_map(|share| share.pending.iter());
+        let consumed = pending.filter(|index| left.is_none_or(|left| !left.contains(*index)));
+        gone.extend(consumed.map(|index| PagePlace { page: id, index }));
+    }
+    let mut unit = Unit::new();
+    let mut taken = 0;
+    for place in gone {
+        let (message, is_taken) = in_memory.get(&place).copied().unwrap_or_default();
+        if !is_taken {
+            remove_paged(cx, queue, place, message, &mut unit, turn);
+            taken += 1;
         }
     }
+    cx.to_depage.insert(queue);
+    cx.commit(None, &unit, true, turn);
+    taken
+}
 
-    /// The queue of that name here. One that only the other broker knows is made; so is one to which messages are sent by its
-    /// name. Who has ended a subscription here does not want it back.
-    pub(super) fn queue_to_merge(
-        &mut self,
-        taking: &Taking,
-        id: QueueId,
-        turn: &mut Turn<'_>,
-    ) -> Option<QueueId> {
-        let record = taking.queues.get(&id)?;
-        if taking.parks {
-            return Some(self.parked(&record.name, turn));
-        }
-        let is_new = taking.is_new(id.0);
-        // By id first: a salvaged state may only have a stand-in for the queue's record.
-        let common = self.state.queues.get(id).filter(|_| !is_new);
-        if let Some(queue) = common.or_else(|| self.state.queues.named(&record.name)) {
-            return Some(queue.id());
-        }
-        if !is_new && record.routing == RoutingType::Multicast {
-            return None;
-        }
-        let of = taking.addresses.get(&record.address)?;
-        let address = self.give_routing(None, &of.name, &[record.routing], of.auto_created, turn);
-        let queue = NewQueue {
-            name: Arc::clone(&record.name),
-            address,
-            routing: record.routing,
-            filter: Arc::clone(&record.filter),
-            user: Arc::clone(&record.user),
-            options: QueueOptions::from_record(&record.options),
-            durable: true,
-            auto_created: record.auto_created,
-        };
-        Some(self.create_queue(None, queue, turn))
+/// The later one stays.
+fn take_retained(
+    router: &mut Router,
+    record: &MessageRecord,
+    body: Option<LargeId>,
+    turn: &mut Turn<'_>,
+) {
+    let mut message = (*record.message).clone();
+    replace_body(&mut message.body, body);
+    drop_body(&mut router.cx, body);
+    let here = router.cx.state.retained.of(&message.address);
+    let is_older = here.is_some_and(|here| here.timestamp >= message.timestamp);
+    if is_older || router.admit_retained(&message).is_err() {
+        return;
     }
+    message.id = MessageId(router.cx.new_id(turn));
+    let mut unit = Unit::new();
+    router.retain(Arc::new(message), &mut unit);
+    router.cx.commit(None, &unit, true, turn);
+}
 
-    /// Where the messages of a queue wait for an operator.
-    fn parked(&mut self, queue: &str, turn: &mut Turn<'_>) -> QueueId {
-        let name: Arc<str> = format!("{PARKED}{queue}").into();
-        if let Some(queue) = self.state.queues.named(&name) {
-            return queue.id();
-        }
-        let routing = RoutingType::Anycast;
-        let address = self.give_routing(None, &name, &[routing], false, turn);
-        let queue = NewQueue {
-            name,
-            address,
-            routing,
-            filter: "".into(),
-            user: "".into(),
-            options: QueueOptions::from_record(&[]),
-            durable: true,
-            auto_created: false,
-        };
-        self.create_queue(None, queue, turn)
-    }
-
-    /// Of the messages both had on a queue these are left: the others were consumed there, and are not delivered here unless
-    /// somebody has them already.
-    fn take_off_others(
-        &mut self,
-        queue: QueueId,
-        (from, to): (MessageId, MessageId),
-        left: &[MessageId],
-        turn: &mut Turn<'_>,
-    ) -> u64 {
-        let Some(on) = self.state.queues.get(queue) else {
-            return 0;
-        };
-        let mut gone: Vec<MessageId> = on
-            .entries()
-            .filter(|(id, entry)| {
-                (from..=to).contains(id)
-                    && entry.paged.is_none()
-                    && entry.place != Place::Delivering
-                    && on.logs(&entry.message)
-                    && left.binary_search(id).is_err()
-            })
-            .map(|(id, _)| id)
-            .collect();
-        gone.sort_unstable();
-        self.remove(None, queue, &gone, Departure::Acknowledged, true, turn);
-        gone.len() as u64
-    }
-
-    /// The same in pages. The last page that both had may have gone on differently on either side: it stays as it is.
-    fn take_off_pages(
-        &mut self,
-        queue: QueueId,
-        highest: PageId,
-        left: &[(PageId, IndexSet)],
-        turn: &mut Turn<'_>,
-    ) -> u64 {
-        let Some(on) = self.state.queues.get(queue) else {
-            return 0;
-        };
-        let in_memory = on.entries().filter_map(|(id, entry)| {
-            let is_taken = entry.place == Place::Delivering;
-            Some((entry.paged?, (id, is_taken)))
-        });
-        let in_memory: BTreeMap<PagePlace, _> = in_memory.collect();
-        let pages = self.state.pages.after(on.address_id(), PageId(0));
-        let mut common: Vec<PageId> = pages.map(|(id, _)| id).collect();
-        common.retain(|id| *id <= highest);
-        common.pop();
-        let mut gone = Vec::new();
-        for id in common {
-            let at = left.binary_search_by_key(&id, |(page, _)| *page);
-            let left = at.ok().map(|at| &left[at].1);
-            let share = self.state.pages.get(id).and_then(|page| page.share(queue));
-            let pending = share.into_iter().flat_map(|share| share.pending.iter());
-            let consumed = pending.filter(|index| left.is_none_or(|left| !left.contains(*index)));
-            gone.extend(consumed.map(|index| PagePlace { page: id, index }));
-        }
-        let mut unit = Unit::new();
-        let mut taken = 0;
-        for place in gone {
-            let (message, is_taken) = in_memory.get(&place).copied().unwrap_or_default();
-            if !is_taken {
-                self.acknowledge_in_page(queue, place, message, &mut unit, turn);
-                taken += 1;
-            }
-        }
-        self.page_work.wanting.insert(queue);
-        self.commit(None, &unit, true, turn);
-        taken
-    }
-
-    /// The later one stays.
-    fn take_retained(
-        &mut self,
-        record: &MessageRecord,
-        body: Option<LargeId>,
-        turn: &mut Turn<'_>,
-    ) {
-        let mut message = (*record.message).clone();
-        replace_body(&mut message.body, body);
-        self.drop_body(body);
-        let here = self.state.retained.of(&message.address);
-        let is_older = here.is_some_and(|here| here.timestamp >= message.timestamp);
-        if is_older || self.admit_retained(&message).is_err() {
-            return;
-        }
-        message.id = MessageId(self.new_id(turn));
-        let mut unit = Unit::new();
-        self.retain(Arc::new(message), &mut unit);
-        self.commit(None, &unit, true, turn);
-    }
-
-    fn take_duplicate_id(&mut self, record: DuplicateIdRecord, turn: &mut Turn<'_>) {
-        let is_known = self.state.duplicates.contains(&record.address, &record.id);
-        if !is_known && self.state.addresses.named(&record.address).is_some() {
-            let sequence = self.new_id(turn);
-            let record = DuplicateIdRecord { sequence, ..record };
-            self.commit(None, &[Record::DuplicateId(record)], true, turn);
-        }
+fn take_duplicate_id(cx: &mut Context, record: DuplicateIdRecord, turn: &mut Turn<'_>) {
+    let is_known = cx.state.duplicates.contains(&record.address, &record.id);
+    if !is_known && cx.state.addresses.named(&record.address).is_some() {
+        let sequence = cx.new_id(turn);
+        let record = DuplicateIdRecord { sequence, ..record };
+        cx.commit(None, &[Record::DuplicateId(record)], true, turn);
     }
 }
 

@@ -4,15 +4,14 @@
 
 use std::collections::BTreeMap;
 
-use hind_model::id::{MessageId, PageId, QueueId};
+use hind_model::id::{MessageId, PageId};
 use hind_model::message::Message;
 
-use super::consumer::ConsumerKey;
 use super::page_cursor::Place as InPage;
 use super::{Place, Queue};
 use crate::address::ledger::Ledger;
-use crate::engine::Engine;
-use crate::storage::record::{Mark, PagePlace};
+use crate::consumer_key::ConsumerKey;
+use crate::storage::record::PagePlace;
 
 /// Messages in memory that reading in order has not come to. Only a consumer that has looked that far for what it chooses
 /// may be given one of them.
@@ -41,7 +40,7 @@ impl Ahead {
     }
 
     /// What was found for a consumer, or (`None`) for those that have left.
-    pub(super) fn found_for(&self, finder: Option<ConsumerKey>) -> Ledger {
+    pub(crate) fn found_for(&self, finder: Option<ConsumerKey>) -> Ledger {
         self.by_finder.get(&finder).copied().unwrap_or_default()
     }
 
@@ -142,48 +141,10 @@ impl Ahead {
     }
 
     /// Those that consumers have left behind.
-    fn left_behind(&self) -> Vec<(PagePlace, MessageId)> {
+    pub(crate) fn left_behind(&self) -> Vec<(PagePlace, MessageId)> {
         let left = self.found.iter().filter(|(_, it)| it.finder.is_none());
         let place = |(page, index)| PagePlace { page, index };
         left.map(|(at, it)| (place(*at), it.message)).collect()
-    }
-}
-
-impl Engine {
-    /// A consumer has left. If all who did have left behind more than may be in memory, what nobody has been given stays
-    /// in its page again until its turn comes, or until somebody finds it.
-    pub(super) fn forget_left_behind(&mut self, id: QueueId) {
-        let window = self.window(id);
-        let Some(queue) = self.state.queues.get(id) else {
-            return;
-        };
-        let left = queue.cursor.ahead.found_for(None);
-        if left.bytes <= window.bytes && left.messages <= window.messages {
-            return;
-        }
-        for (place, message) in queue.cursor.ahead.left_behind() {
-            let queue = self.state.queues.get(id);
-            let entry = queue.and_then(|queue| queue.entry(message));
-            let Some(entry) = entry.filter(|entry| entry.place == Place::Ahead) else {
-                continue;
-            };
-            let (count, scheduled) = (entry.attempts, entry.scheduled);
-            let logs = queue.is_some_and(|queue| queue.logs_page(place.page));
-            let page = self.state.pages.get(place.page);
-            let logged = logs && page.is_some_and(|page| page.is_durable(place.index));
-            let at = InPage {
-                page: place.page,
-                index: place.index,
-                offset: page.map_or(0, |page| page.offset_of(place.index)),
-            };
-            if count > 0 && !logged {
-                self.state.pages.mark(id, place, Mark { count, scheduled });
-            }
-            let entry = self.state.take_off(id, message);
-            if let Some((queue, entry)) = self.state.queues.get_mut(id).zip(entry) {
-                queue.look_back(&entry.message, at);
-            }
-        }
     }
 }
 
@@ -200,7 +161,7 @@ impl Queue {
     }
 
     /// A message is not in memory any more: those who take it and have looked past it look again from there.
-    fn look_back(&mut self, message: &Message, at: InPage) {
+    pub(crate) fn look_back(&mut self, message: &Message, at: InPage) {
         let returned = (9 - message.priority.min(9), message.id);
         for key in &self.choosy {
             if let Some(consumer) = self.consumers.get_mut(key)

@@ -5,7 +5,7 @@ use std::collections::{BTreeSet, VecDeque};
 
 use hind_model::command::{Credit, Deliveries, Settling};
 use hind_model::id::{
-    ClientSessionId, ConnectionId, ConsumerId, DeliveryId, MessageId, SessionId, SubscriptionId,
+    ClientSessionId, ConnectionId, DeliveryId, MessageId, SessionId, SubscriptionId,
 };
 use hind_model::message::Message;
 use hind_model::selector::Selector;
@@ -15,8 +15,7 @@ use super::Queue;
 use super::page_cursor::Place;
 use crate::address::ledger::Ledger;
 
-/// A consumer's name in the whole broker.
-pub type ConsumerKey = (ConnectionId, ConsumerId);
+pub use crate::consumer_key::ConsumerKey;
 
 /// The messages of deliveries: most often one.
 pub type Settled = SmallVec<[MessageId; 2]>;
@@ -148,7 +147,7 @@ impl Consumer {
 
 impl Queue {
     /// A consumer does not want to be given the message of this delivery again.
-    pub(super) fn decline(&mut self, key: ConsumerKey, delivery: DeliveryId) {
+    pub(crate) fn decline(&mut self, key: ConsumerKey, delivery: DeliveryId) {
         let Some(consumer) = self.consumers.get_mut(&key) else {
             return;
         };

@@ -7,9 +7,10 @@ use std::ops::Bound;
 use hind_model::event::{Delivery, Event};
 use hind_model::id::{ClientSessionId, ConnectionId, MessageId};
 
-use super::consumer::{Consumer, ConsumerKey};
+use super::consumer::Consumer;
 use super::{Place, Queue};
 use crate::client_session::ClientSessions;
+use crate::consumer_key::ConsumerKey;
 use crate::storage::record::Record;
 
 /// How many messages of one queue are given out in one go.

@@ -4,7 +4,7 @@
 use hind_model::id::MessageId;
 
 use super::Queue;
-use super::consumer::ConsumerKey;
+use crate::consumer_key::ConsumerKey;
 
 impl Queue {
     /// The consumer that is given everything, if there is one.

@@ -9,10 +9,10 @@ use hind_model::message::properties::CONNECTION_CLIENT_ID;
 use hind_model::message::{Message, Qos};
 use hind_model::selector::{Fields, Value};
 
-use super::consumer::ConsumerKey;
 use super::dispatch::{Dispatched, Guarded};
 use super::{Place, Queue};
 use crate::client_session::ClientSessions;
+use crate::consumer_key::ConsumerKey;
 use crate::storage::record::{Flight, Record};
 
 /// How one delivery is settled.

@@ -7,14 +7,13 @@ use std::collections::BTreeMap;
 use std::hash::Hasher;
 use std::sync::Arc;
 
-use hind_model::id::{MessageId, QueueId};
-use hind_model::message::Message;
-use hind_model::message::properties::{self, PropertiesBuilder, Value};
+use hind_model::id::MessageId;
+use hind_model::message::properties::{PropertiesBuilder, Value};
+use hind_model::message::{Message, properties};
 use rustc_hash::FxHasher;
 
-use super::consumer::ConsumerKey;
 use super::{Entry, Queue};
-use crate::engine::{Engine, Turn};
+use crate::consumer_key::ConsumerKey;
 
 /// So many groups of one queue are remembered each for itself; more of them share buckets.
 const GROUPS_MAX: usize = 16_384;
@@ -70,7 +69,7 @@ impl Groups {
         }
     }
 
-    fn close(&mut self, group: &str, buckets: Option<u32>) {
+    pub(crate) fn close(&mut self, group: &str, buckets: Option<u32>) {
         if self.named.remove(group).is_none() {
             self.buckets.remove(&bucket(group, buckets));
         }
@@ -218,7 +217,7 @@ impl Queue {
     }
 
     /// What consumers have passed over behind this message they look at again.
-    fn look_back_to(&mut self, id: MessageId) {
+    pub(crate) fn look_back_to(&mut self, id: MessageId) {
         for consumer in self.consumers.values_mut() {
             for scanned in &mut consumer.scanned {
                 *scanned = id.min(*scanned);
@@ -226,24 +225,6 @@ impl Queue {
             consumer.returned.clear();
             consumer.searched = Default::default();
         }
-    }
-}
-
-impl Engine {
-    /// The next message of a group goes to whichever consumer is in turn; `None`: of every group.
-    pub fn reset_group(&mut self, id: QueueId, group: Option<&str>, _turn: &mut Turn<'_>) {
-        let Some(queue) = self.state.queues.get_mut(id) else {
-            return;
-        };
-        let buckets = queue.options.group_buckets;
-        match (group, &mut queue.groups) {
-            (Some(group), Some(groups)) => {
-                groups.close(group, buckets);
-                queue.look_back_to(MessageId(0));
-            }
-            _ => queue.reset_groups(),
-        }
-        self.mark_dirty(id);
     }
 }
 

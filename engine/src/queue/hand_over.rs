@@ -6,51 +6,15 @@ use std::sync::Arc;
 
 use hind_model::command::Settling;
 use hind_model::event::{Delivery, Event, Packet};
-use hind_model::id::{ConnectionId, DeliveryId, QueueId};
+use hind_model::id::{ConnectionId, DeliveryId};
 use hind_model::message::{Message, Qos};
 
 use super::Queue;
 use crate::client_session::ClientSessions;
-use crate::engine::{Engine, Turn};
-use crate::state::State;
 use crate::storage::record::Flight;
 
-/// From so many events of a turn on messages wait on their queues: a thousand messages for a thousand subscribers are a
-/// million deliveries.
-const EVENTS: usize = 65_536;
-
-impl Engine {
-    /// Gives a message to the one consumer of a queue on which nothing stands, if nobody will ask for it again: it is
-    /// settled by sending, or under a packet id of a session that ends with its connection, as its queue does. Whether it
-    /// has been given.
-    pub(crate) fn hand_over(
-        &mut self,
-        queue: QueueId,
-        message: &Arc<Message>,
-        turn: &mut Turn<'_>,
-    ) -> bool {
-        let State {
-            queues,
-            client_sessions,
-            ..
-        } = &mut self.state;
-        let Some(queue) = queues.get_mut(queue) else {
-            return false;
-        };
-        let has_room = turn.events.len() < EVENTS;
-        let is_ready = message.body.large().is_none() && !message.is_expired(turn.now.wall);
-        let is_ready = is_ready && has_room;
-        let given = is_ready
-            .then(|| queue.pass(message, turn.now.wall, client_sessions))
-            .flatten();
-        let is_given = given.is_some();
-        turn.events.extend(given);
-        is_given
-    }
-}
-
 impl Queue {
-    fn pass(
+    pub(crate) fn pass(
         &mut self,
         message: &Arc<Message>,
         wall: u64,
@@ -69,7 +33,7 @@ impl Queue {
         let qos = match consumer.settling {
             Settling::ByDelivery => return None,
             Settling::BySending => Qos::AtMostOnce,
-            Settling::ByPacket(most) => most.min(super::give::qos_of(message)),
+            Settling::ByPacket(most) => most.min(crate::queue::give::qos_of(message)),
         };
         let session = consumer.client_session.and_then(|id| sessions.get_mut(id));
         if session.as_ref().is_some_and(|session| session.kept) {

@@ -3,44 +3,30 @@
 
 mod ahead;
 pub(crate) mod browse;
-mod browse_pages;
 pub mod consumer;
-mod create;
 mod credit;
-mod deleted_backlog;
-mod depage_limit;
+pub(crate) mod depage_limit;
 pub mod dispatch;
 mod dispatch_delay;
 mod exclusive;
 mod give;
 pub mod group;
 mod hand_over;
-mod in_hand;
-mod intake;
 mod invariants;
 mod last_value;
 mod line_up;
 mod non_destructive;
 pub(crate) mod overview;
 pub mod page_cursor;
-mod page_damage;
-mod page_in;
 pub(crate) mod pause;
 mod purge;
-pub(crate) mod read_again;
-pub(crate) mod read_turns;
-mod reads_held;
 pub mod ready;
-pub(crate) mod redelivery;
-pub(crate) mod relocate;
 mod reserved;
 mod resume;
 mod ring;
-pub(crate) mod settle;
 pub(crate) mod slow_consumer;
-mod subscribe;
 pub mod tally;
-mod update;
+pub(crate) mod update;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -52,22 +38,23 @@ use hind_model::message::Message;
 use hind_model::selector::Selector;
 
 use crate::client_session::ClientSessions;
-use crate::queue::dispatch_delay::DispatchDelay;
+use crate::consumer_key::ConsumerKey;
 use crate::storage::record::{PagePlace, QueueRecord};
 use browse::Browser;
-use consumer::{Consumer, ConsumerKey};
+use consumer::Consumer;
+use dispatch_delay::DispatchDelay;
 use group::Groups;
 use last_value::Values;
 use page_cursor::PageCursor;
 use pause::Pauses;
 use ready::Ready;
 use slow_consumer::Pace;
-pub use tally::Counters;
 use tally::Tally;
-pub use update::QueueUpdate;
 
 #[doc(hidden)]
 pub use crate::compat::queue::*;
+pub use tally::Counters;
+pub use update::QueueUpdate;
 
 /// Where a message is in its life on a queue.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -147,24 +134,24 @@ pub struct Queue {
     muster: DispatchDelay,
     /// The consumer that is given everything.
     exclusive: Option<ConsumerKey>,
-    groups: Option<Box<Groups>>,
+    pub(crate) groups: Option<Box<Groups>>,
     values: Option<Box<Values>>,
     /// Messages there were when the last one went for want of room in the ring, or might have.
     ring_len: usize,
-    pace: Option<Pace>,
+    pub(crate) pace: Option<Pace>,
     pub(crate) consumers: BTreeMap<ConsumerKey, Consumer>,
     /// Termini whose consumers are here, or expected back.
     pub(crate) sources: usize,
     pub(crate) browsers: BTreeMap<ConsumerKey, Browser>,
     /// Those of them that would take something now, by priority, lowest first. Kept by [`Queue::changed`].
-    hungry: BTreeMap<i8, BTreeSet<ConsumerKey>>,
+    pub(crate) hungry: BTreeMap<i8, BTreeSet<ConsumerKey>>,
     /// Those of them that do not take everything.
-    choosy: BTreeSet<ConsumerKey>,
+    pub(crate) choosy: BTreeSet<ConsumerKey>,
     /// Per priority level: no consumer has looked past this id.
     scanned_max: [MessageId; 10],
     last_served: Option<ConsumerKey>,
-    entries: MessageMap<Entry>,
-    ready: Ready,
+    pub(crate) entries: MessageMap<Entry>,
+    pub(crate) ready: Ready,
     /// Messages that wait for their time, while the log is read.
     asleep: Vec<MessageId>,
     expiring: BTreeSet<(u64, MessageId)>,
@@ -175,7 +162,7 @@ pub struct Queue {
     pub delivering: Tally,
     /// What of that waits for its time.
     pub waiting: Tally,
-    ready_bytes: u64,
+    pub(crate) ready_bytes: u64,
 }
 
 impl Queue {

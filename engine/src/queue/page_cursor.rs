@@ -9,10 +9,10 @@ use hind_model::time::Instant;
 
 use super::Queue;
 use super::ahead::Ahead;
-use super::consumer::ConsumerKey;
+use super::depage_limit::Window;
 use super::reserved::Reserved;
 use crate::address::ledger::Ledger;
-use crate::queue::depage_limit::Window;
+use crate::consumer_key::ConsumerKey;
 use crate::storage::record::PagePlace;
 
 /// A place in a page from which messages are read.
@@ -52,9 +52,9 @@ pub struct PageCursor {
     /// Where reading what is due goes on, and in which page.
     pub due: Place,
     /// Reading in order begins anew: somebody has come who is to see everything.
-    pub(super) is_anew: bool,
+    pub(crate) is_anew: bool,
     /// While it goes on: who looks through the queue sees nothing from this message on.
-    pub(super) read_before: Option<MessageId>,
+    pub(crate) read_before: Option<MessageId>,
     /// The read under way.
     pub reading: Option<Purpose>,
     /// Messages of pages that are in memory.
@@ -125,18 +125,18 @@ impl Queue {
     }
 
     /// The least place up to which a consumer has looked that searches.
-    pub(super) fn searched_least(&self, window: Window) -> Option<Place> {
+    pub(crate) fn searched_least(&self, window: Window) -> Option<Place> {
         let searching = self.searching(window).into_iter();
         searching.map(|(_, searched)| searched).min()
     }
 
     /// Those that search and have looked no further than `from` look on from `to`: nothing is between.
-    pub(super) fn look_on(&mut self, from: Place, to: Place, window: Window) {
+    pub(crate) fn look_on(&mut self, from: Place, to: Place, window: Window) {
         self.move_on(|searched| searched <= from, to, window);
     }
 
     /// Which of them looks at `place` and takes this message, sent by `origin`.
-    pub(super) fn seeker(
+    pub(crate) fn seeker(
         &self,
         message: &Message,
         origin: ConnectionId,
@@ -157,12 +157,12 @@ impl Queue {
     }
 
     /// Those that search and looked on from there have looked to there. Who came while the disk was reading has not.
-    pub(super) fn searched(&mut self, from: Place, to: Place, window: Window) {
+    pub(crate) fn searched(&mut self, from: Place, to: Place, window: Window) {
         self.move_on(|searched| searched == from, to, window);
     }
 
     /// Something was found for that consumer: if it may search no further it has looked to just behind it.
-    pub(super) fn stop_if_sated(&mut self, finder: ConsumerKey, behind: Place, window: Window) {
+    pub(crate) fn stop_if_sated(&mut self, finder: ConsumerKey, behind: Place, window: Window) {
         if !self.may_search(finder, window) {
             self.look_to(vec![finder], behind);
         }

@@ -5,8 +5,9 @@ use hind_model::command::Deliveries;
 use hind_model::event::{Delivery, Event};
 use hind_model::id::ConnectionId;
 
-use super::consumer::{ConsumerKey, Unsettled};
+use super::consumer::Unsettled;
 use super::{Place, Queue};
+use crate::consumer_key::ConsumerKey;
 
 impl Queue {
     /// Nobody consumes, and nobody is expected back.
@@ -40,7 +41,7 @@ impl Queue {
     }
 
     /// New credit is for the resumed deliveries first.
-    pub(super) fn deliver_resumed(
+    pub(crate) fn deliver_resumed(
         &mut self,
         key: ConsumerKey,
         events: &mut Vec<(ConnectionId, Event)>,

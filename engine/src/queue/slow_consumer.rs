@@ -2,46 +2,27 @@
 //! Consumers that settle fewer messages than `slow-consumer-threshold` while more wait for them (manual, chapter Detecting
 //! Slow Consumers): they are spoken of, and with `slow-consumer-policy` KILL lose their connection.
 
-use std::collections::BTreeSet;
-use std::sync::Arc;
 use std::time::Duration;
 
-use hind_model::address::settings::{AddressSettings, SlowConsumerPolicy};
 use hind_model::command::Settling;
-use hind_model::event::Event;
-use hind_model::id::QueueId;
 use hind_model::time::Instant;
 
 use super::Queue;
-use super::consumer::{Consumer, ConsumerKey};
-use crate::engine::{Engine, Turn};
-use crate::notice::Notice;
-
-/// When queues whose consumers may be slow are looked at next.
-#[derive(Debug, Default)]
-pub(crate) struct SlowChecks {
-    due: BTreeSet<(Instant, QueueId)>,
-}
-
-impl SlowChecks {
-    /// When the next one is.
-    pub fn deadline(&self) -> Option<Instant> {
-        self.due.first().map(|(at, _)| *at)
-    }
-}
+use super::consumer::Consumer;
+use crate::consumer_key::ConsumerKey;
 
 /// What was counted when the queue was looked at last.
 #[derive(Debug)]
-pub(super) struct Pace {
-    at: Instant,
-    added: u64,
+pub(crate) struct Pace {
+    pub(crate) at: Instant,
+    pub(crate) added: u64,
 }
 
 /// So many messages in so long a time.
 #[derive(Clone, Copy, Debug)]
-struct Rate {
-    messages: u64,
-    time: Duration,
+pub(crate) struct Rate {
+    pub(crate) messages: u64,
+    pub(crate) time: Duration,
 }
 
 impl Rate {
@@ -51,7 +32,7 @@ impl Rate {
     }
 
     /// Messages in a thousand seconds.
-    fn per_kilosecond(self) -> u64 {
+    pub(crate) fn per_kilosecond(self) -> u64 {
         let millis = u128::from(self.messages) * 1_000_000;
         u64::try_from(millis / self.time.as_millis().max(1)).unwrap_or(u64::MAX)
     }
@@ -70,7 +51,7 @@ impl Consumer {
 
 impl Queue {
     /// Consumers that were there for the whole time and settled less than `least` in it.
-    fn slow_consumers(
+    pub(crate) fn slow_consumers(
         &mut self,
         least: Rate,
         waiting: u64,
@@ -103,69 +84,5 @@ impl Queue {
             slow.extend(own.map(|own| (*key, own)));
         }
         slow
-    }
-}
-
-impl Engine {
-    /// A consumer has come: if its address says which ones are slow, the queue is looked at from now on.
-    pub(super) fn watch_pace(&mut self, id: QueueId, now: Instant) {
-        let Some((settings, _)) = self.pace_settings(id) else {
-            return;
-        };
-        let Some(queue) = self.state.queues.get_mut(id) else {
-            return;
-        };
-        if queue.pace.is_none() {
-            let added = queue.counters.added;
-            queue.pace = Some(Pace { at: now, added });
-            let at = now.after(settings.slow_consumer_check_period);
-            self.slow_checks.due.insert((at, id));
-        }
-    }
-
-    fn pace_settings(&self, id: QueueId) -> Option<(Arc<AddressSettings>, Rate)> {
-        let queue = self.state.queues.get(id)?;
-        let settings = &self.state.addresses.get(queue.address_id())?.settings;
-        let least = Rate {
-            messages: settings.slow_consumer_threshold?,
-            time: settings.slow_consumer_threshold_measurement_unit.period(),
-        };
-        Some((settings.clone(), least))
-    }
-
-    /// Looks at the consumers of queues whose time has come.
-    pub(crate) fn check_pace(&mut self, turn: &mut Turn<'_>) {
-        let now = turn.now.monotonic;
-        while let Some((at, id)) = self.slow_checks.due.first().copied()
-            && at <= now
-        {
-            self.slow_checks.due.remove(&(at, id));
-            let waiting = self.state.message_count(id);
-            let settings = self.pace_settings(id);
-            let Some(queue) = self.state.queues.get_mut(id) else {
-                continue;
-            };
-            let Some((settings, least)) = settings.filter(|_| !queue.consumers.is_empty()) else {
-                queue.pace = None;
-                continue;
-            };
-            let name = queue.name().clone();
-            for (consumer, rate) in queue.slow_consumers(least, waiting, now) {
-                turn.notices.push(Notice::SlowConsumer {
-                    queue: name.clone(),
-                    client: consumer.0,
-                    consumer: consumer.1,
-                    expected: least.per_kilosecond(),
-                    actual: rate.per_kilosecond(),
-                });
-                match settings.slow_consumer_policy {
-                    // Every protocol closes the connection then, and its client may come back.
-                    SlowConsumerPolicy::Kill => turn.events.push((consumer.0, Event::Stopping)),
-                    SlowConsumerPolicy::Notify => self.notify_of_slow(consumer, id, turn),
-                }
-            }
-            let at = now.after(settings.slow_consumer_check_period);
-            self.slow_checks.due.insert((at, id));
-        }
     }
 }

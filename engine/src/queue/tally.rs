@@ -3,8 +3,21 @@
 
 use hind_model::message::Message;
 
-use super::settle::Departure;
 use crate::address::ledger::Ledger;
+
+/// Why a message leaves a queue for good: Artemis counts each apart (`MessagesAcknowledged`, `MessagesExpired`,
+/// `MessagesKilled`).
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Departure {
+    /// A consumer has accepted it.
+    Acknowledged,
+    /// Its time was over.
+    Expired,
+    /// It went to the dead-letter address, or was dropped or purged.
+    Killed,
+    /// Something newer came.
+    Replaced,
+}
 
 /// Some messages of a queue: how many there are and how large they are, and the same of the durable ones among them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

@@ -2,17 +2,17 @@
 //! Which queues take a message: every multicast queue that accepts it, and one anycast queue of each address.
 
 use hind_model::address::routing_type::RoutingType;
-use hind_model::address::settings::AddressFullPolicy;
 use hind_model::id::{AddressId, ConnectionId, QueueId};
 use hind_model::message::Message;
 use smallvec::SmallVec;
 
-use super::{Chosen, Target};
-use crate::engine::Engine;
+use super::{Chosen, Router, Target};
+use crate::address::full_policy::Admission;
+use crate::flow_control::address_full::{admission_of, drops};
 
-impl Engine {
+impl Router {
     /// The queues for a message. A wildcard address counts as an address of its own, so its anycast queues get a copy.
-    /// With `overflows` (see [`Engine::overflows`]), the queues of full addresses are left out.
+    /// With `overflows` (see [`Self::overflows`]), the queues of full addresses are left out.
     pub(super) fn choose(
         &mut self,
         message: &Message,
@@ -22,21 +22,21 @@ impl Engine {
         overflows: bool,
     ) -> Chosen {
         let mut chosen = Chosen::default();
-        let clients = &self.clients;
+        let clients = &self.cx.clients;
         let publisher = || clients.get(from?)?.client_id();
         if let Some(queue) = target.queue {
-            let queue = self.state.queues.get(queue).filter(|_| !overflows);
+            let queue = self.cx.state.queues.get(queue).filter(|_| !overflows);
             if let Some(queue) = queue.filter(|queue| queue.accepts(message, publisher)) {
                 chosen.add(queue, message);
             }
             return chosen;
         }
-        let reach = self.state.addresses.reach(target.address);
+        let reach = self.cx.state.addresses.reach(target.address);
         if !message.durable {
             chosen.volatile.reserve(reach.len());
         }
         let mut anycast: SmallVec<[(AddressId, QueueId); 4]> = SmallVec::new();
-        for queue in reach.iter().filter_map(|id| self.state.queues.get(*id)) {
+        for queue in reach.iter().filter_map(|id| self.cx.state.queues.get(*id)) {
             let other_type = routing.is_some_and(|routing| routing != queue.routing());
             let unwanted = from.is_some() && queue.no_local_of == from;
             if other_type
@@ -55,7 +55,7 @@ impl Engine {
         // The queues of one address are adjacent in `reach`.
         for candidates in anycast.chunk_by(|a, b| a.0 == b.0) {
             let next = self.next_anycast(candidates, message, from);
-            if let Some(queue) = next.and_then(|id| self.state.queues.get(id)) {
+            if let Some(queue) = next.and_then(|id| self.cx.state.queues.get(id)) {
                 chosen.add(queue, message);
             }
         }
@@ -73,12 +73,12 @@ impl Engine {
         if let [(_, only)] = candidates {
             return Some(*only);
         }
-        let address = self.state.addresses.get_mut(candidates.first()?.0)?;
+        let address = self.cx.state.addresses.get_mut(candidates.first()?.0)?;
         let first = address.next_anycast % candidates.len();
         let in_turn = |skipped: usize| candidates[(first + skipped) % candidates.len()].1;
         let origin = from.unwrap_or_default();
         let has_consumer = |skipped: &usize| {
-            let queue = self.state.queues.get(in_turn(*skipped));
+            let queue = self.cx.state.queues.get(in_turn(*skipped));
             let mut consumers = queue.into_iter().flat_map(|queue| &queue.consumers);
             consumers.any(|(key, consumer)| consumer.takes(message, origin, key.0))
         };
@@ -90,21 +90,20 @@ impl Engine {
     /// Whether the target's address is full and drops messages, while diverts or the queues of wildcard addresses may still take
     /// this one. The policy `DROP` discards only what the full address would hold.
     pub(super) fn overflows(&mut self, target: Target, is_diverted: bool) -> bool {
-        if !self.drops(target.address) {
+        if !drops(&self.cx, &self.pages, target.address) {
             return false;
         }
-        let reach = self.state.addresses.reach(target.address).len();
-        let address = self.state.addresses.get(target.address);
+        let reach = self.cx.state.addresses.reach(target.address).len();
+        let address = self.cx.state.addresses.get(target.address);
         let has_wildcard_queues = address.is_some_and(|address| reach > address.queues.len());
         is_diverted || target.queue.is_none() && has_wildcard_queues
     }
 
     /// Whether an address can hold one more message within its limits, in memory or in a page.
     fn has_capacity(&self, id: AddressId) -> bool {
-        let address = self.state.addresses.get(id);
-        address.is_some_and(|address| match address.settings.address_full_policy {
-            AddressFullPolicy::Page => self.page_limit_policy(id).is_none(),
-            _ => !self.is_full(address),
+        let address = self.cx.state.addresses.get(id);
+        address.is_some_and(|address| {
+            admission_of(&self.cx, &self.pages, address) == Admission::Accept
         })
     }
 }

@@ -1,20 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-//! From a message and an address to places on queues (Artemis's post office).
+//! Routing and bindings: the queues that a message goes to, and the creation and deletion of addresses and queues.
 
+mod auto_delete;
+pub(crate) mod bindings;
 mod choose;
-mod diverted;
-pub mod duplicate_id_cache;
+mod create_queue;
+mod deploy;
+mod divert;
 mod named;
+pub(crate) mod notification;
+mod on_behalf;
+mod resource;
+mod retain;
+pub(crate) mod retroactive;
 mod routed;
 mod stamp;
 mod target;
-pub mod wildcard;
+mod temporary;
+pub(crate) mod undelivered;
 
-use diverted::Diverted;
-use named::take_named;
-use routed::Chosen;
-pub(crate) use routed::Routed;
-
+use std::collections::VecDeque;
 use std::sync::Arc;
 
 use bytes::Bytes;
@@ -24,13 +29,43 @@ use hind_model::address::settings::AddressSettings;
 use hind_model::command::Send;
 use hind_model::event::Refusal;
 use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId, SessionId};
-use hind_model::message::Message;
-use hind_model::message::properties::{self, Value};
+use hind_model::message::properties::Value;
+use hind_model::message::{Message, properties};
 
+use crate::address::divert::Diverts;
 use crate::address::full_policy::Verdict;
-use crate::engine::{Engine, Turn, Unit};
+use crate::context::Context;
+use crate::flow_control::FlowControl;
+use crate::flow_control::address_full::{drops, note_dropped};
 use crate::notice::Notice;
+use crate::paging::PageStore;
+use crate::queue_operation::Purges;
+use crate::queue_operation::packet_id::{is_duplicate_packet, record_packet};
 use crate::storage::record::{DuplicateIdRecord, Record};
+use crate::turn::{Turn, Unit};
+use divert::Diverted;
+use named::take_named;
+use retroactive::Kept;
+use routed::Chosen;
+
+pub(crate) use routed::Routed;
+
+#[doc(hidden)]
+pub use crate::compat::routing::*;
+
+/// Routes messages to queues, and creates and deletes those queues; Artemis calls this the post office.
+///
+/// It owns the lower layers that a send passes through, so that the subsystems above need only this one argument.
+#[derive(Debug)]
+pub(crate) struct Router {
+    pub cx: Context,
+    pub pages: PageStore,
+    pub flow: FlowControl,
+    pub purges: Purges,
+    diverts: Diverts,
+    /// New queues that are still to receive the messages of their retroactive address.
+    retroactive: VecDeque<Kept>,
+}
 
 /// Where a message is to go: an address, and with an FQQN one queue of it.
 #[derive(Clone, Copy, Debug)]
@@ -50,63 +85,15 @@ enum Purpose {
     Placement,
 }
 
-impl Engine {
-    /// A client sends a message.
-    pub(crate) fn send(
-        &mut self,
-        from: ConnectionId,
-        session: SessionId,
-        send: Send,
-        turn: &mut Turn<'_>,
-    ) {
-        let (ticket, routing) = (send.ticket, send.routing);
-        let end = self.try_send(from, session, send, turn);
-        // A sender that waits for no answer may never learn that its anycast address has no queue.
-        if let (None, Err(Refusal::AddressMissing(name))) = (ticket, &end)
-            && let Some(address) = self.state.addresses.id(name)
-        {
-            self.note_unrouted(address, routing, false, turn);
-        }
-        // Inside a transaction the answer promises nothing yet; it only keeps its place among the client's answers.
-        self.answer(from, ticket, end, turn);
-    }
-
-    /// The same without the answer.
-    pub(crate) fn try_send(
-        &mut self,
-        from: ConnectionId,
-        session: SessionId,
-        send: Send,
-        turn: &mut Turn<'_>,
-    ) -> Result<(), Refusal> {
-        self.check_disk_budget(turn);
-        if self.is_request(&send) {
-            self.manage(from, session, &send, turn)
-        } else if self.disk_full.is_some() {
-            self.send_on_full_disk(from, session, send, turn)
-        } else {
-            self.send_to_address(from, session, send, turn)
-        }
-    }
-
-    /// The same for a message that the disk has room for.
-    pub(crate) fn send_to_address(
-        &mut self,
-        from: ConnectionId,
-        session: SessionId,
-        mut send: Send,
-        turn: &mut Turn<'_>,
-    ) -> Result<(), Refusal> {
-        if let Some(upload) = send.upload {
-            match self.take_upload(from, upload)? {
-                Some(body) => Arc::make_mut(&mut send.message).body = body,
-                // It was dropped as it came.
-                None => return Ok(()),
-            }
-        }
-        match send.transaction {
-            Some(_) => self.send_in_transaction(from, session, send, turn),
-            None => self.send_with(from, session, send, Unit::new(), turn),
+impl Router {
+    pub(crate) fn new(cx: Context) -> Self {
+        Self {
+            diverts: Diverts::new(cx.settings.wildcard),
+            cx,
+            pages: PageStore::default(),
+            flow: FlowControl::default(),
+            purges: Purges::default(),
+            retroactive: VecDeque::new(),
         }
     }
 
@@ -120,7 +107,7 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
         if let Some(packet) = send.packet
-            && self.has_sent(from, packet, turn)?
+            && is_duplicate_packet(&mut self.cx, from, packet, turn)?
         {
             return Ok(());
         }
@@ -134,21 +121,21 @@ impl Engine {
             false => self.admit_send(from, &send, target, turn)?,
         };
         if let Some(packet) = send.packet {
-            self.remember_sent(from, packet, &mut unit);
+            record_packet(&mut self.cx, from, packet, &mut unit);
         }
         if verdict == Verdict::Drop {
             if duplicate {
-                self.wait_for_everything(from, turn);
+                self.cx.wait_for_everything(from, turn);
             }
-            self.commit(Some(from), &unit, true, turn);
+            self.cx.commit(Some(from), &unit, true, turn);
             return Ok(());
         }
-        self.take(from, session, send, target, unit, turn);
+        self.accept(from, session, send, target, unit, turn);
         Ok(())
     }
 
     /// Takes a message for an address that has room for it, in one unit with the records given.
-    pub(crate) fn take(
+    pub(crate) fn accept(
         &mut self,
         from: ConnectionId,
         session: SessionId,
@@ -157,17 +144,17 @@ impl Engine {
         mut unit: Unit,
         turn: &mut Turn<'_>,
     ) {
-        let message = self.stamped(send.message, from, session, target, turn.now.wall);
+        let message = self.stamp(send.message, from, session, target, turn.now.wall);
         let retained = send.retain.then(|| message.clone());
         let routed = self.route(message, target, send.routing, Some(from), turn);
         routed.records(&mut unit);
         if let Some(retained) = retained {
             self.retain(routed.original(retained), &mut unit);
         }
-        let sync = self.settings.sync_non_transactional;
-        self.commit(Some(from), &unit, sync, turn);
-        if self.settings.audit.message {
-            self.audit_sent(from, &routed.message, turn);
+        let sync = self.cx.settings.sync_non_transactional;
+        self.cx.commit(Some(from), &unit, sync, turn);
+        if self.cx.settings.audit.message {
+            self.cx.audit_sent(from, &routed.message, turn);
         }
         self.arrive(Some(from), routed, turn);
     }
@@ -175,7 +162,7 @@ impl Engine {
     /// Whether the address has seen the message's duplicate id.
     pub(crate) fn is_duplicate(&self, message: &Message) -> bool {
         duplicate_id(message)
-            .is_some_and(|id| self.state.duplicates.contains(address_of(message), &id))
+            .is_some_and(|id| self.cx.state.duplicates.contains(address_of(message), &id))
     }
 
     /// Gives a message its id and decides where it goes; if nowhere, perhaps to the dead-letter address.
@@ -191,9 +178,9 @@ impl Engine {
         if routed.reaches_a_queue() {
             return routed;
         }
-        let address = self.state.addresses.get(target.address);
+        let address = self.cx.state.addresses.get(target.address);
         if address.is_some_and(|address| address.settings.send_to_dla_on_no_route)
-            && !self.drops(target.address)
+            && !drops(&self.cx, &self.pages, target.address)
             && let Some(dead) = self.dead_letter_of(&routed.message, target.address, turn)
         {
             let duplicate = routed.duplicate;
@@ -216,12 +203,7 @@ impl Engine {
 
     /// Routes the copy of a dead or expired message. If no queue takes it, it is not passed to a further dead-letter address:
     /// two that name each other would loop.
-    pub(crate) fn route_undelivered(
-        &mut self,
-        copy: Message,
-        target: Target,
-        turn: &mut Turn<'_>,
-    ) -> Routed {
+    fn route_undelivered(&mut self, copy: Message, target: Target, turn: &mut Turn<'_>) -> Routed {
         self.route_for(Purpose::Undelivered, copy.into(), target, None, None, turn)
     }
 
@@ -234,10 +216,10 @@ impl Engine {
         from: Option<ConnectionId>,
         turn: &mut Turn<'_>,
     ) -> Routed {
-        let id = self.new_id(turn);
+        let id = self.cx.new_id(turn);
         let own = Arc::make_mut(&mut message);
         own.id = MessageId(id);
-        if let Some(address) = self.state.addresses.get(target.address) {
+        if let Some(address) = self.cx.state.addresses.get(target.address) {
             limit_expiration(own, &address.settings, turn.now.wall);
         }
         let named = take_named(own).filter(|_| target.queue.is_none());
@@ -264,11 +246,12 @@ impl Engine {
             (false, None) => self.choose(&message, target, routing, from, overflows),
         };
         if overflows {
-            self.note_dropped(target.address, Some(self.fill(target.address)), turn);
+            let fill = self.cx.fill(target.address);
+            note_dropped(&mut self.cx, target.address, Some(fill), turn);
         } else if chosen.is_empty() && diverted.copies.is_empty() {
             let is_published = message.published.is_some();
             self.note_unrouted(target.address, routing, is_published, turn);
-        } else if let Some(address) = self.state.addresses.get_mut(target.address) {
+        } else if let Some(address) = self.cx.state.addresses.get_mut(target.address) {
             address.routed += 1;
         }
         Routed {
@@ -290,9 +273,9 @@ impl Engine {
         scheduled: u64,
         turn: &mut Turn<'_>,
     ) -> Routed {
-        message.id = MessageId(self.new_id(turn));
+        message.id = MessageId(self.cx.new_id(turn));
         let mut chosen = Chosen::default();
-        let queues = queues.iter().filter_map(|id| self.state.queues.get(*id));
+        let queues = queues.iter().filter_map(|id| self.cx.state.queues.get(*id));
         queues.for_each(|queue| chosen.add(queue, &message));
         Routed {
             duplicate: self.duplicate_record(&message),
@@ -307,7 +290,7 @@ impl Engine {
 
     /// What the log is told of the message's duplicate id.
     fn duplicate_record(&self, message: &Message) -> Option<DuplicateIdRecord> {
-        let id = duplicate_id(message).filter(|_| self.settings.persist_id_cache)?;
+        let id = duplicate_id(message).filter(|_| self.cx.settings.persist_id_cache)?;
         Some(DuplicateIdRecord {
             address: address_of(message).into(),
             id,
@@ -324,7 +307,7 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) {
         let position = match from {
-            Some(from) => self.last_position(from),
+            Some(from) => self.cx.last_position(from),
             None => turn.storage.appended(),
         };
         let id = routed.message.id;
@@ -332,15 +315,17 @@ impl Engine {
             self.put_in_page(from, &routed, paged, position, turn);
         }
         let mut volatile = routed.volatile;
-        if routed.scheduled == 0 && self.gate.is_open(position) {
-            volatile.retain(|queue| !self.hand_over(*queue, &routed.message, turn));
+        if routed.scheduled == 0 && self.cx.gate.is_open(position) {
+            volatile.retain(|queue| !self.deliver_directly(*queue, &routed.message, turn));
         }
         for queue in &volatile {
-            self.state
+            self.cx
+                .state
                 .put_on(*queue, &routed.message, 0, routed.scheduled);
         }
         for queue in routed.logged.into_iter().chain(volatile) {
             if let Some(entry) = self
+                .cx
                 .state
                 .queues
                 .get_mut(queue)
@@ -348,10 +333,10 @@ impl Engine {
             {
                 entry.origin = from.unwrap_or_default();
             }
-            self.enqueue(from, queue, id, position, turn.now);
+            self.cx.enqueue(from, queue, id, position, turn.now);
         }
         if let Some(duplicate) =
-            duplicate_id(&routed.message).filter(|_| !self.settings.persist_id_cache)
+            duplicate_id(&routed.message).filter(|_| !self.cx.settings.persist_id_cache)
         {
             self.remember_duplicate(&routed.message, duplicate, turn);
         }
@@ -368,20 +353,20 @@ impl Engine {
             id,
             sequence: message.id.0,
         });
-        self.state.apply(&record, turn.storage.live());
+        self.cx.state.apply(&record, turn.storage.live());
     }
 
     /// Counts a message that reached no queue, and logs the first of an address, unless subscribers are expected to come and go:
     /// on MQTT topics, temporary addresses, and auto-created addresses that the sender names as a topic. A late reply to a
     /// deleted temporary topic is among the last.
-    fn note_unrouted(
+    pub(crate) fn note_unrouted(
         &mut self,
         id: AddressId,
         routing: Option<RoutingType>,
         is_published: bool,
         turn: &mut Turn<'_>,
     ) {
-        let Some(address) = self.state.addresses.get_mut(id) else {
+        let Some(address) = self.cx.state.addresses.get_mut(id) else {
             return;
         };
         address.unrouted += 1;

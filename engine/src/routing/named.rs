@@ -7,11 +7,27 @@ use hind_model::message::Message;
 use hind_model::message::properties::{ROUTE_TO, Value};
 use smallvec::SmallVec;
 
-use super::Chosen;
-use crate::engine::Engine;
+use super::{Chosen, Router};
 
 /// Queues by their numbers.
 pub(super) type Named = SmallVec<[QueueId; 4]>;
+
+impl Router {
+    /// Those of the named queues that the address has. As in Artemis their filters are not asked.
+    pub(super) fn choose_named(
+        &self,
+        message: &Message,
+        address: AddressId,
+        named: &[QueueId],
+    ) -> Chosen {
+        let mut chosen = Chosen::default();
+        let queues = named.iter().filter_map(|id| self.cx.state.queues.get(*id));
+        for queue in queues.filter(|queue| queue.address_id() == address) {
+            chosen.add(queue, message);
+        }
+        chosen
+    }
+}
 
 /// Takes out what the sender says of queues; `None`: nothing.
 pub(super) fn take_named(message: &mut Message) -> Option<Named> {
@@ -27,21 +43,4 @@ pub(super) fn take_named(message: &mut Message) -> Option<Named> {
     named.dedup();
     message.properties = message.properties.without(&[ROUTE_TO]).finish();
     Some(named)
-}
-
-impl Engine {
-    /// Those of the named queues that the address has. As in Artemis their filters are not asked.
-    pub(super) fn choose_named(
-        &self,
-        message: &Message,
-        address: AddressId,
-        named: &[QueueId],
-    ) -> Chosen {
-        let mut chosen = Chosen::default();
-        let queues = named.iter().filter_map(|id| self.state.queues.get(*id));
-        for queue in queues.filter(|queue| queue.address_id() == address) {
-            chosen.add(queue, message);
-        }
-        chosen
-    }
 }

@@ -7,13 +7,35 @@ use hind_model::id::{AddressId, ConnectionId, QueueId};
 use hind_model::message::Message;
 use smallvec::SmallVec;
 
-use crate::engine::{Engine, Turn, Unit};
+use super::Router;
 use crate::gate::Held;
+use crate::paging::store::page_for;
 use crate::queue::Queue;
+use crate::state::State;
 use crate::storage::Position;
 use crate::storage::record::{
     DuplicateIdRecord, MessageRecord, PagePlace, PagedRecord, Record, Route,
 };
+use crate::turn::{Turn, Unit};
+
+/// From so many events of a turn on messages wait on their queues: a thousand messages for a thousand subscribers are a
+/// million deliveries.
+const EVENTS: usize = 65_536;
+
+impl Routed {
+    /// A message for one queue, also if the queue's address is paging.
+    pub(crate) fn in_memory(message: Message, queue: QueueId, logs: bool) -> Self {
+        Self {
+            message: Arc::new(message),
+            logged: logs.then_some(queue).into_iter().collect(),
+            volatile: (!logs).then_some(queue).into_iter().collect(),
+            paged: Vec::new(),
+            scheduled: 0,
+            duplicate: None,
+            diverted: Vec::new(),
+        }
+    }
+}
 
 /// A message with its id and the queues it goes to; nothing has changed yet.
 #[derive(Debug)]
@@ -125,15 +147,43 @@ impl Routed {
     }
 }
 
-impl Engine {
+impl Router {
+    /// Gives a message to the one consumer of a queue on which nothing stands, if nobody will ask for it again: it is
+    /// settled by sending, or under a packet id of a session that ends with its connection, as its queue does. Whether it
+    /// has been given.
+    pub(super) fn deliver_directly(
+        &mut self,
+        queue: QueueId,
+        message: &Arc<Message>,
+        turn: &mut Turn<'_>,
+    ) -> bool {
+        let State {
+            queues,
+            client_sessions,
+            ..
+        } = &mut self.cx.state;
+        let Some(queue) = queues.get_mut(queue) else {
+            return false;
+        };
+        let has_room = turn.events.len() < EVENTS;
+        let is_ready = message.body.large().is_none() && !message.is_expired(turn.now.wall);
+        let is_ready = is_ready && has_room;
+        let given = is_ready
+            .then(|| queue.pass(message, turn.now.wall, client_sessions))
+            .flatten();
+        let is_given = given.is_some();
+        turn.events.extend(given);
+        is_given
+    }
+
     /// Takes from a message's queues those whose address pages: a place in a page for each such address.
     pub(super) fn take_paged(&mut self, chosen: &mut Chosen, turn: &mut Turn<'_>) -> Vec<PagedTo> {
         let mut paged = Vec::new();
         for address in std::mem::take(&mut chosen.addresses) {
-            let Some(place) = self.page_for(address, turn) else {
+            let Some(place) = page_for(&mut self.cx, address, turn) else {
                 continue;
             };
-            let queues = &self.state.queues;
+            let queues = &self.cx.state.queues;
             let elsewhere = |id: &QueueId| {
                 let queue = queues.get(*id);
                 queue.is_none_or(|queue| queue.address_id() != address)
@@ -165,28 +215,29 @@ impl Engine {
     ) {
         let (place, address) = (paged.place, paged.address);
         for queue in paged.logged.iter().chain(&paged.volatile) {
-            if let Some(queue) = self.state.queues.get_mut(*queue) {
+            if let Some(queue) = self.cx.state.queues.get_mut(*queue) {
                 queue.counters.added += 1;
             }
         }
         if !paged.volatile.is_empty() {
             let routes = routed.routes(&paged.volatile);
-            self.state
+            self.cx
+                .state
                 .pages
                 .put(place, address, &routed.message, &routes, false);
         }
-        let client = from.and_then(|from| Some((from, self.clients.get(from)?)));
+        let client = from.and_then(|from| Some((from, self.cx.clients.get(from)?)));
         if let Some((from, _)) = client.filter(|(_, client)| client.no_local)
-            && let Some(page) = self.state.pages.get_mut(place.page)
+            && let Some(page) = self.cx.state.pages.get_mut(place.page)
         {
             page.origins.set(place.index, from);
         }
-        let visible = self.gate.is_open(position);
-        self.arrive_in_page(place, visible, turn);
+        let visible = self.cx.gate.is_open(position);
+        self.pages.add_to_page(&mut self.cx, place, visible, turn);
         if !visible {
-            let until = self.gate.hold(position, Held::Paged(place));
+            let until = self.cx.gate.hold(position, Held::Paged(place));
             if let Some(from) = from {
-                self.wait_for(from, until);
+                self.cx.wait_for(from, until);
             }
         }
     }

@@ -4,14 +4,13 @@
 use std::sync::Arc;
 
 use hind_model::id::{ConnectionId, SessionId};
-use hind_model::message::Message;
-use hind_model::message::properties::{self, Value};
+use hind_model::message::properties::Value;
+use hind_model::message::{Message, properties};
 use smallvec::SmallVec;
 
-use super::Target;
-use crate::engine::Engine;
+use super::{Router, Target};
 
-impl Engine {
+impl Router {
     /// Whether it will be known who sent a message: its session is somebody's and the broker says so, or the message does.
     pub(super) fn has_validated_user(
         &self,
@@ -19,14 +18,14 @@ impl Engine {
         session: SessionId,
         message: &Message,
     ) -> bool {
-        let said_here = self.settings.populate_validated_user;
-        said_here && !self.user_of(from, session).is_empty()
+        let said_here = self.cx.settings.populate_validated_user;
+        said_here && !self.cx.user_of(from, session).is_empty()
             || message.properties.get(properties::VALIDATED_USER).is_some()
     }
 
     /// The message with what the broker says of it: who sent it (`populate-validated-user`) and when it came
     /// (`enable-ingress-timestamp`), whatever its sender said of that.
-    pub(crate) fn stamped(
+    pub(crate) fn stamp(
         &self,
         mut message: Arc<Message>,
         from: ConnectionId,
@@ -34,9 +33,9 @@ impl Engine {
         target: Target,
         wall: u64,
     ) -> Arc<Message> {
-        let address = self.state.addresses.get(target.address);
+        let address = self.cx.state.addresses.get(target.address);
         let arrival = address.is_some_and(|address| address.settings.enable_ingress_timestamp);
-        let user = self.settings.populate_validated_user;
+        let user = self.cx.settings.populate_validated_user;
         if !arrival && !user {
             return message;
         }
@@ -45,7 +44,7 @@ impl Engine {
         replaced.extend(arrival.then_some(properties::INGRESS_TIMESTAMP));
         let mut stamped = message.properties.without(&replaced);
         let user = user
-            .then(|| self.user_of(from, session))
+            .then(|| self.cx.user_of(from, session))
             .filter(|user| !user.is_empty());
         if let Some(user) = user {
             stamped.push(properties::VALIDATED_USER, Value::Text(&user));

@@ -10,15 +10,20 @@ use hind_model::event::Refusal;
 use hind_model::id::{AddressId, ConnectionId, SessionId};
 use hind_model::security::permissions::Permission;
 
-use super::Target;
+use super::{Router, Target};
 use crate::address::full_policy::Verdict;
-use crate::engine::{Engine, Turn};
+use crate::turn::Turn;
 
-impl Engine {
+impl Router {
+    /// Whether a message is for management, and for no queue.
+    pub(crate) fn is_request(&self, send: &Send) -> bool {
+        send.message.address == self.cx.settings.management.address
+    }
+
     /// Finds or creates the address and queue that a client sends to.
     ///
     /// # Errors
-    /// Those of [`Engine::locate`]; or the destination is anycast and has neither a queue nor a divert, so that the message
+    /// Those of [`Self::locate`]; or the destination is anycast and has neither a queue nor a divert, so that the message
     /// would be confirmed and lost.
     pub(crate) fn target(
         &mut self,
@@ -29,7 +34,7 @@ impl Engine {
     ) -> Result<Target, Refusal> {
         self.check_sender(from, session, send)?;
         let name = &send.message.address;
-        let last = self.clients.get(from);
+        let last = self.cx.clients.get(from);
         if let Some((last, address)) = last.and_then(|client| client.last_address.as_ref())
             && last == name
             && self.serves(*address, send.routing)
@@ -42,14 +47,14 @@ impl Engine {
             return Err(Refusal::AddressMissing(name.clone()));
         }
         if target.queue.is_none()
-            && let Some(client) = self.clients.get_mut(from)
+            && let Some(client) = self.cx.clients.get_mut(from)
         {
             client.last_address = Some((name.clone(), target.address));
         }
         Ok(target)
     }
 
-    /// Like [`Engine::target`], for a message that cannot be refused any more. Without a queue it is counted as unrouted.
+    /// Like [`Self::target`], for a message that cannot be refused any more. Without a queue it is counted as unrouted.
     ///
     /// # Errors
     /// The user may not send there, or the destination is missing and may not be created.
@@ -70,8 +75,9 @@ impl Engine {
         session: SessionId,
         send: &Send,
     ) -> Result<(), Refusal> {
-        self.authorize(from, session, Permission::Send, &send.message.address)?;
-        if self.settings.reject_empty_validated_user
+        self.cx
+            .authorize(from, session, Permission::Send, &send.message.address)?;
+        if self.cx.settings.reject_empty_validated_user
             && !self.has_validated_user(from, session, &send.message)
         {
             return Err(Refusal::NoValidatedUser);
@@ -89,7 +95,7 @@ impl Engine {
         let name = &send.message.address;
         let (address, queue) = split_fqqn(name);
         // A will has no connection, and the probe for a large message has no MQTT header.
-        let is_mqtt = send.message.published.is_some() || self.client_session_of(from).is_some();
+        let is_mqtt = send.message.published.is_some() || self.cx.client_session_of(from).is_some();
         let routing = match send.routing {
             None if is_mqtt => self.mqtt_routing(address),
             asked => asked,
@@ -113,14 +119,14 @@ impl Engine {
     /// The routing type of an MQTT topic without a prefix: multicast, whatever the default routing types are, unless its address
     /// exists and is anycast only.
     pub(crate) fn mqtt_routing(&self, address: &str) -> Option<RoutingType> {
-        let address = self.state.addresses.named(address);
+        let address = self.cx.state.addresses.named(address);
         let is_topic = address.is_none_or(|address| address.record.multicast);
         is_topic.then_some(RoutingType::Multicast)
     }
 
     /// The queue that the two parts of an FQQN name, if it exists.
-    pub(crate) fn queue_target(&self, address: &str, queue: &str) -> Option<Target> {
-        let queue = self.state.queues.named(queue);
+    pub(super) fn queue_target(&self, address: &str, queue: &str) -> Option<Target> {
+        let queue = self.cx.state.queues.named(queue);
         let queue = queue.filter(|queue| *queue.address == *address)?;
         let (address, queue) = (queue.address_id(), Some(queue.id()));
         Some(Target { address, queue })
@@ -128,47 +134,47 @@ impl Engine {
 
     /// Whether a queue, a wildcard queue or a divert is bound to the name, which need not be an address.
     pub(super) fn has_bindings(&self, name: &str) -> bool {
-        self.state.addresses.has_queues_for(name) || !self.diverts.of(name).is_empty()
+        self.cx.state.addresses.has_queues_for(name) || !self.diverts.of(name).is_empty()
     }
 
     /// The address of that name. A missing one is created if it has bindings, whatever `auto-create-addresses` says: Artemis
     /// routes to bindings without an address, and Hind's routing needs one.
-    pub(crate) fn bound_address(&mut self, name: &str, turn: &mut Turn<'_>) -> Option<AddressId> {
-        if let Some(address) = self.state.addresses.id(name) {
+    pub(super) fn bound_address(&mut self, name: &str, turn: &mut Turn<'_>) -> Option<AddressId> {
+        if let Some(address) = self.cx.state.addresses.id(name) {
             return Some(address);
         }
         if !self.has_bindings(name) {
             return None;
         }
-        let id = self.give_routing(
+        let id = self.ensure_address(
             None,
             &Arc::from(name),
             &[RoutingType::Multicast],
             true,
             turn,
         );
-        self.state.addresses.get_mut(id)?.unused_since = Some(turn.now.wall);
+        self.cx.state.addresses.get_mut(id)?.unused_since = Some(turn.now.wall);
         Some(id)
     }
 
     /// Whether an address takes a message of that routing type without anything being created.
-    pub(crate) fn serves(&self, address: AddressId, routing: Option<RoutingType>) -> bool {
-        let Some(address) = self.state.addresses.get(address) else {
+    fn serves(&self, address: AddressId, routing: Option<RoutingType>) -> bool {
+        let Some(address) = self.cx.state.addresses.get(address) else {
             return false;
         };
         match routing {
             Some(RoutingType::Multicast) => address.record.multicast,
             None if !address.record.anycast => true,
             Some(RoutingType::Anycast) | None => address.queues.iter().any(|queue| {
-                let queue = self.state.queues.get(*queue);
+                let queue = self.cx.state.queues.get(*queue);
                 queue.is_some_and(|queue| queue.routing() == RoutingType::Anycast)
             }),
         }
     }
 
     /// Whether the target is an anycast destination without a queue. A topic without subscribers is not.
-    pub(crate) fn lacks_queue(&mut self, target: Target, routing: Option<RoutingType>) -> bool {
-        let address = self.state.addresses.get(target.address);
+    pub(super) fn lacks_queue(&mut self, target: Target, routing: Option<RoutingType>) -> bool {
+        let address = self.cx.state.addresses.get(target.address);
         let is_anycast = match routing {
             Some(routing) => routing == RoutingType::Anycast,
             None => address.is_some_and(|address| !address.record.multicast),
@@ -176,15 +182,15 @@ impl Engine {
         if !is_anycast || target.queue.is_some() {
             return false;
         }
-        let reach = self.state.addresses.reach(target.address);
-        let mut queues = reach.iter().filter_map(|id| self.state.queues.get(*id));
+        let reach = self.cx.state.addresses.reach(target.address);
+        let mut queues = reach.iter().filter_map(|id| self.cx.state.queues.get(*id));
         !queues.any(|queue| routing.is_none_or(|routing| routing == queue.routing()))
     }
 
     /// Whether a message that is not diverted would be lost for want of a queue. As in Artemis, `send-to-dla-on-no-route`
     /// takes only those without a routing type.
     fn would_lose(&mut self, target: Target, routing: Option<RoutingType>) -> bool {
-        let address = self.state.addresses.get(target.address);
+        let address = self.cx.state.addresses.get(target.address);
         let is_dead_lettered = address.is_some_and(|address| {
             address.settings.send_to_dla_on_no_route
                 && address.settings.dead_letter_address.is_some()
@@ -213,6 +219,13 @@ impl Engine {
         if self.overflows(target, is_diverted) {
             return Ok(Verdict::Accept);
         }
-        self.admit_message(from, &send.message, target.address, turn)
+        self.flow.admit_message(
+            &mut self.cx,
+            &mut self.pages,
+            from,
+            &send.message,
+            target.address,
+            turn,
+        )
     }
 }

@@ -2,34 +2,28 @@
 //! What the engine knows of a client: its sessions, and where its consumers and transactions are.
 
 pub(crate) mod blocks;
-mod connection;
-mod executor;
+pub(crate) mod facts;
 pub(crate) mod metadata;
-pub(crate) mod producer_credit;
-mod steer;
-mod temporary;
+pub(crate) mod transaction;
+pub(crate) mod transfer;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 use std::time::Duration;
 
-use hind_model::address::name::{QUALIFIER, split_fqqn};
+use hind_model::address::name::split_fqqn;
 use hind_model::event::Refusal;
 use hind_model::id::{
-    AddressId, ClientSessionId, ConnectionId, ConsumerId, DownloadId, QueueId, SessionId,
-    TransactionId, UploadId,
+    AddressId, ClientSessionId, ConsumerId, DownloadId, QueueId, SessionId, TransactionId, UploadId,
 };
 use hind_model::security::permissions::Permission;
 use hind_model::security::user::Identity;
 
-use crate::engine::{Engine, Turn};
-use crate::large_message::{Download, Upload};
-use crate::management::facts::ConnectionFacts;
-use crate::queue::Queue;
-use crate::queue::consumer::Consumer;
 use crate::settings::Settings;
 use crate::storage::Position;
-use crate::transaction::{AtWork, Transaction};
+use facts::ConnectionFacts;
+use transaction::{AtWork, Transaction};
+use transfer::{Download, Upload};
 
 /// One connection.
 #[derive(Debug, Default)]
@@ -165,124 +159,5 @@ impl Session {
             address: address.into(),
             queue: queue.map(Into::into),
         })
-    }
-}
-
-impl Engine {
-    /// Whether a user may do something, by the session's name.
-    pub(crate) fn authorize(
-        &mut self,
-        from: ConnectionId,
-        session: SessionId,
-        permission: Permission,
-        name: &Arc<str>,
-    ) -> Result<(), Refusal> {
-        let session = self
-            .clients
-            .get_mut(from)
-            .and_then(|client| client.sessions.get_mut(&session));
-        let session = session.ok_or(Refusal::Unknown("session"))?;
-        let end = session.check(&self.settings, permission, name);
-        if end.is_err() {
-            let user = session.identity.user.clone();
-            self.note_denied(user, permission, name);
-        }
-        end
-    }
-
-    /// Whether a user may do something with a queue: what the security settings say of its FQQN, else of its address.
-    pub(crate) fn authorize_queue(
-        &mut self,
-        from: ConnectionId,
-        session: SessionId,
-        permission: Permission,
-        address: &str,
-        queue: &str,
-    ) -> Result<(), Refusal> {
-        if !self.settings.security_enabled {
-            return Ok(());
-        }
-        let name = format!("{address}{QUALIFIER}{queue}").into();
-        self.authorize(from, session, permission, &name)
-    }
-
-    /// A client begins a session.
-    pub(crate) fn open_session(
-        &mut self,
-        from: ConnectionId,
-        id: SessionId,
-        mut session: Session,
-        turn: &mut Turn<'_>,
-    ) {
-        session.since = turn.now.wall;
-        if let Some(client) = self.clients.get_mut(from) {
-            client.sessions.insert(id, Box::new(session));
-            self.management.sessions += 1;
-        }
-        self.hold_on_full_disk(from, turn);
-        self.notify_of_session(from, id, true, turn);
-    }
-
-    /// The consumers of a session, with their queues.
-    pub(crate) fn consumers_of(
-        &self,
-        client: ConnectionId,
-        session: SessionId,
-    ) -> impl Iterator<Item = (ConsumerId, &Queue, &Consumer)> {
-        let consumers = self.clients.get(client).map(|client| &client.consumers);
-        let all = consumers
-            .into_iter()
-            .flatten()
-            .filter_map(move |(id, queue)| {
-                let queue = self.state.queues.get(*queue)?;
-                Some((*id, queue, queue.consumers.get(&(client, *id))?))
-            });
-        all.filter(move |(_, _, consumer)| consumer.session == session)
-    }
-
-    /// A session ends: its open transactions are rolled back, its consumers close, its uploads are given up.
-    pub(crate) fn close_session(
-        &mut self,
-        from: ConnectionId,
-        id: SessionId,
-        lost: bool,
-        turn: &mut Turn<'_>,
-    ) {
-        let Some(client) = self.clients.get(from) else {
-            return;
-        };
-        let open = client
-            .transactions
-            .iter()
-            .filter(|(_, transaction)| transaction.session == id);
-        let transactions: Vec<_> = open.map(|(id, _)| *id).collect();
-        let of_session = |consumer: &ConsumerId, queue: &QueueId| {
-            let queue = self.state.queues.get(*queue);
-            queue.and_then(|queue| queue.session_of((from, *consumer))) == Some(id)
-        };
-        let consumers: Vec<_> = client
-            .consumers
-            .iter()
-            .filter(|(c, q)| of_session(c, q))
-            .map(|(c, _)| *c)
-            .collect();
-        for transaction in transactions {
-            self.rollback_transaction(from, transaction, None, turn);
-        }
-        if lost {
-            self.lose_branches(from, Some(id), turn);
-        }
-        self.leave_termini(from, Some(id), lost, turn);
-        for consumer in consumers {
-            self.close_consumer((from, consumer), lost, turn);
-        }
-        self.abort_uploads(from, Some(id), turn);
-        self.leave_branches(from, id);
-        self.refuse_room(from, id, turn);
-        self.notify_of_session(from, id, false, turn);
-        let client = self.clients.get_mut(from);
-        if let Some(session) = client.and_then(|client| client.sessions.remove(&id)) {
-            self.said.forget(*session);
-        }
     }
 }

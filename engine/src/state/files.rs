@@ -3,10 +3,35 @@
 
 use std::collections::BTreeSet;
 
+use hind_model::id::LargeId;
+
 use super::State;
 use crate::address::pages::Stage;
-use crate::engine::Engine;
 use crate::storage::file::File;
+
+/// Messages in memory and messages in pages are counted apart, because pages are apart.
+impl State {
+    /// How many need the body.
+    pub fn large_count(&self, body: LargeId) -> u64 {
+        self.large.count(body) + self.pages.large.count(body)
+    }
+
+    /// All bodies that somebody needs, ascending.
+    pub fn large_bodies(&self) -> BTreeSet<LargeId> {
+        let bodies = self.large.bodies().chain(self.pages.large.bodies());
+        bodies.collect()
+    }
+
+    /// The bodies let go since the last look that nobody has taken up again.
+    pub(crate) fn take_unneeded_bodies(&mut self) -> Vec<LargeId> {
+        let mut unneeded = self.large.take_let_go();
+        unneeded.extend(self.pages.large.take_let_go());
+        unneeded.retain(|body| self.large_count(*body) == 0);
+        unneeded.sort_unstable();
+        unneeded.dedup();
+        unneeded
+    }
+}
 
 impl State {
     /// Whether something that the log says needs the file.
@@ -39,12 +64,31 @@ impl State {
     }
 }
 
-impl Engine {
-    /// Files that nothing in the log needs any more since the last look: for a replica, which has nothing but its log.
-    pub fn files_let_go(&mut self) -> Vec<File> {
-        let pages = self.state.pages.take_done().into_iter();
-        let bodies = self.state.take_unneeded_bodies().into_iter();
-        let pages = pages.map(|(id, _)| File::Page(id));
-        pages.chain(bodies.map(File::Body)).collect()
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use super::*;
+
+    #[test]
+    fn a_body_goes_after_the_last_one_that_needs_it_unless_somebody_takes_it_up_again() {
+        let mut state = State::new(Arc::default());
+        let references = &mut state.large;
+        let (one, two, unclaimed) = (LargeId(1), LargeId(2), LargeId(3));
+        references.acquire(one);
+        references.acquire(one);
+        references.acquire(two);
+        references.release(one);
+        assert_eq!(state.take_unneeded_bodies(), []);
+        let references = &mut state.large;
+        state.pages.large.acquire(one);
+        references.release(two);
+        references.acquire(two);
+        references.release(one);
+        references.offered(unclaimed);
+        assert_eq!(state.take_unneeded_bodies(), [unclaimed]);
+        state.pages.large.release(one);
+        assert_eq!(state.take_unneeded_bodies(), [one]);
+        assert_eq!((state.large_count(one), state.large_count(two)), (0, 1));
     }
 }

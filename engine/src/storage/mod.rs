@@ -3,6 +3,7 @@
 
 pub mod file;
 pub mod history;
+pub mod index_set;
 mod journal;
 pub mod large_message;
 pub mod layout;

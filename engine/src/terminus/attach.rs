@@ -6,41 +6,51 @@ use std::collections::BTreeSet;
 use hind_model::event::{Answer, Event, Refusal};
 use hind_model::terminus::{End, Resumed, TerminusAttach};
 
+use super::Termini;
+use super::detach::end_terminus;
+use super::source::{open_source, resume_source, source_on};
 use super::termini::{Name, Stage, Terminus};
-use crate::engine::{Engine, Turn};
-use crate::queue::consumer::ConsumerKey;
+use crate::consumer_key::ConsumerKey;
+use crate::context::Context;
+use crate::delivery::Consumers;
+use crate::routing::Router;
+use crate::turn::Turn;
 
-impl Engine {
-    pub(super) fn attach_terminus(
+impl Termini {
+    pub(crate) fn attach_terminus(
         &mut self,
+        router: &mut Router,
+        consumers: &mut Consumers,
         link: ConsumerKey,
         attach: &TerminusAttach,
         turn: &mut Turn<'_>,
     ) {
-        let event = match self.try_attach_terminus(link, attach, turn) {
+        let event = match self.try_attach_terminus(router, consumers, link, attach, turn) {
             Ok(resumed) => Event::Answer(attach.ticket, Box::new(Answer::Terminus(resumed))),
             Err(refusal) => Event::Refused(Some(attach.ticket), refusal),
         };
         // The answer confirms what another connection has sent or settled, and that may be on its way to the disk.
-        self.wait_for_everything(link.0, turn);
-        self.tell(link.0, event, turn);
+        router.cx.wait_for_everything(link.0, turn);
+        router.cx.send_event(link.0, event, turn);
     }
 
     fn try_attach_terminus(
         &mut self,
+        router: &mut Router,
+        consumers: &mut Consumers,
         link: ConsumerKey,
         attach: &TerminusAttach,
         turn: &mut Turn<'_>,
     ) -> Result<Resumed, Refusal> {
-        let mut terminus = self.new_terminus(link, attach)?;
-        self.steal(&terminus.name, turn);
-        let place = self.termini.named(&terminus.name);
-        let mut before = place.and_then(|place| self.termini.take(place));
+        let mut terminus = self.new_terminus(&router.cx, link, attach)?;
+        self.steal(router, &terminus.name, turn);
+        let place = self.named(&terminus.name);
+        let mut before = place.and_then(|place| self.take(place));
         if let Some(other) = before.take_if(|before| before.node != terminus.node) {
-            self.end_terminus(*other, turn);
+            end_terminus(router, *other, turn);
         }
         if before.is_none() {
-            self.room_for_termini()?;
+            self.check_memory(&router.cx)?;
         }
         let resumed = match &attach.end {
             End::Target(_) => {
@@ -49,32 +59,33 @@ impl Engine {
             }
             End::Source(open) => {
                 let source = before.as_ref().and_then(|it| it.source.as_ref());
-                let queue = match self.open_source(link, open, source, turn) {
+                let queue = match open_source(router, consumers, link, open, source, turn) {
                     Ok(queue) => queue,
                     Err(refusal) => {
-                        before.into_iter().for_each(|it| self.termini.put(it));
+                        before.into_iter().for_each(|it| self.put(it));
                         return Err(refusal);
                     }
                 };
-                let mut source = self.source_on(queue, before.and_then(|it| it.source), turn);
-                let resumed = self.resume_source(link, &mut source, attach, turn);
+                let mut source = source_on(router, queue, before.and_then(|it| it.source), turn);
+                let resumed = resume_source(router, link, &mut source, attach, turn);
                 terminus.source = Some(source);
                 resumed
             }
         };
-        self.termini.put(terminus);
+        self.put(terminus);
         Ok(resumed)
     }
 
     fn new_terminus(
         &self,
+        cx: &Context,
         link: ConsumerKey,
         attach: &TerminusAttach,
     ) -> Result<Box<Terminus>, Refusal> {
-        let client = self.clients.get(link.0);
+        let client = cx.clients.get(link.0);
         let session = client.and_then(|client| client.sessions.get(&attach.session));
         let session = session.ok_or(Refusal::Unknown("session"))?;
-        if self.termini.of(link).is_some() {
+        if self.of(link).is_some() {
             return Err(Refusal::Unknown("free link id"));
         }
         Ok(Box::new(Terminus {
@@ -96,15 +107,17 @@ impl Engine {
         }))
     }
 
-    fn steal(&mut self, name: &Name, turn: &mut Turn<'_>) {
-        if let Some((Stage::Attached(link), _)) = self.termini.named(name) {
-            self.suspend(link, true, turn);
-            self.tell(link.0, Event::Detached(link.1, Refusal::LinkStolen), turn);
+    fn steal(&mut self, router: &mut Router, name: &Name, turn: &mut Turn<'_>) {
+        if let Some((Stage::Attached(link), _)) = self.named(name) {
+            self.suspend(router, link, true, turn);
+            router
+                .cx
+                .send_event(link.0, Event::Detached(link.1, Refusal::LinkStolen), turn);
         }
     }
 
-    pub(super) fn room_for_termini(&self) -> Result<(), Refusal> {
-        match self.termini.weight() < self.settings.limits.terminus_bytes {
+    pub(super) fn check_memory(&self, cx: &Context) -> Result<(), Refusal> {
+        match self.weight() < cx.settings.limits.terminus_bytes {
             true => Ok(()),
             false => Err(Refusal::LimitReached("termini that outlive their links")),
         }

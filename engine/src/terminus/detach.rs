@@ -5,83 +5,99 @@ use hind_model::id::{ConnectionId, ConsumerId, SessionId};
 use hind_model::terminus::ExpiryPolicy;
 use hind_model::time::Instant;
 
+use super::Termini;
+use super::source::{end_source, suspend_source};
 use super::termini::{Stage, Terminus};
-use crate::engine::{Engine, Turn};
-use crate::queue::consumer::ConsumerKey;
+use crate::consumer_key::ConsumerKey;
+use crate::delivery::consumer::close_consumer;
+use crate::routing::Router;
+use crate::turn::Turn;
 
 /// So many expire in one turn; the next is due at once.
 const PORTION: usize = 64;
 
-impl Engine {
+impl Termini {
     /// A link goes, with its consumer, and its terminus stays. `lost`: its client has not said so.
-    pub(super) fn suspend(&mut self, link: ConsumerKey, lost: bool, turn: &mut Turn<'_>) {
+    pub(crate) fn suspend(
+        &mut self,
+        router: &mut Router,
+        link: ConsumerKey,
+        lost: bool,
+        turn: &mut Turn<'_>,
+    ) {
         let Some(mut terminus) = self.take_terminus(link) else {
             return;
         };
         if let Some(source) = &mut terminus.source {
-            self.suspend_source(link, source, lost);
-            self.close_consumer(link, lost, turn);
+            suspend_source(&mut router.cx, link, source, lost);
+            close_consumer(router, link, lost, turn);
         }
         terminus.stage = match terminus.expiry.policy {
             ExpiryPolicy::LinkDetach => expiring(&terminus, turn),
             ExpiryPolicy::SessionEnd => Stage::Detached(link.0, Some(terminus.session)),
             ExpiryPolicy::ConnectionClose => Stage::Detached(link.0, None),
         };
-        self.termini.put(terminus);
+        self.put(terminus);
     }
 
     /// A link goes with its terminus, if it has one that is kept.
-    pub(crate) fn close_terminus(&mut self, link: ConsumerKey, turn: &mut Turn<'_>) {
+    pub(crate) fn close_terminus(
+        &mut self,
+        router: &mut Router,
+        link: ConsumerKey,
+        turn: &mut Turn<'_>,
+    ) {
         if let Some(terminus) = self.take_terminus(link) {
-            self.end_terminus(*terminus, turn);
+            end_terminus(router, *terminus, turn);
         }
     }
 
     fn take_terminus(&mut self, link: ConsumerKey) -> Option<Box<Terminus>> {
-        self.termini.take(self.termini.of(link)?)
+        self.take(self.of(link)?)
     }
 
     /// A session ends, or (`None`) a connection; its consumers have not closed yet.
     pub(crate) fn leave_termini(
         &mut self,
+        router: &mut Router,
         from: ConnectionId,
         session: Option<SessionId>,
         lost: bool,
         turn: &mut Turn<'_>,
     ) {
         let link = |number| Stage::Attached((from, ConsumerId(number)));
-        let attached = self.termini.within(link(0)..=link(u64::MAX));
+        let attached = self.within(link(0)..=link(u64::MAX));
         let attached = attached.filter(|(_, it)| session.is_none_or(|id| id == it.session));
         for stage in Vec::from_iter(attached.map(|(_, it)| it.stage)) {
             if let Stage::Attached(link) = stage {
-                self.suspend(link, lost, turn);
+                self.suspend(router, link, lost, turn);
             }
         }
         let last = session.or(Some(SessionId(u64::MAX)));
         let stages = Stage::Detached(from, session)..=Stage::Detached(from, last);
-        for place in Vec::from_iter(self.termini.within(stages).map(|(place, _)| place)) {
-            if let Some(mut terminus) = self.termini.take(place) {
+        for place in Vec::from_iter(self.within(stages).map(|(place, _)| place)) {
+            if let Some(mut terminus) = self.take(place) {
                 terminus.stage = expiring(&terminus, turn);
-                self.termini.put(terminus);
+                self.put(terminus);
             }
         }
     }
 
     /// Ends those whose time is over.
-    pub(crate) fn expire_termini(&mut self, turn: &mut Turn<'_>) {
+    pub(crate) fn expire_termini(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
         let stages = Stage::Expiring(Instant::from_nanos(0))..=Stage::Expiring(turn.now.monotonic);
-        let due = self.termini.within(stages).take(PORTION);
+        let due = self.within(stages).take(PORTION);
         for place in Vec::from_iter(due.map(|(place, _)| place)) {
-            if let Some(terminus) = self.termini.take(place) {
-                self.end_terminus(*terminus, turn);
+            if let Some(terminus) = self.take(place) {
+                end_terminus(router, *terminus, turn);
             }
         }
     }
+}
 
-    pub(super) fn end_terminus(&mut self, terminus: Terminus, turn: &mut Turn<'_>) {
-        if let Some(source) = terminus.source {
-            self.end_source(source, turn);
-        }
+pub(super) fn end_terminus(router: &mut Router, terminus: Terminus, turn: &mut Turn<'_>) {
+    if let Some(source) = terminus.source {
+        end_source(router, source, turn);
     }
 }
 

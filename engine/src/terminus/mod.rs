@@ -10,27 +10,6 @@ mod source;
 mod target;
 mod termini;
 
-use hind_model::terminus::TerminusCommand as Command;
-
-use crate::engine::{Engine, Turn};
-use crate::queue::consumer::ConsumerKey;
-
-pub(crate) use termini::Termini;
-
 #[doc(hidden)]
 pub use crate::compat::terminus::*;
-
-impl Engine {
-    /// A command about the terminus of a link.
-    pub(crate) fn terminus(&mut self, link: ConsumerKey, command: Command, turn: &mut Turn<'_>) {
-        match command {
-            Command::Attach(attach) => self.attach_terminus(link, &attach, turn),
-            Command::Send(session, tag, send) => {
-                self.send_to_target(link, session, tag, *send, turn)
-            }
-            Command::Settle(tag) => self.termini.settle(link, &tag),
-            Command::Detach { closed: true } => self.close_terminus(link, turn),
-            Command::Detach { closed: false } => self.suspend(link, false, turn),
-        }
-    }
-}
+pub(crate) use termini::Termini;

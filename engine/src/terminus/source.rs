@@ -8,8 +8,14 @@ use hind_model::event::Refusal;
 use hind_model::id::{DeliveryId, QueueId};
 use hind_model::terminus::{Resumed, Tags, TerminusAttach};
 
-use crate::engine::{Engine, Turn};
-use crate::queue::consumer::{ConsumerKey, Unsettled};
+use crate::consumer_key::ConsumerKey;
+use crate::context::Context;
+use crate::delivery::Consumers;
+use crate::delivery::consumer::leave_queue;
+use crate::delivery::settle::try_settle;
+use crate::queue::consumer::Unsettled;
+use crate::routing::Router;
+use crate::turn::Turn;
 
 /// What is kept for a consumer.
 #[derive(Debug)]
@@ -22,139 +28,138 @@ pub(super) struct Source {
     outcome: Outcome,
 }
 
-impl Engine {
-    /// Opens the consumer: on the subscription that was kept for it, if that has no name to be found by.
-    pub(super) fn open_source(
-        &mut self,
-        link: ConsumerKey,
-        open: &ConsumerOpen,
-        before: Option<&Source>,
-        turn: &mut Turn<'_>,
-    ) -> Result<QueueId, Refusal> {
-        debug_assert!(!open.credit.is_left(), "nothing comes before the answer");
-        let mut open = open.clone();
-        if let Some(queue) = before.and_then(|source| self.state.queues.get(source.queue))
-            && queue.temporary
-            && open.subscription == Subscription::Temporary
-        {
-            open.address = queue.name().clone();
-            open.subscription = Subscription::Existing;
-        }
-        let queue = self.try_open_consumer(link.0, link.1, &open, turn)?;
-        self.set_terms(link, queue, &open, None);
-        self.activate_consumer(link, queue, turn);
-        Ok(queue)
+/// Opens the consumer: on the subscription that was kept for it, if that has no name to be found by.
+pub(super) fn open_source(
+    router: &mut Router,
+    consumers: &mut Consumers,
+    link: ConsumerKey,
+    open: &ConsumerOpen,
+    before: Option<&Source>,
+    turn: &mut Turn<'_>,
+) -> Result<QueueId, Refusal> {
+    debug_assert!(!open.credit.is_left(), "nothing comes before the answer");
+    let mut open = open.clone();
+    if let Some(queue) = before.and_then(|source| router.cx.state.queues.get(source.queue))
+        && queue.temporary
+        && open.subscription == Subscription::Temporary
+    {
+        open.address = queue.name().clone();
+        open.subscription = Subscription::Existing;
     }
+    let queue = consumers.try_open_consumer(router, link.0, link.1, &open, turn)?;
+    consumers.configure_consumer(&mut router.cx, link, queue, &open, None);
+    consumers.activate_consumer(&mut router.cx, link, queue, turn);
+    Ok(queue)
+}
 
-    /// The source from before if it was on that queue, else a new one.
-    pub(super) fn source_on(
-        &mut self,
-        queue: QueueId,
-        before: Option<Source>,
-        turn: &mut Turn<'_>,
-    ) -> Source {
-        match before {
-            Some(source) if source.queue == queue => return source,
-            Some(other) => self.end_source(other, turn),
-            None => {}
-        }
-        if let Some(queue) = self.state.queues.get_mut(queue) {
-            queue.sources += 1;
-        }
-        Source {
-            queue,
-            tags: Tags::new(self.random.number() ^ turn.now.wall),
-            unsettled: Unsettled::default(),
-            outcome: Outcome::Released,
-        }
+/// The source from before if it was on that queue, else a new one.
+pub(super) fn source_on(
+    router: &mut Router,
+    queue: QueueId,
+    before: Option<Source>,
+    turn: &mut Turn<'_>,
+) -> Source {
+    match before {
+        Some(source) if source.queue == queue => return source,
+        Some(other) => end_source(router, other, turn),
+        None => {}
     }
+    if let Some(queue) = router.cx.state.queues.get_mut(queue) {
+        queue.sources += 1;
+    }
+    Source {
+        queue,
+        tags: Tags::new(router.cx.random.number() ^ turn.now.wall),
+        unsettled: Unsettled::default(),
+        outcome: Outcome::Released,
+    }
+}
 
-    /// Compares what both ends hold unsettled [AMQP 3.4.6]. Outcomes that the client has given are carried out; what it holds
-    /// without one it is sent again, as the same delivery; what it has never seen goes back to the queue.
-    pub(super) fn resume_source(
-        &mut self,
-        link: ConsumerKey,
-        source: &mut Source,
-        attach: &TerminusAttach,
-        turn: &mut Turn<'_>,
-    ) -> Resumed {
-        let (tags, unsettled) = (source.tags, std::mem::take(&mut source.unsettled));
-        let named: BTreeMap<_, _> = attach
-            .unsettled
-            .iter()
-            .filter_map(|(tag, outcome)| Some((tags.delivery(tag)?, *outcome)))
-            .collect();
-        let (last, deliveries) = (unsettled.last(), Vec::from_iter(unsettled.deliveries()));
-        if let Some(queue) = self.state.queues.get_mut(source.queue) {
-            queue.resume(link, unsettled);
-        }
-        // A client that remembers nothing may have died of one of them.
-        let unseen = if named.is_empty() {
-            source.outcome
-        } else {
-            Outcome::Released
-        };
-        let (mut again, mut undecided) = (Vec::new(), Vec::new());
-        for delivery in deliveries {
-            match named.get(&delivery) {
-                Some(Some(outcome)) => self.settle_resumed(link, delivery, *outcome, attach, turn),
-                Some(None) => again.push(delivery),
-                None if attach.is_incomplete => undecided.push(delivery),
-                None => self.settle_resumed(link, delivery, unseen, attach, turn),
-            }
-        }
-        let left = again.iter().chain(&undecided).map(|it| tags.of(*it).into());
-        let resumed = Resumed::listing(left, attach.room);
-        if let Some(consumer) = self.consumer_mut(link) {
-            consumer.resumed = again.into();
-            consumer.stopped |= attach.is_incomplete || resumed.is_incomplete;
-        }
-        Resumed {
-            tags,
-            last,
-            ..resumed
+/// Compares what both ends hold unsettled [AMQP 3.4.6]. Outcomes that the client has given are carried out; what it holds
+/// without one it is sent again, as the same delivery; what it has never seen goes back to the queue.
+pub(super) fn resume_source(
+    router: &mut Router,
+    link: ConsumerKey,
+    source: &mut Source,
+    attach: &TerminusAttach,
+    turn: &mut Turn<'_>,
+) -> Resumed {
+    let (tags, unsettled) = (source.tags, std::mem::take(&mut source.unsettled));
+    let named: BTreeMap<_, _> = attach
+        .unsettled
+        .iter()
+        .filter_map(|(tag, outcome)| Some((tags.delivery(tag)?, *outcome)))
+        .collect();
+    let (last, deliveries) = (unsettled.last(), Vec::from_iter(unsettled.deliveries()));
+    if let Some(queue) = router.cx.state.queues.get_mut(source.queue) {
+        queue.resume(link, unsettled);
+    }
+    // A client that remembers nothing may have died of one of them.
+    let unseen = if named.is_empty() {
+        source.outcome
+    } else {
+        Outcome::Released
+    };
+    let (mut again, mut undecided) = (Vec::new(), Vec::new());
+    for delivery in deliveries {
+        match named.get(&delivery) {
+            Some(Some(outcome)) => settle_resumed(router, link, delivery, *outcome, attach, turn),
+            Some(None) => again.push(delivery),
+            None if attach.is_incomplete => undecided.push(delivery),
+            None => settle_resumed(router, link, delivery, unseen, attach, turn),
         }
     }
+    let left = again.iter().chain(&undecided).map(|it| tags.of(*it).into());
+    let resumed = Resumed::listing(left, attach.room);
+    if let Some(consumer) = router.cx.consumer_mut(link) {
+        consumer.resumed = again.into();
+        consumer.stopped |= attach.is_incomplete || resumed.is_incomplete;
+    }
+    Resumed {
+        tags,
+        last,
+        ..resumed
+    }
+}
 
-    fn settle_resumed(
-        &mut self,
-        link: ConsumerKey,
-        delivery: DeliveryId,
-        outcome: Outcome,
-        attach: &TerminusAttach,
-        turn: &mut Turn<'_>,
-    ) {
-        let settle = Settle {
-            deliveries: Deliveries::One(delivery),
-            outcome,
-            transaction: None,
-            // The answer to the attach confirms it.
-            ticket: Some(attach.ticket),
-        };
-        let end = self.try_settle(link.0, link.1, settle, turn);
-        debug_assert_eq!(end, Ok(()), "the consumer has just been given it");
-    }
+fn settle_resumed(
+    router: &mut Router,
+    link: ConsumerKey,
+    delivery: DeliveryId,
+    outcome: Outcome,
+    attach: &TerminusAttach,
+    turn: &mut Turn<'_>,
+) {
+    let settle = Settle {
+        deliveries: Deliveries::One(delivery),
+        outcome,
+        transaction: None,
+        // The answer to the attach confirms it.
+        ticket: Some(attach.ticket),
+    };
+    let end = try_settle(router, link.0, link.1, settle, turn);
+    debug_assert_eq!(end, Ok(()), "the consumer has just been given it");
+}
 
-    /// The consumer is about to close.
-    pub(super) fn suspend_source(&mut self, link: ConsumerKey, source: &mut Source, lost: bool) {
-        source.outcome = if lost {
-            Outcome::Failed
-        } else {
-            Outcome::Released
-        };
-        if let Some(queue) = self.state.queues.get_mut(source.queue) {
-            source.unsettled = queue.suspend(link);
-        }
+/// The consumer is about to close.
+pub(super) fn suspend_source(cx: &mut Context, link: ConsumerKey, source: &mut Source, lost: bool) {
+    source.outcome = if lost {
+        Outcome::Failed
+    } else {
+        Outcome::Released
+    };
+    if let Some(queue) = cx.state.queues.get_mut(source.queue) {
+        source.unsettled = queue.suspend(link);
     }
+}
 
-    /// Nobody comes back: now happens what would have when the consumer closed.
-    pub(super) fn end_source(&mut self, mut source: Source, turn: &mut Turn<'_>) {
-        let Some(queue) = self.state.queues.get_mut(source.queue) else {
-            return;
-        };
-        queue.sources -= 1;
-        let unsettled = source.unsettled.drain();
-        unsettled.iter().for_each(|id| queue.unreserve(*id));
-        self.leave_queue(None, source.queue, unsettled, source.outcome, turn);
-    }
+/// Nobody comes back: now happens what would have when the consumer closed.
+pub(super) fn end_source(router: &mut Router, mut source: Source, turn: &mut Turn<'_>) {
+    let Some(queue) = router.cx.state.queues.get_mut(source.queue) else {
+        return;
+    };
+    queue.sources -= 1;
+    let unsettled = source.unsettled.drain();
+    unsettled.iter().for_each(|id| queue.unreserve(*id));
+    leave_queue(router, None, source.queue, unsettled, source.outcome, turn);
 }

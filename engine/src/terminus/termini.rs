@@ -10,7 +10,7 @@ use hind_model::terminus::{Expiry, Tag};
 use hind_model::time::Instant;
 
 use super::source::Source;
-use crate::queue::consumer::ConsumerKey;
+use crate::consumer_key::ConsumerKey;
 
 /// About so many bytes a terminus takes beside its texts, and so many a tag.
 const TERMINUS_WEIGHT: u64 = 1024;
@@ -118,14 +118,14 @@ impl Termini {
     }
 
     /// The target of a link has accepted a delivery.
-    pub(super) fn accept(&mut self, link: ConsumerKey, tag: Tag) {
+    pub(crate) fn accept(&mut self, link: ConsumerKey, tag: Tag) {
         if self.accepted(link).is_some_and(|all| all.insert(tag)) {
             self.weight += TAG_WEIGHT;
         }
     }
 
     /// Its sender has settled that.
-    pub(super) fn settle(&mut self, link: ConsumerKey, tag: &[u8]) {
+    pub(crate) fn settle(&mut self, link: ConsumerKey, tag: &[u8]) {
         if self.accepted(link).is_some_and(|all| all.remove(tag)) {
             self.weight -= TAG_WEIGHT;
         }

@@ -14,9 +14,14 @@ use hind_model::id::{ConnectionId, SessionId, TransactionId, Xid};
 use hind_model::time::Instant;
 use hind_model::xa::XaError;
 
-use super::Transaction;
-use crate::engine::{Engine, Turn};
+use super::Transactions;
+use super::commit::release_bodies;
+use super::end::undo_operations;
+use crate::context::Context;
 use crate::notice::Notice;
+use crate::routing::Router;
+use crate::session::transaction::{AtWork, Transaction};
+use crate::turn::Turn;
 
 /// A branch that is not prepared.
 #[derive(Debug)]
@@ -35,17 +40,6 @@ struct Branch {
 pub(crate) struct Branches {
     by_xid: BTreeMap<Xid, Branch>,
     deadlines: BTreeSet<(Instant, Xid)>,
-}
-
-/// A session is at work on a branch, and calls it by a number of its connection.
-#[derive(Debug)]
-pub(crate) struct AtWork {
-    /// The session.
-    pub session: SessionId,
-    /// The branch.
-    xid: Xid,
-    /// Why there is nothing to work on any more, if so.
-    over: Option<XaError>,
 }
 
 impl Branches {
@@ -83,33 +77,17 @@ impl Branches {
     }
 }
 
-impl Engine {
-    /// What the session is at work on.
-    pub(super) fn work_of(
-        &self,
-        from: ConnectionId,
-        session: SessionId,
-    ) -> Option<(TransactionId, &AtWork)> {
-        let mut at_work = self.clients.get(from)?.at_work.iter();
-        let (id, at_work) = at_work.find(|(_, at_work)| at_work.session == session)?;
-        Some((*id, at_work))
-    }
-
-    /// Whether the session is at work on that branch.
-    pub(super) fn works_on(&self, from: ConnectionId, session: SessionId, xid: &Xid) -> bool {
-        let work = self.work_of(from, session);
-        work.is_some_and(|(_, at_work)| at_work.xid == *xid)
-    }
-
+impl Transactions {
     /// The session goes to work on a branch under a number that is free.
-    fn go_to_work(
+    fn associate(
         &mut self,
+        cx: &mut Context,
         from: ConnectionId,
         session: SessionId,
         id: TransactionId,
         xid: Xid,
     ) -> Result<(), Refusal> {
-        let client = self.clients.get_mut(from);
+        let client = cx.clients.get_mut(from);
         let client = client.filter(|client| client.sessions.contains_key(&session));
         let client = client.ok_or(Refusal::Unknown("session"))?;
         if client.transactions.contains_key(&id) || client.at_work.contains_key(&id) {
@@ -127,6 +105,7 @@ impl Engine {
     /// A session begins a branch. What it was at work on until now is undone: its client has lost track of it.
     pub(super) fn start_branch(
         &mut self,
+        router: &mut Router,
         from: ConnectionId,
         session: SessionId,
         xid: &Xid,
@@ -136,24 +115,26 @@ impl Engine {
         if !xid.is_valid() {
             return Err(Refusal::Xa(XaError::Failed));
         }
-        if let Some((before, at_work)) = self.work_of(from, session) {
+        if let Some((before, at_work)) = association_of(&router.cx, from, session) {
             let (before_xid, over) = (at_work.xid.clone(), at_work.over.is_some());
-            self.stop_work(from, before);
+            dissociate(&mut router.cx, from, before);
             if !over {
-                self.undo_branch(&before_xid, XaError::Protocol, turn);
+                self.undo_branch(router, &before_xid, XaError::Protocol, turn);
             }
         }
-        if self.branches.contains(xid) || self.state.prepared.named(xid).is_some() {
+        if self.branches.contains(xid) || router.cx.state.prepared.named(xid).is_some() {
             return Err(Refusal::Xa(XaError::Duplicate));
         }
-        if self.branches.len() + self.state.prepared.len() >= self.settings.limits.branches {
+        if self.branches.len() + router.cx.state.prepared.len()
+            >= router.cx.settings.limits.branches
+        {
             return Err(Refusal::LimitReached(
                 "branches of distributed transactions",
             ));
         }
-        let client = self.clients.get(from);
+        let client = router.cx.clients.get(from);
         let timeout = client.and_then(|client| client.sessions.get(&session)?.branch_timeout);
-        let timeout = timeout.unwrap_or(self.settings.transaction_timeout);
+        let timeout = timeout.unwrap_or(router.cx.settings.transaction_timeout);
         let deadline = turn.now.monotonic.after(timeout);
         let branch = Branch {
             transaction: Transaction::new(session, deadline),
@@ -162,9 +143,9 @@ impl Engine {
         };
         self.branches.by_xid.insert(xid.clone(), branch);
         self.branches.deadlines.insert((deadline, xid.clone()));
-        let begun = self.go_to_work(from, session, id, xid.clone());
+        let begun = self.associate(&mut router.cx, from, session, id, xid.clone());
         if begun.is_err() {
-            self.take_branch(xid, XaError::Protocol);
+            self.take_branch(&mut router.cx, xid, XaError::Protocol);
         }
         begun
     }
@@ -172,26 +153,27 @@ impl Engine {
     /// A session joins in the work on a branch (`resumes` = false), or takes up one that was suspended.
     pub(super) fn join_branch(
         &mut self,
+        cx: &mut Context,
         from: ConnectionId,
         session: SessionId,
         xid: Xid,
         id: TransactionId,
         resumes: bool,
     ) -> Result<(), Refusal> {
-        self.known(&xid)?;
-        let is_busy = self.work_of(from, session).is_some();
+        self.check_known(cx, &xid)?;
+        let is_busy = association_of(cx, from, session).is_some();
         if is_busy || self.branches.is_suspended(&xid) != resumes {
             return Err(Refusal::Xa(XaError::Protocol));
         }
-        self.go_to_work(from, session, id, xid)
+        self.associate(cx, from, session, id, xid)
     }
 
     /// Refuses what cannot be done to a branch that is prepared or not there.
-    fn known(&self, xid: &Xid) -> Result<(), Refusal> {
+    fn check_known(&self, cx: &Context, xid: &Xid) -> Result<(), Refusal> {
         if self.branches.contains(xid) {
             return Ok(());
         }
-        let prepared = self.state.prepared.named(xid).is_some();
+        let prepared = cx.state.prepared.named(xid).is_some();
         Err(Refusal::Xa(match prepared {
             true => XaError::Protocol,
             false => XaError::Unknown,
@@ -201,10 +183,11 @@ impl Engine {
     /// A session lets go of its branch for now.
     pub(super) fn suspend_branch(
         &mut self,
+        cx: &mut Context,
         from: ConnectionId,
         id: TransactionId,
     ) -> Result<(), Refusal> {
-        let at_work = self.stop_work(from, id);
+        let at_work = dissociate(cx, from, id);
         let at_work = at_work.ok_or(Refusal::Xa(XaError::Protocol))?;
         if let Some(over) = at_work.over {
             return Err(Refusal::Xa(over));
@@ -216,19 +199,20 @@ impl Engine {
 
     /// The work on a branch is done. A transaction manager may say so through another session than the one at work, and of
     /// a branch that is suspended (JTA 1.1, 3.4.4).
-    pub(super) fn end_work(
+    pub(super) fn end_branch(
         &mut self,
+        cx: &mut Context,
         from: ConnectionId,
         session: SessionId,
         xid: &Xid,
         failed: bool,
     ) -> Result<(), Refusal> {
-        if let Some((id, _)) = self.work_of(from, session).filter(|(_, at)| at.xid == *xid)
-            && let Some(over) = self.stop_work(from, id).and_then(|at_work| at_work.over)
+        if let Some((id, _)) = association_of(cx, from, session).filter(|(_, at)| at.xid == *xid)
+            && let Some(over) = dissociate(cx, from, id).and_then(|at_work| at_work.over)
         {
             return Err(Refusal::Xa(over));
         }
-        self.known(xid)?;
+        self.check_known(cx, xid)?;
         let branch = self.branches.get_mut(xid).map_err(Refusal::Xa)?;
         branch.suspended = false;
         if failed {
@@ -237,36 +221,42 @@ impl Engine {
         Ok(())
     }
 
-    fn stop_work(&mut self, from: ConnectionId, id: TransactionId) -> Option<AtWork> {
-        self.clients.get_mut(from)?.at_work.remove(&id)
-    }
-
     /// Takes a branch away from all who are at work on it; they are told `why` when they say that they are done.
-    pub(super) fn take_branch(&mut self, xid: &Xid, why: XaError) -> Option<Transaction> {
+    pub(super) fn take_branch(
+        &mut self,
+        cx: &mut Context,
+        xid: &Xid,
+        why: XaError,
+    ) -> Option<Transaction> {
         let branch = self.branches.by_xid.remove(xid)?;
         let deadline = branch.transaction.deadline;
         self.branches.deadlines.remove(&(deadline, xid.clone()));
         for (client, _) in &branch.workers {
-            let client = self.clients.get_mut(*client).into_iter();
+            let client = cx.clients.get_mut(*client).into_iter();
             let at_work = client.flat_map(|client| client.at_work.values_mut());
             for at_work in at_work.filter(|at_work| at_work.xid == *xid) {
                 at_work.over.get_or_insert(why);
             }
         }
-        self.let_bodies_go(&branch.transaction);
+        release_bodies(cx, &branch.transaction);
         Some(branch.transaction)
     }
 
     /// Nothing of the branch happens.
-    pub(super) fn undo_branch(&mut self, xid: &Xid, why: XaError, turn: &mut Turn<'_>) {
-        if let Some(transaction) = self.take_branch(xid, why) {
-            self.undo(None, transaction.operations, turn);
+    fn undo_branch(&mut self, router: &mut Router, xid: &Xid, why: XaError, turn: &mut Turn<'_>) {
+        if let Some(transaction) = self.take_branch(&mut router.cx, xid, why) {
+            undo_operations(router, None, transaction.operations, turn);
         }
     }
 
     /// A session has been closed in order: its branches stay until their time is over, for others to end.
-    pub(crate) fn leave_branches(&mut self, from: ConnectionId, session: SessionId) {
-        let Some(client) = self.clients.get_mut(from) else {
+    pub(crate) fn leave_branches(
+        &mut self,
+        cx: &mut Context,
+        from: ConnectionId,
+        session: SessionId,
+    ) {
+        let Some(client) = cx.clients.get_mut(from) else {
             return;
         };
         if !client.has_branches {
@@ -283,11 +273,12 @@ impl Engine {
     /// A client is lost with sessions that were not closed, or with that one: so is what they have worked on.
     pub(crate) fn lose_branches(
         &mut self,
+        router: &mut Router,
         from: ConnectionId,
         session: Option<SessionId>,
         turn: &mut Turn<'_>,
     ) {
-        let client = self.clients.get(from);
+        let client = router.cx.clients.get(from);
         if !client.is_some_and(|client| client.has_branches) {
             return;
         }
@@ -299,17 +290,43 @@ impl Engine {
         let lost = branches.filter(|(_, branch)| has_worked(branch));
         let lost: Vec<Xid> = lost.map(|(xid, _)| xid.clone()).collect();
         for xid in lost {
-            self.undo_branch(&xid, XaError::Protocol, turn);
+            self.undo_branch(router, &xid, XaError::Protocol, turn);
         }
     }
 
-    pub(super) fn time_out_branches(&mut self, turn: &mut Turn<'_>) {
+    pub(super) fn time_out_branches(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
         while let Some((deadline, xid)) = self.branches.deadlines.first().cloned() {
             if deadline > turn.now.monotonic {
                 break;
             }
-            self.undo_branch(&xid, XaError::TimedOut, turn);
+            self.undo_branch(router, &xid, XaError::TimedOut, turn);
             turn.notices.push(Notice::BranchTimedOut { xid });
         }
     }
+}
+
+/// What the session is at work on.
+fn association_of(
+    cx: &Context,
+    from: ConnectionId,
+    session: SessionId,
+) -> Option<(TransactionId, &AtWork)> {
+    let mut at_work = cx.clients.get(from)?.at_work.iter();
+    let (id, at_work) = at_work.find(|(_, at_work)| at_work.session == session)?;
+    Some((*id, at_work))
+}
+
+/// Whether the session is at work on that branch.
+pub(super) fn is_associated(
+    cx: &Context,
+    from: ConnectionId,
+    session: SessionId,
+    xid: &Xid,
+) -> bool {
+    let work = association_of(cx, from, session);
+    work.is_some_and(|(_, at_work)| at_work.xid == *xid)
+}
+
+fn dissociate(cx: &mut Context, from: ConnectionId, id: TransactionId) -> Option<AtWork> {
+    cx.clients.get_mut(from)?.at_work.remove(&id)
 }

@@ -4,20 +4,72 @@
 use std::collections::btree_map::Entry;
 use std::time::Duration;
 
-use hind_model::command::Send;
+use hind_model::command::{Send, Settle};
 use hind_model::event::Refusal;
 use hind_model::id::{ConnectionId, SessionId, Ticket, TransactionId};
 
-use super::{Operation, Transaction};
+use super::Transactions;
+use super::end::{apply_operations, commit_refusal, targets_of, undo_operations};
 use crate::address::full_policy::Verdict;
-use crate::audit::messages::Part;
-use crate::engine::{Engine, Turn, Unit};
+use crate::consumer_key::ConsumerKey;
+use crate::context::Context;
+use crate::context::audit_messages::Part;
+use crate::delivery::settle::{consumer_queue, settle_too_late, take_deliveries};
 use crate::notice::Notice;
+use crate::routing::Router;
+use crate::session::transaction::{Operation, Transaction};
+use crate::turn::{Turn, Unit};
 
-impl Engine {
+impl Transactions {
+    /// Adds a consumer's outcome to an open transaction.
+    ///
+    /// # Errors
+    /// The consumer, its deliveries or the transaction are unknown, or the transaction is full.
+    pub(crate) fn settle_in_transaction(
+        &mut self,
+        router: &mut Router,
+        key: ConsumerKey,
+        transaction: TransactionId,
+        settle: Settle,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        let (from, queue) = (key.0, consumer_queue(&router.cx, key)?);
+        // Checked first, so that refused deliveries stay with the consumer.
+        if let Some(refusal) = self
+            .reserve_operation(&mut router.cx, from, transaction, 0)
+            .err()
+        {
+            if let Refusal::Xa(_) = refusal {
+                settle_too_late(router, key, queue, settle.deliveries, turn);
+            }
+            return Err(refusal);
+        }
+        let Some(messages) = take_deliveries(&mut router.cx, key, queue, settle, turn.now.wall)?
+        else {
+            return Ok(());
+        };
+        let operation = Operation::Settle {
+            queue,
+            messages: messages.into_vec(),
+            outcome: settle.outcome,
+        };
+        if router.cx.settings.audit.message {
+            router
+                .cx
+                .audit_part(from, &operation, Part::Added(transaction), turn);
+        }
+        self.reserve_operation(&mut router.cx, from, transaction, 0)?
+            .operations
+            .push(operation);
+        // The limit of unsettled deliveries may have held the consumer back.
+        router.cx.mark_dirty(queue);
+        Ok(())
+    }
+
     /// A client begins a transaction, which is rolled back after `timeout`, if there is one.
     pub(crate) fn begin(
         &mut self,
+        cx: &mut Context,
         from: ConnectionId,
         id: TransactionId,
         session: SessionId,
@@ -25,8 +77,8 @@ impl Engine {
         turn: &mut Turn<'_>,
     ) {
         let deadline = turn.now.monotonic.after(timeout.unwrap_or(Duration::MAX));
-        let limit = self.settings.limits.transactions;
-        let Some(client) = self.clients.get_mut(from) else {
+        let limit = cx.settings.limits.transactions;
+        let Some(client) = cx.clients.get_mut(from) else {
             return;
         };
         let open = client.transactions.len();
@@ -39,43 +91,37 @@ impl Engine {
             Entry::Vacant(place) => {
                 place.insert(Transaction::new(session, deadline));
                 if timeout.is_some() {
-                    self.transaction_deadlines.insert((deadline, from, id));
+                    self.deadlines.insert((deadline, from, id));
                 }
                 return;
             }
         };
-        self.answer(from, None, Err(refusal), turn);
+        cx.answer(from, None, Err(refusal), turn);
     }
 
     /// Takes an open transaction out of its client's hands.
-    fn take_transaction(&mut self, from: ConnectionId, id: TransactionId) -> Option<Transaction> {
-        let client = self.clients.get_mut(from)?;
+    fn take_transaction(
+        &mut self,
+        cx: &mut Context,
+        from: ConnectionId,
+        id: TransactionId,
+    ) -> Option<Transaction> {
+        let client = cx.clients.get_mut(from)?;
         let transaction = client.transactions.remove(&id)?;
         let deadline = (transaction.deadline, from, id);
-        self.transaction_deadlines.remove(&deadline);
-        self.let_bodies_go(&transaction);
+        self.deadlines.remove(&deadline);
+        release_bodies(cx, &transaction);
         Some(transaction)
     }
 
-    /// A transaction ends: whoever takes its large messages needs their bodies before this turn does.
-    pub(super) fn let_bodies_go(&mut self, transaction: &Transaction) {
-        for operation in &transaction.operations {
-            if let Operation::Send(send) = operation {
-                self.state.large.release_of(&send.message);
-            }
-        }
-    }
-
     /// The transaction that a client calls so: one of its own, or the branch that one of its sessions is at work on.
-    fn open_transaction(
-        &mut self,
+    fn open_transaction<'a>(
+        &'a mut self,
+        cx: &'a mut Context,
         from: ConnectionId,
         id: TransactionId,
-    ) -> Result<&mut Transaction, Refusal> {
-        let client = self
-            .clients
-            .get_mut(from)
-            .ok_or(Refusal::Unknown("client"))?;
+    ) -> Result<&'a mut Transaction, Refusal> {
+        let client = cx.clients.get_mut(from).ok_or(Refusal::Unknown("client"))?;
         if let Some(at_work) = client.at_work.get(&id) {
             return self.branches.at_work(at_work);
         }
@@ -86,6 +132,7 @@ impl Engine {
     /// A client sends a message inside a transaction: checked now, carried out at commit.
     pub(crate) fn send_in_transaction(
         &mut self,
+        router: &mut Router,
         from: ConnectionId,
         session: SessionId,
         mut send: Send,
@@ -94,9 +141,9 @@ impl Engine {
         let Some(transaction) = send.transaction else {
             return Err(Refusal::Unknown("transaction"));
         };
-        let checked = self.target(from, session, &send, turn);
-        let checked = checked.and_then(|to| Ok((to, self.admit_send(from, &send, to, turn)?)));
-        let open = self.open_transaction(from, transaction)?;
+        let checked = router.target(from, session, &send, turn);
+        let checked = checked.and_then(|to| Ok((to, router.admit_send(from, &send, to, turn)?)));
+        let open = self.open_transaction(&mut router.cx, from, transaction)?;
         let target = match checked {
             Ok((target, Verdict::Accept)) => target,
             Ok((_, Verdict::Drop)) => return Ok(()),
@@ -106,32 +153,35 @@ impl Engine {
                 return Err(refusal);
             }
         };
-        send.message = self.stamped(send.message, from, session, target, turn.now.wall);
-        let heard = self.settings.audit.message;
+        send.message = router.stamp(send.message, from, session, target, turn.now.wall);
+        let heard = router.cx.settings.audit.message;
         let heard = heard.then(|| Operation::Send(send.clone()));
         let size = send.message.size();
-        let open = self.room_in_transaction(from, transaction, size)?;
+        let open = self.reserve_operation(&mut router.cx, from, transaction, size)?;
         open.bytes += size;
         let body = send.message.body.large();
         open.operations.push(Operation::Send(send));
         if let Some(heard) = heard {
-            self.audit_part(from, &heard, Part::Added(transaction), turn);
+            router
+                .cx
+                .audit_part(from, &heard, Part::Added(transaction), turn);
         }
         if let Some(large) = body {
-            self.state.large.acquire(large.id);
+            router.cx.state.large.acquire(large.id);
         }
         Ok(())
     }
 
     /// The open transaction, if one more operation with so many bytes of messages fits into it; else it has failed.
-    pub(crate) fn room_in_transaction(
-        &mut self,
+    fn reserve_operation<'a>(
+        &'a mut self,
+        cx: &'a mut Context,
         from: ConnectionId,
         id: TransactionId,
         bytes: u64,
-    ) -> Result<&mut Transaction, Refusal> {
-        let limits = self.settings.limits;
-        let open = self.open_transaction(from, id)?;
+    ) -> Result<&'a mut Transaction, Refusal> {
+        let limits = cx.settings.limits;
+        let open = self.open_transaction(cx, from, id)?;
         let full = open.operations.len() >= limits.transaction_operations
             || open.bytes + bytes > limits.transaction_bytes;
         if full {
@@ -143,8 +193,14 @@ impl Engine {
     }
 
     /// A transaction that lost one of its messages must not commit the others.
-    pub(crate) fn fail_transaction(&mut self, from: ConnectionId, id: TransactionId, why: Refusal) {
-        if let Ok(open) = self.open_transaction(from, id) {
+    pub(crate) fn fail_transaction(
+        &mut self,
+        cx: &mut Context,
+        from: ConnectionId,
+        id: TransactionId,
+        why: Refusal,
+    ) {
+        if let Ok(open) = self.open_transaction(cx, from, id) {
             open.failed.get_or_insert(why);
         }
     }
@@ -152,59 +208,71 @@ impl Engine {
     /// A client commits: all or nothing.
     pub(crate) fn commit_transaction(
         &mut self,
+        router: &mut Router,
         from: ConnectionId,
         id: TransactionId,
         ticket: Option<Ticket>,
         turn: &mut Turn<'_>,
     ) {
-        let Some(transaction) = self.take_transaction(from, id) else {
-            self.answer(from, ticket, Err(Refusal::Unknown("transaction")), turn);
+        let Some(transaction) = self.take_transaction(&mut router.cx, from, id) else {
+            router
+                .cx
+                .answer(from, ticket, Err(Refusal::Unknown("transaction")), turn);
             return;
         };
         // The addresses were there when it sent; those deleted since are made again, or nothing of the transaction happens.
-        let targets = match self.refuses(&transaction, super::COPIES_AT_COMMIT, turn) {
+        let targets = match commit_refusal(router, &transaction, super::COPIES_AT_COMMIT, turn) {
             Some(refusal) => Err(refusal),
-            None => self.targets(from, transaction.session, &transaction.operations, turn),
+            None => targets_of(
+                router,
+                from,
+                transaction.session,
+                &transaction.operations,
+                turn,
+            ),
         };
         let end = match targets {
             Ok(targets) => {
                 let operations = transaction.operations;
-                self.carry_out(Some(from), operations, targets, Unit::new(), turn);
+                apply_operations(router, Some(from), operations, targets, Unit::new(), turn);
                 Ok(())
             }
             Err(refusal) => {
-                self.undo(Some(from), transaction.operations, turn);
+                undo_operations(router, Some(from), transaction.operations, turn);
                 Err(refusal)
             }
         };
-        self.answer(from, ticket, end, turn);
+        router.cx.answer(from, ticket, end, turn);
     }
 
     /// A client rolls back, or its transaction ends with its session or its time.
     pub(crate) fn rollback_transaction(
         &mut self,
+        router: &mut Router,
         from: ConnectionId,
         id: TransactionId,
         ticket: Option<Ticket>,
         turn: &mut Turn<'_>,
     ) {
         let end = self
-            .take_transaction(from, id)
+            .take_transaction(&mut router.cx, from, id)
             .map(|transaction| {
-                if self.settings.audit.message {
+                if router.cx.settings.audit.message {
                     for operation in &transaction.operations {
-                        self.audit_part(from, operation, Part::RolledBack(id), turn);
+                        router
+                            .cx
+                            .audit_part(from, operation, Part::RolledBack(id), turn);
                     }
                 }
-                self.undo(Some(from), transaction.operations, turn);
+                undo_operations(router, Some(from), transaction.operations, turn);
             })
             .ok_or(Refusal::Unknown("transaction"));
-        self.answer(from, ticket, end, turn);
+        router.cx.answer(from, ticket, end, turn);
     }
 
     /// Rolls back what has been open for too long; its commit will be refused.
-    pub(crate) fn time_out_transactions(&mut self, turn: &mut Turn<'_>) {
-        while let Some((deadline, client, id)) = self.transaction_deadlines.first().copied() {
+    pub(crate) fn time_out_transactions(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+        while let Some((deadline, client, id)) = self.deadlines.first().copied() {
             if deadline > turn.now.monotonic {
                 break;
             }
@@ -212,8 +280,17 @@ impl Engine {
                 client,
                 transaction: id,
             });
-            self.rollback_transaction(client, id, None, turn);
+            self.rollback_transaction(router, client, id, None, turn);
         }
-        self.time_out_branches(turn);
+        self.time_out_branches(router, turn);
+    }
+}
+
+/// A transaction ends: whoever takes its large messages needs their bodies before this turn does.
+pub(super) fn release_bodies(cx: &mut Context, transaction: &Transaction) {
+    for operation in &transaction.operations {
+        if let Operation::Send(send) = operation {
+            cx.state.large.release_of(&send.message);
+        }
     }
 }

@@ -4,73 +4,41 @@
 
 mod branches;
 mod commit;
-mod conclude;
-mod end;
+pub(crate) mod conclude;
+pub(crate) mod end;
 mod prepare;
-pub mod prepared;
-mod withdraw;
+pub(crate) mod withdraw;
 pub mod xa;
 
-use hind_model::command::{Outcome, Send};
-use hind_model::id::{MessageId, QueueId, SessionId};
+use std::collections::BTreeSet;
+
+use hind_model::id::{ConnectionId, TransactionId};
 use hind_model::time::Instant;
 
-pub(crate) use branches::{AtWork, Branches};
+use branches::Branches;
+
+pub use crate::session::transaction::{Operation, Transaction};
+
+#[doc(hidden)]
+pub use crate::compat::transaction::*;
 
 /// How often a commit may write a message: to the journal, and to a page.
 const COPIES_AT_COMMIT: u64 = 2;
 
-/// An open transaction. Nothing of it is durable or visible before its commit.
-#[derive(Debug)]
-pub struct Transaction {
-    /// Its session; of a branch the one that began it.
-    pub session: SessionId,
-    /// When it is rolled back for having been open too long.
-    pub deadline: Instant,
-    /// What it does, in order.
-    pub operations: Vec<Operation>,
-    /// Bytes of the messages in it.
-    pub bytes: u64,
-    /// Why it can no longer be committed, if so.
-    pub failed: Option<hind_model::event::Refusal>,
+/// The XA branches that are not prepared, and the timeouts of all open transactions.
+///
+/// A local transaction is kept with its connection, and a prepared branch is part of the durable state.
+#[derive(Debug, Default)]
+pub(crate) struct Transactions {
+    branches: Branches,
+    /// When each local transaction times out.
+    deadlines: BTreeSet<(Instant, ConnectionId, TransactionId)>,
 }
 
-/// One operation of a transaction.
-#[derive(Clone, Debug)]
-pub enum Operation {
-    /// Send a message (checked and with its address created when it was asked for).
-    Send(Send),
-    /// Settle messages of a queue; they are in the transaction's hands.
-    Settle {
-        /// The queue.
-        queue: QueueId,
-        /// The messages.
-        messages: Vec<MessageId>,
-        /// What became of them.
-        outcome: Outcome,
-    },
-}
-
-impl Operation {
-    /// One message was accepted by its consumer.
-    pub(crate) fn acknowledgement(queue: QueueId, message: MessageId) -> Self {
-        Self::Settle {
-            queue,
-            messages: vec![message],
-            outcome: Outcome::Accepted,
-        }
-    }
-}
-
-impl Transaction {
-    /// An empty transaction.
-    pub fn new(session: SessionId, deadline: Instant) -> Self {
-        Self {
-            session,
-            deadline,
-            operations: Vec::new(),
-            bytes: 0,
-            failed: None,
-        }
+impl Transactions {
+    /// When the next transaction or branch times out.
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        let local = self.deadlines.first().map(|(at, ..)| *at);
+        local.into_iter().chain(self.branches.deadline()).min()
     }
 }

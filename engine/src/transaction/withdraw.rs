@@ -6,47 +6,45 @@ use std::collections::BTreeMap;
 use hind_model::command::Outcome;
 use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, TransactionId};
 
-use super::Operation;
-use crate::engine::Engine;
+use crate::context::Context;
+use crate::session::transaction::Operation;
 
-impl Engine {
-    /// Gives back to their consumers those of `deliveries` that a local transaction holds.
-    pub(crate) fn withdraw(
-        &mut self,
-        from: ConnectionId,
-        id: TransactionId,
-        deliveries: &[(ConsumerId, DeliveryId, MessageId)],
-    ) {
-        let mut wanted: BTreeMap<_, _> = deliveries
-            .iter()
-            .filter_map(|&(consumer, delivery, message)| {
-                let key = (from, consumer);
-                Some(((self.queue_of(key)?, message), (key, delivery)))
-            })
-            .collect();
-        let client = self.clients.get_mut(from);
-        let Some(transaction) = client.and_then(|client| client.transactions.get_mut(&id)) else {
-            return;
+/// Gives back to their consumers those of `deliveries` that a local transaction holds.
+pub(crate) fn withdraw_deliveries(
+    cx: &mut Context,
+    from: ConnectionId,
+    id: TransactionId,
+    deliveries: &[(ConsumerId, DeliveryId, MessageId)],
+) {
+    let mut wanted: BTreeMap<_, _> = deliveries
+        .iter()
+        .filter_map(|&(consumer, delivery, message)| {
+            let key = (from, consumer);
+            Some(((cx.queue_of(key)?, message), (key, delivery)))
+        })
+        .collect();
+    let client = cx.clients.get_mut(from);
+    let Some(transaction) = client.and_then(|client| client.transactions.get_mut(&id)) else {
+        return;
+    };
+    // The latest first: each then comes to stand before the others, and nothing has to be moved.
+    for operation in transaction.operations.iter_mut().rev() {
+        let Operation::Settle {
+            queue,
+            messages,
+            outcome,
+        } = operation
+        else {
+            continue;
         };
-        // The latest first: each then comes to stand before the others, and nothing has to be moved.
-        for operation in transaction.operations.iter_mut().rev() {
-            let Operation::Settle {
-                queue,
-                messages,
-                outcome,
-            } = operation
-            else {
-                continue;
-            };
-            let mut give_back = |message: MessageId| {
-                let (key, delivery) = wanted.remove(&(*queue, message))?;
-                let consumer = self.state.queues.get_mut(*queue)?.consumers.get_mut(&key)?;
-                consumer.unsettled.restore(delivery, message);
-                let counted = u64::from(*outcome == Outcome::Accepted);
-                consumer.acknowledged = consumer.acknowledged.saturating_sub(counted);
-                Some(())
-            };
-            messages.retain(|message| give_back(*message).is_none());
-        }
+        let mut give_back = |message: MessageId| {
+            let (key, delivery) = wanted.remove(&(*queue, message))?;
+            let consumer = cx.state.queues.get_mut(*queue)?.consumers.get_mut(&key)?;
+            consumer.unsettled.restore(delivery, message);
+            let counted = u64::from(*outcome == Outcome::Accepted);
+            consumer.acknowledged = consumer.acknowledged.saturating_sub(counted);
+            Some(())
+        };
+        messages.retain(|message| give_back(*message).is_none());
     }
 }

@@ -1,10 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What there is to know about an address.
 
+use hind_model::json::Json;
+
 use crate::address::registry::Address;
-use crate::address::retroactive::is_retroactive;
-use crate::management::json::Json;
+use crate::management::broker::settings::{roles_as_json, roles_on};
 use crate::management::operation::{Attribute, Look};
+use crate::routing::retroactive::is_retroactive;
 
 /// Every attribute of Artemis's `AddressControl`.
 pub(in crate::management) const ATTRIBUTES: &[Attribute<Address>] = &[
@@ -19,7 +21,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Address>] = &[
     get("isAutoCreated", |of| of.at.record.auto_created.into()),
     get("getBindingNames", binding_names),
     get("getCurrentDuplicateIdCacheSize", |of| {
-        of.engine.state.duplicates.len(&of.at.record.name).into()
+        of.cx.state.duplicates.len(&of.at.record.name).into()
     }),
     get("getId", |of| of.at.record.id.0.into()),
     get("isInternal", |_| false.into()),
@@ -35,7 +37,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Address>] = &[
     }),
     get("getNumberOfMessages", message_count),
     get("getNumberOfPages", |of| {
-        let pages = of.engine.state.pages.of(of.at.record.id);
+        let pages = of.cx.state.pages.of(of.at.record.id);
         pages.map_or(0, |of| of.pages.len()).into()
     }),
     get("isPaging", |of| of.at.paging.active.into()),
@@ -52,9 +54,9 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Address>] = &[
     get("isRetroactiveResource", |of| {
         is_retroactive(&of.at.record.name).into()
     }),
-    get("getRoles", |of| of.engine.roles_on(&of.at.record.name)),
+    get("getRoles", |of| roles_on(of.cx, &of.at.record.name)),
     get("getRolesAsJSON", |of| {
-        let roles = of.engine.roles_as_json(&of.at.record.name);
+        let roles = roles_as_json(of.cx, &of.at.record.name);
         roles.to_string().into()
     }),
     get("getRoutedMessageCount", |of| of.at.routed.into()),
@@ -84,14 +86,14 @@ fn routing_types(of: Look<'_, Address>) -> Json {
 
 fn queue_names(of: Look<'_, Address>) -> Json {
     let queues = of.at.queues.iter();
-    let queues = queues.filter_map(|id| of.engine.state.queues.get(*id));
+    let queues = queues.filter_map(|id| of.cx.state.queues.get(*id));
     queues.map(|queue| queue.name()).collect::<Vec<_>>().into()
 }
 
 fn binding_names(of: Look<'_, Address>) -> Json {
     let queues = of.at.queues.iter();
-    let queues = queues.filter_map(|id| Some(of.engine.state.queues.get(*id)?.name()));
-    let diverts = of.engine.diverts().iter().map(|divert| &divert.deployment);
+    let queues = queues.filter_map(|id| Some(of.cx.state.queues.get(*id)?.name()));
+    let diverts = of.router.diverts().iter().map(|divert| &divert.deployment);
     let diverts = diverts.filter(|divert| divert.address == of.at.record.name);
     let names = queues.chain(diverts.map(|divert| &divert.name));
     names.collect::<Vec<_>>().into()
@@ -99,6 +101,6 @@ fn binding_names(of: Look<'_, Address>) -> Json {
 
 fn message_count(of: Look<'_, Address>) -> Json {
     let queues = of.at.queues.iter();
-    let counts = queues.map(|id| of.engine.state.message_count(*id));
+    let counts = queues.map(|id| of.cx.state.message_count(*id));
     counts.sum::<u64>().into()
 }

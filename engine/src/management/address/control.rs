@@ -2,24 +2,26 @@
 //! What is done to an address.
 
 use hind_model::id::AddressId;
+use hind_model::json::Json;
 
 use super::operation;
-use crate::management::json::Json;
+use crate::failure::Failure;
 use crate::management::operation::Type::{Flag, Map, Number, Text};
-use crate::management::operation::{Arguments, Call, Failure, Operation, Outcome};
+use crate::management::operation::{Arguments, Call, Operation, Outcome};
+use crate::queue_operation::pause::{pause_address, resume_address};
 use crate::storage::record::Record;
 
 pub(super) const OPERATIONS: &[Operation<AddressId>] = &[
     operation("pause", &[], |call, id, _| {
-        call.engine.pause_address(id, false, call.turn);
+        pause_address(&mut call.router.cx, id, false, call.turn);
         Ok(Json::Null)
     }),
     operation("pause", &[Flag], |call, id, with| {
-        call.engine.pause_address(id, with.truth(0)?, call.turn);
+        pause_address(&mut call.router.cx, id, with.truth(0)?, call.turn);
         Ok(Json::Null)
     }),
     operation("resume", &[], |call, id, _| {
-        call.engine.resume_address(id, call.turn);
+        resume_address(&mut call.router.cx, id, call.turn);
         Ok(Json::Null)
     }),
     operation("block", &[], |call, id, _| {
@@ -29,22 +31,32 @@ pub(super) const OPERATIONS: &[Operation<AddressId>] = &[
     // Pages go as soon as nothing of them is left.
     operation("schedulePageCleanup", &[], |_, _, _| Ok(Json::Null)),
     operation("clearDuplicateIdCache", &[], |call, id, _| {
-        let address = call.engine.state.addresses.get(id).ok_or(Failure(None))?;
+        let address = call
+            .router
+            .cx
+            .state
+            .addresses
+            .get(id)
+            .ok_or(Failure(None))?;
         let name = address.record.name.clone();
-        let any = call.engine.state.duplicates.len(&name) > 0;
+        let any = call.router.cx.state.duplicates.len(&name) > 0;
         if any {
             let cleared = Record::DuplicateIdsCleared(name);
-            call.engine
+            call.router
+                .cx
                 .commit(Some(call.from), &[cleared], true, call.turn);
         }
         Ok(any.into())
     }),
     operation("purge", &[], |call, id, _| {
-        let address = call.engine.state.addresses.get(id);
+        let address = call.router.cx.state.addresses.get(id);
         let queues = address.map_or_else(Vec::new, |address| address.queues.clone());
         let mut gone = 0;
         for queue in queues {
-            gone += call.engine.purge_queue(queue, call.turn);
+            gone += call
+                .router
+                .purges
+                .purge_queue(&mut call.router.cx, queue, call.turn);
         }
         Ok(gone.into())
     }),
@@ -63,14 +75,20 @@ pub(super) const OPERATIONS: &[Operation<AddressId>] = &[
 impl Call<'_, '_> {
     /// Whoever sends to the address waits, until it is opened again.
     fn shut(&mut self, id: AddressId, shut: bool) -> Outcome {
-        if let Some(address) = self.engine.state.addresses.get_mut(id) {
+        if let Some(address) = self.router.cx.state.addresses.get_mut(id) {
             address.shut = shut;
         }
         Ok(Json::Null)
     }
 
     fn send_to_address(&mut self, id: AddressId, with: Arguments<'_>) -> Outcome {
-        let address = self.engine.state.addresses.get(id).ok_or(Failure(None))?;
+        let address = self
+            .router
+            .cx
+            .state
+            .addresses
+            .get(id)
+            .ok_or(Failure(None))?;
         let name = address.record.name.clone();
         self.send_message(&name, with)
     }

@@ -3,12 +3,14 @@
 
 use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Refusal;
+use hind_model::json::Json;
 
+use super::operation;
 use super::plan::routing_type;
 use crate::address::registry::Address;
-use crate::management::json::Json;
+use crate::failure::Failure;
 use crate::management::operation::Type::{Flag, Number, Text};
-use crate::management::operation::{Arguments, Call, Failure, Look, Operation, Outcome};
+use crate::management::operation::{Arguments, Call, Operation, Outcome};
 use crate::management::view::ADDRESSES;
 use crate::storage::record::Record;
 
@@ -38,35 +40,32 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         "listAddresses",
         &[Text, Number, Number],
         |call, (), with| {
-            let (engine, now) = (&*call.engine, call.turn.now);
-            let rows = engine.state.addresses.iter();
-            ADDRESSES.answer(rows.map(|at| Look { engine, now, at }), with)
+            let rows = call.router.cx.state.addresses.iter();
+            ADDRESSES.answer(rows.map(|at| call.look(at)), with)
         },
     ),
 ];
-
-use super::operation;
 
 impl Call<'_, '_> {
     fn create_address(&mut self, with: Arguments<'_>) -> Outcome {
         let name = with.name(0)?;
         let routing = routing_types(with.text(1).unwrap_or_default())?;
-        if self.engine.state.addresses.id(&name).is_some() {
+        if self.router.cx.state.addresses.id(&name).is_some() {
             return Err(Failure::new(format!(
                 "AMQ229204: Address already exists: {name}"
             )));
         }
-        self.engine.check_new(&name)?;
+        self.router.check_new(&name)?;
         let from = Some(self.from);
-        self.engine
-            .give_routing(from, &name, &routing, false, self.turn);
+        self.router
+            .ensure_address(from, &name, &routing, false, self.turn);
         self.describe_address(&name)
     }
 
     /// Its routing types are these from now on, and no others.
     fn update_address(&mut self, with: Arguments<'_>) -> Outcome {
         let name = with.name(0)?;
-        let state = &self.engine.state;
+        let state = &self.router.cx.state;
         let address = state.addresses.named(&name);
         let address = address.ok_or_else(|| Refusal::AddressMissing(name.clone()))?;
         let Some(routing) = with.text(1) else {
@@ -85,7 +84,7 @@ impl Call<'_, '_> {
         record.multicast = routing.contains(&RoutingType::Multicast);
         if record != address.record {
             let (from, record) = (Some(self.from), [Record::Address(record)]);
-            self.engine.commit(from, &record, true, self.turn);
+            self.router.cx.commit(from, &record, true, self.turn);
         }
         self.describe_address(&name)
     }
@@ -93,7 +92,7 @@ impl Call<'_, '_> {
     /// With `true` its queues go, too, whoever consumes from them.
     fn delete_address(&mut self, with: Arguments<'_>) -> Outcome {
         let name = with.name(0)?;
-        let address = self.engine.state.addresses.named(&name);
+        let address = self.router.cx.state.addresses.named(&name);
         let address = address.ok_or_else(|| Refusal::AddressMissing(name.clone()))?;
         let (id, queues) = (address.record.id, address.queues.clone());
         if !queues.is_empty() && with.flag(1) != Some(true) {
@@ -103,20 +102,20 @@ impl Call<'_, '_> {
         }
         let from = Some(self.from);
         for queue in queues {
-            self.engine.delete_queue(from, queue, self.turn);
+            self.router.delete_queue(from, queue, self.turn);
         }
-        self.engine.delete_address(from, id, self.turn);
+        self.router.delete_address(from, id, self.turn);
         Ok(Json::Null)
     }
 
     fn describe_address(&self, name: &str) -> Outcome {
-        let address = self.engine.state.addresses.named(name);
+        let address = self.router.cx.state.addresses.named(name);
         let address = address.ok_or_else(|| Refusal::AddressMissing(name.into()))?;
         Ok(describe(address).into())
     }
 
     fn bindings(&self, address: &str) -> String {
-        let state = &self.engine.state;
+        let state = &self.router.cx.state;
         let address = state.addresses.named(address);
         let queues = address.into_iter().flat_map(|address| &address.queues);
         let queues = queues.filter_map(|id| state.queues.get(*id));
@@ -129,7 +128,7 @@ impl Call<'_, '_> {
 
     /// The names in the order of the alphabet, whatever the case.
     fn address_names(&self, separator: &str) -> String {
-        let addresses = self.engine.state.addresses.iter();
+        let addresses = self.router.cx.state.addresses.iter();
         let mut names: Vec<&str> = addresses.map(|address| &*address.record.name).collect();
         names.sort_by_cached_key(|name| name.to_lowercase());
         names.join(separator)

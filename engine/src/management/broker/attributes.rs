@@ -3,11 +3,11 @@
 
 use std::time::Duration;
 
+use hind_model::json::Json;
 use hind_model::time::format_uptime;
 
 use crate::management::acceptor;
 use crate::management::facts::Backup;
-use crate::management::json::Json;
 use crate::management::operation::{Attribute, Look};
 use crate::queue::Queue;
 
@@ -27,19 +27,17 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         Json::List(objects.collect()).to_string().into()
     }),
     get("isActive", |_| true.into()),
-    get("getAddressCount", |of| {
-        of.engine.state.addresses.len().into()
-    }),
+    get("getAddressCount", |of| of.cx.state.addresses.len().into()),
     get("getAddressMemoryUsage", |of| {
-        of.engine.state.memory().bytes.into()
+        of.cx.state.memory().bytes.into()
     }),
     get("getAddressMemoryUsagePercentage", |of| {
-        let max = of.engine.settings.global_max_bytes.filter(|max| *max > 0);
-        let used = of.engine.state.memory().bytes.saturating_mul(100);
+        let max = of.cx.settings.global_max_bytes.filter(|max| *max > 0);
+        let used = of.cx.state.memory().bytes.saturating_mul(100);
         max.map_or(0, |max| used / max).into()
     }),
     get("getAddressNames", |of| {
-        let addresses = of.engine.state.addresses.iter();
+        let addresses = of.cx.state.addresses.iter();
         let names = addresses.map(|address| &address.record.name);
         names.collect::<Vec<_>>().into()
     }),
@@ -56,10 +54,10 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
     }),
     get("isEmbeddedWebServerStarted", |_| false.into()),
     get("getPendingMirrorAcks", |_| 0.into()),
-    get("getConnectionCount", |of| of.engine.client_count().into()),
+    get("getConnectionCount", |of| of.cx.client_count().into()),
     get("getCurrentTimeMillis", |of| of.now.wall.into()),
     get("getDiskStoreUsage", |of| {
-        let (total, free) = of.engine.management.disk;
+        let (total, free) = of.management.disk;
         if total == 0 {
             return 0.0.into();
         }
@@ -67,57 +65,55 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         (1.0 - free as f64 / total as f64).into()
     }),
     get("getDivertNames", |of| {
-        let diverts = of.engine.diverts().iter();
+        let diverts = of.router.diverts().iter();
         let names = diverts.map(|divert| &divert.deployment.name);
         names.collect::<Vec<_>>().into()
     }),
     get("getGlobalMaxSize", |of| {
-        of.engine
+        of.cx
             .settings
             .global_max_bytes
             .map_or(Json::Number(-1), Into::into)
     }),
-    get("getIDCacheSize", |of| {
-        of.engine.settings.id_cache_size.into()
-    }),
+    get("getIDCacheSize", |of| of.cx.settings.id_cache_size.into()),
     get("getManagementAddress", |of| {
-        (&of.engine.settings.management.address).into()
+        (&of.cx.settings.management.address).into()
     }),
     get("getManagementNotificationAddress", |of| {
-        (&of.engine.settings.management.notification_address).into()
+        (&of.cx.settings.management.notification_address).into()
     }),
     get("getMaxDiskUsage", |of| {
-        of.engine
+        of.cx
             .settings
             .max_disk_usage
             .map_or(Json::Number(-1), Into::into)
     }),
     get("getMessageExpiryScanPeriod", |of| {
-        of.engine
+        of.cx
             .settings
             .expiry_scan_period
             .map_or(Json::Number(-1), millis)
     }),
-    get("getName", |of| (&of.engine.settings.management.name).into()),
-    get("getNodeID", |of| (&of.engine.management.node_id).into()),
+    get("getName", |of| (&of.cx.settings.management.name).into()),
+    get("getNodeID", |of| (&of.cx.node_id).into()),
     get("isPersistIDCache", |of| {
-        of.engine.settings.persist_id_cache.into()
+        of.cx.settings.persist_id_cache.into()
     }),
     get("getQueueCount", |of| {
-        of.engine.state.queues.iter().count().into()
+        of.cx.state.queues.iter().count().into()
     }),
     get("getQueueNames", |of| {
-        let queues = of.engine.state.queues.iter();
+        let queues = of.cx.state.queues.iter();
         queues.map(Queue::name).collect::<Vec<_>>().into()
     }),
     get("isReplicaSync", |of| {
-        (of.engine.management.backup == Backup::InSync).into()
+        (of.management.backup == Backup::InSync).into()
     }),
     get("isSecurityEnabled", |of| {
-        of.engine.settings.security_enabled.into()
+        of.cx.settings.security_enabled.into()
     }),
     get("getSessionCount", |of| {
-        let clients = of.engine.clients.values();
+        let clients = of.cx.clients.values();
         clients
             .map(|client| client.sessions.len())
             .sum::<usize>()
@@ -126,14 +122,14 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
     get("isStarted", |_| true.into()),
     get("getStatus", status),
     get("getTotalConnectionCount", |of| {
-        of.engine.management.connections.into()
+        of.management.connections.into()
     }),
     get("getTotalConsumerCount", |of| {
         sum(of, |queue| queue.consumers.len() as u64)
     }),
     get("getTotalMessageCount", |of| {
-        let queues = of.engine.state.queues.iter();
-        let counts = queues.map(|queue| of.engine.state.message_count(queue.id()));
+        let queues = of.cx.state.queues.iter();
+        let counts = queues.map(|queue| of.cx.state.message_count(queue.id()));
         counts.sum::<u64>().into()
     }),
     get("getTotalMessagesAcknowledged", |of| {
@@ -142,19 +138,17 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
     get("getTotalMessagesAdded", |of| {
         sum(of, |queue| queue.counters.added)
     }),
-    get("getTotalSessionCount", |of| {
-        of.engine.management.sessions.into()
-    }),
+    get("getTotalSessionCount", |of| of.management.sessions.into()),
     get("getTransactionTimeout", |of| {
-        millis(of.engine.settings.transaction_timeout)
+        millis(of.cx.settings.transaction_timeout)
     }),
     get("getUptime", |of| format_uptime(uptime(of)).into()),
     get("getUptimeMillis", |of| millis(uptime(of))),
     get("getVersion", |of| {
-        (&of.engine.settings.management.version).into()
+        (&of.cx.settings.management.version).into()
     }),
     get("isWildcardRoutingEnabled", |of| {
-        of.engine.settings.wildcard.routing_enabled.into()
+        of.cx.settings.wildcard.routing_enabled.into()
     }),
 ];
 
@@ -163,7 +157,7 @@ const fn get(getter: &'static str, read: fn(Look<'_, ()>) -> Json) -> Attribute<
 }
 
 fn sum(of: Look<'_, ()>, count: fn(&Queue) -> u64) -> Json {
-    of.engine.state.queues.iter().map(count).sum::<u64>().into()
+    of.cx.state.queues.iter().map(count).sum::<u64>().into()
 }
 
 fn millis(duration: Duration) -> Json {
@@ -173,22 +167,22 @@ fn millis(duration: Duration) -> Json {
 }
 
 fn uptime(of: Look<'_, ()>) -> Duration {
-    Duration::from_millis(of.now.wall.saturating_sub(of.engine.management.started))
+    Duration::from_millis(of.now.wall.saturating_sub(of.management.started))
 }
 
 fn acceptors(of: Look<'_, ()>) -> impl Iterator<Item = (Json, Json, Json)> {
-    let acceptors = of.engine.settings.management.acceptors.iter();
-    let factory = || Json::from(acceptor::FACTORY);
+    let acceptors = of.cx.settings.management.acceptors.iter();
+    let factory = || Json::from(crate::routing::notification::FACTORY);
     acceptors.map(move |it| ((&it.name).into(), factory(), acceptor::parameters(it)))
 }
 
 /// What operators of Kubernetes wait for.
 fn status(of: Look<'_, ()>) -> Json {
-    let (facts, known) = (&of.engine.settings.management, &of.engine.management);
+    let facts = &of.cx.settings.management;
     let server = Json::object([
         ("state", "STARTED".into()),
         ("version", (&facts.version).into()),
-        ("nodeId", (&known.node_id).into()),
+        ("nodeId", (&of.cx.node_id).into()),
         ("identity", Json::Null),
         ("uptime", format_uptime(uptime(of)).into()),
     ]);

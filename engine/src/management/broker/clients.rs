@@ -1,17 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What is asked of the broker about those who are connected, and how they are sent away.
 
-use hind_model::event::{Event, Refusal};
+use hind_model::event::Event;
 use hind_model::id::ConnectionId;
+use hind_model::json::Json;
 
 use super::operation;
-use crate::management::json::Json;
+use crate::management::Close;
 use crate::management::operation::Type::{Flag, Number, Text};
-use crate::management::operation::{Arguments, Call, Look, Operation, Outcome};
+use crate::management::operation::{Arguments, Call, Operation, Outcome};
+use crate::management::view::clients::{connection_rows, consumer_rows, session_rows};
 use crate::management::view::{
     CONNECTIONS, CONSUMERS, ConnectionRow, ConsumerRow, List, PRODUCERS, SESSIONS, SessionRow,
 };
-use crate::queue::consumer::ConsumerKey;
 
 pub(super) const OPERATIONS: &[Operation<()>] = &[
     operation(
@@ -32,7 +33,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         &[Text, Number, Number],
         |call, (), with| {
             let sending = |row: &SessionRow| row.connection.sends_to.is_some();
-            let rows: Vec<_> = call.engine.session_rows().filter(sending).collect();
+            let rows: Vec<_> = session_rows(&call.router.cx).filter(sending).collect();
             call.list(&PRODUCERS, &rows, with)
         },
     ),
@@ -43,7 +44,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         Ok(call.remote(with.text(0).unwrap_or_default()).into())
     }),
     operation("listConnectionIDs", &[], |call, (), _| {
-        let ids = call.engine.clients.keys();
+        let ids = call.router.cx.clients.keys();
         let ids = ids.iter().map(ConnectionId::to_string);
         Ok(ids.collect::<Vec<_>>().into())
     }),
@@ -53,7 +54,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
     }),
     operation("listConnectionsAsJSON", &[], |call, (), _| {
         Ok(text_of(
-            call.engine.connection_rows().map(|it| connection(&it)),
+            connection_rows(&call.router.cx).map(|it| connection(&it)),
         ))
     }),
     operation("listSessionsAsJSON", &[Text], |call, (), with| {
@@ -62,16 +63,20 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         ))
     }),
     operation("listAllSessionsAsJSON", &[], |call, (), _| {
-        Ok(text_of(call.engine.session_rows().map(|it| session(&it))))
+        Ok(text_of(
+            session_rows(&call.router.cx).map(|it| session(&it)),
+        ))
     }),
     operation("listConsumersAsJSON", &[Text], |call, (), with| {
         let on = with.text(0).unwrap_or_default();
-        let consumers = call.engine.consumer_rows();
+        let consumers = consumer_rows(&call.router.cx);
         let consumers = consumers.filter(|it| it.session.connection.id.to_string() == on);
         Ok(text_of(consumers.map(|it| it.to_json())))
     }),
     operation("listAllConsumersAsJSON", &[], |call, (), _| {
-        Ok(text_of(call.engine.consumer_rows().map(|it| it.to_json())))
+        Ok(text_of(
+            consumer_rows(&call.router.cx).map(|it| it.to_json()),
+        ))
     }),
     operation("closeConnectionWithID", &[Text], |call, (), with| {
         let id = with.text(0).unwrap_or_default();
@@ -90,8 +95,8 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         &[Text],
         |call, (), with| {
             let address = with.text(0).unwrap_or_default();
-            let syntax = call.engine.settings.wildcard;
-            let consumers = call.engine.consumer_rows();
+            let syntax = call.router.cx.settings.wildcard;
+            let consumers = consumer_rows(&call.router.cx);
             let there = consumers.filter(|it| syntax.matches(address, &it.address));
             let clients: Vec<_> = there.map(|it| it.session.connection.id).collect();
             call.send_away(|it| clients.contains(&it.id))
@@ -140,40 +145,41 @@ fn session(of: &SessionRow) -> Json {
 
 impl Call<'_, '_> {
     fn rows(&self) -> Vec<ConnectionRow> {
-        self.engine.connection_rows().collect()
+        connection_rows(&self.router.cx).collect()
     }
 
     fn sessions(&self) -> Vec<SessionRow> {
-        self.engine.session_rows().collect()
+        session_rows(&self.router.cx).collect()
     }
 
     fn consumers(&self) -> Vec<ConsumerRow> {
-        self.engine.consumer_rows().collect()
+        consumer_rows(&self.router.cx).collect()
     }
 
     fn list<T>(&self, list: &List<T>, rows: &[T], with: Arguments<'_>) -> Outcome {
-        let (engine, now) = (&*self.engine, self.turn.now);
-        list.answer(rows.iter().map(|at| Look { engine, now, at }), with)
+        list.answer(rows.iter().map(|at| self.look(at)), with)
     }
 
     fn sessions_on<'s>(&'s self, connection: Option<&'s str>) -> impl Iterator<Item = SessionRow> {
         let on = connection.unwrap_or_default();
-        let sessions = self.engine.session_rows();
+        let sessions = session_rows(&self.router.cx);
         sessions.filter(move |it| it.connection.id.to_string() == on)
     }
 
     fn remote(&self, containing: &str) -> Vec<String> {
-        let clients = self.engine.clients.sorted().into_iter();
+        let clients = self.router.cx.clients.sorted().into_iter();
         let addresses = clients.map(|(_, client)| client.facts.remote());
         addresses.filter(|it| it.contains(containing)).collect()
     }
 
     /// Tells these clients to go, in the way of their protocol; whether there were any.
     fn send_away(&mut self, which: impl Fn(&ConnectionRow) -> bool) -> Outcome {
-        let rows = self.engine.connection_rows().filter(which);
+        let rows = connection_rows(&self.router.cx).filter(which);
         let clients: Vec<ConnectionId> = rows.map(|it| it.id).collect();
         for client in &clients {
-            self.engine.tell(*client, Event::Stopping, self.turn);
+            self.router
+                .cx
+                .send_event(*client, Event::Stopping, self.turn);
         }
         Ok((!clients.is_empty()).into())
     }
@@ -188,32 +194,23 @@ impl Call<'_, '_> {
         if session.connection.sessions == 1 {
             return self.send_away(|it| it.id == client);
         }
-        let consumers = self.engine.consumers_of(client, session.id);
+        let consumers = self.router.cx.consumers_of(client, session.id);
         let consumers: Vec<_> = consumers.map(|(id, ..)| (client, id)).collect();
-        consumers.into_iter().for_each(|key| self.detach(key));
-        self.engine
-            .close_session(client, session.id, false, self.turn);
+        self.closes
+            .extend(consumers.into_iter().map(Close::Consumer));
+        self.closes.push(Close::Session(client, session.id));
         Ok(true.into())
     }
 
     /// `closeConsumerWithID(session, consumer)`.
     fn close_consumer(&mut self, with: Arguments<'_>) -> Outcome {
         let (session, id) = (with.text(0), with.text(1).unwrap_or_default());
-        let mut consumers = self.engine.consumer_rows();
+        let mut consumers = consumer_rows(&self.router.cx);
         let found = consumers
             .find(|it| Some(it.session.name().as_str()) == session && it.id.to_string() == id);
         let key = found.map(|it| (it.session.connection.id, it.id));
         drop(consumers);
-        key.into_iter().for_each(|key| self.detach(key));
+        self.closes.extend(key.map(Close::Consumer));
         Ok(key.is_some().into())
-    }
-
-    /// Closes a consumer, and tells its client.
-    fn detach(&mut self, key: ConsumerKey) {
-        self.engine.close_terminus(key, self.turn);
-        self.engine.close_consumer(key, false, self.turn);
-        let refusal = Refusal::Unknown("consumer: it was closed by management");
-        let event = Event::Detached(key.1, refusal);
-        self.engine.tell(key.0, event, self.turn);
     }
 }

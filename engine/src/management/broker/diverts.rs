@@ -2,12 +2,15 @@
 //! Diverts that operators make, change and end while the broker runs. What they make is there again after a restart; what
 //! they change of the configuration's own is not, as in Artemis.
 
+use hind_model::json::Json;
+
 use super::operation;
 use crate::address::divert::DivertDeployment;
-use crate::management::divert::{of, parse, set, to_json};
-use crate::management::json::Json;
+use crate::failure::Failure;
 use crate::management::operation::Type::{Flag, Map, Text};
-use crate::management::operation::{Arguments, Call, Failure, Operation, Outcome};
+use crate::management::operation::{Arguments, Call, Operation, Outcome};
+use crate::management::runtime_settings::{remove_setting, store_setting};
+use crate::settings::divert_json::{of, parse, set, to_json};
 use crate::storage::record::SettingKind;
 
 /// The first seven parameters of `createDivert`.
@@ -77,11 +80,11 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
     ),
     operation("destroyDivert", &[Text], |call, (), with| {
         let name = with.name(0)?;
-        if !call.engine.destroy_divert(&name) {
+        if !call.router.destroy_divert(&name) {
             return Err(missing(&name));
         }
         let setting = (SettingKind::Divert, &*name);
-        call.engine.unmake_setting(call.from, setting, call.turn);
+        remove_setting(call.router, call.from, setting, call.turn);
         Ok(Json::Null)
     }),
 ];
@@ -120,14 +123,14 @@ fn transformer(class: &Json, properties: &Json) -> Json {
 impl Call<'_, '_> {
     /// Making the same again changes nothing.
     fn create_divert(&mut self, divert: &DivertDeployment) -> Outcome {
-        if let Some(known) = self.engine.diverts().named(&divert.name) {
+        if let Some(known) = self.router.diverts().named(&divert.name) {
             if known.deployment == *divert {
                 return Ok(Json::Null);
             }
             let why = format!("there is another divert {} already", divert.name);
             return Err(Failure::new(why));
         }
-        self.engine.create_divert(divert.clone())?;
+        self.router.create_divert(divert.clone())?;
         self.keep_divert(divert)
     }
 
@@ -135,15 +138,15 @@ impl Call<'_, '_> {
     fn update_divert(&mut self, changes: &[(String, Json)]) -> Outcome {
         let name = changes.iter().find(|(name, _)| name == "name");
         let name = name.and_then(|(_, name)| name.as_text()).unwrap_or("null");
-        let known = self.engine.diverts().named(name);
+        let known = self.router.diverts().named(name);
         let missing = || Failure::new(format!("AMQ229231: Divert Does Not Exist: {name}"));
         let mut divert = known.ok_or_else(missing)?.deployment.clone();
         for (name, value) in changes.iter().filter(|(_, value)| *value != Json::Null) {
             set(&mut divert, name, value)
                 .ok_or_else(|| Failure::new(format!("a divert's {name} cannot be {value}")))?;
         }
-        self.engine.create_divert(divert.clone())?;
-        let made = self.engine.state.made.named(SettingKind::Divert, name);
+        self.router.create_divert(divert.clone())?;
+        let made = self.router.cx.state.made.named(SettingKind::Divert, name);
         match made.is_some() {
             true => self.keep_divert(&divert),
             false => Ok(Json::Null),
@@ -152,8 +155,7 @@ impl Call<'_, '_> {
 
     fn keep_divert(&mut self, divert: &DivertDeployment) -> Outcome {
         let (setting, text) = ((SettingKind::Divert, &*divert.name), to_json(divert));
-        self.engine
-            .make_setting(self.from, setting, text.to_string(), self.turn)?;
+        store_setting(self.router, self.from, setting, text.to_string(), self.turn)?;
         Ok(Json::Null)
     }
 }

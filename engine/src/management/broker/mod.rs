@@ -9,7 +9,7 @@ mod locks;
 mod node;
 mod plan;
 mod queues;
-mod settings;
+pub(crate) mod settings;
 mod transactions;
 
 use super::operation::{Arguments, Call, Operation, Outcome, Type};

@@ -3,18 +3,20 @@
 
 use std::sync::Arc;
 
+use hind_model::json::Json;
+
 use super::operation;
-use crate::engine::Engine;
+use crate::failure::Failure;
+use crate::management::Management;
 use crate::management::facts::{Backup, NodeRequest};
-use crate::management::json::Json;
-use crate::management::operation::{Failure, Operation};
+use crate::management::operation::Operation;
 
 pub(super) const OPERATIONS: &[Operation<()>] = &[
     operation("listNetworkTopology", &[], |call, (), _| {
-        Ok(call.engine.network_topology().to_string().into())
+        Ok(call.management.network_topology().to_string().into())
     }),
     operation("forceFailover", &[], |call, (), _| {
-        let management = &mut call.engine.management;
+        let management = &mut call.management;
         if matches!(management.backup, Backup::Absent | Backup::Copying) {
             return Err(Failure::new("there is no backup that could take over"));
         }
@@ -22,19 +24,19 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         Ok(Json::Null)
     }),
     operation("listDivertNames", &[], |call, (), _| {
-        let diverts = call.engine.diverts().iter();
+        let diverts = call.router.diverts().iter();
         let names = diverts.map(|divert| &divert.deployment.name);
         Ok(names.collect::<Vec<_>>().into())
     }),
 ];
 
-impl Engine {
+impl Management {
     /// The nodes that are known, each with its brokers that run: this one and its backup, or nobody if it is alone, as with
     /// Artemis. `live` is the older word for `primary`.
     fn network_topology(&self) -> Json {
-        let topology = &self.management.topology;
+        let topology = &self.topology;
         let backup = topology.backup.as_ref();
-        let backup = backup.filter(|_| self.management.backup != Backup::Absent);
+        let backup = backup.filter(|_| self.backup != Backup::Absent);
         let own = shown(&topology.node_id, topology.active.as_ref(), backup);
         let others = topology.members.iter();
         let others =

@@ -8,9 +8,10 @@ use hind_model::address::name::split_fqqn;
 use hind_model::address::queue_options::QueueOptionsOverrides;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::address::settings::AddressSettings;
+use hind_model::json::Json;
 
-use crate::management::json::Json;
-use crate::management::operation::{Arguments, Failure};
+use crate::failure::Failure;
+use crate::management::operation::Arguments;
 use crate::queue::Queue;
 
 /// A queue as somebody wants it; what is not said is left to the address settings, or stays as it is.

@@ -7,16 +7,18 @@ use hind_model::address::name::split_fqqn;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Refusal;
 use hind_model::id::{AddressId, QueueId};
+use hind_model::json::Json;
 use hind_model::selector::Selector;
 
 use super::operation;
 use super::plan::{Plan, describe, to_json};
-use crate::address::lifecycle::NewQueue;
-use crate::management::json::Json;
+use crate::failure::Failure;
 use crate::management::operation::Type::{Flag, Number, Text};
-use crate::management::operation::{Arguments, Call, Failure, Look, Operation, Outcome};
+use crate::management::operation::{Arguments, Call, Operation, Outcome};
 use crate::management::view::QUEUES;
 use crate::queue::{Queue, QueueUpdate};
+use crate::queue_operation::update::update_queue;
+use crate::routing::bindings::NewQueue;
 use crate::state::State;
 
 /// The parameters of the longest `createQueue`; shorter ones leave some of them out.
@@ -168,7 +170,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
     ),
     operation("updateQueue", &[Text], |call, (), with| {
         let plan = Plan::parse(with.text(0).unwrap_or_default())?;
-        let creates_address = plan.makes_address(&call.engine.settings_for(&plan.address()));
+        let creates_address = plan.makes_address(&call.router.cx.settings_for(&plan.address()));
         let shown = to_json(call.update(plan)?, creates_address, false);
         Ok(shown.to_string().into())
     }),
@@ -223,9 +225,8 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         Ok(call.queue_names(with.text(0)).into())
     }),
     operation("listQueues", &[Text, Number, Number], |call, (), with| {
-        let (engine, now) = (&*call.engine, call.turn.now);
-        let rows = engine.state.queues.iter();
-        QUEUES.answer(rows.map(|at| Look { engine, now, at }), with)
+        let rows = call.router.cx.state.queues.iter();
+        QUEUES.answer(rows.map(|at| call.look(at)), with)
     }),
 ];
 
@@ -237,21 +238,21 @@ impl Call<'_, '_> {
 
     fn make_and_describe(&mut self, fields: &[&str], with: Arguments<'_>) -> Outcome {
         let id = self.create(&Plan::of(fields, with)?, false)?;
-        Ok(self.engine.state.queues.get(id).map(describe).into())
+        Ok(self.router.cx.state.queues.get(id).map(describe).into())
     }
 
     fn make_of_json(&mut self, with: Arguments<'_>) -> Outcome {
         let plan = Plan::parse(with.text(0).unwrap_or_default())?;
         let id = self.create(&plan, with.flag(1) == Some(true))?;
-        let queue = self.engine.state.queues.get(id);
-        let creates_address = plan.makes_address(&self.engine.settings_for(&plan.address()));
+        let queue = self.router.cx.state.queues.get(id);
+        let creates_address = plan.makes_address(&self.router.cx.settings_for(&plan.address()));
         let shown = queue.map(|queue| to_json(queue, creates_address, plan.is_fqqn));
         Ok(shown.map(|it| it.to_string()).into())
     }
 
     /// Makes a queue. Who may ask management for it needs no permission of the address, as in Artemis.
     fn create(&mut self, plan: &Plan, or_existing: bool) -> Result<QueueId, Failure> {
-        if let Some(queue) = self.engine.state.queues.named(&plan.name) {
+        if let Some(queue) = self.router.cx.state.queues.named(&plan.name) {
             if or_existing {
                 return Ok(queue.id());
             }
@@ -260,10 +261,10 @@ impl Call<'_, '_> {
                 "AMQ229019: Queue {name} already exists on address {address}"
             )));
         }
-        self.engine.check_new(&plan.name)?;
+        self.router.check_new(&plan.name)?;
         let filter = plan.filter.as_deref().unwrap_or_default();
         Selector::parse(filter).map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
-        let settings = State::settings_of(&self.engine.settings, &plan.address());
+        let settings = State::settings_of(&self.router.cx.settings, &plan.address());
         let routing = plan.routing.unwrap_or(settings.default_queue_routing_type);
         let address = self.address_for(plan, routing, plan.makes_address(&settings))?;
         let new = NewQueue {
@@ -276,7 +277,7 @@ impl Call<'_, '_> {
             durable: plan.durable.unwrap_or(true),
             auto_created: false,
         };
-        Ok(self.engine.create_queue(Some(self.from), new, self.turn))
+        Ok(self.router.create_queue(Some(self.from), new, self.turn))
     }
 
     fn update_and_describe(&mut self, fields: &[&str], with: Arguments<'_>) -> Outcome {
@@ -288,7 +289,7 @@ impl Call<'_, '_> {
     fn update(&mut self, plan: Plan) -> Result<&Queue, Failure> {
         let name: Arc<str> = plan.name.as_str().into();
         let missing = || Refusal::QueueMissing(name.clone());
-        let queue = self.engine.state.queues.named(&name);
+        let queue = self.router.cx.state.queues.named(&name);
         let id = queue.ok_or_else(missing)?.id();
         let update = QueueUpdate {
             routing: plan.routing,
@@ -297,8 +298,8 @@ impl Call<'_, '_> {
             options: plan.options,
         };
         let count = update.options.max_consumers.flatten().unwrap_or(0);
-        let updated = self.engine.update_queue(id, update, self.turn);
-        let queue = self.engine.state.queues.get(id).ok_or_else(missing)?;
+        let updated = update_queue(&mut self.router.cx, id, update, self.turn);
+        let queue = self.router.cx.state.queues.get(id).ok_or_else(missing)?;
         match (updated, plan.routing) {
             (Ok(()), _) => Ok(queue),
             (Err(Refusal::MaxConsumers(_)), _) => Err(Failure::new(format!(
@@ -316,7 +317,7 @@ impl Call<'_, '_> {
     }
 
     fn routing_types_of(&self, address: &str) -> String {
-        let address = self.engine.state.addresses.named(address);
+        let address = self.router.cx.state.addresses.named(address);
         let types = address.into_iter().flat_map(|it| it.routing_types());
         types.map(RoutingType::word).collect::<Vec<_>>().join(", ")
     }
@@ -328,16 +329,16 @@ impl Call<'_, '_> {
         make: bool,
     ) -> Result<AddressId, Failure> {
         let name = plan.address();
-        let existing = self.engine.state.addresses.named(&name);
+        let existing = self.router.cx.state.addresses.named(&name);
         if let Some(address) = existing.filter(|address| address.has(routing)) {
             return Ok(address.record.id);
         }
         if make {
-            self.engine.check_new(&name)?;
+            self.router.check_new(&name)?;
             let from = Some(self.from);
             return Ok(self
-                .engine
-                .give_routing(from, &name, &[routing], true, self.turn));
+                .router
+                .ensure_address(from, &name, &[routing], true, self.turn));
         }
         if existing.is_none() {
             return Err(Refusal::AddressMissing(name).into());
@@ -351,7 +352,7 @@ impl Call<'_, '_> {
     /// `destroyQueue(name, removeConsumers, autoDeleteAddress)`.
     fn destroy(&mut self, with: Arguments<'_>) -> Outcome {
         let name = with.name(0)?;
-        let queues = &self.engine.state.queues;
+        let queues = &self.router.cx.state.queues;
         let queue = queues.named(&name);
         let queue = queue.or_else(|| queues.named(split_fqqn(&name).1?));
         let queue = queue.ok_or_else(|| Refusal::QueueMissing(name.clone()))?;
@@ -360,15 +361,15 @@ impl Call<'_, '_> {
         }
         let (id, address) = (queue.id(), queue.address_id());
         let from = Some(self.from);
-        self.engine.delete_queue(from, id, self.turn);
-        let address = self.engine.state.addresses.get(address);
+        self.router.delete_queue(from, id, self.turn);
+        let address = self.router.cx.state.addresses.get(address);
         let unused = address.filter(|address| {
             let at_once = address.settings.auto_delete_addresses_delay.is_zero();
             address.record.auto_created && address.queues.is_empty() && at_once
         });
         if let Some(address) = unused.filter(|_| with.flag(2) == Some(true)) {
             let id = address.record.id;
-            self.engine.delete_address(from, id, self.turn);
+            self.router.delete_address(from, id, self.turn);
         }
         Ok(Json::Null)
     }
@@ -376,7 +377,7 @@ impl Call<'_, '_> {
     /// Those of that routing type, or all.
     pub(super) fn queue_names(&self, routing: Option<&str>) -> Vec<&Arc<str>> {
         let routing = routing.unwrap_or_default().to_uppercase();
-        let queues = self.engine.state.queues.iter();
+        let queues = self.router.cx.state.queues.iter();
         let queues = queues.filter(|queue| routing.is_empty() || queue.routing().word() == routing);
         queues.map(|queue| queue.name()).collect()
     }

@@ -2,12 +2,15 @@
 //! Address settings and security settings, asked for and set while the broker runs.
 
 use hind_model::address::settings::{AddressSettings, AddressSettingsOverrides};
+use hind_model::json::Json;
 
 use super::operation;
-use crate::management::json::Json;
-use crate::management::operation::Type::{self, Flag, Number, Text};
-use crate::management::operation::{Arguments, Call, Failure, Operation, Outcome};
-use crate::management::{address_settings, security_settings};
+use crate::context::Context;
+use crate::failure::Failure;
+use crate::management::operation::Type::{Flag, Number, Text};
+use crate::management::operation::{Arguments, Call, Operation, Outcome, Type};
+use crate::management::runtime_settings::{remove_setting, store_setting};
+use crate::settings::{address_json, security_json};
 use crate::storage::record::SettingKind;
 
 /// The parameters of the oldest forms of `addAddressSettings`, behind the match; each form goes on where the one before it
@@ -96,21 +99,12 @@ const TYPES: [Type; 58] = {
     }
     types
 };
-
-const fn types(count: usize) -> &'static [Type] {
-    TYPES.split_at(count).0
-}
-
 /// The match, and lists of roles with commas.
 const ROLES: &[Type] = &[Text; 13];
 
-const fn roles(count: usize) -> &'static [Type] {
-    ROLES.split_at(count).0
-}
-
 pub(super) const OPERATIONS: &[Operation<()>] = &[
     operation("getAddressSettingsAsJSON", &[Text], |call, (), with| {
-        let matches = &call.engine.settings.address_settings;
+        let matches = &call.router.cx.settings.address_settings;
         let mut merged = AddressSettingsOverrides::default();
         for written in matches.all(with.text(0).unwrap_or_default()) {
             merged.merge(written);
@@ -119,7 +113,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
     }),
     operation("addAddressSettings", &[Text, Text], |call, (), with| {
         let text = with.text(1).unwrap_or_default();
-        let settings = address_settings::parse(text)?;
+        let settings = address_json::parse(text)?;
         call.set_address(&with.name(0)?, &settings)
     }),
     operation("addAddressSettings", types(22), |call, (), with| {
@@ -138,7 +132,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         call.set_in_order(with)
     }),
     operation("removeAddressSettings", &[Text], |call, (), with| {
-        let configured = &call.engine.state.configured.address_settings;
+        let configured = &call.router.cx.state.configured.address_settings;
         let is_configured = configured.get(&with.name(0)?).is_some();
         call.unset(SettingKind::Address, with, is_configured)
     }),
@@ -158,24 +152,32 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         call.permit_lists(with)
     }),
     operation("removeSecuritySettings", &[Text], |call, (), with| {
-        let configured = &call.engine.state.configured.security;
+        let configured = &call.router.cx.state.configured.security;
         let is_configured = configured.get(&with.name(0)?).is_some();
         call.unset(SettingKind::Security, with, is_configured)
     }),
     operation("getRoles", &[Text], |call, (), with| {
-        Ok(call.engine.roles_on(with.text(0).unwrap_or_default()))
+        Ok(roles_on(&call.router.cx, with.text(0).unwrap_or_default()))
     }),
     operation("getRolesAsJSON", &[Text], |call, (), with| {
-        let roles = call.engine.roles_as_json(with.text(0).unwrap_or_default());
+        let roles = roles_as_json(&call.router.cx, with.text(0).unwrap_or_default());
         Ok(roles.to_string().into())
     }),
     operation("clearAuthorizationCache", &[], |call, (), _| {
-        call.engine.forget_grants();
+        call.router.cx.forget_grants();
         Ok(Json::Null)
     }),
     // Who has logged in is remembered by nobody.
     operation("clearAuthenticationCache", &[], |_, (), _| Ok(Json::Null)),
 ];
+
+const fn types(count: usize) -> &'static [Type] {
+    TYPES.split_at(count).0
+}
+
+const fn roles(count: usize) -> &'static [Type] {
+    ROLES.split_at(count).0
+}
 
 impl Call<'_, '_> {
     fn set_in_order(&mut self, with: Arguments<'_>) -> Outcome {
@@ -187,44 +189,40 @@ impl Call<'_, '_> {
             let is_empty = value.as_text() == Some("");
             (*name, if is_empty { &Json::Null } else { value })
         });
-        let settings = address_settings::read(values)?;
+        let settings = address_json::read(values)?;
         self.set_address(&with.name(0)?, &settings)?;
         Ok(Json::Null)
     }
 
     /// Settings for a match, from now on and after a restart.
     fn set_address(&mut self, pattern: &str, settings: &AddressSettingsOverrides) -> Outcome {
-        check(self.engine.settings.address_settings.admits(pattern))?;
-        let text = address_settings::to_json(settings).to_string();
+        check(self.router.cx.settings.address_settings.admits(pattern))?;
+        let text = address_json::to_json(settings).to_string();
         let setting = (SettingKind::Address, pattern);
-        self.engine
-            .make_setting(self.from, setting, text, self.turn)?;
+        store_setting(self.router, self.from, setting, text, self.turn)?;
         Ok(shown(settings.clone()))
     }
 
     fn permit_lists(&mut self, with: Arguments<'_>) -> Outcome {
         let lists = (1..13).map(|place| with.text(place));
-        let text = security_settings::of_lists(lists).to_string();
+        let text = security_json::of_lists(lists).to_string();
         self.permit(with, &text)
     }
 
     /// Permissions for a match, in place of those it has.
     fn permit(&mut self, with: Arguments<'_>, text: &str) -> Outcome {
         let pattern = with.name(0)?;
-        security_settings::parse(text)?;
-        check(self.engine.settings.security.admits(&pattern))?;
+        security_json::parse(text)?;
+        check(self.router.cx.settings.security.admits(&pattern))?;
         let setting = (SettingKind::Security, &*pattern);
-        self.engine
-            .make_setting(self.from, setting, text.to_owned(), self.turn)?;
+        store_setting(self.router, self.from, setting, text.to_owned(), self.turn)?;
         Ok(Json::Null)
     }
 
     /// Takes back what was set for a match: the configuration rules again.
     fn unset(&mut self, kind: SettingKind, with: Arguments<'_>, is_configured: bool) -> Outcome {
         let pattern = with.name(0)?;
-        let was_set = self
-            .engine
-            .unmake_setting(self.from, (kind, &pattern), self.turn);
+        let was_set = remove_setting(self.router, self.from, (kind, &pattern), self.turn);
         if !was_set && is_configured {
             return Err(Failure::new(format!(
                 "the settings for {pattern} stand in broker.xml, and are changed there"
@@ -234,6 +232,31 @@ impl Call<'_, '_> {
     }
 }
 
+/// What each role may on an address: its name, and a truth value for each permission.
+pub(in crate::management) fn roles_on(cx: &Context, address: &str) -> Json {
+    let roles = permissions_on(cx, address).into_iter().map(|(role, may)| {
+        let may = may.into_iter().map(Json::from);
+        Json::List(std::iter::once(role.into()).chain(may).collect())
+    });
+    Json::List(roles.collect())
+}
+
+/// The same with a name for each.
+pub(in crate::management) fn roles_as_json(cx: &Context, address: &str) -> Json {
+    let roles = permissions_on(cx, address).into_iter().map(|(role, may)| {
+        let may = security_json::ORDER.iter().zip(may);
+        let may = may.map(|(permission, may)| (permission.xml(), may.into()));
+        Json::object(std::iter::once(("name", role.into())).chain(may))
+    });
+    Json::List(roles.collect())
+}
+
+fn permissions_on(cx: &Context, address: &str) -> Vec<(String, [bool; 12])> {
+    let address = cx.settings.lookup_name(address);
+    let permissions = cx.settings.security.most_specific(&address);
+    permissions.map_or_else(Vec::new, security_json::roles)
+}
+
 /// Settings as JSON text, with the two defaults that Artemis always shows.
 fn shown(mut settings: AddressSettingsOverrides) -> Json {
     let defaults = AddressSettings::default();
@@ -241,36 +264,11 @@ fn shown(mut settings: AddressSettingsOverrides) -> Json {
     page_size.get_or_insert(defaults.management_browse_page_size);
     let unit = &mut settings.slow_consumer_threshold_measurement_unit;
     unit.get_or_insert(defaults.slow_consumer_threshold_measurement_unit);
-    address_settings::to_json(&settings).to_string().into()
+    address_json::to_json(&settings).to_string().into()
 }
 
-fn check(admitted: Result<(), crate::address::matches::MisplacedAnyWords>) -> Result<(), Failure> {
+fn check(
+    admitted: Result<(), hind_model::settings::matches::MisplacedAnyWords>,
+) -> Result<(), Failure> {
     admitted.map_err(|wrong| Failure::new(wrong.to_string()))
-}
-
-impl crate::engine::Engine {
-    /// What each role may on an address: its name, and a truth value for each permission.
-    pub(in crate::management) fn roles_on(&self, address: &str) -> Json {
-        let roles = self.permitted(address).into_iter().map(|(role, may)| {
-            let may = may.into_iter().map(Json::from);
-            Json::List(std::iter::once(role.into()).chain(may).collect())
-        });
-        Json::List(roles.collect())
-    }
-
-    /// The same with a name for each.
-    pub(in crate::management) fn roles_as_json(&self, address: &str) -> Json {
-        let roles = self.permitted(address).into_iter().map(|(role, may)| {
-            let may = security_settings::ORDER.iter().zip(may);
-            let may = may.map(|(permission, may)| (permission.xml(), may.into()));
-            Json::object(std::iter::once(("name", role.into())).chain(may))
-        });
-        Json::List(roles.collect())
-    }
-
-    fn permitted(&self, address: &str) -> Vec<(String, [bool; 12])> {
-        let address = self.settings.lookup_name(address);
-        let permissions = self.settings.security.most_specific(&address);
-        permissions.map_or_else(Vec::new, security_settings::roles)
-    }
 }

@@ -4,15 +4,16 @@
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE;
 use hind_model::id::Xid;
+use hind_model::json::Json;
 use hind_model::message::{Kind, Message};
 use hind_model::time::date;
 
 use super::operation;
-use crate::management::json::Json;
 use crate::management::message::to_map;
 use crate::management::operation::Type::Text;
 use crate::management::operation::{Call, Operation, Outcome};
 use crate::storage::record::Heuristic;
+use crate::transaction::conclude::end_branch_heuristically;
 
 pub(super) const OPERATIONS: &[Operation<()>] = &[
     operation("listPreparedTransactions", &[], |call, (), _| {
@@ -75,7 +76,7 @@ fn detail(operation: &str, message: &Message) -> Json {
 impl Call<'_, '_> {
     /// Branches that wait, or that an operator has ended so, with the time at which they were prepared.
     fn branches(&self, ended: Option<Heuristic>) -> Vec<(Xid, u64)> {
-        let branches = self.engine.state.prepared.iter();
+        let branches = self.router.cx.state.prepared.iter();
         let branches = branches.filter(|(record, _)| record.heuristic == ended);
         branches
             .map(|(record, _)| (record.xid.clone(), record.at))
@@ -91,11 +92,11 @@ impl Call<'_, '_> {
     }
 
     fn details(&self) -> Vec<Json> {
-        let branches = self.engine.state.prepared.iter();
+        let branches = self.router.cx.state.prepared.iter();
         let waiting = branches.filter(|(record, _)| record.heuristic.is_none());
         let details = waiting.map(|(record, branch)| {
             let taken = record.acknowledged.iter().filter_map(|(queue, id)| {
-                let entry = self.engine.state.queues.get(*queue)?.entry(*id)?;
+                let entry = self.router.cx.state.queues.get(*queue)?.entry(*id)?;
                 Some(detail("(-) receive", &entry.message))
             });
             let messages = taken.chain(branch.messages().map(|it| detail("(+) send", it)));
@@ -118,7 +119,7 @@ impl Call<'_, '_> {
         let found = waiting
             .into_iter()
             .find(|xid| Some(name(xid).as_str()) == asked);
-        let ended = found.map(|xid| self.engine.end_branch_heuristically(&xid, how, self.turn));
+        let ended = found.map(|xid| end_branch_heuristically(self.router, &xid, how, self.turn));
         Ok(ended.is_some_and(|ended| ended.is_ok()).into())
     }
 }

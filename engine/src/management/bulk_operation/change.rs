@@ -2,16 +2,24 @@
 //! The operations that change a queue's messages, by id or by filter, with the scopes and results of Artemis's `QueueControl`.
 
 use hind_model::id::{MessageId, QueueId};
+use hind_model::json::Json;
 use hind_model::message::Message;
 use hind_model::selector::Selector;
 
-use crate::engine::{Engine, Turn};
-use crate::management::json::Json;
-use crate::management::operation::{Failure, Outcome};
+use crate::context::Context;
+use crate::delivery::redelivery::{dead_letter, expire_message};
+use crate::failure::Failure;
+use crate::management::operation::Outcome;
+use crate::management::relocate::{
+    Subject, change_priority, copy_message, deliver_now, has_undelivered_target, is_duplicate_on,
+    move_message, retry_message,
+};
 use crate::notice::Notice;
-use crate::queue::redelivery::Cause;
-use crate::queue::relocate::Subject;
-use crate::queue::settle::Departure;
+use crate::queue::tally::Departure;
+use crate::queue_operation::remove::remove_messages;
+use crate::routing::Router;
+use crate::routing::undelivered::Cause;
+use crate::turn::Turn;
 
 /// What is done to each selected message.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -104,98 +112,120 @@ impl Change {
     }
 }
 
-impl Engine {
-    /// Applies the action to one selected message.
-    pub(super) fn apply_change(
-        &mut self,
-        change: &mut Change,
-        subject: Subject,
-        is_scheduled: bool,
-        turn: &mut Turn<'_>,
-    ) {
-        if is_scheduled && !change.includes_scheduled() {
-            return;
-        }
-        match self.act(change.action, change.id().is_some(), subject, turn) {
-            Ok(true) => change.changed += 1,
-            Ok(false) => change.kept += 1,
-            Err(failure) => change.failure = Some(failure),
-        }
+/// Applies the action to one selected message.
+pub(super) fn apply_change(
+    router: &mut Router,
+    change: &mut Change,
+    subject: Subject,
+    is_scheduled: bool,
+    turn: &mut Turn<'_>,
+) {
+    if is_scheduled && !change.includes_scheduled() {
+        return;
     }
-
-    /// False if the message stays because no queue takes it.
-    fn act(
-        &mut self,
-        action: Action,
-        is_by_id: bool,
-        subject: Subject,
-        turn: &mut Turn<'_>,
-    ) -> Result<bool, Failure> {
-        let (by, queue, message) = (Some(subject.from), subject.queue, subject.message);
-        match action {
-            Action::Remove if is_by_id => {
-                self.remove(by, queue, &[message], Departure::Acknowledged, true, turn);
-            }
-            Action::Remove => self.remove(by, queue, &[message], Departure::Killed, true, turn),
-            Action::Expire => {
-                self.has_undelivered_target(subject, Cause::Expired, turn)?;
-                self.expire_message(queue, message, turn);
-            }
-            Action::DeadLetter => {
-                // Without a dead-letter queue Artemis discards a message that is named by its id, and keeps those of a filter.
-                if !self.has_undelivered_target(subject, Cause::Dead, turn)? && !is_by_id {
-                    return Ok(false);
-                }
-                self.dead_letter(by, queue, message, turn);
-            }
-            Action::Move {
-                to,
-                reject_duplicates: true,
-            } if self.is_duplicate_on(subject, to) => {
-                if is_by_id {
-                    return Err(Failure::new(format!(
-                        "Duplicate message detected - message will not be routed. Message information: messageID={message}"
-                    )));
-                }
-                self.remove(by, queue, &[message], Departure::Acknowledged, true, turn);
-            }
-            Action::Move { to, .. } => return Ok(self.move_message(subject, to, turn)?),
-            Action::Copy(to) => return Ok(self.copy_message(subject, to, turn)?),
-            Action::Retry => return Ok(self.retry_message(subject, turn)?),
-            Action::Prioritize(priority) => self.change_priority(subject, priority, turn),
-            Action::Deliver => self.deliver_now(queue, message, turn),
-        }
-        Ok(true)
+    match apply_action(router, change.action, change.id().is_some(), subject, turn) {
+        Ok(true) => change.changed += 1,
+        Ok(false) => change.kept += 1,
+        Err(failure) => change.failure = Some(failure),
     }
+}
 
-    /// The operation's result. Messages that stayed are reported in the log.
-    pub(super) fn end_change(
-        &self,
-        queue: QueueId,
-        change: Change,
-        turn: &mut Turn<'_>,
-    ) -> Outcome {
-        if let Some(queue) = self.state.queues.get(queue).filter(|_| change.kept > 0) {
-            turn.notices.push(Notice::MessagesNotMoved {
-                queue: queue.name().clone(),
-                count: change.kept,
-                reason: match change.action {
-                    Action::DeadLetter => "its dead-letter address is not set or has no queue",
-                    Action::Retry => "their original queue is unknown, gone or takes no messages",
-                    _ => "the target queue is disabled, purges or drops messages",
-                },
-            });
+/// False if the message stays because no queue takes it.
+fn apply_action(
+    router: &mut Router,
+    action: Action,
+    is_by_id: bool,
+    subject: Subject,
+    turn: &mut Turn<'_>,
+) -> Result<bool, Failure> {
+    let (by, queue, message) = (Some(subject.from), subject.queue, subject.message);
+    match action {
+        Action::Remove if is_by_id => {
+            remove_messages(
+                &mut router.cx,
+                by,
+                queue,
+                &[message],
+                Departure::Acknowledged,
+                true,
+                turn,
+            );
         }
-        let count = match change.action {
-            // Artemis counts those that stay, too.
-            Action::Retry | Action::DeadLetter => change.changed + change.kept,
-            _ => change.changed,
-        };
-        match (change.failure, change.selection) {
-            (Some(failure), _) => Err(failure),
-            _ if change.action == Action::Deliver => Ok(Json::Null),
-            (None, Selection::Id(_)) => Ok((count > 0).into()),
-            (None, Selection::Filter(_)) => Ok(count.into()),
+        Action::Remove => remove_messages(
+            &mut router.cx,
+            by,
+            queue,
+            &[message],
+            Departure::Killed,
+            true,
+            turn,
+        ),
+        Action::Expire => {
+            has_undelivered_target(router, subject, Cause::Expired, turn)?;
+            expire_message(router, queue, message, turn);
         }
+        Action::DeadLetter => {
+            // Without a dead-letter queue Artemis discards a message that is named by its id, and keeps those of a filter.
+            if !has_undelivered_target(router, subject, Cause::Dead, turn)? && !is_by_id {
+                return Ok(false);
+            }
+            dead_letter(router, by, queue, message, turn);
+        }
+        Action::Move {
+            to,
+            reject_duplicates: true,
+        } if is_duplicate_on(&router.cx, subject, to) => {
+            if is_by_id {
+                return Err(Failure::new(format!(
+                    "Duplicate message detected - message will not be routed. Message information: messageID={message}"
+                )));
+            }
+            remove_messages(
+                &mut router.cx,
+                by,
+                queue,
+                &[message],
+                Departure::Acknowledged,
+                true,
+                turn,
+            );
+        }
+        Action::Move { to, .. } => return Ok(move_message(router, subject, to, turn)?),
+        Action::Copy(to) => return Ok(copy_message(router, subject, to, turn)?),
+        Action::Retry => return Ok(retry_message(router, subject, turn)?),
+        Action::Prioritize(priority) => change_priority(router, subject, priority, turn),
+        Action::Deliver => deliver_now(&mut router.cx, queue, message, turn),
+    }
+    Ok(true)
+}
+
+/// The operation's result. Messages that stayed are reported in the log.
+pub(super) fn end_change(
+    cx: &Context,
+    queue: QueueId,
+    change: Change,
+    turn: &mut Turn<'_>,
+) -> Outcome {
+    if let Some(queue) = cx.state.queues.get(queue).filter(|_| change.kept > 0) {
+        turn.notices.push(Notice::MessagesNotMoved {
+            queue: queue.name().clone(),
+            count: change.kept,
+            reason: match change.action {
+                Action::DeadLetter => "its dead-letter address is not set or has no queue",
+                Action::Retry => "their original queue is unknown, gone or takes no messages",
+                _ => "the target queue is disabled, purges or drops messages",
+            },
+        });
+    }
+    let count = match change.action {
+        // Artemis counts those that stay, too.
+        Action::Retry | Action::DeadLetter => change.changed + change.kept,
+        _ => change.changed,
+    };
+    match (change.failure, change.selection) {
+        (Some(failure), _) => Err(failure),
+        _ if change.action == Action::Deliver => Ok(Json::Null),
+        (None, Selection::Id(_)) => Ok((count > 0).into()),
+        (None, Selection::Filter(_)) => Ok(count.into()),
     }
 }

@@ -3,10 +3,10 @@
 
 use std::collections::BTreeMap;
 
+use hind_model::json::Json;
 use hind_model::message::Message;
 use hind_model::selector::Selector;
 
-use crate::management::json::Json;
 use crate::management::message::{shown, to_composite, to_map};
 
 /// The shape of the result.

@@ -3,10 +3,11 @@
 
 use std::time::Duration;
 
-use crate::address::retroactive::is_retroactive;
-use crate::management::json::Json;
+use hind_model::json::Json;
+
 use crate::management::operation::{Attribute, Look};
 use crate::queue::Queue;
+use crate::routing::retroactive::is_retroactive;
 
 /// The attributes of Artemis's `QueueControl`, except [`super::GETTERS`].
 pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
@@ -84,7 +85,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
     }),
     get("getMaxConsumers", |of| or_none(of.at.options.max_consumers)),
     get("getMessageCount", |of| {
-        of.engine.state.message_count(of.at.id()).into()
+        of.cx.state.message_count(of.at.id()).into()
     }),
     get("getMessagesAcknowledged", |of| {
         of.at.counters.acknowledged.into()
@@ -100,7 +101,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
     get("isPersistedPause", |of| of.at.record.paused.into()),
     get("getPersistentSize", |of| of.at.held.whole_size().into()),
     get("getPreparedTransactionMessageCount", |of| {
-        let branches = of.engine.state.prepared.iter();
+        let branches = of.cx.state.prepared.iter();
         let taken = branches.flat_map(|(record, _)| &record.acknowledged);
         taken
             .filter(|(queue, _)| *queue == of.at.id())
@@ -142,13 +143,13 @@ fn millis(duration: Duration) -> u64 {
 
 /// Messages that are on the queue and not in memory.
 fn in_pages(of: Look<'_, Queue>) -> u64 {
-    of.engine.state.message_count(of.at.id()) - of.at.len() as u64
+    of.cx.state.message_count(of.at.id()) - of.at.len() as u64
 }
 
 fn settings(
     of: Look<'_, Queue>,
     value: fn(&hind_model::address::settings::AddressSettings) -> Option<String>,
 ) -> Json {
-    let address = of.engine.state.addresses.get(of.at.address_id());
+    let address = of.cx.state.addresses.get(of.at.address_id());
     address.and_then(|address| value(&address.settings)).into()
 }

@@ -4,26 +4,30 @@
 use hind_model::address::name::split_fqqn;
 use hind_model::address::queue_options::QueueOptionsOverrides;
 use hind_model::id::{MessageId, QueueId};
+use hind_model::json::Json;
 
 use super::operation;
+use crate::failure::Failure;
 use crate::management::bulk_operation::{Action, Change, Task};
 use crate::management::filter;
-use crate::management::json::Json;
 use crate::management::operation::Type::{Flag, Map, Number, Text};
-use crate::management::operation::{Arguments, Call, Failure, Operation, Outcome};
+use crate::management::operation::{Arguments, Call, Operation, Outcome};
+use crate::management::view::clients::consumer_rows;
 use crate::queue::QueueUpdate;
+use crate::queue_operation::pause::{pause_queue, resume_queue};
+use crate::queue_operation::update::update_queue;
 
 pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
     operation("pause", &[], |call, id, _| {
-        call.engine.pause_queue(id, false, call.turn);
+        pause_queue(&mut call.router.cx, id, false, call.turn);
         Ok(Json::Null)
     }),
     operation("pause", &[Flag], |call, id, with| {
-        call.engine.pause_queue(id, with.truth(0)?, call.turn);
+        pause_queue(&mut call.router.cx, id, with.truth(0)?, call.turn);
         Ok(Json::Null)
     }),
     operation("resume", &[], |call, id, _| {
-        call.engine.resume_queue(id, call.turn);
+        resume_queue(&mut call.router.cx, id, call.turn);
         Ok(Json::Null)
     }),
     operation("enable", &[], |call, id, _| call.enable(id, true)),
@@ -115,8 +119,8 @@ pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
         |call, id, with| call.send_to_queue(id, with),
     ),
     operation("listConsumersAsJSON", &[], |call, id, _| {
-        let queue = call.engine.state.queues.get(id).ok_or(Failure(None))?;
-        let consumers = call.engine.consumer_rows();
+        let queue = call.router.cx.state.queues.get(id).ok_or(Failure(None))?;
+        let consumers = consumer_rows(&call.router.cx);
         let consumers = consumers.filter(|it| it.queue == *queue.name());
         let shown = consumers.map(|it| it.to_json()).collect();
         Ok(Json::List(shown).to_string().into())
@@ -152,7 +156,11 @@ fn priority(with: Arguments<'_>) -> Result<u8, Failure> {
 impl Call<'_, '_> {
     /// Everything that no consumer has.
     fn purge(&mut self, id: QueueId) -> Outcome {
-        Ok(self.engine.purge_queue(id, self.turn).into())
+        Ok(self
+            .router
+            .purges
+            .purge_queue(&mut self.router.cx, id, self.turn)
+            .into())
     }
 
     fn enable(&mut self, id: QueueId, enabled: bool) -> Outcome {
@@ -163,7 +171,7 @@ impl Call<'_, '_> {
             },
             ..QueueUpdate::default()
         };
-        self.engine.update_queue(id, update, self.turn)?;
+        update_queue(&mut self.router.cx, id, update, self.turn)?;
         Ok(Json::Null)
     }
 
@@ -195,8 +203,8 @@ impl Call<'_, '_> {
 
     /// Artemis expires nothing on a queue whose address is its own expiry address.
     fn expires_to_itself(&self, id: QueueId) -> bool {
-        self.engine.state.queues.get(id).is_some_and(|queue| {
-            let settings = self.engine.settings_for(&queue.address);
+        self.router.cx.state.queues.get(id).is_some_and(|queue| {
+            let settings = self.router.cx.settings_for(&queue.address);
             settings.expiry_address.as_deref() == Some(&*queue.address)
         })
     }
@@ -204,7 +212,7 @@ impl Call<'_, '_> {
     /// The parameters are `filter, otherQueueName, rejectDuplicates, messageCount`. The flush limit that may precede them has
     /// no meaning here: each message moves in a unit of its own.
     fn move_all(&mut self, id: QueueId, with: Arguments<'_>) -> Outcome {
-        let own = self.engine.state.queues.get(id).map(|it| &**it.name());
+        let own = self.router.cx.state.queues.get(id).map(|it| &**it.name());
         if own == with.text(1) {
             return Err(Failure::new("Cannot move messages onto itself"));
         }
@@ -229,7 +237,7 @@ impl Call<'_, '_> {
     /// As in Artemis, the address of an FQQN is ignored.
     fn other_queue(&self, name: Option<&str>) -> Result<QueueId, Failure> {
         let name = name.unwrap_or("null");
-        let queues = &self.engine.state.queues;
+        let queues = &self.router.cx.state.queues;
         let queue = queues.named(name);
         let queue = queue.or_else(|| queues.named(split_fqqn(name).1?));
         let missing = || Failure::new(format!("AMQ229049: No queue found for {name}"));
@@ -237,13 +245,13 @@ impl Call<'_, '_> {
     }
 
     fn send_to_queue(&mut self, id: QueueId, with: Arguments<'_>) -> Outcome {
-        let queue = self.engine.state.queues.get(id).ok_or(Failure(None))?;
+        let queue = self.router.cx.state.queues.get(id).ok_or(Failure(None))?;
         let name = format!("{}::{}", queue.address, queue.name());
         self.send_message(&name, with)
     }
 
     fn reset(&mut self, id: QueueId, reset: fn(&mut crate::queue::Counters)) -> Outcome {
-        if let Some(queue) = self.engine.state.queues.get_mut(id) {
+        if let Some(queue) = self.router.cx.state.queues.get_mut(id) {
             reset(&mut queue.counters);
         }
         Ok(Json::Null)

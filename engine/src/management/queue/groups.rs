@@ -2,22 +2,24 @@
 //! What is asked of a queue about its message groups.
 
 use hind_model::id::QueueId;
+use hind_model::json::Json;
 
 use super::operation;
-use crate::management::json::Json;
+use crate::consumer_key::ConsumerKey;
+use crate::failure::Failure;
 use crate::management::operation::Type::Text;
-use crate::management::operation::{Call, Failure, Operation, Outcome};
-use crate::queue::consumer::ConsumerKey;
+use crate::management::operation::{Call, Operation, Outcome};
+use crate::queue_operation::update::reset_group;
 
 pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
     operation("listGroupsAsJSON", &[], |call, id, _| call.groups(id)),
     operation("resetGroup", &[Text], |call, id, with| {
         let group = with.name(0)?;
-        call.engine.reset_group(id, Some(&group), call.turn);
+        reset_group(&mut call.router.cx, id, Some(&group));
         Ok(Json::Null)
     }),
     operation("resetAllGroups", &[], |call, id, _| {
-        call.engine.reset_group(id, None, call.turn);
+        reset_group(&mut call.router.cx, id, None);
         Ok(Json::Null)
     }),
 ];
@@ -25,7 +27,7 @@ pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
 impl Call<'_, '_> {
     /// Every group that a consumer has, and which one that is.
     fn groups(&self, id: QueueId) -> Outcome {
-        let queue = self.engine.state.queues.get(id).ok_or(Failure(None))?;
+        let queue = self.router.cx.state.queues.get(id).ok_or(Failure(None))?;
         let groups = queue.groups().into_iter().flat_map(|groups| groups.iter());
         let shown = groups.filter_map(|(group, key): (String, ConsumerKey)| {
             let consumer = queue.consumers.get(&key)?;

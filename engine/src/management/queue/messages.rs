@@ -6,14 +6,15 @@
 
 use hind_model::address::settings::AddressSettings;
 use hind_model::id::QueueId;
+use hind_model::json::Json;
 
 use super::operation;
+use crate::failure::Failure;
 use crate::management::bulk_operation::{Form, Listing, Task};
 use crate::management::filter;
-use crate::management::json::Json;
 use crate::management::message::to_map;
 use crate::management::operation::Type::{Number, Text};
-use crate::management::operation::{Arguments, Call, Failure, Operation, Outcome};
+use crate::management::operation::{Arguments, Call, Operation, Outcome};
 use crate::management::view::ROWS_MAX;
 use crate::queue::Queue;
 
@@ -116,7 +117,7 @@ fn total(form: &Form, filter_text: Option<&str>, count: u64) -> Option<Json> {
 
 impl Call<'_, '_> {
     fn queue(&self, id: QueueId) -> Result<(&Queue, &AddressSettings), Failure> {
-        let state = &self.engine.state;
+        let state = &self.router.cx.state;
         let queue = state.queues.get(id).ok_or(Failure(None))?;
         let address = state.addresses.get(queue.address_id());
         Ok((queue, &address.ok_or(Failure(None))?.settings))
@@ -150,7 +151,7 @@ impl Call<'_, '_> {
     }
 
     fn count(&mut self, id: QueueId, form: Form, with: Arguments<'_>) -> Outcome {
-        match total(&form, with.text(0), self.engine.state.message_count(id)) {
+        match total(&form, with.text(0), self.router.cx.state.message_count(id)) {
             Some(total) => Ok(total),
             None => self.list_ready(id, form, with.text(0)),
         }

@@ -7,14 +7,14 @@ use std::sync::Arc;
 
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{ConnectionId, ConsumerId, SessionId};
+use hind_model::json::Json;
 use hind_model::time::date;
 
 use super::Shown::{Plain, Text};
 use super::{Column, List, Shown};
-use crate::engine::Engine;
-use crate::management::facts::ConnectionFacts;
-use crate::management::json::Json;
+use crate::context::Context;
 use crate::management::operation::Look;
+use crate::session::facts::ConnectionFacts;
 
 /// A connection, as lists show it.
 #[derive(Clone, Debug)]
@@ -104,72 +104,6 @@ impl ConsumerRow {
             ("status", "OK".into()),
         ];
         Json::object(members.into_iter().chain(filter))
-    }
-}
-
-impl Engine {
-    /// All connections.
-    pub(in crate::management) fn connection_rows(&self) -> impl Iterator<Item = ConnectionRow> {
-        self.clients.sorted().into_iter().map(|(id, client)| {
-            let sessions = client.sessions.values();
-            let users: BTreeSet<&str> = sessions.clone().map(|it| &*it.identity.user).collect();
-            let mut client_ids = sessions.filter_map(|session| session.client_id.clone());
-            ConnectionRow {
-                id,
-                facts: client.facts.clone(),
-                since: client.since,
-                users: users.into_iter().collect::<Vec<_>>().join(","),
-                client_id: client_ids.next(),
-                sessions: client.sessions.len(),
-                sends_to: client.last_address.as_ref().map(|(name, _)| name.clone()),
-            }
-        })
-    }
-
-    /// All sessions.
-    pub(in crate::management) fn session_rows(&self) -> impl Iterator<Item = SessionRow> {
-        self.connection_rows().flat_map(move |connection| {
-            let connection = Arc::new(connection);
-            let client = self.clients.get(connection.id);
-            let sessions = client.into_iter().flat_map(|client| &client.sessions);
-            sessions.map(move |(id, session)| SessionRow {
-                connection: connection.clone(),
-                id: *id,
-                user: session.identity.user.clone(),
-                since: session.since,
-                metadata: session.metadata.clone(),
-                consumers: self.consumers_of(connection.id, *id).count(),
-            })
-        })
-    }
-
-    /// All consumers.
-    pub(in crate::management) fn consumer_rows(&self) -> impl Iterator<Item = ConsumerRow> {
-        self.session_rows().flat_map(move |session| {
-            let session = Arc::new(session);
-            let consumers = self.consumers_of(session.connection.id, session.id);
-            consumers.map(move |(id, queue, consumer)| ConsumerRow {
-                session: session.clone(),
-                id,
-                queue: queue.name().clone(),
-                address: queue.address.clone(),
-                routing: queue.routing(),
-                filter: consumer
-                    .selector
-                    .as_ref()
-                    .map_or_else(String::new, |selector| selector.text().to_owned()),
-                since: consumer.since,
-                in_transit: consumer.unsettled.len(),
-                in_transit_bytes: (consumer.unsettled.iter())
-                    .filter_map(|id| Some(queue.entry(id)?.message.whole_size()))
-                    .sum(),
-                delivered: consumer.delivered.messages,
-                delivered_bytes: consumer.delivered.bytes,
-                acknowledged: consumer.acknowledged,
-                last_delivered: consumer.last_delivered,
-                last_acknowledged: consumer.last_acknowledged,
-            })
-        })
     }
 }
 
@@ -293,4 +227,68 @@ pub(in crate::management) const PRODUCERS: List<SessionRow> = List {
 
 const fn column<T>(name: &'static str, shown: Shown, value: fn(Look<'_, T>) -> Json) -> Column<T> {
     Column { name, shown, value }
+}
+
+/// All connections.
+pub(in crate::management) fn connection_rows(cx: &Context) -> impl Iterator<Item = ConnectionRow> {
+    cx.clients.sorted().into_iter().map(|(id, client)| {
+        let sessions = client.sessions.values();
+        let users: BTreeSet<&str> = sessions.clone().map(|it| &*it.identity.user).collect();
+        let mut client_ids = sessions.filter_map(|session| session.client_id.clone());
+        ConnectionRow {
+            id,
+            facts: client.facts.clone(),
+            since: client.since,
+            users: users.into_iter().collect::<Vec<_>>().join(","),
+            client_id: client_ids.next(),
+            sessions: client.sessions.len(),
+            sends_to: client.last_address.as_ref().map(|(name, _)| name.clone()),
+        }
+    })
+}
+
+/// All sessions.
+pub(in crate::management) fn session_rows(cx: &Context) -> impl Iterator<Item = SessionRow> {
+    connection_rows(cx).flat_map(move |connection| {
+        let connection = Arc::new(connection);
+        let client = cx.clients.get(connection.id);
+        let sessions = client.into_iter().flat_map(|client| &client.sessions);
+        sessions.map(move |(id, session)| SessionRow {
+            connection: connection.clone(),
+            id: *id,
+            user: session.identity.user.clone(),
+            since: session.since,
+            metadata: session.metadata.clone(),
+            consumers: cx.consumers_of(connection.id, *id).count(),
+        })
+    })
+}
+
+/// All consumers.
+pub(in crate::management) fn consumer_rows(cx: &Context) -> impl Iterator<Item = ConsumerRow> {
+    session_rows(cx).flat_map(move |session| {
+        let session = Arc::new(session);
+        let consumers = cx.consumers_of(session.connection.id, session.id);
+        consumers.map(move |(id, queue, consumer)| ConsumerRow {
+            session: session.clone(),
+            id,
+            queue: queue.name().clone(),
+            address: queue.address.clone(),
+            routing: queue.routing(),
+            filter: consumer
+                .selector
+                .as_ref()
+                .map_or_else(String::new, |selector| selector.text().to_owned()),
+            since: consumer.since,
+            in_transit: consumer.unsettled.len(),
+            in_transit_bytes: (consumer.unsettled.iter())
+                .filter_map(|id| Some(queue.entry(id)?.message.whole_size()))
+                .sum(),
+            delivered: consumer.delivered.messages,
+            delivered_bytes: consumer.delivered.bytes,
+            acknowledged: consumer.acknowledged,
+            last_delivered: consumer.last_delivered,
+            last_acknowledged: consumer.last_acknowledged,
+        })
+    })
 }

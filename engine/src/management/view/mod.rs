@@ -5,19 +5,21 @@
 //! answer is a text that holds `{"data":[…],"count":N}`, N being how many passed the filter.
 
 mod addresses;
-mod clients;
+pub(crate) mod clients;
 mod queues;
+
+use std::cmp::Ordering;
+
+use hind_model::json::Json;
+
+use super::operation::{Arguments, Look, Outcome};
+use crate::failure::Failure;
 
 pub(super) use addresses::ADDRESSES;
 pub(super) use clients::{
     CONNECTIONS, CONSUMERS, ConnectionRow, ConsumerRow, PRODUCERS, SESSIONS, SessionRow,
 };
 pub(super) use queues::QUEUES;
-
-use std::cmp::Ordering;
-
-use super::json::Json;
-use super::operation::{Arguments, Failure, Look, Outcome};
 
 /// Rows in one answer at most, whatever is asked for.
 pub(super) const ROWS_MAX: usize = 10_000;

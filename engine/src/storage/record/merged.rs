@@ -3,10 +3,18 @@
 
 use hind_model::id::MessageId;
 
-use super::super::layout::{Reader, Sink};
-use super::super::{Branch, Position};
 use super::page::PagePlace;
-use crate::merge::Progress;
+use crate::storage::layout::{Reader, Sink};
+use crate::storage::{Branch, Position};
+
+/// How much of a tail is in the log of who takes it over.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub struct Progress {
+    /// Messages in memory up to this one.
+    pub message: MessageId,
+    /// Messages in pages up to this one; `None`: none yet.
+    pub place: Option<PagePlace>,
+}
 
 /// So much of a [tail](crate::merge::Tail) is in this log.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -17,7 +17,7 @@ mod branch;
 mod client_session;
 mod duplicate_id;
 mod key;
-mod merged;
+pub(crate) mod merged;
 mod message;
 mod note;
 mod packet;

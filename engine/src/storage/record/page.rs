@@ -7,7 +7,7 @@ use hind_model::id::{AddressId, LargeId, MessageId, PageId, QueueId};
 
 use super::super::layout::{Reader, Sink};
 use super::message::{MessageRecord, Neighbours};
-use crate::index_set::IndexSet;
+use crate::storage::index_set::IndexSet;
 
 /// A message's place in a page.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]

@@ -13,8 +13,8 @@ use hind_model::message::{
 use hind_model::security::user::Identity;
 use smallvec::smallvec;
 
+use super::merged::Progress;
 use super::*;
-use crate::merge::Progress;
 use crate::storage::{Branch, Position};
 
 fn messages() -> Vec<Record> {

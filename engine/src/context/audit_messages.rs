@@ -1,0 +1,152 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Audit log lines about messages: sent, consumed, acknowledged, and added to transactions.
+
+use std::fmt;
+
+use hind_model::event::{Delivery, Event};
+use hind_model::id::{ConnectionId, MessageId, QueueId, TransactionId};
+use hind_model::message::Message;
+
+use super::Context;
+use crate::audit::AuditLogger;
+use crate::queue::dispatch::Guarded;
+use crate::session::transaction::Operation;
+use crate::turn::Turn;
+
+const LOGGER: AuditLogger = AuditLogger::Message;
+
+/// A part of what is done in a transaction.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Part {
+    /// It has been added to it.
+    Added(TransactionId),
+    /// It was undone with it.
+    RolledBack(TransactionId),
+}
+
+impl Context {
+    /// A message has been sent, and has its number.
+    pub(crate) fn audit_sent(&self, from: ConnectionId, message: &Message, turn: &mut Turn<'_>) {
+        let what = || {
+            let address = &message.address;
+            let message = shown(message);
+            format!("sent a message {message}, context: {address}, transaction: null")
+        };
+        self.audit(LOGGER, 601_500, from, what, turn);
+    }
+
+    /// Consumers of a queue are given messages: those among the events from `since` on, and those whose packets wait.
+    pub(crate) fn audit_delivered(
+        &self,
+        queue: QueueId,
+        since: usize,
+        packets: &[Guarded],
+        turn: &mut Turn<'_>,
+    ) {
+        let Some(queue) = self.state.queues.get(queue) else {
+            return;
+        };
+        let what = |given: &Delivery| {
+            let message = shown(&given.message);
+            format!("is consuming a message from {}: {message}", queue.name())
+        };
+        let events = turn.events[since..].iter();
+        let given = events.filter_map(|(to, event)| match event {
+            Event::Deliver(delivery) => Some((*to, what(delivery))),
+            _ => None,
+        });
+        let packets = packets.iter().map(|it| (it.to, what(&it.delivery)));
+        let all: Vec<_> = given.chain(packets).collect();
+        for (to, what) in all {
+            self.audit(LOGGER, 601_501, to, || what, turn);
+        }
+    }
+
+    /// A consumer acknowledges messages of a queue, which are still there.
+    pub(crate) fn audit_acknowledged(
+        &self,
+        from: ConnectionId,
+        queue: QueueId,
+        messages: &[MessageId],
+        turn: &mut Turn<'_>,
+    ) {
+        for message in self.describe_entries(queue, messages) {
+            let what = || format!("acknowledged message from {message}, transaction: null");
+            self.audit(LOGGER, 601_502, from, what, turn);
+        }
+    }
+
+    /// What is done in a transaction, and what becomes of it with that.
+    pub(crate) fn audit_part(
+        &self,
+        from: ConnectionId,
+        operation: &Operation,
+        part: Part,
+        turn: &mut Turn<'_>,
+    ) {
+        let parts = match operation {
+            Operation::Send(send) => vec![(601_760, shown(&send.message).to_string())],
+            Operation::Settle {
+                queue, messages, ..
+            } => {
+                let all = self.describe_entries(*queue, messages);
+                all.map(|text| (601_759, text)).collect()
+            }
+        };
+        for (added, text) in parts {
+            let (number, what) = match part {
+                Part::Added(id) if added == 601_760 => (
+                    added,
+                    format!("added a message send for: {text} to transaction: {id}"),
+                ),
+                Part::Added(id) => (
+                    added,
+                    format!("added acknowledgement of a message from {text} to transaction: {id}"),
+                ),
+                Part::RolledBack(id) => (
+                    601_761,
+                    format!("rolled back transaction {id} involving {text}"),
+                ),
+            };
+            self.audit(LOGGER, number, from, || what, turn);
+        }
+    }
+
+    /// `QUEUE: MESSAGE` of each of them that is there.
+    fn describe_entries(
+        &self,
+        queue: QueueId,
+        messages: &[MessageId],
+    ) -> impl Iterator<Item = String> {
+        let queue = self.state.queues.get(queue);
+        messages.iter().filter_map(move |id| {
+            let queue = queue?;
+            let message = &queue.entry(*id)?.message;
+            Some(format!("{}: {}", queue.name(), shown(message)))
+        })
+    }
+}
+
+/// A message without its body.
+fn shown(message: &Message) -> impl fmt::Display {
+    fmt::from_fn(move |f| {
+        let id = message.user_id.as_deref().unwrap_or("null");
+        write!(
+            f,
+            "CoreMessage[messageID={},durable={},userID={id},priority={},timestamp={},expiration={},address={},size={},\
+             properties=[",
+            message.id.0,
+            message.durable,
+            message.priority,
+            message.timestamp,
+            message.expiration,
+            message.address,
+            message.size(),
+        )?;
+        for (place, (key, value)) in message.carried().enumerate() {
+            let comma = if place == 0 { "" } else { "," };
+            write!(f, "{comma}{key}={}", value.to_text())?;
+        }
+        f.write_str("]]")
+    })
+}

@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Lookups of sessions and consumers, and permission checks.
+
+use std::sync::Arc;
+
+use hind_model::address::name::{QUALIFIER, split_fqqn};
+use hind_model::event::Refusal;
+use hind_model::id::{AddressId, ClientSessionId, ConnectionId, ConsumerId, QueueId, SessionId};
+use hind_model::security::permissions::Permission;
+
+use super::Context;
+use crate::consumer_key::ConsumerKey;
+use crate::queue::Queue;
+use crate::queue::consumer::Consumer;
+
+/// So many things that were not allowed are notified of in one turn.
+const DENIED_MAX: usize = 1_000;
+
+impl Context {
+    pub(crate) fn user_of(&self, from: ConnectionId, session: SessionId) -> Arc<str> {
+        let session = self
+            .clients
+            .get(from)
+            .and_then(|client| client.sessions.get(&session));
+        session.map_or_else(|| "".into(), |session| session.identity.user.clone())
+    }
+
+    /// The client session of a connection.
+    pub(crate) fn client_session_of(&self, from: ConnectionId) -> Option<ClientSessionId> {
+        self.clients.get(from)?.client_session
+    }
+
+    /// Where notifications go, if anybody wants them.
+    pub(crate) fn notification_address(&self) -> Option<AddressId> {
+        let name = &self.settings.management.notification_address;
+        let address = self.state.addresses.named(name)?;
+        (!address.queues.is_empty()).then_some(address.record.id)
+    }
+
+    /// Somebody was not allowed to do something: it is notified of at the end of the turn.
+    fn note_denied(&mut self, user: Arc<str>, permission: Permission, name: &Arc<str>) {
+        let is_heard = self.settings.audit.base || self.notification_address().is_some();
+        if self.denied.len() < DENIED_MAX && is_heard {
+            let address = split_fqqn(name).0.into();
+            self.denied.push((user, permission, address));
+        }
+    }
+
+    /// The queue a consumer is on.
+    pub(crate) fn queue_of(&self, (client, consumer): ConsumerKey) -> Option<QueueId> {
+        let client = self.clients.get(client)?;
+        client.consumers.get(&consumer).copied()
+    }
+
+    /// A consumer, unless it only browses.
+    pub(crate) fn consumer_mut(&mut self, key: ConsumerKey) -> Option<&mut Consumer> {
+        let queue = self.queue_of(key)?;
+        self.state.queues.get_mut(queue)?.consumers.get_mut(&key)
+    }
+
+    /// Clients connected.
+    pub(crate) fn client_count(&self) -> usize {
+        self.clients.len()
+    }
+
+    /// Whether a user may do something, by the session's name.
+    pub(crate) fn authorize(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        permission: Permission,
+        name: &Arc<str>,
+    ) -> Result<(), Refusal> {
+        let session = self
+            .clients
+            .get_mut(from)
+            .and_then(|client| client.sessions.get_mut(&session));
+        let session = session.ok_or(Refusal::Unknown("session"))?;
+        let end = session.check(&self.settings, permission, name);
+        if end.is_err() {
+            let user = session.identity.user.clone();
+            self.note_denied(user, permission, name);
+        }
+        end
+    }
+
+    /// Whether a user may do something with a queue: what the security settings say of its FQQN, else of its address.
+    pub(crate) fn authorize_queue(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        permission: Permission,
+        address: &str,
+        queue: &str,
+    ) -> Result<(), Refusal> {
+        if !self.settings.security_enabled {
+            return Ok(());
+        }
+        let name = format!("{address}{QUALIFIER}{queue}").into();
+        self.authorize(from, session, permission, &name)
+    }
+
+    /// The consumers of a session, with their queues.
+    pub(crate) fn consumers_of(
+        &self,
+        client: ConnectionId,
+        session: SessionId,
+    ) -> impl Iterator<Item = (ConsumerId, &Queue, &Consumer)> {
+        let consumers = self.clients.get(client).map(|client| &client.consumers);
+        let all = consumers
+            .into_iter()
+            .flatten()
+            .filter_map(move |(id, queue)| {
+                let queue = self.state.queues.get(*queue)?;
+                Some((*id, queue, queue.consumers.get(&(client, *id))?))
+            });
+        all.filter(move |(_, _, consumer)| consumer.session == session)
+    }
+
+    /// What sessions were allowed is looked up again.
+    pub(crate) fn forget_grants(&mut self) {
+        let sessions = self
+            .clients
+            .values_mut()
+            .flat_map(|of| of.sessions.values_mut());
+        sessions.for_each(|session| session.forget_grant());
+    }
+}

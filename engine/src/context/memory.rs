@@ -1,0 +1,107 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The memory use of addresses, measured against `max-size-bytes` and `global-max-size`.
+
+use hind_model::id::AddressId;
+
+use super::Context;
+use crate::address::full_policy::reached;
+use crate::address::ledger::Ledger;
+use crate::address::registry::Address;
+use crate::notice::Fill;
+
+/// Sixteenths of the global limits that addresses which page share; the rest is left to those that cannot.
+const SHARED: u64 = 12;
+/// With so much of it in use, or less, one that pages may stop: not at the very limit, so that it does not begin again at once.
+const SHARED_TO_STOP: u64 = 11;
+
+impl Context {
+    /// Whether an address has as much in memory as it may, or all addresses together have.
+    pub(crate) fn is_full(&self, address: &Address) -> bool {
+        address.has_reached_limit() || self.is_globally_full()
+    }
+
+    /// Whether all addresses together have as much in memory as they may.
+    pub(crate) fn is_globally_full(&self) -> bool {
+        let fill = self.global_fill();
+        reached(fill.global_bytes_max, fill.global_bytes)
+            || reached(fill.global_messages_max, fill.global_messages)
+    }
+
+    /// Whether an address with policy PAGE begins to page: it has reached a limit of its own, or has as much in memory as
+    /// all addresses together leave of three quarters of the global limits.
+    ///
+    /// So what nobody reads takes no more than half of what is left, those whose messages are read go on in memory beside
+    /// it, and who sends to an address that cannot page never waits for messages that could be in pages.
+    pub(crate) fn begins_to_page(&self, address: &Address) -> bool {
+        address.has_reached_limit() || self.has_reached_share(address.memory, SHARED)
+    }
+
+    /// Whether an address that pages has so much room that it need not, once its pages are read.
+    pub(crate) fn may_stop_paging(&self, address: &Address) -> bool {
+        !address.has_reached_limit() && !self.has_reached_share(address.memory, SHARED_TO_STOP)
+    }
+
+    fn has_reached_share(&self, own: Ledger, shared: u64) -> bool {
+        let fill = self.global_fill();
+        let most = |limit: Option<u64>| limit.map(|limit| sixteenths(limit, shared));
+        let messages = fill.global_messages + own.messages;
+        reached(most(fill.global_bytes_max), fill.global_bytes + own.bytes)
+            || reached(most(fill.global_messages_max), messages)
+    }
+
+    /// Bytes that are left of what addresses which page share.
+    pub(crate) fn left_for_pages(&self) -> u64 {
+        let fill = self.global_fill();
+        let most = |limit: u64| sixteenths(limit, SHARED);
+        if reached(fill.global_messages_max.map(most), fill.global_messages) {
+            return 0;
+        }
+        let left = |limit| most(limit).saturating_sub(fill.global_bytes);
+        fill.global_bytes_max.map_or(u64::MAX, left)
+    }
+
+    /// Whether all addresses together have so little in memory that the limit is not about to be reached again.
+    pub(crate) fn is_well_below_global_limit(&self) -> bool {
+        let fill = self.global_fill();
+        let roomy = |limit: Option<u64>, value| limit.is_none_or(|limit| value < limit - limit / 4);
+        roomy(fill.global_bytes_max, fill.global_bytes)
+            && roomy(fill.global_messages_max, fill.global_messages)
+    }
+
+    /// How full an address is, for the log.
+    pub(crate) fn fill(&self, id: AddressId) -> Fill {
+        let of_all = self.global_fill();
+        let Some(address) = self.state.addresses.get(id) else {
+            return of_all;
+        };
+        Fill {
+            bytes: address.size(),
+            messages: address.memory.messages,
+            bytes_max: address.settings.max_size_bytes,
+            messages_max: address.settings.max_size_messages,
+            ..of_all
+        }
+    }
+
+    /// How full all addresses together are.
+    pub(crate) fn global_fill(&self) -> Fill {
+        let memory = self.state.memory();
+        Fill {
+            global_bytes: memory.bytes + self.state.pages.unwritten_bytes() + self.upload_buffers,
+            global_messages: memory.messages,
+            global_bytes_max: self.settings.global_max_bytes,
+            global_messages_max: self.settings.global_max_messages,
+            ..Fill::default()
+        }
+    }
+
+    /// A part of what all messages may take, but no more than `most`.
+    pub(crate) fn share_of_memory(&self, part: u64, most: u64) -> u64 {
+        let all = self.settings.global_max_bytes;
+        all.map_or(most, |all| most.min(all / part))
+    }
+}
+
+fn sixteenths(limit: u64, many: u64) -> u64 {
+    limit / 16 * many + limit % 16 * many / 16
+}

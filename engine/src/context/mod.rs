@@ -1,0 +1,219 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The lowest layer of the engine, which every subsystem takes as an argument: durable state, the gate and the connections.
+
+mod audit;
+pub(crate) mod audit_messages;
+mod clients;
+mod memory;
+mod schedule;
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use hind_model::address::settings::AddressSettings;
+use hind_model::event::{Event, Refusal};
+use hind_model::id::{ConnectionId, MessageId, QueueId, Ticket};
+use hind_model::random::Random;
+use hind_model::security::permissions::Permission;
+use hind_model::time::Now;
+
+use crate::gate::Gate;
+use crate::gate::Held;
+use crate::recent_map::RecentMap;
+use crate::session::Client;
+use crate::session::blocks::Blocks;
+use crate::settings::Settings;
+use crate::state::State;
+use crate::storage::Position;
+use crate::storage::record::Record;
+use crate::turn::Turn;
+
+/// How many ids are reserved in the log at a time.
+const ID_BLOCK: u64 = 1 << 20;
+
+/// The state that all subsystems share, and the only way to change its durable part: [`Context::commit`].
+#[derive(Debug)]
+pub(crate) struct Context {
+    pub settings: Arc<Settings>,
+    pub state: State,
+    pub gate: Gate,
+    /// Boxed, because the map moves its values and there may be many connections.
+    pub clients: RecentMap<ConnectionId, Box<Client>>,
+    /// The connections whose producers are blocked.
+    pub blocks: Blocks,
+    pub random: Random,
+    /// The node id that clients and the cluster see.
+    pub node_id: Arc<str>,
+    /// Bytes in the unfinished chunks of uploads. They count against `global-max-size`.
+    pub upload_buffers: u64,
+    /// Queues to dispatch from at the end of this turn.
+    pub dirty: BTreeSet<QueueId>,
+    /// Queues that may need messages from their pages.
+    pub to_depage: BTreeSet<QueueId>,
+    /// Expired messages that are still to be moved to their expiry address.
+    pub expired: Vec<(QueueId, MessageId)>,
+    /// Denied permissions that are still to be notified: user, permission and address.
+    pub denied: Vec<(Arc<str>, Permission, Arc<str>)>,
+    /// When each queue's next scheduled message is due, in ms since 1970. A queue has at most one entry.
+    alarms: BTreeSet<(u64, QueueId)>,
+    next_id: u64,
+}
+
+impl Context {
+    pub(crate) fn new(settings: Settings, seed: u64) -> Self {
+        let settings = Arc::new(settings);
+        Self {
+            state: State::new(settings.clone()),
+            settings,
+            gate: Gate::default(),
+            clients: RecentMap::default(),
+            blocks: Blocks::default(),
+            random: Random::new(seed),
+            node_id: Arc::default(),
+            upload_buffers: 0,
+            dirty: BTreeSet::new(),
+            to_depage: BTreeSet::new(),
+            expired: Vec::new(),
+            denied: Vec::new(),
+            alarms: BTreeSet::new(),
+            next_id: 1,
+        }
+    }
+
+    /// After replay: new ids start above all that the journal may have used.
+    pub(crate) fn resume_ids(&mut self) {
+        self.next_id = self.state.next_free_id();
+    }
+
+    /// What rules an address, whether it is there or not.
+    pub(crate) fn settings_for(&self, address: &str) -> Arc<AddressSettings> {
+        match self.state.addresses.named(address) {
+            Some(address) => address.settings.clone(),
+            None => State::settings_of(&self.settings, address),
+        }
+    }
+
+    /// A number nothing has had before. Reserves a block in the log when the last one is used up.
+    pub(crate) fn new_id(&mut self, turn: &mut Turn<'_>) -> u64 {
+        if self.next_id >= self.state.id_counter {
+            let record = Record::IdCounter(self.next_id + ID_BLOCK);
+            turn.storage.append(&record, false, false);
+            self.state.apply(&record, turn.storage.live());
+        }
+        let id = self.next_id;
+        self.next_id += 1;
+        id
+    }
+
+    /// No message has a higher id yet.
+    pub(crate) fn last_id(&self) -> MessageId {
+        MessageId(self.next_id - 1)
+    }
+
+    /// Appends records as one unit and applies them. `sync`: whether their durability needs the disk's word.
+    pub(crate) fn commit(
+        &mut self,
+        from: Option<ConnectionId>,
+        unit: &[Record],
+        sync: bool,
+        turn: &mut Turn<'_>,
+    ) {
+        for (index, record) in unit.iter().enumerate() {
+            let more = index + 1 < unit.len();
+            turn.storage.append(record, more, sync);
+        }
+        for record in unit {
+            self.state.apply(record, turn.storage.live());
+        }
+        if let Some(client) = from.and_then(|from| self.clients.get_mut(from))
+            && !unit.is_empty()
+        {
+            client.last = turn.storage.appended();
+        }
+    }
+
+    /// What `client` is told next depends on all that was appended so far, whoever caused it: somebody else's send, say,
+    /// that made this one a duplicate.
+    pub(crate) fn wait_for_everything(&mut self, client: ConnectionId, turn: &Turn<'_>) {
+        self.wait_for(client, turn.storage.appended());
+    }
+
+    /// What `client` is told next, and what it sends next, is not seen before `position` is durable.
+    pub(crate) fn wait_for(&mut self, client: ConnectionId, position: Position) {
+        if let Some(client) = self.clients.get_mut(client) {
+            client.last = client.last.max(position);
+        }
+    }
+
+    /// The position after which something caused by `client` may be seen.
+    pub(crate) fn last_position(&self, client: ConnectionId) -> Position {
+        self.clients
+            .get(client)
+            .map_or(Position(0), |client| client.last)
+    }
+
+    /// Tells a client how its command ended, when everything it caused is durable.
+    pub(crate) fn answer(
+        &mut self,
+        to: ConnectionId,
+        ticket: Option<Ticket>,
+        end: Result<(), Refusal>,
+        turn: &mut Turn<'_>,
+    ) {
+        let event = match (end, ticket) {
+            (Ok(()), None) => return,
+            (Ok(()), Some(ticket)) => Event::Done(ticket),
+            (Err(refusal), ticket) => Event::Refused(ticket, refusal),
+        };
+        self.send_event(to, event, turn);
+    }
+
+    /// Tells a client something, when everything it caused is durable.
+    pub(crate) fn send_event(&mut self, to: ConnectionId, event: Event, turn: &mut Turn<'_>) {
+        let position = self.last_position(to);
+        if self.gate.is_open(position) {
+            turn.events.push((to, event));
+        } else {
+            let until = self.gate.hold(position, Held::Reply(to, event));
+            self.wait_for(to, until);
+        }
+    }
+
+    /// Lets a message on a queue be delivered once `position` is durable; what its sender sends next comes after it.
+    pub(crate) fn enqueue(
+        &mut self,
+        from: Option<ConnectionId>,
+        queue: QueueId,
+        message: MessageId,
+        position: Position,
+        now: Now,
+    ) {
+        if self.gate.is_open(position) {
+            self.make_ready(queue, message, now);
+            return;
+        }
+        let until = self.gate.hold(position, Held::Enqueue(queue, message));
+        if let Some(from) = from {
+            self.wait_for(from, until);
+        }
+    }
+
+    /// Lets a message on a queue be delivered: now, or at its time.
+    pub(crate) fn make_ready(&mut self, id: QueueId, message: MessageId, now: Now) {
+        let Some(queue) = self.state.queues.get_mut(id) else {
+            return;
+        };
+        match queue.release(message, now.wall) {
+            Some(_) => self.set_alarm(id),
+            None => self.mark_dirty(id),
+        }
+    }
+
+    /// The queue is looked at again when the turn ends.
+    pub(crate) fn mark_dirty(&mut self, queue: QueueId) {
+        // Often it was the last to be marked.
+        if self.dirty.last() != Some(&queue) {
+            self.dirty.insert(queue);
+        }
+    }
+}

@@ -1,0 +1,250 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Page reads for browsers. The messages are not kept, so they affect neither the queue's cursor nor its memory.
+
+use std::sync::Arc;
+
+use bytes::Bytes;
+use hind_model::id::{MessageId, PageId, QueueId};
+use hind_model::message::Message;
+
+use super::Consumers;
+use crate::consumer_key::ConsumerKey;
+use crate::context::Context;
+use crate::paging::Depager;
+use crate::paging::intake::origin_of;
+use crate::queue::Place;
+use crate::queue::page_cursor::Place as InPage;
+use crate::storage::page::Entries;
+use crate::storage::record::{LastAddress, PagePlace};
+use crate::turn::Turn;
+
+/// Bytes read at once: as many as the browser has credit for, within these bounds.
+const CHUNK: std::ops::RangeInclusive<u64> = 64 * 1024..=1024 * 1024;
+/// Browsers that read at the same time.
+const READING: usize = 2;
+
+impl Consumers {
+    /// A browser looks at what a page has from that place on: in memory if it is not in the file yet.
+    pub(super) fn browse_page(
+        &mut self,
+        cx: &mut Context,
+        depager: &mut Depager,
+        key: ConsumerKey,
+        id: QueueId,
+        place: InPage,
+        turn: &mut Turn<'_>,
+    ) {
+        let page = cx.state.pages.get(place.page);
+        if page.is_some_and(|page| place.index >= page.in_file) {
+            return self.browse_unwritten(cx, key, id, place, turn);
+        }
+        let queue = cx.state.queues.get_mut(id);
+        let Some(browser) = queue.and_then(|queue| queue.browsers.get_mut(&key)) else {
+            return;
+        };
+        browser.busy = true;
+        browser.page = place;
+        if self.browsing.reading >= READING {
+            self.browsing.held.push_back((id, key));
+            return;
+        }
+        self.browsing.reading += 1;
+        let credit = u64::try_from(browser.credit.bytes).unwrap_or(0);
+        let length = credit.clamp(*CHUNK.start(), *CHUNK.end());
+        let length = length.max(browser.at_least);
+        depager
+            .request_read(cx, place, length, turn)
+            .browsers
+            .push((id, key));
+    }
+
+    fn browse_unwritten(
+        &mut self,
+        cx: &mut Context,
+        key: ConsumerKey,
+        id: QueueId,
+        from: InPage,
+        turn: &mut Turn<'_>,
+    ) {
+        let Some(page) = cx.state.pages.get(from.page) else {
+            return;
+        };
+        let visible = page.visible();
+        let kept = page.unwritten.iter();
+        let kept = kept.filter(|one| (from.index..visible).contains(&one.index));
+        let kept: Vec<(u32, Arc<Message>)> = kept
+            .map(|one| (one.index, one.record.message.clone()))
+            .collect();
+        let mut to = InPage {
+            index: visible,
+            ..from
+        };
+        for (index, message) in kept {
+            if !browse_up_to(cx, key, id, message.id, turn) {
+                to.index = index;
+                break;
+            }
+            if is_browsed(cx, key, id, (from.page, index), &message, turn.now.wall) {
+                show_browser(cx, key, id, message, turn);
+            }
+        }
+        self.browse_from(cx, key, id, to, 0);
+    }
+
+    /// A part of a page has been read for a browser.
+    pub(crate) fn browse_chunk(
+        &mut self,
+        cx: &mut Context,
+        (id, key): (QueueId, ConsumerKey),
+        (page_id, offset, cut_short): (PageId, u64, bool),
+        bytes: &Bytes,
+        turn: &mut Turn<'_>,
+    ) {
+        let queue = cx.state.queues.get(id);
+        let Some(from) = queue.and_then(|queue| Some(queue.browsers.get(&key)?.page)) else {
+            return;
+        };
+        let Some(page) = cx.state.pages.get(page_id) else {
+            return self.browse_from(cx, key, id, from, 0);
+        };
+        let last = cut_short || offset + bytes.len() as u64 >= page.written;
+        let end = page.in_file.min(page.visible());
+        let mut entries = Entries::new(page_id, offset, bytes, last);
+        let mut addresses = LastAddress::default();
+        let mut index = from.index;
+        for entry in entries.by_ref() {
+            if entry.index < from.index {
+                continue;
+            }
+            let record = entry.decode_shared(&mut addresses);
+            let message = record.as_ref().map(|record| &record.message);
+            let before = message.map_or(MessageId(0), |message| message.id);
+            if entry.index >= end || !browse_up_to(cx, key, id, before, turn) {
+                let to = InPage {
+                    page: page_id,
+                    index: entry.index.min(end),
+                    offset: entry.offset,
+                };
+                return self.browse_from(cx, key, id, to, 0);
+            }
+            index = entry.index + 1;
+            let place = (page_id, entry.index);
+            let is_browsed =
+                message.is_some_and(|it| is_browsed(cx, key, id, place, it, turn.now.wall));
+            if let Some(record) = is_browsed.then(|| entry.decode(&mut addresses)).flatten() {
+                show_browser(cx, key, id, record.message, turn);
+            }
+        }
+        let resume = entries.resume();
+        let to = InPage {
+            page: page_id,
+            index: if last { index.max(end) } else { index },
+            offset: resume.offset,
+        };
+        let at_least = if last { 0 } else { resume.at_least as u64 };
+        self.browse_from(cx, key, id, to, at_least);
+    }
+
+    /// A part of a page cannot be read: its browsers go on behind what is in the file. What is lost by it is said when the
+    /// queue itself comes to it.
+    pub(crate) fn browse_past(
+        &mut self,
+        cx: &mut Context,
+        page_id: PageId,
+        browsers: &[(QueueId, ConsumerKey)],
+    ) {
+        let page = cx.state.pages.get(page_id);
+        let end = page.map_or(u32::MAX, |page| page.in_file);
+        for (id, key) in browsers {
+            let to = InPage {
+                page: page_id,
+                index: end,
+                offset: 0,
+            };
+            self.browse_from(cx, *key, *id, to, 0);
+        }
+    }
+
+    /// So many browsers have read: others may.
+    pub(crate) fn finish_browser_reads(&mut self, read: usize) {
+        self.browsing.reading -= read;
+        let free = READING.saturating_sub(self.browsing.reading);
+        let held = self.browsing.held.len().min(free);
+        let next = self.browsing.held.drain(..held);
+        self.browsing.line.extend(next);
+    }
+
+    /// How many browsers wait for a page read.
+    pub(crate) fn browser_reads(&self) -> usize {
+        self.browsing.reading
+    }
+
+    /// A browser has looked up to that place, and goes on.
+    fn browse_from(
+        &mut self,
+        cx: &mut Context,
+        key: ConsumerKey,
+        id: QueueId,
+        to: InPage,
+        at_least: u64,
+    ) {
+        let queue = cx.state.queues.get_mut(id);
+        if let Some(browser) = queue.and_then(|queue| queue.browsers.get_mut(&key)) {
+            browser.page = to;
+            browser.at_least = at_least;
+            browser.busy = false;
+            self.schedule_browser(cx, key, id);
+        }
+    }
+}
+
+/// Shows a browser what stands before that message without being in a page. Whether it has credit left.
+pub(super) fn browse_up_to(
+    cx: &mut Context,
+    key: ConsumerKey,
+    id: QueueId,
+    up_to: MessageId,
+    turn: &mut Turn<'_>,
+) -> bool {
+    let queue = cx.state.queues.get_mut(id);
+    queue.is_some_and(|it| it.browse_behind_pages(key, up_to, turn.now.wall, turn.events))
+}
+
+/// Whether a browser wants to see a message of a page, and may: it is left for the queue, with nobody, and its time
+/// has come.
+fn is_browsed(
+    cx: &mut Context,
+    key: ConsumerKey,
+    id: QueueId,
+    (page, index): (PageId, u32),
+    message: &Message,
+    wall: u64,
+) -> bool {
+    let share = cx.state.pages.get(page).and_then(|page| page.share(id));
+    let Some(share) = share.filter(|share| share.pending.contains(index)) else {
+        return false;
+    };
+    let mark = share.marks.get(&index);
+    let is_due = mark.is_none_or(|mark| mark.scheduled <= wall);
+    let origin = origin_of(cx, PagePlace { page, index });
+    let Some(queue) = cx.state.queues.get_mut(id) else {
+        return false;
+    };
+    let entry = queue.entries.get(&message.id);
+    let is_free = entry.is_none_or(|it| matches!(it.place, Place::Ready | Place::Ahead));
+    let browser = queue.browsers.get_mut(&key);
+    browser.is_some_and(|it| it.looks_for(message, origin, key.0, wall)) && is_due && is_free
+}
+
+fn show_browser(
+    cx: &mut Context,
+    key: ConsumerKey,
+    id: QueueId,
+    message: Arc<Message>,
+    turn: &mut Turn<'_>,
+) {
+    let queue = cx.state.queues.get_mut(id);
+    let browser = queue.and_then(|queue| queue.browsers.get_mut(&key));
+    turn.events
+        .extend(browser.map(|browser| browser.show(key, message)));
+}

@@ -1,0 +1,301 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Opens and closes consumers.
+
+use hind_model::address::name::split_fqqn;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::{ConsumerOpen, Outcome, Subscription};
+use hind_model::event::Refusal;
+use hind_model::id::{ConnectionId, ConsumerId, QueueId, SubscriptionId};
+use hind_model::selector::Selector;
+
+use super::Consumers;
+use super::mqtt_subscription::{
+    admit_subscription, confirm_subscription, lacks_client_session, store_subscription,
+};
+use super::settle::settle_messages;
+use super::source::{filter_for, find_source};
+use crate::consumer_key::ConsumerKey;
+use crate::context::Context;
+use crate::gate::Held;
+use crate::paging::non_destructive::restart_depaging;
+use crate::paging::search::forget_left_behind;
+use crate::queue::browse::Browser;
+use crate::queue::consumer::{Consumer, Settled};
+use crate::queue_operation::packet_id::deliver_reserved;
+use crate::routing::Router;
+use crate::turn::Turn;
+
+impl Consumers {
+    /// A client wants to consume.
+    pub(crate) fn open_consumer(
+        &mut self,
+        router: &mut Router,
+        from: ConnectionId,
+        id: ConsumerId,
+        open: &ConsumerOpen,
+        turn: &mut Turn<'_>,
+    ) {
+        let ticket = open.ticket;
+        if let Err(refusal) = admit_subscription(&router.cx, from, open) {
+            return router.cx.answer(from, Some(ticket), Err(refusal), turn);
+        }
+        let keeping = store_subscription(&mut router.cx, from, open, turn);
+        let subscription = keeping.as_ref().map(|keeping| keeping.id);
+        let end = self.try_open_consumer(router, from, id, open, turn);
+        let opened = end.as_ref().ok().copied();
+        if let Some(keeping) = keeping {
+            confirm_subscription(&mut router.cx, from, keeping, opened, turn);
+        }
+        if let Some(queue) = opened {
+            self.configure_consumer(&mut router.cx, (from, id), queue, open, subscription);
+        }
+        router.cx.answer(from, Some(ticket), end.map(|_| ()), turn);
+        if let Some(queue) = opened {
+            let position = router.cx.last_position(from);
+            if router.cx.gate.is_open(position) {
+                self.activate_consumer(&mut router.cx, (from, id), queue, turn);
+            } else {
+                router
+                    .cx
+                    .gate
+                    .hold(position, Held::Consumer((from, id), queue));
+            }
+        }
+    }
+
+    /// From now on the consumer may be given messages.
+    pub(crate) fn activate_consumer(
+        &mut self,
+        cx: &mut Context,
+        key: ConsumerKey,
+        queue: QueueId,
+        turn: &mut Turn<'_>,
+    ) {
+        if self.activate_browser(cx, key, queue) {
+            return;
+        }
+        let Some(of) = cx.state.queues.get_mut(queue) else {
+            return;
+        };
+        let Some(consumer) = of.consumers.get_mut(&key) else {
+            return;
+        };
+        consumer.active = true;
+        of.changed(key);
+        cx.mark_dirty(queue);
+        deliver_reserved(cx, key, queue, turn);
+    }
+
+    /// A client wants to go on consuming on other terms.
+    pub(crate) fn reopen_consumer(
+        &mut self,
+        cx: &mut Context,
+        from: ConnectionId,
+        id: ConsumerId,
+        open: &ConsumerOpen,
+        turn: &mut Turn<'_>,
+    ) {
+        let client = cx.clients.get(from);
+        let queue = client.and_then(|client| client.consumers.get(&id)).copied();
+        let end = match queue {
+            None => Err(Refusal::Unknown("consumer")),
+            Some(_) if lacks_client_session(cx, from, open) => {
+                Err(Refusal::Unknown("client session"))
+            }
+            Some(queue) => {
+                let keeping = store_subscription(cx, from, open, turn);
+                let subscription = keeping.as_ref().map(|keeping| keeping.id);
+                if let Some(keeping) = keeping {
+                    confirm_subscription(cx, from, keeping, Some(queue), turn);
+                }
+                self.configure_consumer(cx, (from, id), queue, open, subscription);
+                cx.mark_dirty(queue);
+                Ok(())
+            }
+        };
+        cx.answer(from, Some(open.ticket), end, turn);
+    }
+
+    /// What a consumer is given, and how it settles it.
+    pub(crate) fn configure_consumer(
+        &mut self,
+        cx: &mut Context,
+        key: ConsumerKey,
+        queue_id: QueueId,
+        open: &ConsumerOpen,
+        subscription: Option<SubscriptionId>,
+    ) {
+        let session = cx.client_session_of(key.0);
+        let client_id = session
+            .and_then(|id| cx.state.client_sessions.get(id))
+            .map(|session| session.client_id.clone());
+        let Some(queue) = cx.state.queues.get_mut(queue_id) else {
+            return;
+        };
+        let is_shared = queue.is_shared();
+        let Some(consumer) = queue.consumers.get_mut(&key) else {
+            return;
+        };
+        consumer.settling = open.settling;
+        consumer.client_session = session;
+        consumer.subscription = subscription;
+        if session.is_some() && !is_shared {
+            queue.excludes = client_id.filter(|_| open.no_local);
+        }
+        if open.retained {
+            let pattern = open.address.clone();
+            self.copies.begin(queue_id, pattern, subscription);
+        }
+    }
+
+    pub(crate) fn try_open_consumer(
+        &mut self,
+        router: &mut Router,
+        from: ConnectionId,
+        id: ConsumerId,
+        open: &ConsumerOpen,
+        turn: &mut Turn<'_>,
+    ) -> Result<QueueId, Refusal> {
+        if lacks_client_session(&router.cx, from, open) {
+            return Err(Refusal::Unknown("client session"));
+        }
+        let client = router
+            .cx
+            .clients
+            .get(from)
+            .ok_or(Refusal::Unknown("client"))?;
+        if client.consumers.contains_key(&id) {
+            return Err(Refusal::Unknown("free consumer id"));
+        }
+        if client.consumers.len() >= router.cx.settings.limits.consumers {
+            return Err(Refusal::LimitReached("consumers of one connection"));
+        }
+        let session = client.sessions.get(&open.session);
+        let stopped = session.is_some_and(|session| session.stopped);
+        let selector = Selector::parse(&open.selector)
+            .map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
+        let queue_id = find_source(router, from, open, turn)?;
+        let has_client_session = router.cx.client_session_of(from);
+        let own_subscription = router
+            .cx
+            .state
+            .queues
+            .get(queue_id)
+            .is_some_and(|queue| *queue.record.filter == *filter_for(&router.cx, from, open));
+        let queue = router
+            .cx
+            .state
+            .queues
+            .get_mut(queue_id)
+            .ok_or_else(|| Refusal::QueueMissing(open.address.clone()))?;
+        // A subscription that nobody else reads is not looked at but read: what is on it would stay there.
+        let is_subscription = open.subscription != Subscription::Existing
+            && queue.routing() == RoutingType::Multicast
+            && split_fqqn(&open.address).1.is_none();
+        if open.browse && !is_subscription {
+            let selector = selector.filter(|_| !own_subscription);
+            queue
+                .browsers
+                .insert((from, id), Browser::new(open, selector));
+            if let Some(client) = router.cx.clients.get_mut(from) {
+                client.consumers.insert(id, queue_id);
+                client.no_local |= open.no_local;
+            }
+            return Ok(queue_id);
+        }
+        if queue
+            .options
+            .max_consumers
+            .is_some_and(|max| queue.consumers.len() >= max as usize)
+        {
+            return Err(Refusal::MaxConsumers(queue.name().clone()));
+        }
+        let selector = if own_subscription { None } else { selector };
+        // What the client of a client session publishes does not enter its queue: it would stay there.
+        let no_local = open.no_local && (has_client_session.is_none() || queue.is_shared());
+        let mut consumer =
+            Consumer::new(open.session, selector, no_local, open.priority, open.credit);
+        consumer.since = turn.now.wall;
+        consumer.stopped = stopped;
+        let alone = queue.consumers.is_empty() && queue.routing() == RoutingType::Multicast;
+        queue.no_local_of = (alone && no_local).then_some(from);
+        queue.add_consumer((from, id), consumer);
+        queue.await_others(turn.now.wall);
+        queue.unused_since = None;
+        if let Some(client) = router.cx.clients.get_mut(from) {
+            client.consumers.insert(id, queue_id);
+            client.no_local |= open.no_local;
+        }
+        router.cx.set_alarm(queue_id);
+        self.start_slow_checks(&mut router.cx, queue_id, turn.now.monotonic);
+        restart_depaging(&mut router.cx, queue_id);
+        router.notify_of_consumer((from, id), queue_id, None, turn);
+        Ok(queue_id)
+    }
+}
+
+/// A consumer leaves: in order, and what it had counts as not delivered; or by a broken connection (`failed`),
+/// and it counts as an attempt, so that a message that kills its consumers ends in the dead-letter address.
+pub(crate) fn close_consumer(
+    router: &mut Router,
+    key: ConsumerKey,
+    failed: bool,
+    turn: &mut Turn<'_>,
+) {
+    let Some(queue_id) = router
+        .cx
+        .clients
+        .get_mut(key.0)
+        .and_then(|client| client.consumers.remove(&key.1))
+    else {
+        return;
+    };
+    let Some(queue) = router.cx.state.queues.get_mut(queue_id) else {
+        return;
+    };
+    queue.browsers.remove(&key);
+    let Some(mut consumer) = queue.remove_consumer(key) else {
+        return;
+    };
+    let unsettled = consumer.unsettled.drain();
+    queue.no_local_of = None;
+    router.notify_of_consumer(key, queue_id, Some(&consumer), turn);
+    let outcome = if failed {
+        Outcome::Failed
+    } else {
+        Outcome::Released
+    };
+    leave_queue(router, Some(key.0), queue_id, unsettled, outcome, turn);
+}
+
+/// Somebody has left a queue for good: what he had gets this outcome, and the queue may go with him.
+pub(crate) fn leave_queue(
+    router: &mut Router,
+    from: Option<ConnectionId>,
+    queue_id: QueueId,
+    unsettled: Settled,
+    outcome: Outcome,
+    turn: &mut Turn<'_>,
+) {
+    let Some(queue) = router.cx.state.queues.get_mut(queue_id) else {
+        return;
+    };
+    let last = queue.is_deserted();
+    let (temporary, purge) = (queue.temporary, queue.options.purge_on_no_consumers);
+    let name = queue.name().clone();
+    if last {
+        queue.unused_since = Some(turn.now.wall);
+    }
+    let shared = router.cx.state.client_sessions.sharing(&name);
+    if last && temporary && shared == 0 {
+        router.delete_queue(from, queue_id, turn);
+        return;
+    }
+    let unsettled = queue.taken_of(unsettled, outcome);
+    settle_messages(router, from, queue_id, &unsettled, outcome, false, turn);
+    forget_left_behind(&mut router.cx, queue_id);
+    if last && purge {
+        router.purges.purge_queue(&mut router.cx, queue_id, turn);
+    }
+    router.cx.mark_dirty(queue_id);
+}

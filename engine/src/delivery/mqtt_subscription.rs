@@ -1,0 +1,147 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Stores the subscription of an MQTT session before its queue is created, so that a crash leaves no queue without an owner.
+
+use std::sync::Arc;
+
+use hind_model::command::{ConsumerOpen, Settling, Subscription};
+use hind_model::event::Refusal;
+use hind_model::id::{ConnectionId, MessageId, QueueId, SubscriptionId};
+
+use crate::context::Context;
+use crate::routing::Router;
+use crate::storage::record::{Record, SubscriptionRecord};
+use crate::turn::Turn;
+
+const FULL: Refusal = Refusal::LimitReached("bytes of client sessions");
+
+/// What was written of a subscription before its consumer was opened.
+#[derive(Debug)]
+pub(crate) struct Keeping {
+    pub id: SubscriptionId,
+    before: Option<SubscriptionRecord>,
+}
+
+/// Whether a consumer asks for what only a client session has, and has none.
+pub(super) fn lacks_client_session(cx: &Context, from: ConnectionId, open: &ConsumerOpen) -> bool {
+    let needs = matches!(open.settling, Settling::ByPacket(_)) || open.kept.is_some();
+    needs && cx.client_session_of(from).is_none()
+}
+
+/// Remembers a subscription that is about to be opened, if its session is kept.
+pub(super) fn store_subscription(
+    cx: &mut Context,
+    from: ConnectionId,
+    open: &ConsumerOpen,
+    turn: &mut Turn<'_>,
+) -> Option<Keeping> {
+    let kept = open.kept.as_deref()?;
+    let session = cx.client_session_of(from)?;
+    if !cx.state.client_sessions.get(session)?.kept {
+        return None;
+    }
+    let before = cx.state.client_sessions.subscription(session, &kept.filter);
+    let before = before.cloned();
+    let (queue, shared) = match &open.subscription {
+        Subscription::Existing | Subscription::Temporary => (Arc::from(""), false),
+        Subscription::Named { queue, shared, .. } => (queue.clone(), *shared),
+    };
+    let id = match &before {
+        Some(before) => before.id,
+        None => SubscriptionId(cx.new_id(turn)),
+    };
+    let record = SubscriptionRecord {
+        id,
+        session,
+        queue,
+        shared,
+        subscription: kept.clone(),
+        owed: match open.retained {
+            true => Some(Vec::new()),
+            false => before.as_ref().and_then(|before| before.owed.clone()),
+        },
+    };
+    if before.as_ref() != Some(&record) {
+        cx.commit(Some(from), &[Record::Subscription(record)], true, turn);
+    }
+    Some(Keeping { id, before })
+}
+
+/// The consumer reads this queue, or could not be opened: then what was written is taken back.
+pub(super) fn confirm_subscription(
+    cx: &mut Context,
+    from: ConnectionId,
+    keeping: Keeping,
+    opened: Option<QueueId>,
+    turn: &mut Turn<'_>,
+) {
+    let Some(mut record) = cx.state.client_sessions.subscription_record(keeping.id) else {
+        return;
+    };
+    let queue = opened.map(|queue| cx.state.queues.get(queue).map(|of| of.name().clone()));
+    let again = match (queue, keeping.before) {
+        (Some(name), _) if name.as_ref() == Some(&record.queue) => return,
+        (Some(_), _) => {
+            // A queue that was there before and stays: an anycast one, or that of an FQQN.
+            record.queue = Arc::from("");
+            record.owed = None;
+            Record::Subscription(record)
+        }
+        (None, Some(before)) => Record::Subscription(before),
+        (None, None) => Record::SubscriptionRemoved(keeping.id),
+    };
+    cx.commit(Some(from), &[again], true, turn);
+}
+
+/// A subscription that outlives its connection reads a queue that was to go with its consumers: from now on it stays, and
+/// what comes to it is in the log. What is on it was for others, and lasts as long as the broker runs: in memory, and in
+/// the pages there are, which take nothing more.
+pub(super) fn make_queue_durable(
+    router: &mut Router,
+    from: ConnectionId,
+    id: QueueId,
+    turn: &mut Turn<'_>,
+) {
+    let logged_from = MessageId(router.cx.new_id(turn));
+    let queue = router.cx.state.queues.get_mut(id);
+    let Some(queue) = queue.filter(|queue| queue.temporary) else {
+        return;
+    };
+    queue.temporary = false;
+    if queue.durable {
+        return;
+    }
+    queue.durable = true;
+    queue.logged_from = logged_from;
+    let record = Record::Queue(queue.record.clone());
+    let address = router.cx.state.addresses.get(queue.address_id());
+    if let Some(open) = address.and_then(|address| address.paging.open) {
+        router.pages.close_page(&mut router.cx, open);
+    }
+    router.cx.commit(Some(from), &[record], true, turn);
+}
+
+pub(crate) fn check_session_memory(cx: &Context) -> Result<(), Refusal> {
+    let taken = cx.state.client_sessions.memory();
+    if taken < cx.settings.limits.client_session_bytes {
+        Ok(())
+    } else {
+        Err(FULL)
+    }
+}
+
+/// Whether there is room for the subscription, if it is a new one that outlives its connection.
+pub(super) fn admit_subscription(
+    cx: &Context,
+    from: ConnectionId,
+    open: &ConsumerOpen,
+) -> Result<(), Refusal> {
+    let sessions = &cx.state.client_sessions;
+    let session = cx.client_session_of(from);
+    let session = session.filter(|id| sessions.get(*id).is_some_and(|session| session.kept));
+    if let (Some(kept), Some(session)) = (&open.kept, session)
+        && sessions.subscription(session, &kept.filter).is_none()
+    {
+        check_session_memory(cx)?;
+    }
+    Ok(())
+}

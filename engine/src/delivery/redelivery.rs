@@ -1,0 +1,250 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Redelivery with a delay, dead-lettering after the last attempt, and expiry (manual, chapter Message Redelivery and
+//! Undelivered Messages).
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use hind_model::address::settings::AddressSettings;
+use hind_model::id::{ConnectionId, MessageId, QueueId};
+
+use crate::context::Context;
+use crate::notice::Notice;
+use crate::queue_operation::remove::remove_message;
+use crate::routing::Router;
+use crate::routing::undelivered::{Cause, copy_of};
+use crate::storage::record::{Mark, Record};
+use crate::turn::{Turn, Unit};
+
+/// What became of such a message.
+#[derive(Debug)]
+enum Fate {
+    /// It is at that address now.
+    Copied(Arc<str>),
+    /// It is gone: no address is configured, or nothing takes messages at the one that is.
+    Dropped(Option<Arc<str>>),
+}
+
+/// A delivery has failed: the message waits its redelivery delay, or is dead.
+pub(super) fn redeliver(
+    router: &mut Router,
+    from: Option<ConnectionId>,
+    queue_id: QueueId,
+    message: MessageId,
+    turn: &mut Turn<'_>,
+) {
+    let Some(settings) = settings_of_queue(&router.cx, queue_id) else {
+        return;
+    };
+    let Some(queue) = router.cx.state.queues.get_mut(queue_id) else {
+        return;
+    };
+    let Some(entry) = queue.entry(message) else {
+        return;
+    };
+    let attempts = entry.attempts + 1;
+    let logs = queue.logs(&entry.message);
+    let paged = entry.paged;
+    let was_scheduled = entry.scheduled != 0;
+    if settings
+        .max_delivery_attempts
+        .is_some_and(|max| max > 0 && attempts >= max)
+    {
+        dead_letter(router, from, queue_id, message, turn);
+        return;
+    }
+    queue.hold(message);
+    let delay = redelivery_delay(&settings, attempts, router.cx.random.number());
+    let at = if delay.is_zero() {
+        0
+    } else {
+        turn.now.wall.saturating_add(millis(delay))
+    };
+    let mut unit = Unit::new();
+    let counts = router
+        .cx
+        .settings
+        .max_redelivery_records
+        .is_none_or(|max| attempts <= max);
+    let waits = at != 0 || was_scheduled;
+    match paged {
+        Some(place) if counts || waits => unit.push(Record::PageMark {
+            queue: queue_id,
+            place,
+            message,
+            mark: Mark {
+                count: attempts,
+                scheduled: at,
+            },
+        }),
+        Some(_) => {}
+        None => {
+            unit.extend(counts.then_some(Record::DeliveryCount {
+                queue: queue_id,
+                message,
+                count: attempts,
+            }));
+            unit.extend(waits.then_some(Record::Scheduled {
+                queue: queue_id,
+                message,
+                at,
+            }));
+        }
+    }
+    if logs {
+        router.cx.commit(from, &unit, false, turn);
+    }
+    if let Some(entry) = router
+        .cx
+        .state
+        .queues
+        .get_mut(queue_id)
+        .and_then(|queue| queue.entry_mut(message))
+    {
+        entry.attempts = attempts;
+        entry.scheduled = at;
+    }
+    router.cx.make_ready(queue_id, message, turn.now);
+}
+
+/// The message has used up its attempts, or its consumer wants it never to come back.
+pub(crate) fn dead_letter(
+    router: &mut Router,
+    from: Option<ConnectionId>,
+    queue_id: QueueId,
+    message: MessageId,
+    turn: &mut Turn<'_>,
+) {
+    let Some(queue) = router.cx.state.queues.get(queue_id) else {
+        return;
+    };
+    let Some(entry) = queue.entry(message) else {
+        return;
+    };
+    let attempts = entry.attempts + 1;
+    let queue = queue.name().clone();
+    let notice = match move_undelivered(router, from, queue_id, message, Cause::Dead, turn) {
+        Some(Fate::Copied(address)) => Some(Notice::DeadLettered {
+            queue,
+            address,
+            message,
+            attempts,
+        }),
+        Some(Fate::Dropped(dead_letter_address)) => {
+            first_dropped(&mut router.cx, queue_id, Cause::Dead).map(|queue| {
+                Notice::DroppedAfterAttempts {
+                    queue,
+                    message,
+                    attempts,
+                    dead_letter_address,
+                }
+            })
+        }
+        None => None,
+    };
+    turn.notices.extend(notice);
+}
+
+/// The message has expired.
+pub(crate) fn expire_message(
+    router: &mut Router,
+    queue_id: QueueId,
+    message: MessageId,
+    turn: &mut Turn<'_>,
+) {
+    let fate = move_undelivered(router, None, queue_id, message, Cause::Expired, turn);
+    if let Some(Fate::Dropped(expiry_address)) = fate
+        && let Some(queue) = first_dropped(&mut router.cx, queue_id, Cause::Expired)
+    {
+        turn.notices.push(Notice::DroppedExpired {
+            queue,
+            expiry_address,
+        });
+    }
+}
+
+/// A message has been dropped. The queue's name, if it was the first of its address: it is said once, not for each
+/// of a million.
+fn first_dropped(cx: &mut Context, queue: QueueId, cause: Cause) -> Option<Arc<str>> {
+    let queue = cx.state.queues.get(queue)?;
+    let address = cx.state.addresses.get_mut(queue.address_id())?;
+    let dropped = match cause {
+        Cause::Dead => &mut address.dropped_dead,
+        Cause::Expired => &mut address.dropped_expired,
+    };
+    *dropped += 1;
+    (*dropped == 1).then(|| queue.name().clone())
+}
+
+/// Moves a message to the dead-letter or expiry address, in one unit; where there is none, or nothing takes it
+/// there, it is dropped. Nothing if the message is not there.
+fn move_undelivered(
+    router: &mut Router,
+    from: Option<ConnectionId>,
+    queue_id: QueueId,
+    message: MessageId,
+    cause: Cause,
+    turn: &mut Turn<'_>,
+) -> Option<Fate> {
+    let queue = router.cx.state.queues.get(queue_id)?;
+    let entry = queue.entry(message)?;
+    let (original, from_address) = (entry.message.clone(), queue.address.clone());
+    let settings = router.undelivered_settings(queue, &original, cause);
+    let expired = (cause == Cause::Expired).then_some(turn.now.wall);
+    let copy = copy_of(&original, Some(queue.name()), expired);
+    let routed = router
+        .undelivered_target(&settings, &original, &from_address, cause, turn)
+        .map(|(target, name)| (router.route_copy(copy, target, name.clone(), turn), name));
+    let mut unit = Unit::new();
+    if let Some((routed, _)) = &routed {
+        routed.records(&mut unit);
+    }
+    remove_message(
+        &mut router.cx,
+        queue_id,
+        message,
+        cause.departure(),
+        &mut unit,
+        turn,
+    );
+    router.cx.commit(from, &unit, true, turn);
+    let Some((routed, name)) = routed else {
+        let named = cause.address(&settings);
+        return Some(Fate::Dropped(named.map(Arc::from)));
+    };
+    let reached = routed.reaches_a_queue();
+    router.arrive(from, routed, turn);
+    Some(if reached {
+        Fate::Copied(name)
+    } else {
+        Fate::Dropped(Some(name))
+    })
+}
+
+fn settings_of_queue(cx: &Context, queue: QueueId) -> Option<Arc<AddressSettings>> {
+    let queue = cx.state.queues.get(queue)?;
+    Some(cx.state.addresses.get(queue.address_id())?.settings.clone())
+}
+
+/// The wait before attempt `attempts + 1`: `redelivery-delay` × multiplier for each attempt after the first, within
+/// `max-redelivery-delay`, spread by the collision-avoidance factor.
+fn redelivery_delay(settings: &AddressSettings, attempts: u32, random: u64) -> Duration {
+    let mut delay = settings.redelivery_delay;
+    let max = settings.max_redelivery_delay;
+    for _ in 1..attempts.min(64) {
+        delay = settings.redelivery_delay_multiplier.times(delay);
+        if delay >= max {
+            break;
+        }
+    }
+    let spread = settings.redelivery_collision_avoidance_factor.times(delay);
+    if !spread.is_zero() {
+        let part = Duration::from_millis(random % (2 * millis(spread)).max(1));
+        delay = (delay + part).saturating_sub(spread);
+    }
+    if max.is_zero() { delay } else { delay.min(max) }
+}
+
+fn millis(duration: Duration) -> u64 {
+    u64::try_from(duration.as_millis()).unwrap_or(u64::MAX)
+}

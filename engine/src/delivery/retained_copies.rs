@@ -1,0 +1,169 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Copies retained messages to the queue of a new subscription, a bounded number per turn and only while the queue is short.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use hind_model::id::{MessageId, QueueId, SubscriptionId};
+use hind_model::message::{Message, properties};
+
+use super::Consumers;
+use crate::address::wildcard::Cursor;
+use crate::context::Context;
+use crate::routing::{Routed, Router, Target};
+use crate::storage::record::Record;
+use crate::turn::{Turn, Unit};
+
+/// A queue gets no further copies while so many messages wait on it.
+const WAITING: usize = 1_024;
+/// Nodes of the tree looked at for one queue in one go.
+const LOOKS: usize = 512;
+
+/// Queues that are still to be given copies.
+#[derive(Debug, Default)]
+pub(crate) struct Copies {
+    by_queue: BTreeMap<QueueId, Search>,
+}
+
+/// How far the search for a queue has come.
+#[derive(Clone, Debug)]
+struct Search {
+    pattern: Arc<str>,
+    after: Option<Cursor>,
+    /// Whose copies they are, if the log knows of it: then it knows how far the search has come, too.
+    subscription: Option<SubscriptionId>,
+}
+
+impl Copies {
+    /// The queue is to be given copies of what matches the address `pattern`, from the beginning.
+    pub fn begin(
+        &mut self,
+        queue: QueueId,
+        pattern: Arc<str>,
+        subscription: Option<SubscriptionId>,
+    ) {
+        let search = Search {
+            pattern,
+            after: None,
+            subscription,
+        };
+        self.by_queue.insert(queue, search);
+    }
+
+    pub fn is_empty(&self) -> bool {
+        self.by_queue.is_empty()
+    }
+}
+
+impl Consumers {
+    /// Whether a queue could be given more copies now.
+    pub(crate) fn can_copy(&self, cx: &Context) -> bool {
+        let mut queues = self.copies.by_queue.keys();
+        queues.any(|queue| accepts_copies(cx, *queue))
+    }
+
+    /// After replay: searches that the log has seen begin and not end go on.
+    pub(crate) fn resume_copies(&mut self, cx: &mut Context) {
+        for record in cx.state.client_sessions.subscriptions() {
+            let queue = cx.state.queues.named(&record.queue);
+            let (Some(queue), Some(words)) = (queue, &record.owed) else {
+                continue;
+            };
+            let search = Search {
+                pattern: queue.address.clone(),
+                after: (!words.is_empty()).then(|| Cursor(words.clone())),
+                subscription: Some(record.id),
+            };
+            self.copies.by_queue.insert(queue.id(), search);
+        }
+    }
+
+    /// Gives queues a portion of the copies they are still to get.
+    pub(crate) fn copy_retained(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+        let queues: Vec<QueueId> = self.copies.by_queue.keys().copied().collect();
+        for queue in queues {
+            if !accepts_copies(&router.cx, queue) {
+                continue;
+            }
+            let Some(mut search) = self.copies.by_queue.remove(&queue) else {
+                continue;
+            };
+            if router.cx.state.queues.get(queue).is_none() {
+                continue;
+            }
+            let retained = &router.cx.state.retained;
+            let (found, after) = retained.search(&search.pattern, search.after.as_ref(), LOOKS);
+            copy_to(router, queue, &found, &search, after.as_ref(), turn);
+            if after.is_some() {
+                search.after = after;
+                self.copies.by_queue.insert(queue, search);
+            }
+        }
+    }
+}
+
+fn accepts_copies(cx: &Context, queue: QueueId) -> bool {
+    let queue = cx.state.queues.get(queue);
+    queue.is_none_or(|queue| queue.len() < WAITING)
+}
+
+/// Copies and the place up to which there are some become durable together: after a crash none is missing, and none
+/// comes again.
+fn copy_to(
+    router: &mut Router,
+    queue: QueueId,
+    found: &[MessageId],
+    search: &Search,
+    after: Option<&Cursor>,
+    turn: &mut Turn<'_>,
+) {
+    let (mut copies, mut unit) = (Vec::new(), Unit::new());
+    for id in found {
+        let message = retained_now(&router.cx, *id, turn.now.wall);
+        let copy = message.and_then(|message| copy_for(router, queue, &message, turn));
+        copies.extend(copy);
+    }
+    copies.iter().for_each(|copy| copy.records(&mut unit));
+    let subscription = search.subscription;
+    let record =
+        subscription.and_then(|id| router.cx.state.client_sessions.subscription_record(id));
+    if let Some(mut record) = record.filter(|record| record.owed.is_some()) {
+        record.owed = after.map(|cursor| cursor.0.clone());
+        unit.push(Record::Subscription(record));
+    }
+    router.cx.commit(None, &unit, false, turn);
+    for copy in copies {
+        router.arrive(None, copy, turn);
+    }
+}
+
+fn copy_for(
+    router: &mut Router,
+    id: QueueId,
+    message: &Message,
+    turn: &mut Turn<'_>,
+) -> Option<Routed> {
+    let mut copy = message.clone();
+    if let Some(published) = &mut copy.published {
+        published.stored = true;
+    }
+    if copy.properties.get(properties::DUPLICATE_ID).is_some() {
+        let without = copy.properties.without(&[properties::DUPLICATE_ID]);
+        copy.properties = without.finish();
+    }
+    let queue = router.cx.state.queues.get(id)?;
+    if queue.is_excluded(&copy) || !queue.accepts(&copy, || None) {
+        return None;
+    }
+    let target = Target {
+        address: queue.address_id(),
+        queue: Some(id),
+    };
+    Some(router.route_to(copy.into(), target, None, None, turn))
+}
+
+/// The retained message of that number, unless its time is over.
+fn retained_now(cx: &Context, id: MessageId, wall: u64) -> Option<Arc<Message>> {
+    let message = cx.state.retained.get(id)?;
+    (!message.is_expired(wall)).then(|| message.clone())
+}

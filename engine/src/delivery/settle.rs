@@ -1,0 +1,175 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Applies the outcome of deliveries: acknowledged, released, failed or rejected.
+
+use hind_model::command::{Deliveries, Outcome, Settle, Settling};
+use hind_model::event::Refusal;
+use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, QueueId};
+
+use super::redelivery::{dead_letter, expire_message, redeliver};
+use crate::consumer_key::ConsumerKey;
+use crate::context::Context;
+use crate::queue::consumer::Settled;
+use crate::queue::tally::Departure;
+use crate::queue_operation::purge::purge_returned;
+use crate::queue_operation::remove::remove_messages;
+use crate::routing::Router;
+use crate::turn::Turn;
+
+/// Applies a consumer's outcome outside a transaction.
+///
+/// # Errors
+/// The consumer or its deliveries are unknown.
+pub(crate) fn try_settle(
+    router: &mut Router,
+    from: ConnectionId,
+    id: ConsumerId,
+    settle: Settle,
+    turn: &mut Turn<'_>,
+) -> Result<(), Refusal> {
+    let queue = consumer_queue(&router.cx, (from, id))?;
+    let Some(messages) = take_deliveries(&mut router.cx, (from, id), queue, settle, turn.now.wall)?
+    else {
+        return Ok(());
+    };
+    if router.cx.settings.audit.message && settle.outcome == Outcome::Accepted {
+        router.cx.audit_acknowledged(from, queue, &messages, turn);
+    }
+    let confirmed = settle.ticket.is_some();
+    settle_messages(
+        router,
+        Some(from),
+        queue,
+        &messages,
+        settle.outcome,
+        confirmed,
+        turn,
+    );
+    // The limit of unsettled deliveries may have held the consumer back.
+    router.cx.mark_dirty(queue);
+    Ok(())
+}
+
+/// The queue of a consumer, or the refusal for an unknown one.
+pub(crate) fn consumer_queue(cx: &Context, (from, id): ConsumerKey) -> Result<QueueId, Refusal> {
+    let client = cx.clients.get(from).ok_or(Refusal::Unknown("client"))?;
+    let queue = client.consumers.get(&id).copied();
+    queue.ok_or(Refusal::Unknown("consumer"))
+}
+
+/// Removes deliveries from their consumer, and returns the messages that the outcome applies to. `None` for a browser,
+/// which holds no message.
+pub(crate) fn take_deliveries(
+    cx: &mut Context,
+    key: ConsumerKey,
+    queue: QueueId,
+    settle: Settle,
+    wall: u64,
+) -> Result<Option<Settled>, Refusal> {
+    let queue = cx.state.queues.get_mut(queue);
+    let queue = queue.ok_or(Refusal::Unknown("queue"))?;
+    if queue.browsers.contains_key(&key) {
+        return Ok(None);
+    }
+    let consumer = queue.consumers.get_mut(&key);
+    let consumer = consumer.ok_or(Refusal::Unknown("consumer"))?;
+    let messages = consumer.unsettled.settle(settle.deliveries);
+    if messages.is_empty() {
+        return Err(Refusal::Unknown("delivery"));
+    }
+    if settle.outcome == Outcome::Accepted {
+        consumer.acknowledged += messages.len() as u64;
+        consumer.last_acknowledged = wall;
+    }
+    Ok(Some(queue.taken_of(messages, settle.outcome)))
+}
+
+/// A consumer does not want to be given a message again that it has.
+pub(crate) fn decline_delivery(
+    cx: &mut Context,
+    from: ConnectionId,
+    id: ConsumerId,
+    delivery: DeliveryId,
+) {
+    let client = cx.clients.get(from);
+    let queue = client.and_then(|client| client.consumers.get(&id));
+    let queue = queue.and_then(|queue| cx.state.queues.get_mut(*queue));
+    if let Some(queue) = queue {
+        queue.decline((from, id), delivery);
+    }
+}
+
+/// From now on a consumer says what becomes of each delivery.
+pub(crate) fn settle_by_delivery(cx: &mut Context, key: ConsumerKey) {
+    if let Some(consumer) = cx.consumer_mut(key) {
+        consumer.settling = Settling::ByDelivery;
+    }
+}
+
+/// The branch that deliveries are settled in has been undone meanwhile, and so is what is settled in it.
+pub(crate) fn settle_too_late(
+    router: &mut Router,
+    key: ConsumerKey,
+    queue_id: QueueId,
+    deliveries: Deliveries,
+    turn: &mut Turn<'_>,
+) {
+    let queue = router.cx.state.queues.get_mut(queue_id);
+    let consumer = queue.and_then(|queue| queue.consumers.get_mut(&key));
+    let messages = consumer.map(|consumer| consumer.unsettled.settle(deliveries));
+    let messages = messages.unwrap_or_default();
+    settle_messages(
+        router,
+        None,
+        queue_id,
+        &messages,
+        Outcome::Failed,
+        false,
+        turn,
+    );
+    router.cx.mark_dirty(queue_id);
+}
+
+/// Carries out an outcome for messages nobody else holds. `confirmed`: somebody waits to hear that it is durable.
+pub(crate) fn settle_messages(
+    router: &mut Router,
+    from: Option<ConnectionId>,
+    queue: QueueId,
+    messages: &[MessageId],
+    outcome: Outcome,
+    confirmed: bool,
+    turn: &mut Turn<'_>,
+) {
+    match outcome {
+        Outcome::Accepted => {
+            let why = Departure::Acknowledged;
+            remove_messages(&mut router.cx, from, queue, messages, why, confirmed, turn);
+        }
+        Outcome::Released => release_messages(&mut router.cx, queue, messages, turn),
+        Outcome::Failed => messages
+            .iter()
+            .for_each(|message| redeliver(router, from, queue, *message, turn)),
+        Outcome::Rejected => messages
+            .iter()
+            .for_each(|message| dead_letter(router, from, queue, *message, turn)),
+        Outcome::Expired => messages
+            .iter()
+            .for_each(|message| expire_message(router, queue, *message, turn)),
+    }
+    if matches!(outcome, Outcome::Released | Outcome::Failed) {
+        purge_returned(&mut router.cx, queue, messages, turn);
+    }
+}
+
+fn release_messages(
+    cx: &mut Context,
+    queue_id: QueueId,
+    messages: &[MessageId],
+    turn: &mut Turn<'_>,
+) {
+    for message in messages {
+        if let Some(queue) = cx.state.queues.get_mut(queue_id) {
+            queue.hold(*message);
+        }
+        cx.make_ready(queue_id, *message, turn.now);
+    }
+}

@@ -1,0 +1,94 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Runs the slow consumer checks, and applies `slow-consumer-policy`.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use hind_model::address::settings::{AddressSettings, SlowConsumerPolicy};
+use hind_model::event::Event;
+use hind_model::id::QueueId;
+use hind_model::time::Instant;
+
+use super::Consumers;
+use crate::context::Context;
+use crate::notice::Notice;
+use crate::queue::slow_consumer::{Pace, Rate};
+use crate::routing::Router;
+use crate::turn::Turn;
+
+/// When queues whose consumers may be slow are looked at next.
+#[derive(Debug, Default)]
+pub(crate) struct SlowChecks {
+    due: BTreeSet<(Instant, QueueId)>,
+}
+
+impl SlowChecks {
+    /// When the next one is.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.due.first().map(|(at, _)| *at)
+    }
+}
+
+impl Consumers {
+    /// A consumer has come: if its address says which ones are slow, the queue is looked at from now on.
+    pub(super) fn start_slow_checks(&mut self, cx: &mut Context, id: QueueId, now: Instant) {
+        let Some((settings, _)) = slow_consumer_settings(cx, id) else {
+            return;
+        };
+        let Some(queue) = cx.state.queues.get_mut(id) else {
+            return;
+        };
+        if queue.pace.is_none() {
+            let added = queue.counters.added;
+            queue.pace = Some(Pace { at: now, added });
+            let at = now.after(settings.slow_consumer_check_period);
+            self.slow_checks.due.insert((at, id));
+        }
+    }
+
+    /// Looks at the consumers of queues whose time has come.
+    pub(crate) fn check_slow_consumers(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
+        let now = turn.now.monotonic;
+        while let Some((at, id)) = self.slow_checks.due.first().copied()
+            && at <= now
+        {
+            self.slow_checks.due.remove(&(at, id));
+            let waiting = router.cx.state.message_count(id);
+            let settings = slow_consumer_settings(&router.cx, id);
+            let Some(queue) = router.cx.state.queues.get_mut(id) else {
+                continue;
+            };
+            let Some((settings, least)) = settings.filter(|_| !queue.consumers.is_empty()) else {
+                queue.pace = None;
+                continue;
+            };
+            let name = queue.name().clone();
+            for (consumer, rate) in queue.slow_consumers(least, waiting, now) {
+                turn.notices.push(Notice::SlowConsumer {
+                    queue: name.clone(),
+                    client: consumer.0,
+                    consumer: consumer.1,
+                    expected: least.per_kilosecond(),
+                    actual: rate.per_kilosecond(),
+                });
+                match settings.slow_consumer_policy {
+                    // Every protocol closes the connection then, and its client may come back.
+                    SlowConsumerPolicy::Kill => turn.events.push((consumer.0, Event::Stopping)),
+                    SlowConsumerPolicy::Notify => router.notify_of_slow(consumer, id, turn),
+                }
+            }
+            let at = now.after(settings.slow_consumer_check_period);
+            self.slow_checks.due.insert((at, id));
+        }
+    }
+}
+
+fn slow_consumer_settings(cx: &Context, id: QueueId) -> Option<(Arc<AddressSettings>, Rate)> {
+    let queue = cx.state.queues.get(id)?;
+    let settings = &cx.state.addresses.get(queue.address_id())?.settings;
+    let least = Rate {
+        messages: settings.slow_consumer_threshold?,
+        time: settings.slow_consumer_threshold_measurement_unit.period(),
+    };
+    Some((settings.clone(), least))
+}

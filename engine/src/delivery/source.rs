@@ -1,0 +1,243 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Finds or creates the queue that a new consumer reads, and checks its permissions.
+
+use std::borrow::Cow;
+use std::sync::Arc;
+
+use hind_model::address::name::split_fqqn;
+use hind_model::address::queue_options::QueueOptionsOverrides;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::{ConsumerOpen, Subscription};
+use hind_model::event::Refusal;
+use hind_model::id::{AddressId, ConnectionId, QueueId};
+use hind_model::security::permissions::Permission;
+use hind_model::selector::no_local;
+
+use super::mqtt_subscription::make_queue_durable;
+use crate::context::Context;
+use crate::routing::Router;
+use crate::routing::bindings::NewQueue;
+use crate::turn::Turn;
+
+/// The queue a consumer reads, after checking that the user may consume from it: by its address and its name, not by
+/// what the client calls it.
+pub(super) fn find_source(
+    router: &mut Router,
+    from: ConnectionId,
+    open: &ConsumerOpen,
+    turn: &mut Turn<'_>,
+) -> Result<QueueId, Refusal> {
+    let (address, queue) = split_fqqn(&open.address);
+    if open.subscription == Subscription::Existing {
+        return existing_source(&mut router.cx, from, open);
+    }
+    let routing = match open.routing {
+        None if router.cx.client_session_of(from).is_some() => router.mqtt_routing(address),
+        asked => asked,
+    };
+    if queue.is_some() {
+        return fqqn_source(router, from, open, routing, turn);
+    }
+    if routing != Some(RoutingType::Multicast)
+        && let Some(queue) = router.cx.state.queues.named(address)
+        && queue.routing() == RoutingType::Anycast
+    {
+        let (id, address, name) = (queue.id(), queue.address.clone(), queue.name().clone());
+        router
+            .cx
+            .authorize_queue(from, open.session, permission(open), &address, &name)?;
+        return Ok(id);
+    }
+    let (id, routing) = router.address_for_use(from, open.session, &open.address, routing, turn)?;
+    match routing {
+        RoutingType::Anycast => anycast_source(router, from, open, id, turn),
+        RoutingType::Multicast => subscription_queue(router, from, open, id, turn),
+    }
+}
+
+/// The queue of an FQQN. A multicast queue that this consumer auto-creates gets its selector as the filter.
+fn fqqn_source(
+    router: &mut Router,
+    from: ConnectionId,
+    open: &ConsumerOpen,
+    routing: Option<RoutingType>,
+    turn: &mut Turn<'_>,
+) -> Result<QueueId, Refusal> {
+    router
+        .cx
+        .authorize(from, open.session, permission(open), &open.address)?;
+    let wanted = &open.selector;
+    let id = router.queue_by_fqqn(from, open.session, &open.address, routing, wanted, turn)?;
+    // With another consumer's selector as the filter, this one would miss messages without noticing.
+    if let Some(queue) = router.cx.state.queues.get(id)
+        && queue.record.auto_created
+        && queue.routing() == RoutingType::Multicast
+        && let filter = &*queue.record.filter
+        && !(wanted.is_empty() || filter.is_empty() || filter == wanted)
+    {
+        return Err(Refusal::InvalidSelector(format!(
+            "Queue: {} filter mismatch [{wanted}] is different than existing filter [{filter}]",
+            queue.name()
+        )));
+    }
+    Ok(id)
+}
+
+/// The queue that a consumer names, which has to be there.
+fn existing_source(
+    cx: &mut Context,
+    from: ConnectionId,
+    open: &ConsumerOpen,
+) -> Result<QueueId, Refusal> {
+    let (address, queue) = split_fqqn(&open.address);
+    let existing = cx.state.queues.named(queue.unwrap_or(address));
+    let existing = existing.filter(|of| queue.is_none() || *of.address == *address);
+    let Some(existing) = existing else {
+        return Err(Refusal::QueueMissing(open.address.clone()));
+    };
+    let id = existing.id();
+    let (address, name) = (existing.address.clone(), existing.name().clone());
+    cx.authorize_queue(from, open.session, permission(open), &address, &name)?;
+    Ok(id)
+}
+
+fn anycast_source(
+    router: &mut Router,
+    from: ConnectionId,
+    open: &ConsumerOpen,
+    id: AddressId,
+    turn: &mut Turn<'_>,
+) -> Result<QueueId, Refusal> {
+    let address = router
+        .cx
+        .state
+        .addresses
+        .get(id)
+        .ok_or_else(|| Refusal::AddressMissing(open.address.clone()))?;
+    let is_anycast = |queue: &&QueueId| {
+        router
+            .cx
+            .state
+            .queues
+            .get(**queue)
+            .is_some_and(|queue| queue.routing() == RoutingType::Anycast)
+    };
+    let existing = address.queues.iter().find(is_anycast).copied();
+    if existing.is_none() && !address.settings.auto_create_queues {
+        return Err(Refusal::QueueMissing(open.address.clone()));
+    }
+    let name = existing
+        .and_then(|id| router.cx.state.queues.get(id))
+        .map_or_else(|| open.address.clone(), |queue| queue.name().clone());
+    let permission = permission(open);
+    router
+        .cx
+        .authorize_queue(from, open.session, permission, &open.address, &name)?;
+    if let Some(existing) = existing {
+        return Ok(existing);
+    }
+    router.auto_create_queue(
+        from,
+        open.session,
+        name,
+        (id, RoutingType::Anycast),
+        "",
+        turn,
+    )
+}
+
+fn subscription_queue(
+    router: &mut Router,
+    from: ConnectionId,
+    open: &ConsumerOpen,
+    address: AddressId,
+    turn: &mut Turn<'_>,
+) -> Result<QueueId, Refusal> {
+    let (name, durable, shared) = match &open.subscription {
+        Subscription::Existing => return Err(Refusal::QueueMissing(open.address.clone())),
+        Subscription::Temporary => (Arc::from(router.cx.random.uuid()), false, false),
+        Subscription::Named {
+            queue,
+            durable,
+            shared,
+        } => (queue.clone(), *durable, *shared),
+    };
+    let permission = permission(open);
+    router
+        .cx
+        .authorize_queue(from, open.session, permission, &open.address, &name)?;
+    let filter: Arc<str> = filter_for(&router.cx, from, open).into();
+    if let Some(existing) = router.cx.state.queues.named(&name) {
+        let same = existing.address_id() == address && *existing.record.filter == *filter;
+        if !same || (!shared && !existing.consumers.is_empty()) {
+            return Err(Refusal::SubscriptionInUse(name));
+        }
+        let id = existing.id();
+        if durable {
+            make_queue_durable(router, from, id, turn);
+        }
+        // Whoever made it may not have been told yet that it is there to stay.
+        router.cx.wait_for_everything(from, turn);
+        return Ok(id);
+    }
+    let client = router.cx.clients.get(from);
+    let permission = if durable || client.is_some_and(|client| client.durable_leave) {
+        Permission::CreateDurableQueue
+    } else {
+        Permission::CreateNonDurableQueue
+    };
+    router
+        .cx
+        .authorize_queue(from, open.session, permission, &open.address, &name)?;
+    router.check_queue_limit(from, open.session)?;
+    let settings = router
+        .cx
+        .state
+        .addresses
+        .get(address)
+        .map(|of| of.settings.clone());
+    let chosen = QueueOptionsOverrides {
+        max_consumers: (!shared).then_some(Some(1)),
+        ..QueueOptionsOverrides::default()
+    };
+    let options = chosen.resolve(&settings.unwrap_or_default());
+    let new = NewQueue {
+        name,
+        address,
+        routing: RoutingType::Multicast,
+        filter,
+        user: router.cx.user_of(from, open.session),
+        options,
+        durable,
+        auto_created: false,
+    };
+    let id = router.create_queue(Some(from), new, turn);
+    if let Some(queue) = router.cx.state.queues.get_mut(id) {
+        queue.temporary = !durable;
+    }
+    Ok(id)
+}
+
+/// What is to enter the queue of a subscription. One that has a name leaves out what its own client publishes, whether it
+/// is there or not.
+pub(super) fn filter_for<'a>(
+    cx: &Context,
+    from: ConnectionId,
+    open: &'a ConsumerOpen,
+) -> Cow<'a, str> {
+    let has_name = matches!(open.subscription, Subscription::Named { .. });
+    let client = cx
+        .clients
+        .get(from)
+        .filter(|client| has_name && open.no_local && client.client_session.is_none());
+    no_local::add(&open.selector, client.and_then(|client| client.client_id()))
+}
+
+/// What whoever opens it has to be allowed.
+fn permission(open: &ConsumerOpen) -> Permission {
+    if open.browse {
+        Permission::Browse
+    } else {
+        Permission::Consume
+    }
+}

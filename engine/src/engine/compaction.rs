@@ -1,0 +1,22 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Writes the live records of the oldest journal segment again. The journal chooses them; the state supplies their content.
+
+use super::Engine;
+use crate::storage::record::Key;
+use crate::turn::Turn;
+
+impl Engine {
+    /// Writes again, a little at a time, what is still alive in the oldest part of the log.
+    pub(super) fn compact(&mut self, turn: &mut Turn<'_>) {
+        const BYTES_PER_TURN: u64 = 64 * 1024;
+        for key in turn.storage.cleaning(BYTES_PER_TURN) {
+            if let Key::OpenPage(page) = key {
+                self.router.pages.close_page(&mut self.router.cx, page);
+            } else if let Some(record) = self.router.cx.state.record(&key) {
+                turn.storage.append(&record, false, false);
+            } else {
+                turn.storage.live().dead(key);
+            }
+        }
+    }
+}

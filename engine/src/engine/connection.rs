@@ -1,0 +1,99 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Connections: opening, and closing in every subsystem that holds something of theirs.
+
+use std::sync::Arc;
+
+use hind_model::event::Event;
+use hind_model::id::ConnectionId;
+
+use super::Engine;
+use crate::delivery::consumer::close_consumer;
+use crate::large_message::download::close_downloads;
+use crate::session::facts::ConnectionFacts;
+use crate::turn::Turn;
+
+impl Engine {
+    /// No login module lets a client in.
+    pub fn rejected(&mut self, client: ConnectionId, user: Option<&str>, turn: &mut Turn<'_>) {
+        self.router.notify_of_failed_login(client, user, turn);
+    }
+
+    /// A client has connected.
+    pub fn connected(&mut self, client: ConnectionId) {
+        self.router.cx.clients.insert(client, Box::default());
+        self.management.count_connection();
+    }
+
+    /// What the host knows of a client that has connected.
+    pub fn introduced(
+        &mut self,
+        client: ConnectionId,
+        facts: Arc<ConnectionFacts>,
+        turn: &mut Turn<'_>,
+    ) {
+        if let Some(client) = self.router.cx.clients.get_mut(client) {
+            client.facts = facts;
+            client.since = turn.now.wall;
+        }
+        self.router.cx.audit_connection(client, true, turn);
+    }
+
+    /// A client is gone: what it held goes back, what it had open is undone.
+    pub fn disconnected(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
+        self.mqtt_sessions
+            .disconnect_session(&mut self.router, client, turn);
+        self.router.cx.audit_connection(client, false, turn);
+        let Some(state) = self.router.cx.clients.get(client) else {
+            return;
+        };
+        let transactions: Vec<_> = state.transactions.keys().copied().collect();
+        let consumers: Vec<_> = state.consumers.keys().copied().collect();
+        for transaction in transactions {
+            self.transactions.rollback_transaction(
+                &mut self.router,
+                client,
+                transaction,
+                None,
+                turn,
+            );
+        }
+        self.transactions
+            .lose_branches(&mut self.router, client, None, turn);
+        self.termini
+            .leave_termini(&mut self.router, client, None, true, turn);
+        for consumer in consumers {
+            close_consumer(&mut self.router, (client, consumer), true, turn);
+        }
+        self.large
+            .abort_uploads(&mut self.router.cx, client, None, turn);
+        close_downloads(&mut self.router.cx, client);
+        self.router.delete_temporary(client, turn);
+        self.router.flow.forget_credit_requests(client);
+        let sessions = self
+            .router
+            .cx
+            .clients
+            .get(client)
+            .map(|it| it.sessions.keys().copied());
+        for session in sessions.map(Vec::from_iter).unwrap_or_default() {
+            self.router.notify_of_session(client, session, false, turn);
+        }
+        let state = self.router.cx.clients.remove(client).unwrap_or_default();
+        for session in state.sessions.into_values() {
+            self.metadata.forget(*session);
+        }
+        self.router.cx.blocks.forget(client);
+    }
+
+    /// The broker is stopping: clients are told.
+    pub fn stop(&mut self, turn: &mut Turn<'_>) {
+        turn.events.extend(
+            self.router
+                .cx
+                .clients
+                .keys()
+                .into_iter()
+                .map(|client| (client, Event::Stopping)),
+        );
+    }
+}

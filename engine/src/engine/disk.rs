@@ -1,0 +1,116 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Reports from the disk, passed to the subsystems that wait for them.
+
+use bytes::Bytes;
+use hind_model::id::PageId;
+
+use super::Engine;
+use crate::flow_control::DiskSpace;
+use crate::notice::Notice;
+use crate::paging::damage::skip_unreadable;
+use crate::storage::request::{LargeCompletion, PageCompletion};
+use crate::turn::Turn;
+
+impl Engine {
+    /// The host has measured the disk. Writes that it has not completed count against the new figures.
+    pub fn disk_space(&mut self, space: DiskSpace, turn: &mut Turn<'_>) {
+        let under_way = turn.storage.backlog()
+            + self.large.unwritten_bytes()
+            + self.router.pages.bytes_under_way();
+        self.router.flow.set_disk_space(
+            &mut self.router.cx,
+            &self.router.pages,
+            space,
+            under_way,
+            turn,
+        );
+    }
+
+    /// How full the disk is. From `max-disk-usage` or `min-disk-free` on, every address follows its
+    /// `disk-full-policy`.
+    pub fn disk_usage(&mut self, total: u64, free: u64, turn: &mut Turn<'_>) {
+        self.management.record_disk_usage(total, free);
+        self.router
+            .flow
+            .set_disk_usage(&mut self.router.cx, &self.router.pages, total, free, turn);
+    }
+
+    /// The disk has answered about a page.
+    pub fn page_answered(&mut self, completion: PageCompletion, turn: &mut Turn<'_>) {
+        match completion {
+            PageCompletion::Pages(files) => {
+                self.router
+                    .pages
+                    .delete_unknown(&mut self.router.cx, &files, turn)
+            }
+            PageCompletion::Appended(_, bytes) => self.router.pages.page_appended(bytes),
+            PageCompletion::Sealed(id) => {
+                self.router.pages.page_sealed(&mut self.router.cx, id, turn)
+            }
+            PageCompletion::Read {
+                page,
+                offset,
+                bytes,
+            } => self.page_read(page, offset, &bytes, turn),
+            PageCompletion::Unreadable { page, offset, why } => {
+                self.page_unreadable(page, offset, &why, turn);
+            }
+            PageCompletion::SetAside(_, file) => {
+                turn.notices.push(Notice::PageSetAside { file });
+            }
+        }
+    }
+
+    /// The disk has answered about the body of a large message.
+    pub fn large_answered(&mut self, completion: LargeCompletion, turn: &mut Turn<'_>) {
+        self.large
+            .handle_completion(&mut self.router.cx, completion, turn);
+    }
+
+    /// A part of a page cannot be read. It is retried; after the last attempt, the rest of the file is given up.
+    fn page_unreadable(&mut self, page: PageId, offset: u64, why: &str, turn: &mut Turn<'_>) {
+        let read = self.depager.finish_read(page, offset);
+        let Some(read) =
+            self.depager
+                .schedule_retry(&mut self.router.cx, (page, offset), read, why, turn)
+        else {
+            return;
+        };
+        self.consumers.finish_browser_reads(read.browsers.len());
+        self.consumers
+            .browse_past(&mut self.router.cx, page, &read.browsers);
+        self.management
+            .skip_unreadable_chunk(&mut self.router.cx, page, offset);
+        for (id, purpose) in read.readers {
+            skip_unreadable(&mut self.router.cx, id, purpose, (page, offset), why, turn);
+        }
+    }
+
+    /// A part of a page has been read.
+    fn page_read(&mut self, page: PageId, offset: u64, bytes: &Bytes, turn: &mut Turn<'_>) {
+        let read = self.depager.finish_read(page, offset);
+        let cut_short = offset + (bytes.len() as u64) < read.until;
+        self.consumers.finish_browser_reads(read.browsers.len());
+        for browser in read.browsers {
+            self.consumers.browse_chunk(
+                &mut self.router.cx,
+                browser,
+                (page, offset, cut_short),
+                bytes,
+                turn,
+            );
+        }
+        self.management
+            .scan_chunk(&mut self.router, (page, offset, cut_short), bytes, turn);
+        for (id, purpose) in read.readers {
+            self.depager.read_chunk(
+                &mut self.router.cx,
+                id,
+                purpose,
+                (page, offset, cut_short),
+                bytes,
+                turn,
+            );
+        }
+    }
+}

@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Decides which subsystem takes a send: management, a transaction or the router.
+
+use std::sync::Arc;
+
+use hind_model::address::settings::DiskFullPolicy;
+use hind_model::command::Send;
+use hind_model::event::{Block, Event, Refusal};
+use hind_model::id::{ConnectionId, SessionId};
+use hind_model::terminus::Tag;
+
+use super::Engine;
+use crate::consumer_key::ConsumerKey;
+use crate::delivery::consumer::close_consumer;
+use crate::flow_control::address_full::note_dropped;
+use crate::management::Close;
+use crate::turn::{Turn, Unit};
+
+impl Engine {
+    /// A client sends while the disk is full. What is on its way when an address has its senders wait is taken: they
+    /// wait after it.
+    fn send_on_full_disk(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        send: Send,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        let target = self.router.target(from, session, &send, turn);
+        let Some(target) = target.ok().filter(|_| self.has_transaction_of(from, &send)) else {
+            // Refused for another reason, which has its own answer.
+            return self.send_to_address(from, session, send, turn);
+        };
+        match self
+            .router
+            .flow
+            .policy_for_send_in_flight(&self.router.cx, target.address)
+        {
+            DiskFullPolicy::Block => {
+                let end = self.send_to_address(from, session, send, turn);
+                turn.events
+                    .extend(self.router.cx.blocks.begin(from, Block::DiskFull));
+                self.router
+                    .flow
+                    .note_blocked_by_disk(&mut self.router.cx, target.address, turn);
+                end
+            }
+            DiskFullPolicy::Fail => {
+                self.large
+                    .abort_upload_of(&mut self.router.cx, from, &send, turn);
+                let refusal = Refusal::AddressFull(send.message.address.clone());
+                if let Some(transaction) = send.transaction {
+                    self.transactions.fail_transaction(
+                        &mut self.router.cx,
+                        from,
+                        transaction,
+                        refusal.clone(),
+                    );
+                }
+                Err(refusal)
+            }
+            DiskFullPolicy::Drop => {
+                self.large
+                    .abort_upload_of(&mut self.router.cx, from, &send, turn);
+                note_dropped(&mut self.router.cx, target.address, None, turn);
+                Ok(())
+            }
+        }
+    }
+
+    /// Whether the transaction of the send, if it has one, exists.
+    fn has_transaction_of(&self, from: ConnectionId, send: &Send) -> bool {
+        let client = self.router.cx.clients.get(from);
+        send.transaction
+            .is_none_or(|id| client.is_some_and(|client| client.transactions.contains_key(&id)))
+    }
+
+    /// Carries out a management request at once, also within a transaction.
+    fn manage(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        send: &Send,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        if send.upload.is_some() {
+            self.large
+                .abort_upload_of(&mut self.router.cx, from, send, turn);
+            return Err(Refusal::LimitReached("size of a request to management"));
+        }
+        let Some(mut executed) =
+            self.management
+                .execute(&mut self.router, from, session, send, turn)?
+        else {
+            return Ok(());
+        };
+        for close in std::mem::take(&mut executed.closes) {
+            match close {
+                Close::Consumer(key) => {
+                    self.termini.close_terminus(&mut self.router, key, turn);
+                    close_consumer(&mut self.router, key, false, turn);
+                    let refusal = Refusal::Unknown("consumer: it was closed by management");
+                    self.router
+                        .cx
+                        .send_event(key.0, Event::Detached(key.1, refusal), turn);
+                }
+                Close::Session(client, id) => self.close_session(client, id, false, turn),
+            }
+        }
+        self.management
+            .conclude(&mut self.router, from, session, executed, turn)
+    }
+
+    /// A client sends a message.
+    pub(super) fn send(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        send: Send,
+        turn: &mut Turn<'_>,
+    ) {
+        let (ticket, routing) = (send.ticket, send.routing);
+        let end = self.try_send(from, session, send, turn);
+        // A sender that waits for no answer may never learn that its anycast address has no queue.
+        if let (None, Err(Refusal::AddressMissing(name))) = (ticket, &end)
+            && let Some(address) = self.router.cx.state.addresses.id(name)
+        {
+            self.router.note_unrouted(address, routing, false, turn);
+        }
+        // Inside a transaction the answer promises nothing yet; it only keeps its place among the client's answers.
+        self.router.cx.answer(from, ticket, end, turn);
+    }
+
+    /// The same without the answer.
+    fn try_send(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        send: Send,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        self.router
+            .flow
+            .check_disk_budget(&mut self.router.cx, &self.router.pages, turn);
+        if self.router.is_request(&send) {
+            self.manage(from, session, &send, turn)
+        } else if self.router.flow.is_disk_full() {
+            self.send_on_full_disk(from, session, send, turn)
+        } else {
+            self.send_to_address(from, session, send, turn)
+        }
+    }
+
+    /// The same for a message that the disk has room for.
+    fn send_to_address(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        mut send: Send,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        if let Some(upload) = send.upload {
+            match self.large.take_upload(&mut self.router.cx, from, upload)? {
+                Some(body) => Arc::make_mut(&mut send.message).body = body,
+                // It was dropped as it came.
+                None => return Ok(()),
+            }
+        }
+        match send.transaction {
+            Some(_) => {
+                self.transactions
+                    .send_in_transaction(&mut self.router, from, session, send, turn)
+            }
+            None => self
+                .router
+                .send_with(from, session, send, Unit::new(), turn),
+        }
+    }
+
+    pub(super) fn send_to_target(
+        &mut self,
+        link: ConsumerKey,
+        session: SessionId,
+        tag: Tag,
+        send: Send,
+        turn: &mut Turn<'_>,
+    ) {
+        debug_assert!(send.transaction.is_none());
+        let (from, ticket) = (link.0, send.ticket);
+        let admitted = self.termini.admit_transfer(&self.router.cx, link);
+        if admitted.is_err() {
+            self.large
+                .abort_upload_of(&mut self.router.cx, from, &send, turn);
+        }
+        let end = admitted.and_then(|()| self.try_send(from, session, send, turn));
+        if end.is_ok() {
+            self.termini.accept(link, tag);
+        }
+        self.router.cx.answer(from, ticket, end, turn);
+    }
+}

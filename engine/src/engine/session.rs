@@ -1,0 +1,166 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Sessions: opening, closing, and the commands in between.
+
+use hind_model::command::{Metadata, SessionCommand};
+use hind_model::event::Refusal;
+use hind_model::id::{ConnectionId, ConsumerId, QueueId, SessionId};
+
+use super::Engine;
+use crate::delivery::consumer::close_consumer;
+use crate::delivery::credit::stop_consumers;
+use crate::flow_control::producer_credit::Asked;
+use crate::session::Session;
+use crate::turn::Turn;
+
+/// Under this key a session says its client id.
+const CLIENT_ID: &str = "jms-client-id";
+/// Bytes that a session may say of itself, keys included.
+const SIZE_MAX: usize = 64 * 1024;
+
+impl Engine {
+    fn set_metadata(
+        &mut self,
+        from: ConnectionId,
+        id: SessionId,
+        said: &Metadata,
+    ) -> Result<(), Refusal> {
+        let client = self.router.cx.clients.get_mut(from);
+        let session = client.and_then(|client| client.sessions.get_mut(&id));
+        let session = session.ok_or(Refusal::Unknown("session"))?;
+        let before = session.metadata.get(&said.key);
+        let is_own = before == Some(&said.value);
+        if said.unique && self.metadata.count(&said.key, &said.value) > usize::from(is_own) {
+            return Err(Refusal::MetadataInUse(said.value.clone()));
+        }
+        let others = session.metadata.iter().filter(|(key, _)| **key != said.key);
+        let size: usize = others.map(|(key, value)| key.len() + value.len()).sum();
+        if size + said.key.len() + said.value.len() > SIZE_MAX {
+            return Err(Refusal::LimitReached("metadata of one session"));
+        }
+        let before = session
+            .metadata
+            .insert(said.key.clone(), said.value.clone());
+        if let Some(before) = before {
+            self.metadata.subtract(said.key.clone(), before);
+        }
+        self.metadata.add(said.key.clone(), said.value.clone());
+        if *said.key == *CLIENT_ID {
+            session.client_id = Some(said.value.clone());
+        }
+        Ok(())
+    }
+
+    /// A client begins a session.
+    pub(super) fn open_session(
+        &mut self,
+        from: ConnectionId,
+        id: SessionId,
+        mut session: Session,
+        turn: &mut Turn<'_>,
+    ) {
+        session.since = turn.now.wall;
+        if let Some(client) = self.router.cx.clients.get_mut(from) {
+            client.sessions.insert(id, Box::new(session));
+            self.management.count_session();
+        }
+        self.router
+            .flow
+            .block_on_full_disk(&mut self.router.cx, from, turn);
+        self.router.notify_of_session(from, id, true, turn);
+    }
+
+    /// A session ends: its open transactions are rolled back, its consumers close, its uploads are given up.
+    pub(super) fn close_session(
+        &mut self,
+        from: ConnectionId,
+        id: SessionId,
+        lost: bool,
+        turn: &mut Turn<'_>,
+    ) {
+        let Some(client) = self.router.cx.clients.get(from) else {
+            return;
+        };
+        let open = client
+            .transactions
+            .iter()
+            .filter(|(_, transaction)| transaction.session == id);
+        let transactions: Vec<_> = open.map(|(id, _)| *id).collect();
+        let of_session = |consumer: &ConsumerId, queue: &QueueId| {
+            let queue = self.router.cx.state.queues.get(*queue);
+            queue.and_then(|queue| queue.session_of((from, *consumer))) == Some(id)
+        };
+        let consumers: Vec<_> = client
+            .consumers
+            .iter()
+            .filter(|(c, q)| of_session(c, q))
+            .map(|(c, _)| *c)
+            .collect();
+        for transaction in transactions {
+            self.transactions
+                .rollback_transaction(&mut self.router, from, transaction, None, turn);
+        }
+        if lost {
+            self.transactions
+                .lose_branches(&mut self.router, from, Some(id), turn);
+        }
+        self.termini
+            .leave_termini(&mut self.router, from, Some(id), lost, turn);
+        for consumer in consumers {
+            close_consumer(&mut self.router, (from, consumer), lost, turn);
+        }
+        self.large
+            .abort_uploads(&mut self.router.cx, from, Some(id), turn);
+        self.transactions
+            .leave_branches(&mut self.router.cx, from, id);
+        self.router
+            .flow
+            .refuse_credit_requests(&mut self.router.cx, from, id, turn);
+        self.router.notify_of_session(from, id, false, turn);
+        let client = self.router.cx.clients.get_mut(from);
+        if let Some(session) = client.and_then(|client| client.sessions.remove(&id)) {
+            self.metadata.forget(*session);
+        }
+    }
+
+    /// A client steers a session that is open.
+    pub(super) fn session_command(
+        &mut self,
+        from: ConnectionId,
+        id: SessionId,
+        command: SessionCommand,
+        turn: &mut Turn<'_>,
+    ) {
+        match command {
+            SessionCommand::Start => stop_consumers(&mut self.router.cx, from, id, false),
+            SessionCommand::Stop(ticket) => {
+                stop_consumers(&mut self.router.cx, from, id, true);
+                self.router.cx.answer(from, ticket, Ok(()), turn);
+            }
+            SessionCommand::Metadata(metadata) => {
+                let end = self.set_metadata(from, id, &metadata);
+                self.router.cx.answer(from, metadata.ticket, end, turn);
+            }
+            SessionCommand::Room {
+                address,
+                patient,
+                ticket,
+            } => {
+                let session = id;
+                let asked = Asked {
+                    session,
+                    address,
+                    patient,
+                };
+                self.router.flow.request_credit(
+                    &mut self.router.cx,
+                    &self.router.pages,
+                    from,
+                    asked,
+                    ticket,
+                    turn,
+                );
+            }
+            SessionCommand::Open { .. } | SessionCommand::Close(_) | SessionCommand::Lose => {}
+        }
+    }
+}

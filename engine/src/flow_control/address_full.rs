@@ -1,0 +1,215 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Applies the [policy](crate::address::full_policy) of a full address, and resumes its producers.
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use hind_model::address::settings::{AddressFullPolicy, DiskFullPolicy};
+use hind_model::event::{Block, Refusal};
+use hind_model::id::{AddressId, ConnectionId};
+use hind_model::message::Message;
+
+use super::FlowControl;
+use crate::address::full_policy::{Admission, Verdict};
+use crate::address::registry::Address;
+use crate::context::Context;
+use crate::notice::{Fill, Notice};
+use crate::paging::PageStore;
+use crate::turn::Turn;
+
+/// A limit that is reached again and again is spoken of once in so long: of an address, and of all together.
+const SAID_EVERY: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(60));
+
+impl FlowControl {
+    /// Applies the address's policy and its `max-size-bytes-reject-threshold` to a message.
+    ///
+    /// # Errors
+    /// The address refuses the message.
+    pub(crate) fn admit_message(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        from: ConnectionId,
+        message: &Message,
+        id: AddressId,
+        turn: &mut Turn<'_>,
+    ) -> Result<Verdict, Refusal> {
+        if message.original.is_some()
+            && let Some(address) = cx.state.addresses.get(id)
+            && address.exceeds_reject_threshold()
+        {
+            return Err(full(address));
+        }
+        self.admit(cx, pages, from, id, turn)
+    }
+
+    /// Applies the address's policy to one more message, and blocks its producer if the policy says so.
+    ///
+    /// # Errors
+    /// The address refuses the message.
+    pub(crate) fn admit(
+        &mut self,
+        cx: &mut Context,
+        pages: &mut PageStore,
+        from: ConnectionId,
+        id: AddressId,
+        turn: &mut Turn<'_>,
+    ) -> Result<Verdict, Refusal> {
+        let Some(address) = cx.state.addresses.get(id) else {
+            return Ok(Verdict::Accept);
+        };
+        if address.shut {
+            self.block(cx, from, id, turn);
+            return Ok(Verdict::Accept);
+        }
+        match admission_of(cx, pages, address) {
+            Admission::Refuse => return Err(full(address)),
+            Admission::Drop => {
+                let fill = cx.fill(id);
+                note_dropped(cx, id, Some(fill), turn);
+                return Ok(Verdict::Drop);
+            }
+            Admission::Block => self.block(cx, from, id, turn),
+            Admission::Accept
+                if address.settings.address_full_policy == AddressFullPolicy::Page =>
+            {
+                pages.wait_for_pages(cx, from, id, turn)
+            }
+            Admission::Accept => {}
+        }
+        Ok(Verdict::Accept)
+    }
+
+    /// Why the address would take no message now and tell its sender so, if so: before the message is there.
+    pub(crate) fn refuses_at_once(
+        &self,
+        cx: &Context,
+        pages: &PageStore,
+        id: AddressId,
+    ) -> Option<Refusal> {
+        let address = cx.state.addresses.get(id)?;
+        let fails = admission_of(cx, pages, address) == Admission::Refuse;
+        let disk_fails = self.disk_full.is_some()
+            && self.policy_for_send_in_flight(cx, id) == DiskFullPolicy::Fail;
+        (fails || disk_fails).then(|| full(address))
+    }
+
+    /// End of a turn: the log is told that all addresses together have reached a limit, or are well below it again.
+    pub(crate) fn note_global_limit(&mut self, cx: &Context, turn: &mut Turn<'_>) {
+        if cx.is_globally_full() {
+            if self.global_limit.begins(turn.now.monotonic, SAID_EVERY.1) {
+                turn.notices.push(Notice::GlobalFull(cx.global_fill()));
+            }
+        } else if cx.is_well_below_global_limit() && self.global_limit.ends() {
+            turn.notices.push(Notice::GlobalNotFull(cx.global_fill()));
+        }
+    }
+
+    /// The client waits until the address has room.
+    fn block(&mut self, cx: &mut Context, from: ConnectionId, id: AddressId, turn: &mut Turn<'_>) {
+        let Some(address) = cx.state.addresses.get(id) else {
+            return;
+        };
+        let block = Block::AddressFull(address.record.name.clone());
+        self.note_waiting(cx, id, &block, turn);
+        turn.events.extend(cx.blocks.begin(from, block));
+    }
+
+    /// Somebody waits for room on the address.
+    pub(super) fn note_waiting(
+        &mut self,
+        cx: &mut Context,
+        id: AddressId,
+        block: &Block,
+        turn: &mut Turn<'_>,
+    ) {
+        let Block::AddressFull(address) = block else {
+            return self.note_blocked_by_disk(cx, id, turn);
+        };
+        self.blocking.insert(id, address.clone());
+        let known = cx.state.addresses.get_mut(id);
+        // Who is refused messages has heard of it.
+        let known = known.filter(|known| {
+            known.shut || known.settings.address_full_policy != AddressFullPolicy::Fail
+        });
+        if known.is_some_and(|known| known.blocked.begins(turn.now.monotonic, SAID_EVERY.0)) {
+            let (address, fill) = (address.clone(), cx.fill(id));
+            turn.notices.push(Notice::AddressBlocked { address, fill });
+        }
+    }
+
+    /// End of a turn: whoever waited for an address that has room again goes on.
+    pub(crate) fn unblock(&mut self, cx: &mut Context, pages: &PageStore, turn: &mut Turn<'_>) {
+        let addresses = &cx.state.addresses;
+        let waits = |one: &Address| one.shut || cx.is_full(one);
+        let full = |id: &AddressId| addresses.get(*id).is_some_and(waits);
+        let free: Vec<AddressId> = self
+            .blocking
+            .keys()
+            .copied()
+            .filter(|id| !full(id))
+            .collect();
+        for id in free {
+            self.unblock_address(cx, pages, id, turn);
+        }
+    }
+
+    /// The address has room, or is gone: whoever waited for it goes on.
+    fn unblock_address(
+        &mut self,
+        cx: &mut Context,
+        pages: &PageStore,
+        id: AddressId,
+        turn: &mut Turn<'_>,
+    ) {
+        let Some(address) = self.blocking.remove(&id) else {
+            return;
+        };
+        let block = Block::AddressFull(address.clone());
+        turn.events.extend(cx.blocks.end(&block));
+        let known = cx.state.addresses.get_mut(id);
+        if known.is_some_and(|known| known.blocked.ends()) {
+            let fill = cx.fill(id);
+            turn.notices
+                .push(Notice::AddressUnblocked { address, fill });
+        }
+        self.grant_waiting_credit(cx, pages, &block, turn);
+    }
+}
+
+/// Says that an address drops what is sent to it; once.
+pub(crate) fn note_dropped(
+    cx: &mut Context,
+    id: AddressId,
+    fill: Option<Fill>,
+    turn: &mut Turn<'_>,
+) {
+    let Some(address) = cx.state.addresses.get_mut(id) else {
+        return;
+    };
+    address.dropped += 1;
+    if address.dropped == 1 {
+        turn.notices.push(Notice::AddressDropping {
+            address: address.record.name.clone(),
+            fill,
+        });
+    }
+}
+
+/// What the address's policy would do with a message now.
+pub(crate) fn admission_of(cx: &Context, pages: &PageStore, address: &Address) -> Admission {
+    address.admission(pages.page_limit_policy(cx, address.record.id), || {
+        cx.is_globally_full()
+    })
+}
+
+/// Whether the address would drop a message now.
+pub(crate) fn drops(cx: &Context, pages: &PageStore, id: AddressId) -> bool {
+    let address = cx.state.addresses.get(id);
+    address.is_some_and(|address| admission_of(cx, pages, address) == Admission::Drop)
+}
+
+fn full(address: &Address) -> Refusal {
+    let name: Arc<str> = address.record.name.clone();
+    Refusal::AddressFull(name)
+}

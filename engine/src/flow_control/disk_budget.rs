@@ -1,0 +1,128 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Charges every write against the disk space that the host last reported, so that producers stop before the disk is full.
+
+use hind_model::event::Refusal;
+
+use super::FlowControl;
+use crate::context::Context;
+use crate::notice::DiskLimit;
+use crate::paging::PageStore;
+use crate::session::transaction::Transaction;
+use crate::storage::{Scarcity, Storage};
+use crate::turn::Turn;
+
+/// How many more bytes the broker may write for producers, as the host has measured it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct DiskSpace {
+    /// After so many bytes, addresses follow their `disk-full-policy`.
+    pub until_blocked: u64,
+    /// After so many, sends that were already in flight are refused too. The rest of the disk is the reserve for
+    /// acknowledgements, compaction and restarts.
+    pub until_refused: u64,
+}
+
+/// The last [`DiskSpace`], and the point from which writes count against it.
+#[derive(Debug, Default)]
+pub(crate) struct DiskBudget {
+    /// `None` before the first report: nothing is limited.
+    space: Option<DiskSpace>,
+    /// The part of [`Storage::issued`] that the disk had written when `space` was reported.
+    written: u64,
+    /// Rises with writes, and falls only with a report.
+    pub scarcity: Scarcity,
+    /// The configured limit that the disk had reached at the last [`Engine::disk_usage`].
+    pub configured: Option<DiskLimit>,
+}
+
+impl DiskSpace {
+    fn scarcity_after(self, spent: u64) -> Scarcity {
+        if spent >= self.until_refused {
+            Scarcity::Exhausted
+        } else if spent >= self.until_blocked {
+            Scarcity::Short
+        } else {
+            Scarcity::Ample
+        }
+    }
+
+    /// Blocked producers resume only with this much to spare, so that they are not blocked again by their next message.
+    fn hysteresis(self) -> u64 {
+        self.until_refused.saturating_sub(self.until_blocked) / 4
+    }
+}
+
+impl FlowControl {
+    /// Starts a new budget. `under_way` is the number of bytes that the disk had not written when it was measured.
+    pub(crate) fn set_disk_space(
+        &mut self,
+        cx: &mut Context,
+        pages: &PageStore,
+        space: DiskSpace,
+        under_way: u64,
+        turn: &mut Turn<'_>,
+    ) {
+        self.disk_budget.space = Some(space);
+        self.disk_budget.written = turn.storage.issued().saturating_sub(under_way);
+        let spent = self.disk_spent(cx, turn.storage);
+        let was_scarce = self.disk_budget.scarcity > Scarcity::Ample;
+        let scarcity = match space.scarcity_after(spent) {
+            Scarcity::Ample if was_scarce && space.until_blocked - spent < space.hysteresis() => {
+                Scarcity::Short
+            }
+            scarcity => scarcity,
+        };
+        self.set_scarcity(cx, pages, scarcity, turn);
+    }
+
+    /// Blocks producers if the writes since the last report have used up the budget.
+    pub(crate) fn check_disk_budget(
+        &mut self,
+        cx: &mut Context,
+        pages: &PageStore,
+        turn: &mut Turn<'_>,
+    ) {
+        let Some(space) = self.disk_budget.space else {
+            return;
+        };
+        let scarcity = space.scarcity_after(self.disk_spent(cx, turn.storage));
+        if scarcity > self.disk_budget.scarcity {
+            self.set_scarcity(cx, pages, scarcity, turn);
+        }
+    }
+
+    /// The refusal for a transaction whose messages do not fit on the disk `copies` times. A transaction of
+    /// acknowledgements always fits, because it is what frees the disk.
+    pub(crate) fn lacks_disk_space(
+        &self,
+        cx: &Context,
+        transaction: &Transaction,
+        copies: u64,
+        storage: &Storage,
+    ) -> Option<Refusal> {
+        let space = self.disk_budget.space?;
+        let left = space
+            .until_refused
+            .saturating_sub(self.disk_spent(cx, storage));
+        (transaction.bytes * copies > left)
+            .then_some(Refusal::LimitReached("free disk space for the transaction"))
+    }
+
+    /// Bytes that the last report does not include: written since, under way, or certain to be written.
+    fn disk_spent(&self, cx: &Context, storage: &Storage) -> u64 {
+        // The commit of a prepared branch cannot be refused. It writes its messages to the journal, and perhaps to a page.
+        let prepared = 2 * cx.state.prepared.memory().bytes;
+        let issued = storage.issued().saturating_sub(self.disk_budget.written);
+        issued + cx.state.pages.unwritten_bytes() + prepared
+    }
+
+    fn set_scarcity(
+        &mut self,
+        cx: &mut Context,
+        pages: &PageStore,
+        scarcity: Scarcity,
+        turn: &mut Turn<'_>,
+    ) {
+        self.disk_budget.scarcity = scarcity;
+        self.apply_disk_limits(cx, pages, turn);
+    }
+}

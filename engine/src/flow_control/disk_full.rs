@@ -1,0 +1,201 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Applies `disk-full-policy` while the disk is full (manual, chapter Paging, "Monitoring Disk").
+
+use std::collections::BTreeSet;
+
+use hind_model::address::settings::DiskFullPolicy;
+use hind_model::event::Block;
+use hind_model::id::{AddressId, ConnectionId};
+
+use super::FlowControl;
+use crate::context::Context;
+use crate::notice::{DiskLimit, Notice};
+use crate::paging::PageStore;
+use crate::settings::Settings;
+use crate::storage::Scarcity;
+use crate::turn::Turn;
+
+/// A disk that has reached a limit.
+#[derive(Debug)]
+pub(crate) struct FullDisk {
+    limit: DiskLimit,
+    /// Addresses whose senders are known to wait for it.
+    held: BTreeSet<AddressId>,
+}
+
+impl FlowControl {
+    /// Compares the disk with `max-disk-usage` and `min-disk-free`.
+    pub(crate) fn set_disk_usage(
+        &mut self,
+        cx: &mut Context,
+        pages: &PageStore,
+        total: u64,
+        free: u64,
+        turn: &mut Turn<'_>,
+    ) {
+        self.disk_budget.configured = reached_limit(&cx.settings, total, free);
+        self.apply_disk_limits(cx, pages, turn);
+    }
+
+    /// Whether the disk has reached a configured limit or its reserve.
+    pub(crate) fn is_disk_full(&self) -> bool {
+        self.disk_full.is_some()
+    }
+
+    /// Blocks or unblocks producers, by the configured limit and the reserve.
+    pub(super) fn apply_disk_limits(
+        &mut self,
+        cx: &mut Context,
+        pages: &PageStore,
+        turn: &mut Turn<'_>,
+    ) {
+        let is_scarce = self.disk_budget.scarcity > Scarcity::Ample;
+        let reserve = is_scarce.then_some(DiskLimit::Reserve);
+        let reached = self.disk_budget.configured.or(reserve);
+        let blocked = reached.map_or(Scarcity::Ample, |_| Scarcity::Short);
+        turn.storage
+            .set_scarcity(self.disk_budget.scarcity.max(blocked));
+        match (self.disk_full.take(), reached) {
+            (None, Some(limit)) => {
+                let held = BTreeSet::new();
+                self.disk_full = Some(FullDisk { limit, held });
+                turn.notices.push(Notice::DiskFull(limit));
+                for client in cx.clients.keys() {
+                    self.block_on_full_disk(cx, client, turn);
+                }
+            }
+            (Some(full), None) => {
+                turn.notices.push(Notice::DiskFree(full.limit));
+                turn.events.extend(cx.blocks.end(&Block::DiskFull));
+                self.grant_waiting_credit(cx, pages, &Block::DiskFull, turn);
+                for address in full.held {
+                    self.note_unblocked_by_disk(cx, address, turn);
+                }
+            }
+            (full, _) => self.disk_full = full,
+        }
+    }
+
+    /// Says of an address, once while the disk is full, that its senders wait.
+    pub(crate) fn note_blocked_by_disk(
+        &mut self,
+        cx: &mut Context,
+        id: AddressId,
+        turn: &mut Turn<'_>,
+    ) {
+        let address = cx.state.addresses.get(id);
+        if let (Some(full), Some(address)) = (&mut self.disk_full, address)
+            && full.held.insert(id)
+        {
+            let address = address.record.name.clone();
+            turn.notices.push(Notice::AddressBlockedByDisk { address });
+        }
+    }
+
+    /// Says that they go on, unless the address is full, too.
+    fn note_unblocked_by_disk(&mut self, cx: &mut Context, id: AddressId, turn: &mut Turn<'_>) {
+        let address = cx.state.addresses.get(id);
+        if let Some(address) = address.filter(|_| !self.blocking.contains_key(&id)) {
+            let address = address.record.name.clone();
+            let fill = cx.fill(id);
+            turn.notices
+                .push(Notice::AddressUnblocked { address, fill });
+        }
+    }
+
+    /// The disk may be full: the client's producers wait, if the address it sends to has them wait. Where it will send
+    /// is not known before it has: then it waits unless there are addresses that refuse or drop instead.
+    pub(crate) fn block_on_full_disk(
+        &mut self,
+        cx: &mut Context,
+        client: ConnectionId,
+        turn: &mut Turn<'_>,
+    ) {
+        if self.disk_full.is_none() {
+            return;
+        }
+        let client_of = cx.clients.get(client);
+        let last = client_of.and_then(|client| client.last_address.as_ref());
+        let last = last.map(|(_, address)| *address);
+        let waits = match last {
+            Some(address) => policy_on_full_disk(cx, address) == DiskFullPolicy::Block,
+            None => cx.settings.address_settings.values().all(|written| {
+                matches!(
+                    written.disk_full_policy.flatten(),
+                    None | Some(DiskFullPolicy::Block)
+                )
+            }),
+        };
+        if waits {
+            turn.events.extend(cx.blocks.begin(client, Block::DiskFull));
+            if let Some(address) = last {
+                self.note_blocked_by_disk(cx, address, turn);
+            }
+        }
+    }
+
+    /// `policy_on_full_disk` for a message that is already on its way. `BLOCK` stores it, unless that would take
+    /// the reserve.
+    pub(crate) fn policy_for_send_in_flight(
+        &self,
+        cx: &Context,
+        address: AddressId,
+    ) -> DiskFullPolicy {
+        match (policy_on_full_disk(cx, address), self.disk_budget.scarcity) {
+            (DiskFullPolicy::Block, Scarcity::Exhausted) => DiskFullPolicy::Fail,
+            (policy, _) => policy,
+        }
+    }
+}
+
+fn policy_on_full_disk(cx: &Context, address: AddressId) -> DiskFullPolicy {
+    let address = cx.state.addresses.get(address);
+    address
+        .and_then(|address| address.settings.disk_full_policy)
+        .unwrap_or(DiskFullPolicy::Block)
+}
+
+/// The limit of the disk that is reached; `total` and `free` in bytes.
+fn reached_limit(settings: &Settings, total: u64, free: u64) -> Option<DiskLimit> {
+    let used = u128::from(total.saturating_sub(free)) * 100;
+    let too_used = |max: u8| used >= u128::from(total) * u128::from(max) && total > 0;
+    if settings.min_disk_free.is_some_and(|min| free <= min) {
+        Some(DiskLimit::MinDiskFree)
+    } else if settings.max_disk_usage.is_some_and(too_used) {
+        Some(DiskLimit::MaxDiskUsage)
+    } else {
+        None
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn a_limit_is_reached_at_its_value() {
+        let table = [
+            (Some(90), None, 100, 10, Some(DiskLimit::MaxDiskUsage)),
+            (Some(90), None, 100, 11, None),
+            (Some(0), None, 100, 100, Some(DiskLimit::MaxDiskUsage)),
+            (Some(100), None, 100, 0, Some(DiskLimit::MaxDiskUsage)),
+            (Some(90), None, 0, 0, None),
+            (Some(90), None, u64::MAX, 0, Some(DiskLimit::MaxDiskUsage)),
+            (None, Some(50), 1000, 50, Some(DiskLimit::MinDiskFree)),
+            (None, Some(50), 1000, 51, None),
+            (None, None, 100, 0, None),
+        ];
+        for (max_disk_usage, min_disk_free, total, free, reached) in table {
+            let settings = Settings {
+                max_disk_usage,
+                min_disk_free,
+                ..Settings::default()
+            };
+            assert_eq!(
+                reached_limit(&settings, total, free),
+                reached,
+                "{free} of {total}"
+            );
+        }
+    }
+}

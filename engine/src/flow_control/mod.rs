@@ -1,0 +1,38 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Producer flow control: blocks, refuses or drops when an address or the disk is full (manual, chapters Flow Control and Paging).
+
+pub(crate) mod address_full;
+mod disk_budget;
+mod disk_full;
+pub(crate) mod producer_credit;
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use hind_model::id::AddressId;
+
+use crate::notice::RateLimitedCondition;
+use disk_budget::DiskBudget;
+use disk_full::FullDisk;
+use producer_credit::CreditRequests;
+
+pub use disk_budget::DiskSpace;
+
+/// Which limits are reached, and which producers wait for them.
+#[derive(Debug, Default)]
+pub(crate) struct FlowControl {
+    disk_full: Option<FullDisk>,
+    disk_budget: DiskBudget,
+    /// Full addresses for which a producer waits.
+    blocking: BTreeMap<AddressId, Arc<str>>,
+    credit_requests: CreditRequests,
+    /// Limits the rate of log lines about `global-max-size`.
+    global_limit: RateLimitedCondition,
+}
+
+impl FlowControl {
+    /// Whether a producer waits for a full address.
+    pub(crate) fn has_blocked_addresses(&self) -> bool {
+        !self.blocking.is_empty()
+    }
+}

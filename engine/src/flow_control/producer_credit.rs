@@ -1,0 +1,181 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Requests for producer credit, which wait until their address has capacity. Protocols without credit block the whole
+//! connection instead.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use hind_model::address::name::split_fqqn;
+use hind_model::address::settings::{AddressFullPolicy, DiskFullPolicy};
+use hind_model::event::{Answer, Block, Event, Refusal};
+use hind_model::id::{ConnectionId, SessionId, Ticket};
+
+use super::FlowControl;
+use crate::context::Context;
+use crate::paging::PageStore;
+use crate::turn::Turn;
+
+/// Who waits for room.
+///
+/// *Invariant*: no list is empty.
+#[derive(Debug, Default)]
+pub(crate) struct CreditRequests {
+    waiting: BTreeMap<Block, BTreeMap<(ConnectionId, Ticket), Asked>>,
+}
+
+/// What was asked.
+#[derive(Debug)]
+pub(crate) struct Asked {
+    pub session: SessionId,
+    pub address: Arc<str>,
+    /// An address that refuses messages while it is full is waited for, too.
+    pub patient: bool,
+}
+
+impl CreditRequests {
+    fn take(&mut self, block: &Block) -> BTreeMap<(ConnectionId, Ticket), Asked> {
+        self.waiting.remove(block).unwrap_or_default()
+    }
+
+    /// How many a client has waiting.
+    fn count(&self, client: ConnectionId) -> usize {
+        let of_client = (client, Ticket(0))..=(client, Ticket(u64::MAX));
+        let lists = self.waiting.values();
+        lists
+            .map(|list| list.range(of_client.clone()).count())
+            .sum()
+    }
+
+    /// The client is gone, or (`Some`) one of its sessions. What it had asked.
+    pub fn forget(&mut self, client: ConnectionId, session: Option<SessionId>) -> Vec<Ticket> {
+        let of_client = (client, Ticket(0))..=(client, Ticket(u64::MAX));
+        let mut forgotten = Vec::new();
+        self.waiting.retain(|_, list| {
+            let asked = list.range(of_client.clone());
+            let asked = asked.filter(|(_, asked)| session.is_none_or(|id| asked.session == id));
+            let keys: Vec<_> = asked.map(|(key, _)| *key).collect();
+            for key in keys {
+                list.remove(&key);
+                forgotten.push(key.1);
+            }
+            !list.is_empty()
+        });
+        forgotten
+    }
+}
+
+impl FlowControl {
+    /// A producer asks for room on an address.
+    pub(crate) fn request_credit(
+        &mut self,
+        cx: &mut Context,
+        pages: &PageStore,
+        from: ConnectionId,
+        asked: Asked,
+        ticket: Ticket,
+        turn: &mut Turn<'_>,
+    ) {
+        let refusal = match self.blocking_reason(cx, pages, &asked) {
+            Ok(Some(_)) if self.credit_requests.count(from) >= cx.settings.limits.rooms => {
+                Refusal::LimitReached("producers that wait for room")
+            }
+            Ok(Some(block)) => {
+                if let Some(id) = cx.state.addresses.id(split_fqqn(&asked.address).0) {
+                    self.note_waiting(cx, id, &block, turn);
+                }
+                let list = self.credit_requests.waiting.entry(block).or_default();
+                list.insert((from, ticket), asked);
+                return;
+            }
+            Ok(None) => {
+                let event = if is_ample(cx, &asked.address) {
+                    Event::Answer(ticket, Box::new(Answer::AmpleRoom))
+                } else {
+                    Event::Done(ticket)
+                };
+                // It says nothing of what the client has sent, so it does not wait until that is stored: a producer goes on
+                // sending while the disk works.
+                turn.events.push((from, event));
+                return;
+            }
+            Err(refusal) => refusal,
+        };
+        cx.answer(from, Some(ticket), Err(refusal), turn);
+    }
+
+    /// A reason has ended: whoever waited for that asks again.
+    pub(super) fn grant_waiting_credit(
+        &mut self,
+        cx: &mut Context,
+        pages: &PageStore,
+        block: &Block,
+        turn: &mut Turn<'_>,
+    ) {
+        for ((client, ticket), asked) in self.credit_requests.take(block) {
+            self.request_credit(cx, pages, client, asked, ticket, turn);
+        }
+    }
+
+    /// A session has ended: what it waits for does not come.
+    pub(crate) fn refuse_credit_requests(
+        &mut self,
+        cx: &mut Context,
+        from: ConnectionId,
+        session: SessionId,
+        turn: &mut Turn<'_>,
+    ) {
+        for ticket in self.credit_requests.forget(from, Some(session)) {
+            let gone = Err(Refusal::Unknown("session"));
+            cx.answer(from, Some(ticket), gone, turn);
+        }
+    }
+
+    /// Drops the requests of a connection that has closed.
+    pub(crate) fn forget_credit_requests(&mut self, client: ConnectionId) {
+        self.credit_requests.forget(client, None);
+    }
+
+    /// What senders to an address have to wait for now, if anything.
+    fn blocking_reason(
+        &self,
+        cx: &Context,
+        pages: &PageStore,
+        asked: &Asked,
+    ) -> Result<Option<Block>, Refusal> {
+        let (name, _) = split_fqqn(&asked.address);
+        let settings = cx.settings_for(name);
+        // An operator must be able to inspect and purge the queues that fill the disk.
+        if self.disk_full.is_some() && name != &*cx.settings.management.address {
+            match settings.disk_full_policy {
+                None | Some(DiskFullPolicy::Block) => return Ok(Some(Block::DiskFull)),
+                Some(DiskFullPolicy::Fail) => return Err(Refusal::AddressFull(name.into())),
+                Some(DiskFullPolicy::Drop) => {}
+            }
+        }
+        let Some(address) = cx.state.addresses.named(name) else {
+            return Ok(None);
+        };
+        let waits = match settings.address_full_policy {
+            AddressFullPolicy::Block => true,
+            AddressFullPolicy::Fail => asked.patient,
+            AddressFullPolicy::Page | AddressFullPolicy::Drop => false,
+        };
+        if address.shut || waits && cx.is_full(address) {
+            return Ok(Some(Block::AddressFull(address.record.name.clone())));
+        }
+        match self.refuses_at_once(cx, pages, address.record.id) {
+            Some(refusal) => Err(refusal),
+            None => Ok(None),
+        }
+    }
+}
+
+/// Whether senders to an address are neither held back nor refused for what it holds.
+fn is_ample(cx: &Context, name: &str) -> bool {
+    let settings = cx.settings_for(split_fqqn(name).0);
+    match settings.address_full_policy {
+        AddressFullPolicy::Page => settings.page_full_policy.is_none(),
+        AddressFullPolicy::Drop => true,
+        AddressFullPolicy::Block | AddressFullPolicy::Fail => false,
+    }
+}

@@ -1,0 +1,143 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Audit log lines about management requests and their results.
+
+use hind_model::id::ConnectionId;
+use hind_model::json::Json;
+
+use super::request::{Ask, Request};
+use crate::audit::AuditLogger::{Base, Resource};
+use crate::context::Context;
+use crate::turn::Turn;
+
+/// Method, number, words.
+const METHODS: &str = include_str!("audit.tsv");
+
+/// How a request ended.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum End {
+    /// It was carried out, or goes on after this turn.
+    Done,
+    Failed,
+}
+
+/// Somebody calls a method or reads an attribute.
+pub(super) fn audit_request(
+    cx: &Context,
+    from: ConnectionId,
+    request: &Request,
+    turn: &mut Turn<'_>,
+) {
+    let on = &request.resource;
+    let (method, with) = match &request.ask {
+        Ask::Operation(method, parameters) => {
+            let parameters = Json::List(parameters.clone()).to_string();
+            (method, format!(" with parameters: {parameters}"))
+        }
+        Ask::Attribute(attribute) => (attribute, String::new()),
+    };
+    let what =
+        || format!("is handling a management message on target resource {on} {method}{with}");
+    cx.audit(Base, 601_263, from, what, turn);
+    if let Some((number, words)) = words_of(method) {
+        let what = || format!("{words} on target resource: {on}{with}");
+        cx.audit(Base, number, from, what, turn);
+    }
+}
+
+/// What has come of it.
+pub(super) fn audit_end(
+    cx: &Context,
+    from: ConnectionId,
+    request: &Request,
+    end: End,
+    turn: &mut Turn<'_>,
+) {
+    let Ask::Operation(method, parameters) = &request.ask else {
+        return;
+    };
+    let text = |place: usize| {
+        let parameter = parameters.get(place);
+        parameter.and_then(Json::as_text).unwrap_or("null")
+    };
+    let on = &request.resource;
+    let name = on.split_once('.').map_or(&**on, |(_, name)| name);
+    let is_queue = on.starts_with("queue.");
+    let done = end == End::Done;
+    let (number, what) = match (&**method, done) {
+        ("createAddress", true) => (601_701, created_address("successfully created", text)),
+        ("createAddress", false) => (601_702, created_address("failed to created", text)),
+        ("updateAddress", true) => (601_703, created_address("successfully updated", text)),
+        ("deleteAddress", true) => (
+            601_705,
+            format!("successfully deleted address: {}", text(0)),
+        ),
+        ("deleteAddress", false) => (601_706, format!("failed to deleted address: {}", text(0))),
+        ("createQueue", true) => (601_707, created_queue("successfully created", text)),
+        ("createQueue", false) => (601_708, created_queue("failed to create", text)),
+        ("destroyQueue", true) => (601_711, format!("successfully deleted queue: {}", text(0))),
+        ("destroyQueue", false) => (601_712, format!("failed to delete queue: {}", text(0))),
+        ("pause", true) if is_queue => (601_719, format!("has paused queue {name}")),
+        ("pause", false) if is_queue => (601_720, format!("failed to pause queue {name}")),
+        ("resume", true) if is_queue => (601_721, format!("has resumed queue {name}")),
+        ("resume", false) if is_queue => (601_722, format!("failed to resume queue {name}")),
+        ("pause", true) => (601_731, format!("has paused address {name}")),
+        ("resume", true) => (601_733, format!("has resumed address {name}")),
+        (_, true) => (
+            601_717,
+            format!("accessed {method} on management object {on}"),
+        ),
+        (_, false) => return,
+    };
+    cx.audit(Resource, number, from, || what, turn);
+}
+
+fn created_address<'a>(how: &str, text: impl Fn(usize) -> &'a str) -> String {
+    format!("{how} address: {} with routing types {}", text(0), text(1))
+}
+
+/// The parameters stand in the order address, name or address, routing type, name; a single one is JSON.
+fn created_queue<'a>(how: &str, text: impl Fn(usize) -> &'a str) -> String {
+    let routing = text(1);
+    match routing {
+        "ANYCAST" | "MULTICAST" => {
+            format!(
+                "{how} queue: {} on address: {} with routing type {routing}",
+                text(2),
+                text(0)
+            )
+        }
+        name => format!(
+            "{how} queue: {name} on address: {} with routing type null",
+            text(0)
+        ),
+    }
+}
+
+/// What the log calls a method, if it has a name for it.
+fn words_of(method: &str) -> Option<(u32, &'static str)> {
+    let mut lines = METHODS.lines();
+    let line = lines.find_map(|line| line.strip_prefix(method)?.strip_prefix('\t'))?;
+    let (number, words) = line.split_once('\t')?;
+    Some((number.parse().ok()?, words))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn every_line_of_the_table_can_be_found() {
+        let methods = METHODS.lines().skip(1);
+        let names = methods.filter_map(|line| line.split('\t').next());
+        for name in names {
+            let (number, words) = words_of(name).expect(name);
+            assert!((601_000..602_000).contains(&number), "{name}: {number}");
+            assert!(words.starts_with("is "), "{name}: {words}");
+        }
+        assert_eq!(words_of("create"), None);
+        assert_eq!(
+            words_of("destroyQueue"),
+            Some((601_072, "is deleting a queue"))
+        );
+    }
+}

@@ -1,0 +1,341 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Moving, copying, retrying and reprioritising a message on an operator's request.
+//!
+//! The copy and the removal of the original are one unit of the journal. If no queue takes the copy, the original stays.
+
+use std::sync::Arc;
+
+use hind_model::address::name::split_fqqn;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::event::Refusal;
+use hind_model::id::{AddressId, ConnectionId, MessageId, QueueId};
+use hind_model::message::properties::Value;
+use hind_model::message::{Message, properties};
+
+use crate::context::Context;
+use crate::flow_control::address_full::drops;
+use crate::queue::tally::Departure;
+use crate::queue::{Entry, Place, Queue};
+use crate::queue_operation::remove::remove_message;
+use crate::routing::undelivered::{Cause, copy_of};
+use crate::routing::{Routed, Router, Target, duplicate_id};
+use crate::storage::record::Record;
+use crate::turn::{Turn, Unit};
+
+/// A message on a queue, and the client whose reply waits until a change to it is stored.
+#[derive(Clone, Copy, Debug)]
+pub(crate) struct Subject {
+    pub from: ConnectionId,
+    pub queue: QueueId,
+    pub message: MessageId,
+}
+
+/// Moves a message to another queue, whatever that queue's filter and its address's diverts. Returns whether the queue
+/// took it.
+///
+/// # Errors
+/// The other queue's address is full and refuses messages.
+pub(super) fn move_message(
+    router: &mut Router,
+    subject: Subject,
+    to: QueueId,
+    turn: &mut Turn<'_>,
+) -> Result<bool, Refusal> {
+    let copy = copy_with_origin(&router.cx, subject, turn.now.wall);
+    let routed = route_to_queue(router, copy, to, None, turn)?;
+    Ok(put_copy(
+        router,
+        subject,
+        routed,
+        Some(Departure::Acknowledged),
+        turn,
+    ))
+}
+
+/// As `move_message`, but the original stays and the copy does not name it.
+///
+/// # Errors
+/// The other queue's address is full and refuses messages.
+pub(super) fn copy_message(
+    router: &mut Router,
+    subject: Subject,
+    to: QueueId,
+    turn: &mut Turn<'_>,
+) -> Result<bool, Refusal> {
+    let dropped = [properties::ROUTING_TYPE, properties::SCHEDULED_DELIVERY];
+    let copy = entry_of(&router.cx, subject).and_then(|(_, entry)| {
+        let message = &*entry.message;
+        if message.original.is_some() && message.expiration != 0 {
+            // AMQP removes the sender's expiry time only from a message that names its origin.
+            return copy_with_origin(&router.cx, subject, turn.now.wall);
+        }
+        Some(Message {
+            expiration: 0,
+            properties: message.properties.without(&dropped).finish(),
+            ..message.clone()
+        })
+    });
+    let routed = route_to_queue(router, copy, to, None, turn)?;
+    Ok(put_copy(router, subject, routed, None, turn))
+}
+
+/// Sends a dead, expired or moved message back to the queue that it came from. Returns false if that queue is gone: the
+/// other queues of its address have had the message already.
+///
+/// # Errors
+/// The queue's address is full and refuses messages.
+pub(super) fn retry_message(
+    router: &mut Router,
+    subject: Subject,
+    turn: &mut Turn<'_>,
+) -> Result<bool, Refusal> {
+    let Some((address, origin, routing)) = origin_queue(&router.cx, subject) else {
+        return Ok(false);
+    };
+    let (queue, address_id) = (origin.id(), origin.address_id());
+    let is_named_as_address = *origin.name() == address && origin.address == address;
+    let copy = copy_with_origin(&router.cx, subject, turn.now.wall);
+    let routed = match copy {
+        // As in Artemis, the address then routes it anew, with its diverts and its queues' filters.
+        Some(copy) if is_named_as_address => {
+            let copy = Message { address, ..copy };
+            route_if_admitted(router, copy, address_id, routing, turn)?
+        }
+        copy => route_to_queue(router, copy, queue, Some(address), turn)?,
+    };
+    Ok(put_copy(
+        router,
+        subject,
+        routed,
+        Some(Departure::Acknowledged),
+        turn,
+    ))
+}
+
+/// Gives a message another priority, behind the messages that have it already. A stored message cannot change, so it is
+/// replaced by a copy with a new id.
+pub(super) fn change_priority(
+    router: &mut Router,
+    subject: Subject,
+    priority: u8,
+    turn: &mut Turn<'_>,
+) {
+    let Some((queue, entry)) = entry_of(&router.cx, subject) else {
+        return;
+    };
+    let (attempts, was_paged) = (entry.attempts, entry.paged.is_some());
+    // Pages are read in order, so a priority counts only in memory.
+    let window = router.cx.settings_for(&queue.address).max_read_page_bytes;
+    let fits = window.is_none_or(|bytes| queue.bytes() < bytes) && !router.cx.is_globally_full();
+    let (durable, mut copy) = (queue.durable, Message::clone(&entry.message));
+    copy.priority = priority;
+    let routed = if was_paged && !fits {
+        router.route_onto(copy, &[subject.queue], 0, turn)
+    } else {
+        copy.id = MessageId(router.cx.new_id(turn));
+        let logs = durable && copy.durable;
+        Routed::in_memory(copy, subject.queue, logs)
+    };
+    let (queue, message, count) = (subject.queue, routed.message.id, attempts);
+    let mut unit = Unit::new();
+    routed.records(&mut unit);
+    if count > 0 && !routed.logged.is_empty() {
+        unit.push(Record::DeliveryCount {
+            queue,
+            message,
+            count,
+        });
+    }
+    remove_message(
+        &mut router.cx,
+        queue,
+        subject.message,
+        Departure::Replaced,
+        &mut unit,
+        turn,
+    );
+    router.cx.commit(Some(subject.from), &unit, true, turn);
+    router.arrive(Some(subject.from), routed, turn);
+    if let Some(queue) = router.cx.state.queues.get_mut(queue) {
+        // Artemis counts it as added again, unless it was paged.
+        queue.counters.added = queue.counters.added.saturating_sub(was_paged.into());
+        if let Some(entry) = queue.entry_mut(message) {
+            entry.attempts = attempts;
+        }
+    }
+}
+
+/// Lets a scheduled message be delivered at once.
+pub(super) fn deliver_now(
+    cx: &mut Context,
+    queue: QueueId,
+    message: MessageId,
+    turn: &mut Turn<'_>,
+) {
+    let Some(of) = cx.state.queues.get_mut(queue) else {
+        return;
+    };
+    let entry = of.entry(message);
+    let Some(entry) = entry.filter(|entry| entry.place == Place::Scheduled) else {
+        return;
+    };
+    let logs = entry.paged.is_none() && of.logs(&entry.message);
+    of.hold(message);
+    if logs {
+        let at = 0;
+        let record = Record::Scheduled { queue, message, at };
+        cx.commit(None, &[record], true, turn);
+    } else if let Some(entry) = cx
+        .state
+        .queues
+        .get_mut(queue)
+        .and_then(|queue| queue.entry_mut(message))
+    {
+        entry.scheduled = 0;
+    }
+    cx.make_ready(queue, message, turn.now);
+    cx.set_alarm(queue);
+}
+
+/// Whether the message's dead-letter or expiry address has a queue or a divert. Creates what the settings ask for.
+///
+/// # Errors
+/// That address is full and refuses messages.
+pub(super) fn has_undelivered_target(
+    router: &mut Router,
+    subject: Subject,
+    cause: Cause,
+    turn: &mut Turn<'_>,
+) -> Result<bool, Refusal> {
+    let Some((queue, entry)) = entry_of(&router.cx, subject) else {
+        return Ok(false);
+    };
+    let (message, address) = (entry.message.clone(), queue.address.clone());
+    let settings = router.undelivered_settings(queue, &message, cause);
+    let target = router.undelivered_target(&settings, &message, &address, cause, turn);
+    let Some((target, name)) = target else {
+        return Ok(false);
+    };
+    let has_queue = !router.cx.state.addresses.reach(target.address).is_empty();
+    match router
+        .flow
+        .refuses_at_once(&router.cx, &router.pages, target.address)
+    {
+        Some(refusal) if has_queue => Err(refusal),
+        _ => Ok(has_queue || !router.diverts().of(&name).is_empty()),
+    }
+}
+
+/// Whether the address of the queue `to` has seen the message's duplicate id.
+pub(super) fn is_duplicate_on(cx: &Context, subject: Subject, to: QueueId) -> bool {
+    let entry = entry_of(cx, subject);
+    let id = entry.and_then(|(_, entry)| duplicate_id(&entry.message));
+    let found = id.zip(cx.state.queues.get(to));
+    found.is_some_and(|(id, to)| cx.state.duplicates.contains(&to.address, &id))
+}
+
+fn entry_of(cx: &Context, subject: Subject) -> Option<(&Queue, &Entry)> {
+    let queue = cx.state.queues.get(subject.queue)?;
+    let entry = queue.entry(subject.message)?;
+    (entry.place != Place::Delivering).then_some((queue, entry))
+}
+
+/// The address, queue and routing type that a message names as its origin, if the queue is still bound to that address.
+fn origin_queue(cx: &Context, subject: Subject) -> Option<(Arc<str>, &Queue, Option<RoutingType>)> {
+    let named = &entry_of(cx, subject)?.1.message.properties;
+    let address = named.text(properties::ORIGINAL_ADDRESS)?;
+    let queue = named.text(properties::ORIGINAL_QUEUE)?;
+    let queue = cx.state.queues.named(queue)?;
+    let routing = named.get(properties::ORIGINAL_ROUTING_TYPE);
+    let routing = routing.map(|_| queue.routing());
+    let (bare, syntax) = (split_fqqn(address).0, &cx.settings.wildcard);
+    let is_bound = *queue.address == *bare || syntax.matches(&queue.address, bare);
+    is_bound.then(|| (address.into(), queue, routing))
+}
+
+/// A copy that names the message as its origin. It keeps the duplicate id, and a schedule that has not ended.
+fn copy_with_origin(cx: &Context, subject: Subject, wall: u64) -> Option<Message> {
+    let (queue, entry) = entry_of(cx, subject)?;
+    let mut copy = copy_of(&entry.message, Some(queue.name()), None);
+    let names = [properties::DUPLICATE_ID, properties::SCHEDULED_DELIVERY];
+    let mut kept = copy.properties.without(&names);
+    for name in names {
+        let has_ended = name == properties::SCHEDULED_DELIVERY && entry.scheduled <= wall;
+        if let Some(value) = entry.message.properties.get(name).filter(|_| !has_ended) {
+            kept.push(name, value);
+        }
+    }
+    copy.properties = kept.finish();
+    Some(copy)
+}
+
+/// Routes a copy to exactly one queue, with that queue's address unless another is given.
+fn route_to_queue(
+    router: &mut Router,
+    copy: Option<Message>,
+    to: QueueId,
+    address: Option<Arc<str>>,
+    turn: &mut Turn<'_>,
+) -> Result<Option<Routed>, Refusal> {
+    let queue = router.cx.state.queues.get(to).filter(|queue| {
+        queue.options.enabled && !(queue.options.purge_on_no_consumers && queue.is_deserted())
+    });
+    let (Some(mut copy), Some(queue)) = (copy, queue) else {
+        return Ok(None);
+    };
+    let mut named = copy.properties.without(&[]);
+    named.push(properties::ROUTE_TO, Value::Bytes(&to.0.to_be_bytes()));
+    copy.properties = named.finish();
+    copy.address = address.unwrap_or_else(|| queue.address.clone());
+    route_if_admitted(router, copy, queue.address_id(), None, turn)
+}
+
+/// `None` if the address is full and would drop the copy.
+fn route_if_admitted(
+    router: &mut Router,
+    copy: Message,
+    address: AddressId,
+    routing: Option<RoutingType>,
+    turn: &mut Turn<'_>,
+) -> Result<Option<Routed>, Refusal> {
+    if let Some(refusal) = router
+        .flow
+        .refuses_at_once(&router.cx, &router.pages, address)
+    {
+        return Err(refusal);
+    }
+    let target = Target {
+        address,
+        queue: None,
+    };
+    let is_admitted = !drops(&router.cx, &router.pages, address);
+    Ok(is_admitted.then(|| router.route_to(copy.into(), target, routing, None, turn)))
+}
+
+/// Stores the copy and, with a `departure`, removes the original. Nothing changes if no queue takes the copy.
+fn put_copy(
+    router: &mut Router,
+    subject: Subject,
+    routed: Option<Routed>,
+    departure: Option<Departure>,
+    turn: &mut Turn<'_>,
+) -> bool {
+    let Some(routed) = routed.filter(Routed::reaches_a_queue) else {
+        return false;
+    };
+    let mut unit = Unit::new();
+    routed.records(&mut unit);
+    if let Some(why) = departure {
+        remove_message(
+            &mut router.cx,
+            subject.queue,
+            subject.message,
+            why,
+            &mut unit,
+            turn,
+        );
+    }
+    router.cx.commit(Some(subject.from), &unit, true, turn);
+    router.arrive(Some(subject.from), routed, turn);
+    true
+}

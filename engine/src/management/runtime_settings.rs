@@ -1,0 +1,82 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Stores and removes the settings that operators create at run time.
+
+use hind_model::event::Refusal;
+use hind_model::id::{ConnectionId, SettingId};
+
+use crate::routing::Router;
+use crate::storage::record::{Record, SettingKind, SettingRecord};
+use crate::turn::Turn;
+
+/// So many of them at most: each is looked at where an address is made.
+const SETTINGS_MAX: usize = 10_000;
+
+/// Keeps a setting, in place of one of the same kind and name. Its text has been read.
+///
+/// # Errors
+/// There are too many.
+pub(super) fn store_setting(
+    router: &mut Router,
+    from: ConnectionId,
+    (kind, name): (SettingKind, &str),
+    text: String,
+    turn: &mut Turn<'_>,
+) -> Result<(), Refusal> {
+    let known = router
+        .cx
+        .state
+        .made
+        .named(kind, name)
+        .map(|record| record.id);
+    if known.is_none() && router.cx.state.made.0.len() >= SETTINGS_MAX {
+        return Err(Refusal::LimitReached("settings made by management"));
+    }
+    let record = SettingRecord {
+        id: known.unwrap_or_else(|| SettingId(router.cx.new_id(turn))),
+        kind,
+        name: name.into(),
+        text: text.into(),
+    };
+    router
+        .cx
+        .commit(Some(from), &[Record::Setting(record)], true, turn);
+    apply_setting_change(router, kind, name, turn);
+    Ok(())
+}
+
+/// Forgets a setting; whether there was one of that name.
+pub(super) fn remove_setting(
+    router: &mut Router,
+    from: ConnectionId,
+    (kind, name): (SettingKind, &str),
+    turn: &mut Turn<'_>,
+) -> bool {
+    let Some(id) = router
+        .cx
+        .state
+        .made
+        .named(kind, name)
+        .map(|record| record.id)
+    else {
+        return false;
+    };
+    router
+        .cx
+        .commit(Some(from), &[Record::SettingRemoved(id)], true, turn);
+    apply_setting_change(router, kind, name, turn);
+    true
+}
+
+/// Acts by what rules now.
+fn apply_setting_change(router: &mut Router, kind: SettingKind, name: &str, turn: &mut Turn<'_>) {
+    router.cx.settings = router.cx.state.settings();
+    match kind {
+        SettingKind::Address => {
+            for id in router.cx.state.ruled_by(name) {
+                router.deploy_retroactive(id, turn);
+            }
+        }
+        SettingKind::Security => router.cx.forget_grants(),
+        SettingKind::Divert => {}
+    }
+}

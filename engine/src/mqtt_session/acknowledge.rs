@@ -1,0 +1,174 @@
+// SPDX-License-Identifier: Apache-2.0
+//! PUBACK, PUBREC, PUBREL and PUBCOMP.
+
+use hind_model::event::Refusal;
+use hind_model::id::{ClientSessionId, ConnectionId, PacketId};
+
+use crate::context::Context;
+use crate::queue::tally::Departure;
+use crate::queue_operation::packet_id::deliver_reserved;
+use crate::queue_operation::remove::{remove_message, remove_paged};
+use crate::storage::record::{Flight, Record};
+use crate::turn::{Turn, Unit};
+
+const UNKNOWN: Refusal = Refusal::Unknown("packet id");
+
+/// The message of a packet leaves its queue and the id is free.
+pub(super) fn acknowledge_packet(
+    cx: &mut Context,
+    from: ConnectionId,
+    id: ClientSessionId,
+    packet: PacketId,
+    confirmed: bool,
+    turn: &mut Turn<'_>,
+) -> Result<(), Refusal> {
+    end_packet(cx, from, id, packet, false, confirmed, turn)
+}
+
+/// The message of a packet leaves its queue and the id waits to be completed.
+pub(super) fn receive_packet(
+    cx: &mut Context,
+    from: ConnectionId,
+    id: ClientSessionId,
+    packet: PacketId,
+    turn: &mut Turn<'_>,
+) -> Result<(), Refusal> {
+    let session = cx.state.client_sessions.get(id);
+    if session.is_some_and(|session| session.packets.is_received(packet)) {
+        cx.wait_for_everything(from, turn);
+        return Ok(());
+    }
+    end_packet(cx, from, id, packet, true, true, turn)
+}
+
+fn end_packet(
+    cx: &mut Context,
+    from: ConnectionId,
+    id: ClientSessionId,
+    packet: PacketId,
+    received: bool,
+    confirmed: bool,
+    turn: &mut Turn<'_>,
+) -> Result<(), Refusal> {
+    let sessions = &mut cx.state.client_sessions;
+    let session = sessions.get_mut(id).ok_or(UNKNOWN)?;
+    let flight = session.packets.flight(packet).ok_or(UNKNOWN)?;
+    let kept = session.kept;
+    if sessions.is_away(flight.queue, flight.message) {
+        // It has the id, but has not gone out over this connection.
+        return Err(UNKNOWN);
+    }
+    let queue = cx.state.queues.get(flight.queue);
+    let is_there = queue.is_some_and(|queue| queue.entry(flight.message).is_some());
+    if cx.settings.audit.message {
+        cx.audit_acknowledged(from, flight.queue, &[flight.message], turn);
+    }
+    let mut unit = Unit::new();
+    if kept {
+        acknowledge_flight(cx, flight, &mut unit, turn);
+        unit.push(Record::PacketAcknowledged {
+            session: id,
+            packet,
+            flight,
+            received,
+        });
+    } else {
+        if is_there {
+            let why = Departure::Acknowledged;
+            remove_message(cx, flight.queue, flight.message, why, &mut unit, turn);
+        }
+        if let Some(session) = cx.state.client_sessions.get_mut(id) {
+            match received {
+                true => session.packets.received(packet),
+                false => session.packets.completed(packet),
+            }
+        }
+    }
+    if !unit.is_empty() {
+        let sync = confirmed && cx.settings.sync_non_transactional;
+        cx.commit(Some(from), &unit, sync, turn);
+    }
+    if is_there {
+        cx.mark_dirty(flight.queue);
+    }
+    resume_stalled(cx, id, turn);
+    Ok(())
+}
+
+/// What the record of the packet does not say itself: that a message of a page is gone; and counts it.
+fn acknowledge_flight(cx: &mut Context, flight: Flight, unit: &mut Unit, turn: &mut Turn<'_>) {
+    let Some(queue) = cx.state.queues.get_mut(flight.queue) else {
+        return;
+    };
+    let Some(entry) = queue.entry(flight.message) else {
+        return;
+    };
+    let paged = entry.paged;
+    queue.counters.count(Departure::Acknowledged);
+    if let Some(place) = paged {
+        remove_paged(cx, flight.queue, place, flight.message, unit, turn);
+    }
+}
+
+/// The client has forgotten the message; the id is free.
+pub(super) fn complete_packet(
+    cx: &mut Context,
+    from: ConnectionId,
+    id: ClientSessionId,
+    packet: PacketId,
+    turn: &mut Turn<'_>,
+) -> Result<(), Refusal> {
+    let session = cx.state.client_sessions.get_mut(id).ok_or(UNKNOWN)?;
+    if !session.packets.is_received(packet) {
+        return Err(UNKNOWN);
+    }
+    if session.kept {
+        let session = id;
+        let record = Record::PacketCompleted { session, packet };
+        cx.commit(Some(from), &[record], false, turn);
+    } else {
+        session.packets.completed(packet);
+    }
+    resume_stalled(cx, id, turn);
+    Ok(())
+}
+
+/// The client will not send the message of this id again.
+pub(super) fn release_packet(
+    cx: &mut Context,
+    from: ConnectionId,
+    id: ClientSessionId,
+    packet: PacketId,
+    turn: &mut Turn<'_>,
+) -> Result<(), Refusal> {
+    let session = cx.state.client_sessions.get_mut(id).ok_or(UNKNOWN)?;
+    if !session.packets.is_inbound(packet) {
+        return Err(UNKNOWN);
+    }
+    if session.kept {
+        let session = id;
+        let record = Record::PacketReleased { session, packet };
+        let sync = cx.settings.sync_non_transactional;
+        cx.commit(Some(from), &[record], sync, turn);
+    } else {
+        session.packets.released(packet);
+    }
+    Ok(())
+}
+
+/// The client takes more packets: consumers that waited for that go on.
+fn resume_stalled(cx: &mut Context, id: ClientSessionId, turn: &mut Turn<'_>) {
+    let Some(session) = cx.state.client_sessions.get_mut(id) else {
+        return;
+    };
+    if session.stalled.is_empty() || !session.packets.has_room() {
+        return;
+    }
+    for (queue, consumer) in std::mem::take(&mut session.stalled) {
+        if let Some(of) = cx.state.queues.get_mut(queue) {
+            of.unstall(consumer);
+            cx.mark_dirty(queue);
+        }
+        deliver_reserved(cx, consumer, queue, turn);
+    }
+}

@@ -1,0 +1,489 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Client sessions find their connections and lose them.
+//!
+//! ```text
+//!            Attach                 connection lost, Leave, or taken over
+//! (nothing) ────────▶ connected ────────────────────────────────────────▶ left ──▶ will sent ──▶ ended
+//!                         ▲                                                 │    delay      expiry
+//!                         └─────────────────────────────────────────────────┘
+//!                                        Attach (unless clean)
+//! ```
+//!
+//! The will is sent before the session ends; whoever takes the session up in time is spared it (MQTT 5.0, 3.1.3.2.2).
+//!
+//! A session that ends with its connection is in the log only if it has a will, as a record with expiry 0. After a crash
+//! or a failover that record is an expired session like any other: its will is published and it is removed.
+
+use std::sync::Arc;
+
+use hind_model::client_session::SessionExpiry;
+use hind_model::command::{Attach, ClientSessionCommand};
+use hind_model::event::{Attached, Event, Refusal};
+use hind_model::id::{ClientSessionId, ConnectionId, SessionId};
+use hind_model::message::Qos;
+use hind_model::security::user::Identity;
+
+use super::MqttSessions;
+use super::acknowledge::{acknowledge_packet, complete_packet, receive_packet, release_packet};
+use super::unsubscribe::{drop_subscription, unsubscribe};
+use super::will::send_will_of;
+use crate::client_session::sessions::ClientSession;
+use crate::context::Context;
+use crate::delivery::consumer::close_consumer;
+use crate::delivery::mqtt_subscription::check_session_memory;
+use crate::queue_operation::packet_id::is_reserved;
+use crate::queue_operation::purge::purge_returned;
+use crate::queue_operation::remove::{remove_message, remove_paged};
+use crate::routing::Router;
+use crate::storage::record::{Flight, Record, SignedWill, SubscriptionRecord};
+use crate::turn::{Turn, Unit};
+
+/// Wills and expired sessions handled in one turn. After a failover, the wills of all clients are due at once.
+const DUE_PER_TURN: usize = 256;
+
+impl MqttSessions {
+    /// A client does something with its client session.
+    pub(crate) fn client_session(
+        &mut self,
+        router: &mut Router,
+        from: ConnectionId,
+        session: SessionId,
+        command: ClientSessionCommand,
+        turn: &mut Turn<'_>,
+    ) {
+        if let ClientSessionCommand::Attach(attach) = command {
+            return self.attach(router, from, session, *attach, turn);
+        }
+        let client = router.cx.clients.get(from);
+        let Some(id) = client.and_then(|client| client.client_session) else {
+            // Somebody else has taken it up: this connection is told so and closes.
+            return;
+        };
+        match command {
+            ClientSessionCommand::Attach(_) => {}
+            ClientSessionCommand::Acknowledge(packet, ticket) => {
+                let end =
+                    acknowledge_packet(&mut router.cx, from, id, packet, ticket.is_some(), turn);
+                router.cx.answer(from, ticket, end, turn);
+            }
+            ClientSessionCommand::Received(packet, ticket) => {
+                let end = receive_packet(&mut router.cx, from, id, packet, turn);
+                router.cx.answer(from, Some(ticket), end, turn);
+            }
+            ClientSessionCommand::Complete(packet) => {
+                let end = complete_packet(&mut router.cx, from, id, packet, turn);
+                router.cx.answer(from, None, end, turn);
+            }
+            ClientSessionCommand::Release(packet, ticket) => {
+                let end = release_packet(&mut router.cx, from, id, packet, turn);
+                router.cx.answer(from, Some(ticket), end, turn);
+            }
+            ClientSessionCommand::Unsubscribe(consumer, ticket) => {
+                let end = unsubscribe(router, from, id, consumer, turn);
+                router.cx.answer(from, Some(ticket), end, turn);
+            }
+            ClientSessionCommand::Leave { will, expiry } => {
+                if let Some(session) = router.cx.state.client_sessions.get_mut(id) {
+                    session.expiry = expiry.unwrap_or(session.expiry);
+                    if !will {
+                        session.will = None;
+                    }
+                }
+                self.disconnect_session(router, from, turn);
+            }
+        }
+    }
+
+    pub(super) fn attach(
+        &mut self,
+        router: &mut Router,
+        from: ConnectionId,
+        session: SessionId,
+        attach: Attach,
+        turn: &mut Turn<'_>,
+    ) {
+        let before = router.cx.state.client_sessions.of_client(&attach.client_id);
+        let holder = before.and_then(|before| before.connection);
+        if let Some(holder) = holder.filter(|holder| *holder != from) {
+            return self.claim(&mut router.cx, holder, from, session, attach, turn);
+        }
+        let ticket = attach.ticket;
+        match try_attach(router, from, session, attach, turn) {
+            Ok(attached) => {
+                router
+                    .cx
+                    .send_event(from, Event::Attached(ticket, Box::new(attached)), turn)
+            }
+            Err(refusal) => router.cx.answer(from, Some(ticket), Err(refusal), turn),
+        }
+    }
+
+    /// The connection has no client session any more: it has left, is lost, or is replaced.
+    pub(crate) fn disconnect_session(
+        &mut self,
+        router: &mut Router,
+        from: ConnectionId,
+        turn: &mut Turn<'_>,
+    ) {
+        let client = router.cx.clients.get_mut(from);
+        let Some(id) = client.and_then(|client| client.client_session.take()) else {
+            return;
+        };
+        let client = router.cx.clients.get(from);
+        let consumers: Vec<_> = client
+            .map(|client| client.consumers.keys().copied().collect())
+            .unwrap_or_default();
+        for consumer in consumers {
+            close_consumer(router, (from, consumer), false, turn);
+        }
+        let Some(session) = router.cx.state.client_sessions.get_mut(id) else {
+            return;
+        };
+        session.connection = None;
+        session.stalled.clear();
+        session.left = turn.now.wall.max(1);
+        session.packets.suspend();
+        let left = session.kept.then(|| session.left_record());
+        let (will_at, ends_at) = times(session);
+        release_in_flight(&mut router.cx, id, turn);
+        router
+            .cx
+            .state
+            .client_sessions
+            .set_times(id, will_at, ends_at);
+        if let Some(left) = left {
+            router.cx.commit(Some(from), &[left], false, turn);
+        }
+        run_session_timers(router, id, turn);
+        self.answer_claims(router, from, turn);
+    }
+}
+
+fn try_attach(
+    router: &mut Router,
+    from: ConnectionId,
+    session: SessionId,
+    attach: Attach,
+    turn: &mut Turn<'_>,
+) -> Result<Attached, Refusal> {
+    let client = router
+        .cx
+        .clients
+        .get(from)
+        .ok_or(Refusal::Unknown("client"))?;
+    if client.client_session.is_some() {
+        return Err(Refusal::Unknown("connection without a client session"));
+    }
+    let of_connection = client.sessions.get(&session);
+    let identity = Identity {
+        // A will is no session, and may outlive this one.
+        seat: None,
+        ..of_connection
+            .ok_or(Refusal::Unknown("session"))?
+            .identity
+            .clone()
+    };
+    if let Some(before) = router.cx.state.client_sessions.of_client(&attach.client_id) {
+        // Its will or expiry may be due and not handled yet. Resuming it would cancel them.
+        run_session_timers(router, before.id, turn);
+    }
+    admit_client_session(&router.cx, &attach)?;
+    if let Some(client) = router.cx.clients.get_mut(from) {
+        client.durable_leave = attach.durable_leave;
+    }
+    let before = router.cx.state.client_sessions.of_client(&attach.client_id);
+    let before = before.map(|before| before.id);
+    if let Some(id) = before {
+        if attach.clean {
+            end_client_session(router, id, turn);
+        }
+        // What ended it, or what it goes on with, may be known to this broker alone so far.
+        router.cx.wait_for_everything(from, turn);
+    }
+    let ended = router.cx.state.client_sessions.ended;
+    router.cx.wait_for(from, ended);
+    let id = before.filter(|_| !attach.clean);
+    let present = id.is_some();
+    let id = id.unwrap_or_else(|| new_client_session(&mut router.cx, &attach, turn));
+    let will = attach.will.map(|will| {
+        let will = *will;
+        Arc::new(SignedWill { will, identity })
+    });
+    connect_session(&mut router.cx, from, id, attach.expiry, will, turn);
+    let packets = router.cx.state.client_sessions.get_mut(id).map(|session| {
+        session.packets.resume(attach.window);
+        session.packets.all_received()
+    });
+    let subscriptions = router.cx.state.client_sessions.subscriptions_of(id);
+    Ok(Attached {
+        present,
+        subscriptions: subscriptions
+            .iter()
+            .map(|record| record.subscription.clone())
+            .collect(),
+        received: packets.unwrap_or_default(),
+    })
+}
+
+fn new_client_session(cx: &mut Context, attach: &Attach, turn: &mut Turn<'_>) -> ClientSessionId {
+    let id = ClientSessionId(cx.new_id(turn));
+    let kept = attach.expiry != SessionExpiry::AT_ONCE;
+    let session = ClientSession::new(id, attach.client_id.clone(), kept);
+    cx.state.client_sessions.insert(session);
+    id
+}
+
+/// The session has a connection from now on.
+fn connect_session(
+    cx: &mut Context,
+    from: ConnectionId,
+    id: ClientSessionId,
+    expiry: SessionExpiry,
+    will: Option<Arc<SignedWill>>,
+    turn: &mut Turn<'_>,
+) {
+    cx.state.client_sessions.set_times(id, None, None);
+    drop_lost_packets(cx, id);
+    let Some(session) = cx.state.client_sessions.get_mut(id) else {
+        return;
+    };
+    session.connection = Some(from);
+    session.left = 0;
+    session.expiry = expiry;
+    session.will = will;
+    if session.logged || session.will.is_some() {
+        // CONNACK waits for this record [MQTT-3.1.2-8].
+        let record = Record::ClientSession(session.record());
+        cx.commit(Some(from), &[record], true, turn);
+    }
+    if let Some(client) = cx.clients.get_mut(from) {
+        client.client_session = Some(id);
+    }
+}
+
+/// Forgets packets whose messages have gone from their queues while nobody was there. Of QoS 2 the client may have the
+/// message, and would take another one under its id for it: it is told to release the id first [MQTT-4.3.3-8].
+fn drop_lost_packets(cx: &mut Context, id: ClientSessionId) {
+    let Some(session) = cx.state.client_sessions.get(id) else {
+        return;
+    };
+    let away = &cx.state.client_sessions.away;
+    let is_lost = |flight: &Flight| !away.contains_key(&(flight.queue, flight.message));
+    let sent = session.packets.all_sent().into_iter();
+    let lost: Vec<_> = sent.filter(|(_, flight)| is_lost(flight)).collect();
+    if let Some(session) = cx.state.client_sessions.get_mut(id) {
+        for (packet, flight) in lost {
+            match flight.qos {
+                Qos::ExactlyOnce => session.packets.received(packet),
+                _ => session.packets.completed(packet),
+            }
+        }
+    }
+}
+
+/// What was with the client goes back to its queue, to be sent again under the same packet ids.
+fn release_in_flight(cx: &mut Context, id: ClientSessionId, turn: &mut Turn<'_>) {
+    let Some(session) = cx.state.client_sessions.get(id) else {
+        return;
+    };
+    for (packet, flight) in session.packets.all_sent() {
+        let key = (flight.queue, flight.message);
+        if cx.state.client_sessions.away.contains_key(&key) {
+            // It has not gone out over this connection: it still waits for its turn.
+            continue;
+        }
+        let queue = cx.state.queues.get_mut(flight.queue);
+        let Some(queue) = queue.filter(|queue| queue.entry(flight.message).is_some()) else {
+            continue;
+        };
+        cx.state.client_sessions.away.insert(key, (id, packet));
+        if is_reserved(queue, flight) {
+            queue.reserve(flight.message);
+            cx.to_depage.insert(flight.queue);
+        } else {
+            queue.hold(flight.message);
+            cx.make_ready(flight.queue, flight.message, turn.now);
+            purge_returned(cx, flight.queue, &[flight.message], turn);
+        }
+    }
+}
+
+/// The times of a session may have come: its will is sent, it ends.
+fn run_session_timers(router: &mut Router, id: ClientSessionId, turn: &mut Turn<'_>) {
+    let Some(session) = router.cx.state.client_sessions.get(id) else {
+        return;
+    };
+    let (will_at, ends_at) = (session.will_at, session.ends_at);
+    let wall = turn.now.wall;
+    let has_come = |at: Option<u64>| at.is_some_and(|at| at <= wall);
+    if has_come(will_at) {
+        send_will_of(router, id, turn);
+        router.cx.state.client_sessions.set_times(id, None, ends_at);
+    }
+    if has_come(ends_at) {
+        end_client_session(router, id, turn);
+    }
+}
+
+/// Sends wills and ends sessions whose time has come.
+pub(crate) fn expire_client_sessions(router: &mut Router, turn: &mut Turn<'_>) {
+    for id in router
+        .cx
+        .state
+        .client_sessions
+        .due(turn.now.wall, DUE_PER_TURN)
+    {
+        run_session_timers(router, id, turn);
+    }
+}
+
+/// The session is over: first its will is sent, if it has not been, then its queues go.
+fn end_client_session(router: &mut Router, id: ClientSessionId, turn: &mut Turn<'_>) {
+    send_will_of(router, id, turn);
+    let Some(session) = router.cx.state.client_sessions.get(id) else {
+        return;
+    };
+    let (kept, logged) = (session.kept, session.logged);
+    let sent = session.packets.all_sent();
+    let subscriptions = router.cx.state.client_sessions.subscriptions_of(id);
+    let subscriptions: Vec<_> = subscriptions.into_iter().cloned().collect();
+    for (_, flight) in &sent {
+        settle_in_flight(&mut router.cx, *flight, turn);
+    }
+    for record in subscriptions {
+        drop_subscription(router, None, &record, turn);
+    }
+    if logged {
+        router
+            .cx
+            .commit(None, &[Record::ClientSessionRemoved(id)], true, turn);
+    } else {
+        router.cx.state.client_sessions.remove(id);
+    }
+    if kept {
+        // A client that is told that it has no session must not find this one after a crash.
+        router.cx.state.client_sessions.ended = turn.storage.appended();
+    }
+}
+
+/// Nobody will ask for the message under its packet id again. What was sent with QoS 2 is not given to anybody else:
+/// the client may have it [MQTT-4.8.2-5].
+fn settle_in_flight(cx: &mut Context, flight: Flight, turn: &mut Turn<'_>) {
+    let key = (flight.queue, flight.message);
+    let is_away = cx.state.client_sessions.away.remove(&key).is_some();
+    let Some(queue) = cx.state.queues.get_mut(flight.queue) else {
+        return;
+    };
+    if is_reserved(queue, flight) {
+        let mut unit = Unit::new();
+        let why = crate::queue::tally::Departure::Acknowledged;
+        match flight.place {
+            Some(place) if queue.entry(flight.message).is_none() => {
+                // It has not been read since the broker started.
+                queue.counters.count(why);
+                remove_paged(cx, flight.queue, place, flight.message, &mut unit, turn);
+            }
+            _ => remove_message(cx, flight.queue, flight.message, why, &mut unit, turn),
+        }
+        cx.commit(None, &unit, false, turn);
+    } else if !is_away {
+        queue.hold(flight.message);
+        cx.make_ready(flight.queue, flight.message, turn.now);
+    } else if let Some(place) = flight.place {
+        // From now on it may expire where it is.
+        queue.cursor.look_anew(place.page);
+    }
+}
+
+/// The log has been read back: whoever was connected has lost the connection.
+pub(crate) fn restart_client_sessions(cx: &mut Context, turn: &mut Turn<'_>) {
+    let sessions = cx.state.client_sessions.iter();
+    let sessions: Vec<ClientSessionId> = sessions.map(|session| session.id).collect();
+    for id in sessions {
+        let Some(session) = cx.state.client_sessions.get_mut(id) else {
+            continue;
+        };
+        let was_connected = session.left == 0;
+        if was_connected {
+            session.left = turn.now.wall.max(1);
+        }
+        let left = was_connected.then(|| session.left_record());
+        set_session_timers(cx, id);
+        if let Some(left) = left {
+            cx.commit(None, &[left], false, turn);
+        }
+        restore_in_flight(cx, id);
+    }
+    exclude_publishers(cx);
+}
+
+/// A session that nobody is connected with has its will sent and ends when that is due.
+pub(crate) fn set_session_timers(cx: &mut Context, id: ClientSessionId) {
+    if let Some(session) = cx.state.client_sessions.get(id) {
+        let (will_at, ends_at) = times(session);
+        cx.state.client_sessions.set_times(id, will_at, ends_at);
+    }
+}
+
+/// Messages that had packet ids when the broker stopped go out under them again.
+fn restore_in_flight(cx: &mut Context, id: ClientSessionId) {
+    let Some(session) = cx.state.client_sessions.get(id) else {
+        return;
+    };
+    for (packet, flight) in session.packets.all_sent() {
+        let Some(queue) = cx.state.queues.get_mut(flight.queue) else {
+            continue;
+        };
+        let is_here = queue.entry(flight.message).is_some();
+        let address = queue.address_id();
+        if is_here || cx.state.pages.of(address).is_some() {
+            let key = (flight.queue, flight.message);
+            cx.state.client_sessions.away.insert(key, (id, packet));
+        }
+        if is_here && is_reserved(queue, flight) {
+            queue.reserve(flight.message);
+        }
+    }
+}
+
+/// After replay: queues whose sessions do not want what their own clients publish.
+pub(crate) fn exclude_publishers(cx: &mut Context) {
+    let sessions = &cx.state.client_sessions;
+    let without = |record: &&SubscriptionRecord| {
+        record.subscription.no_local && !record.shared && !record.queue.is_empty()
+    };
+    for record in sessions.subscriptions().filter(without) {
+        let client_id = sessions.get(record.session).map(|of| of.client_id.clone());
+        let id = cx.state.queues.named(&record.queue).map(|queue| queue.id());
+        if let Some(queue) = id.and_then(|id| cx.state.queues.get_mut(id)) {
+            queue.excludes = client_id;
+        }
+    }
+}
+
+/// Whether there is room for the session, if it is a new one that outlives its connection.
+fn admit_client_session(cx: &Context, attach: &Attach) -> Result<(), Refusal> {
+    let sessions = &cx.state.client_sessions;
+    let is_new = sessions.of_client(&attach.client_id).is_none();
+    if is_new && attach.expiry != hind_model::client_session::SessionExpiry::AT_ONCE {
+        check_session_memory(cx)?;
+    }
+    Ok(())
+}
+
+/// So many seconds later; nothing if that is never.
+fn after(wall: u64, seconds: u32) -> Option<u64> {
+    let never = seconds == SessionExpiry::NEVER.0;
+    (!never).then(|| wall.saturating_add(u64::from(seconds) * 1_000))
+}
+
+/// The times at which the will is sent and the session ends, which has been left; the will waits no longer than the session.
+fn times(session: &ClientSession) -> (Option<u64>, Option<u64>) {
+    let ends_at = after(session.left, session.expiry.0);
+    let will = session.will.as_ref();
+    let will_at = will.and_then(|will| {
+        let due = after(session.left, will.will.delay_s);
+        due.into_iter().chain(ends_at).min()
+    });
+    (will_at, ends_at)
+}

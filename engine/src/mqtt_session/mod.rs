@@ -1,0 +1,26 @@
+// SPDX-License-Identifier: Apache-2.0
+//! MQTT sessions, which belong to a client id and may outlive a connection. Their durable state is in
+//! [`client_session`](crate::client_session).
+
+mod acknowledge;
+pub(crate) mod attach;
+mod takeover;
+mod unsubscribe;
+mod will;
+
+use hind_model::time::Instant;
+
+use takeover::Claims;
+
+/// Connects MQTT clients to their sessions, and holds the CONNECTs that wait for a takeover.
+#[derive(Debug, Default)]
+pub(crate) struct MqttSessions {
+    claims: Claims,
+}
+
+impl MqttSessions {
+    /// When the next takeover times out.
+    pub(crate) fn deadline(&self) -> Option<Instant> {
+        self.claims.deadline()
+    }
+}

@@ -1,0 +1,63 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Ends subscriptions. The queue is deleted before the record of its subscription.
+
+use hind_model::event::Refusal;
+use hind_model::id::{ClientSessionId, ConnectionId, ConsumerId};
+
+use crate::delivery::consumer::close_consumer;
+use crate::routing::Router;
+use crate::storage::record::{Record, SubscriptionRecord};
+use crate::turn::Turn;
+
+/// The client does not want it any more.
+pub(super) fn unsubscribe(
+    router: &mut Router,
+    from: ConnectionId,
+    session: ClientSessionId,
+    consumer: ConsumerId,
+    turn: &mut Turn<'_>,
+) -> Result<(), Refusal> {
+    let client = router
+        .cx
+        .clients
+        .get(from)
+        .ok_or(Refusal::Unknown("client"))?;
+    let queue = client.consumers.get(&consumer).copied();
+    let queue = queue.ok_or(Refusal::Unknown("consumer"))?;
+    let of = router.cx.state.queues.get(queue);
+    let kept = of.and_then(|queue| queue.consumers.get(&(from, consumer))?.subscription);
+    close_consumer(router, (from, consumer), false, turn);
+    let kept = kept.and_then(|id| router.cx.state.client_sessions.subscription_record(id));
+    if let Some(record) = kept.filter(|record| record.session == session) {
+        drop_subscription(router, Some(from), &record, turn);
+    }
+    Ok(())
+}
+
+/// Deletes the queue of a subscription, unless others share it, and then forgets the subscription.
+pub(super) fn drop_subscription(
+    router: &mut Router,
+    from: Option<ConnectionId>,
+    record: &SubscriptionRecord,
+    turn: &mut Turn<'_>,
+) {
+    let queue = router
+        .cx
+        .state
+        .queues
+        .named(&record.queue)
+        .map(|queue| queue.id());
+    let others = record.shared && router.cx.state.client_sessions.sharing(&record.queue) > 1;
+    if let Some(id) = queue.filter(|_| !record.queue.is_empty() && !others) {
+        match router.cx.state.queues.get_mut(id) {
+            // Consumers of sessions that end with their connections: it goes with the last of them.
+            Some(queue) if record.shared && !queue.consumers.is_empty() => {
+                queue.temporary = true;
+            }
+            _ => router.delete_queue(from, id, turn),
+        }
+    }
+    router
+        .cx
+        .commit(from, &[Record::SubscriptionRemoved(record.id)], true, turn);
+}

@@ -1,0 +1,54 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Publishes will messages.
+
+use std::sync::Arc;
+
+use hind_model::command::Send;
+use hind_model::id::ClientSessionId;
+
+use crate::routing::Router;
+use crate::session::Session;
+use crate::storage::record::SignedWill;
+use crate::turn::{Turn, Unit};
+
+/// Sends the will of a session, if it has one that has not been sent.
+pub(super) fn send_will_of(router: &mut Router, id: ClientSessionId, turn: &mut Turn<'_>) {
+    let Some(session) = router.cx.state.client_sessions.get_mut(id) else {
+        return;
+    };
+    let Some(will) = session.will.take() else {
+        return;
+    };
+    // In one unit with the message: it is sent once, whatever crashes.
+    let sent = session.logged.then(|| session.left_record());
+    execute_will(router, &will, sent.into_iter().collect(), turn);
+}
+
+fn execute_will(router: &mut Router, signed: &Arc<SignedWill>, unit: Unit, turn: &mut Turn<'_>) {
+    let will = &signed.will;
+    let mut message = will.message.clone();
+    if let Some(interval) = message.expiration.checked_sub(message.timestamp) {
+        // Its life begins now (MQTT 5.0, 3.1.3.2.4).
+        if message.expiration != 0 {
+            message.expiration = turn.now.wall.saturating_add(interval);
+        }
+    }
+    message.timestamp = turn.now.wall;
+    let send = Send {
+        message: message.into(),
+        retain: will.retain,
+        packet: None,
+        routing: will.routing,
+        transaction: None,
+        upload: None,
+        ticket: None,
+    };
+    let left = unit.clone();
+    let session = Session::new(signed.identity.clone(), None);
+    let sent = router.on_behalf(session, |router, from, session| {
+        router.send_with(from, session, send, unit, turn)
+    });
+    if sent.is_err() {
+        router.cx.commit(None, &left, true, turn);
+    }
+}

@@ -1,0 +1,110 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Unreadable pages: their messages are reported as lost, and their files are kept.
+
+use hind_model::id::{AddressId, MessageId, PageId, QueueId};
+
+use super::Depager;
+use super::depage::{Look, advance_cursor, end_read};
+use super::depage_limit::depage_window;
+use crate::context::Context;
+use crate::notice::Notice;
+use crate::queue::page_cursor::{Place, Purpose};
+use crate::queue_operation::remove::remove_paged;
+use crate::storage::record::PagePlace;
+use crate::storage::request::{PageRequest, Request};
+use crate::turn::{Turn, Unit};
+
+impl Depager {
+    /// A page in which an intact entry of an unknown form was read. The broker has to stop, or it would lose that message.
+    pub(crate) fn unknown_format(&mut self) -> Option<PageId> {
+        self.unknown_format.take()
+    }
+}
+
+/// Messages of a page that cannot be read are given up: said once for each page, and the file is kept.
+pub(super) fn report_lost(
+    cx: &mut Context,
+    id: QueueId,
+    page_id: PageId,
+    lost: &[u32],
+    what: Option<String>,
+    turn: &mut Turn<'_>,
+) {
+    let Some(page) = cx.state.pages.get_mut(page_id) else {
+        return;
+    };
+    let share = page.share(id);
+    let pending = |index: &&u32| share.is_some_and(|share| share.pending.contains(**index));
+    let lost: Vec<u32> = lost.iter().filter(pending).copied().collect();
+    let first = !page.damaged && (what.is_some() || !lost.is_empty());
+    let address = page.address;
+    page.damaged |= first;
+    if first {
+        turn.storage
+            .ask(Request::Page(PageRequest::SetAside(page_id)));
+    }
+    if first || !lost.is_empty() {
+        let what = what.unwrap_or_else(|| "messages are missing".to_owned());
+        log_damage(cx, address, page_id, what, lost.len() as u64, turn);
+    }
+    let mut unit = Unit::new();
+    for index in lost {
+        let place = PagePlace {
+            page: page_id,
+            index,
+        };
+        remove_paged(cx, id, place, MessageId(0), &mut unit, turn);
+    }
+    cx.commit(None, &unit, false, turn);
+}
+
+fn log_damage(
+    cx: &mut Context,
+    address: AddressId,
+    page: PageId,
+    what: String,
+    lost: u64,
+    turn: &mut Turn<'_>,
+) {
+    let address = cx.state.addresses.get(address);
+    let address = address.map_or_else(|| "".into(), |address| address.record.name.clone());
+    turn.notices.push(Notice::PageDamaged {
+        address,
+        page,
+        what,
+        lost,
+    });
+}
+
+/// Gives up the queue's messages from the unreadable part to the end of the page's file.
+pub(crate) fn skip_unreadable(
+    cx: &mut Context,
+    id: QueueId,
+    purpose: Purpose,
+    (page_id, offset): (PageId, u64),
+    why: &str,
+    turn: &mut Turn<'_>,
+) {
+    let place = end_read(cx, id, purpose);
+    cx.to_depage.insert(id);
+    let Some(page) = cx.state.pages.get(page_id) else {
+        return;
+    };
+    let from = place.map_or(0, |place| place.index);
+    let end = page.in_file.min(page.visible());
+    let lost: Vec<u32> = (from..end).collect();
+    report_lost(cx, id, page_id, &lost, Some(why.to_owned()), turn);
+    let to = Place {
+        page: page_id,
+        index: end,
+        offset,
+    };
+    let look = Look {
+        queue: id,
+        purpose,
+        from: place.unwrap_or_default(),
+        window: depage_window(cx, id),
+        wall: turn.now.wall,
+    };
+    advance_cursor(cx, look, to);
+}

@@ -1,0 +1,446 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Addresses that page: when one begins, where its messages go, and how their pages get to the disk.
+//!
+//! An address that is full sends what comes to its queues to *pages*. The log has such a message like any other; but in
+//! memory it stays only until its page's file has it. When the file is on the disk for good the log forgets the message.
+//! `queue/page_in.rs` has the way back.
+
+use std::collections::btree_map::Entry;
+
+use bytes::Bytes;
+use hind_model::id::{MessageId, PageId, QueueId};
+use hind_model::time::Instant;
+
+use super::Depager;
+use super::damage::report_lost;
+use super::depage_limit::{
+    depage_capacity, depage_window, has_prefetched, may_depage, note_reads_held,
+};
+use super::intake::{is_wanted, release_after, take_in};
+use super::non_destructive::{leave_in_pages, show_up_to};
+use super::store::stop_paging_if_done;
+use crate::address::pages::{Page, Stage};
+use crate::context::Context;
+use crate::queue::depage_limit::Window;
+use crate::queue::page_cursor::{Place, Purpose};
+use crate::storage::page::Entries;
+use crate::storage::record::{LastAddress, MessageRecord};
+use crate::turn::Turn;
+
+/// Bytes read at once, unless a message is larger.
+const CHUNK: u64 = 1024 * 1024;
+/// At least so many, however little room there is.
+const CHUNK_MIN: u64 = 64 * 1024;
+/// Reads under way for all queues together.
+const READS: usize = 8;
+/// Messages taken from a page's memory in one go.
+const PORTION: usize = 512;
+
+/// Something read from a page.
+pub(crate) struct Found {
+    pub index: u32,
+    /// Where in the file, if it comes from there.
+    pub offset: Option<u64>,
+    pub record: MessageRecord,
+}
+
+/// What is being looked at, for which queue and why.
+#[derive(Clone, Copy)]
+pub(crate) struct Look {
+    pub queue: QueueId,
+    pub purpose: Purpose,
+    /// From where on.
+    pub from: Place,
+    /// What may be in memory.
+    pub window: Window,
+    /// The time, ms since 1970.
+    pub wall: u64,
+}
+
+/// What `decode_chunk` finds.
+type Looked = (Vec<Found>, Vec<u32>, u32, Option<u64>);
+
+impl Depager {
+    /// How often queues were looked at for something to read in pages.
+    pub(crate) fn page_looks(&self) -> u64 {
+        self.looks
+    }
+
+    /// Queues that may want something of their pages read it, as far as it is in memory, or ask the disk for it.
+    /// Whether any of them has been given something.
+    ///
+    /// `other_reads` are those of browsers and bulk operations, which do not count against the queues' limit.
+    pub(crate) fn depage(
+        &mut self,
+        cx: &mut Context,
+        other_reads: usize,
+        turn: &mut Turn<'_>,
+    ) -> bool {
+        let reads_max = READS + other_reads;
+        let mut given = false;
+        for id in std::mem::take(&mut cx.to_depage) {
+            given |= self.depage_queue(cx, id, false, reads_max, turn);
+        }
+        self.retry_reads(reads_max, turn);
+        while self.reads.len() < reads_max
+            && let Some(id) = self.waiting.next()
+        {
+            given |= self.depage_queue(cx, id, true, reads_max, turn);
+        }
+        given
+    }
+
+    /// When a failed read is to be repeated. While the disk has enough to read, that waits for its next completion.
+    pub(crate) fn retry_deadline(&self, other_reads: usize) -> Option<Instant> {
+        let has_capacity = self.reads.len() < READS + other_reads;
+        self.retries.deadline().filter(|_| has_capacity)
+    }
+
+    /// One queue reads; `first`: before all that wait for the disk.
+    fn depage_queue(
+        &mut self,
+        cx: &mut Context,
+        id: QueueId,
+        first: bool,
+        reads_max: usize,
+        turn: &mut Turn<'_>,
+    ) -> bool {
+        self.looks += 1;
+        let Some(queue) = cx.state.queues.get(id) else {
+            return false;
+        };
+        let address = queue.address_id();
+        if queue.cursor.reading.is_some() {
+            return false;
+        }
+        leave_in_pages(cx, id);
+        let Some((purpose, place)) = next_read(cx, id, turn.now.wall) else {
+            if has_unread(cx, id) {
+                note_reads_held(cx, id, turn);
+            } else {
+                release_after(cx, id, MessageId(u64::MAX), turn);
+                show_up_to(cx, id, None);
+                stop_paging_if_done(cx, address, turn);
+            }
+            return false;
+        };
+        if purpose == Purpose::Due
+            && let Some(queue) = cx.state.queues.get_mut(id)
+            && queue.cursor.due.page != place.page
+        {
+            // When it is due next is found out by looking.
+            queue.cursor.behind.insert(place.page, u64::MAX);
+            queue.cursor.crowded.remove(&place.page);
+            queue.cursor.due = place;
+        }
+        let window = depage_window(cx, id);
+        if purpose == Purpose::Search
+            && let Some(queue) = cx.state.queues.get_mut(id)
+            && let Some(least) = queue.searched_least(window)
+        {
+            let from = least.max(queue.cursor.next);
+            queue.look_on(from, place, window);
+        }
+        let page = cx.state.pages.get(place.page);
+        if page.is_some_and(|page| place.index >= page.in_file) {
+            read_from_memory(cx, id, purpose, place, turn);
+            return true;
+        }
+        if first || self.waiting.is_empty() {
+            self.read_from_disk(cx, id, purpose, place, reads_max, turn);
+        } else {
+            self.waiting.wait(id);
+        }
+        false
+    }
+
+    fn read_from_disk(
+        &mut self,
+        cx: &mut Context,
+        id: QueueId,
+        purpose: Purpose,
+        place: Place,
+        reads_max: usize,
+        turn: &mut Turn<'_>,
+    ) {
+        let key = (place.page, place.offset);
+        let fails = self.retries.get_mut(key).is_some();
+        let asked = fails || self.reads.contains_key(&key);
+        if !asked && self.reads.len() >= reads_max {
+            self.waiting.wait(id);
+            return;
+        }
+        let room = match purpose {
+            Purpose::Next => depage_capacity(cx, id, purpose).clamp(CHUNK_MIN, CHUNK),
+            Purpose::Due | Purpose::Search => CHUNK,
+        };
+        let Some(queue) = cx.state.queues.get_mut(id) else {
+            return;
+        };
+        queue.cursor.reading = Some(purpose);
+        match purpose {
+            Purpose::Next => queue.read_up_to(place),
+            Purpose::Search => queue.cursor.search = place,
+            Purpose::Due => queue.cursor.due = place,
+        }
+        let length = room.max(queue.cursor.at_least);
+        self.request_read(cx, place, length, turn)
+            .readers
+            .push((id, purpose));
+    }
+
+    pub(crate) fn read_chunk(
+        &mut self,
+        cx: &mut Context,
+        id: QueueId,
+        purpose: Purpose,
+        chunk: (PageId, u64, bool),
+        bytes: &Bytes,
+        turn: &mut Turn<'_>,
+    ) {
+        let (page_id, offset, cut_short) = chunk;
+        let Some(from) = end_read(cx, id, purpose) else {
+            return;
+        };
+        cx.to_depage.insert(id);
+        let Some(page) = cx.state.pages.get(page_id).filter(|_| from.page == page_id) else {
+            return;
+        };
+        let last = cut_short || offset + bytes.len() as u64 >= page.written;
+        let end = page.in_file.min(page.visible());
+        let look = Look {
+            queue: id,
+            purpose,
+            from,
+            window: depage_window(cx, id),
+            wall: turn.now.wall,
+        };
+        let mut entries = Entries::new(page_id, offset, bytes, last);
+        let Some((found, mut missing, mut index, unseen)) = decode_chunk(cx, look, &mut entries)
+        else {
+            self.unknown_format = Some(page_id);
+            return;
+        };
+        if last {
+            missing.extend(index..end);
+            index = index.max(end);
+        }
+        let resume = entries.resume();
+        if let Some(queue) = cx.state.queues.get_mut(id) {
+            queue.cursor.at_least = if last { 0 } else { resume.at_least as u64 };
+        }
+        let damaged = entries.damaged().first();
+        let what = damaged
+            .map(|range| format!("bytes {} to {} cannot be verified", range.start, range.end));
+        let end = Place {
+            page: page_id,
+            index,
+            offset: unseen.unwrap_or(resume.offset),
+        };
+        let to = take_in(cx, look, found, turn).unwrap_or(end);
+        missing.retain(|index| *index < to.index);
+        report_lost(cx, id, page_id, &missing, what, turn);
+        advance_cursor(cx, look, to);
+    }
+}
+
+/// Whether a queue is to be given more from its pages without anybody doing anything.
+pub(crate) fn is_depaging(cx: &Context, id: QueueId, wall: u64) -> bool {
+    let queue = cx.state.queues.get(id);
+    let reading = queue.is_some_and(|queue| queue.cursor.reading.is_some());
+    reading || cx.to_depage.contains(&id) || next_read(cx, id, wall).is_some()
+}
+
+/// What a queue reads next.
+fn next_read(cx: &Context, id: QueueId, wall: u64) -> Option<(Purpose, Place)> {
+    let queue = cx.state.queues.get(id)?;
+    let cursor = &queue.cursor;
+    if cursor.due.page != PageId(0) {
+        let due = cursor.due;
+        let there = cx.state.pages.get(due.page);
+        if there.is_some_and(|page| due.index < page.visible()) {
+            return Some((Purpose::Due, due));
+        }
+    }
+    let crowded = cursor.crowded.first().copied();
+    let crowded = crowded.filter(|_| may_depage(cx, id, Purpose::Next));
+    if let Some(page) = cursor.due_page(wall).or(crowded) {
+        let place = Place {
+            page,
+            ..Place::default()
+        };
+        return Some((Purpose::Due, place));
+    }
+    if queue.consumers.is_empty() || queue.is_still() {
+        return None;
+    }
+    if may_depage(cx, id, Purpose::Next) && !has_prefetched(cx, id) {
+        return Some((Purpose::Next, next_place(cx, id, cursor.next)?));
+    }
+    let from = queue
+        .searched_least(depage_window(cx, id))?
+        .max(cursor.next);
+    Some((Purpose::Search, next_place(cx, id, from)?))
+}
+
+/// The first place from this one on at which something is left for the queue that may be seen.
+pub(crate) fn next_place(cx: &Context, id: QueueId, from: Place) -> Option<Place> {
+    let address = cx.state.queues.get(id)?.address_id();
+    for (page_id, page) in cx.state.pages.after(address, from.page) {
+        let index = if page_id == from.page { from.index } else { 0 };
+        let pending = page.share(id).and_then(|share| share.pending.last());
+        if pending.is_none_or(|last| last < index) {
+            continue;
+        }
+        if index >= page.visible() {
+            return None;
+        }
+        let known = if page_id == from.page { from.offset } else { 0 };
+        return Some(Place {
+            page: page_id,
+            index,
+            offset: known.max(page.offset_of(index)),
+        });
+    }
+    None
+}
+
+/// Whether there is anything in pages that reading in order has not come to.
+fn has_unread(cx: &Context, id: QueueId) -> bool {
+    let Some(queue) = cx.state.queues.get(id) else {
+        return false;
+    };
+    let next = queue.cursor.next;
+    let pages = cx.state.pages.after(queue.address_id(), next.page);
+    let mut unread = pages.filter(|(page_id, page)| {
+        let pending = page.share(id).and_then(|share| share.pending.last());
+        pending.is_some_and(|last| *page_id > next.page || last >= next.index)
+    });
+    unread.next().is_some()
+}
+
+/// What is not in the file yet is taken from where it waits to be written.
+fn read_from_memory(
+    cx: &mut Context,
+    id: QueueId,
+    purpose: Purpose,
+    place: Place,
+    turn: &mut Turn<'_>,
+) {
+    let Some(page) = cx.state.pages.get(place.page) else {
+        return;
+    };
+    let visible = page.visible();
+    let kept = page.unwritten.iter();
+    let from = kept.skip_while(|one| one.index < place.index);
+    let found: Vec<Found> = from
+        .take_while(|one| one.index < visible)
+        .take(PORTION)
+        .map(|one| Found {
+            index: one.index,
+            offset: None,
+            record: one.record.clone(),
+        })
+        .collect();
+    let end = found.last().map_or(visible, |last| last.index + 1);
+    let look = Look {
+        queue: id,
+        purpose,
+        from: place,
+        window: depage_window(cx, id),
+        wall: turn.now.wall,
+    };
+    let to = take_in(cx, look, found, turn).unwrap_or(Place {
+        index: end,
+        ..place
+    });
+    advance_cursor(cx, look, to);
+    cx.to_depage.insert(id);
+}
+
+/// Decodes what a chunk has for a queue; which messages are missing in it, which one comes next, and where the first
+/// one is that may not be seen yet. `None`: an entry is intact but of an unknown form, and must not be given up.
+fn decode_chunk(cx: &Context, look: Look, entries: &mut Entries<'_>) -> Option<Looked> {
+    let (mut found, mut missing, mut next) = (Vec::new(), Vec::new(), look.from.index);
+    let mut unseen = None;
+    let page = cx.state.pages.get(look.from.page);
+    let share = page.and_then(|page| page.share(look.queue));
+    let visible = page.map_or(0, Page::visible);
+    let mut addresses = LastAddress::default();
+    for entry in entries {
+        if entry.index < look.from.index {
+            continue;
+        }
+        if entry.index >= visible {
+            unseen = unseen.or(Some(entry.offset));
+            continue;
+        }
+        missing.extend(next..entry.index);
+        next = entry.index + 1;
+        let pending = share.is_some_and(|share| share.pending.contains(entry.index));
+        if !pending || !is_wanted(cx, look, &entry, &mut addresses) {
+            continue;
+        }
+        found.push(Found {
+            index: entry.index,
+            offset: Some(entry.offset),
+            record: entry.decode(&mut addresses)?,
+        });
+    }
+    Some((found, missing, next, unseen))
+}
+
+/// The read under way for the queue has ended; where it was meant to begin.
+pub(super) fn end_read(cx: &mut Context, id: QueueId, purpose: Purpose) -> Option<Place> {
+    let queue = cx.state.queues.get_mut(id)?;
+    queue.cursor.reading = None;
+    Some(match purpose {
+        Purpose::Next => queue.cursor.next,
+        Purpose::Search => queue.cursor.search,
+        Purpose::Due => queue.cursor.due,
+    })
+}
+
+/// Reading goes on there.
+pub(super) fn advance_cursor(cx: &mut Context, look: Look, to: Place) {
+    let page = cx.state.pages.get(to.page);
+    let ends = page.is_none_or(|page| to.index >= page.visible());
+    // What comes to it, or may not be seen yet, may expire, too.
+    let is_final = page.is_none_or(|page| page.stage > Stage::Open && page.held.is_empty());
+    let Some(queue) = cx.state.queues.get_mut(look.queue) else {
+        return;
+    };
+    match look.purpose {
+        Purpose::Next => queue.read_up_to(to),
+        Purpose::Search => {
+            queue.cursor.search = to;
+            queue.searched(look.from, to, look.window);
+        }
+        Purpose::Due => {
+            queue.cursor.due = if ends { Place::default() } else { to };
+            if ends && !is_final {
+                queue.cursor.look_anew(to.page);
+            }
+        }
+    }
+    cx.set_alarm(look.queue);
+    cx.mark_dirty(look.queue);
+}
+
+/// Messages in pages that expire are dealt with without waiting to be consumed.
+pub(crate) fn scan_expired_pages(cx: &mut Context, wall: u64) {
+    let expired = |page: &Page| page.expires != 0 && page.expires <= wall;
+    let pages = cx.state.pages.iter().filter(|(_, page)| expired(page));
+    let due: Vec<_> = pages
+        .flat_map(|(id, page)| page.shares().map(move |(queue, _)| (id, *queue)))
+        .collect();
+    for (page, queue) in due {
+        let Some(of) = cx.state.queues.get_mut(queue) else {
+            continue;
+        };
+        if let Entry::Vacant(unknown) = of.cursor.behind.entry(page) {
+            unknown.insert(wall);
+            cx.to_depage.insert(queue);
+        }
+    }
+}

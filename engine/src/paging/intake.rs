@@ -1,0 +1,257 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Decides which messages of a page a queue takes into memory now, and which stay in the page until they are due.
+
+use hind_model::id::{ConnectionId, MessageId, PageId, QueueId};
+use hind_model::message::Message;
+
+use super::depage::{Found, Look};
+use super::depage_limit::{depage_window, has_prefetched, may_depage};
+use super::non_destructive::show_up_to;
+use crate::address::ledger::Ledger;
+use crate::consumer_key::ConsumerKey;
+use crate::context::Context;
+use crate::queue::page_cursor::{Place, Purpose};
+use crate::queue_operation::packet_id::reserve_again;
+use crate::storage::page::Entry;
+use crate::storage::record::{LastAddress, Mark, MessageRecord, PagePlace};
+use crate::turn::Turn;
+
+/// Whether a message in a page is worth a copy of its own in memory.
+pub(super) fn is_wanted(
+    cx: &Context,
+    look: Look,
+    entry: &Entry<'_>,
+    addresses: &mut LastAddress,
+) -> bool {
+    look.purpose != Purpose::Search
+        || entry
+            .decode_shared(addresses)
+            .and_then(|record| searching_consumer(cx, look, entry.index, &record.message))
+            .is_some()
+}
+
+/// Who looks for a message.
+fn searching_consumer(
+    cx: &Context,
+    look: Look,
+    index: u32,
+    message: &Message,
+) -> Option<ConsumerKey> {
+    let queue = cx.state.queues.get(look.queue)?;
+    let origin = origin_of(
+        cx,
+        PagePlace {
+            page: look.from.page,
+            index,
+        },
+    );
+    queue.seeker(message, origin, look.from, look.window)
+}
+
+/// Who sent a message that is in a page, if that is known.
+pub(crate) fn origin_of(cx: &Context, place: PagePlace) -> ConnectionId {
+    let page = cx.state.pages.get(place.page);
+    page.map_or_else(ConnectionId::default, |page| page.origins.of(place.index))
+}
+
+/// A queue takes messages of a page into memory. Where it stopped, if it has no room for all.
+pub(super) fn take_in(
+    cx: &mut Context,
+    look: Look,
+    found: Vec<Found>,
+    turn: &mut Turn<'_>,
+) -> Option<Place> {
+    for Found {
+        index,
+        offset,
+        record,
+    } in found
+    {
+        let place = PagePlace {
+            page: look.from.page,
+            index,
+        };
+        let message = &record.message;
+        let Some(mark) = mark_of_absent(cx, look.queue, place, message.id) else {
+            continue;
+        };
+        if !is_for_now(cx, look, place, message, mark) {
+            continue;
+        }
+        let enough = look.purpose == Purpose::Next && has_prefetched(cx, look.queue);
+        let searches = look.purpose == Purpose::Search;
+        let takes = searches || (!enough && may_depage(cx, look.queue, look.purpose));
+        if !has_expired(cx, look.queue, message, look.wall) && !takes {
+            if look.purpose == Purpose::Due {
+                wait_for_capacity(cx, look.queue, place.page);
+                continue;
+            }
+            return Some(Place {
+                page: place.page,
+                index,
+                offset: offset.unwrap_or(look.from.offset),
+            });
+        }
+        let finder = if searches {
+            searching_consumer(cx, look, index, message)
+        } else {
+            None
+        };
+        take_one(cx, look, place, &record, mark, finder, turn);
+        let window = depage_window(cx, look.queue);
+        if let Some((finder, queue)) = finder.zip(cx.state.queues.get_mut(look.queue)) {
+            let behind = Place {
+                page: place.page,
+                index: index + 1,
+                offset: offset.unwrap_or(look.from.offset),
+            };
+            queue.stop_if_sated(finder, behind, window);
+        }
+    }
+    None
+}
+
+/// What is remembered of a message that is left for the queue and not in its memory.
+pub(crate) fn mark_of_absent(
+    cx: &Context,
+    id: QueueId,
+    place: PagePlace,
+    message: MessageId,
+) -> Option<Mark> {
+    let share = cx.state.pages.get(place.page)?.share(id)?;
+    let absent = cx.state.queues.get(id)?.entry(message).is_none();
+    let left = share.pending.contains(place.index) && absent;
+    left.then(|| share.marks.get(&place.index).copied().unwrap_or_default())
+}
+
+/// Whether a message has expired and goes. What a client may have does not expire for it [MQTT-4.3.3-7]: it comes again
+/// in its turn.
+fn has_expired(cx: &Context, id: QueueId, message: &Message, wall: u64) -> bool {
+    message.is_expired(wall) && !cx.state.client_sessions.is_away(id, message.id)
+}
+
+/// Whether a message is to be taken now; one whose time has not come is left behind.
+fn is_for_now(
+    cx: &mut Context,
+    look: Look,
+    place: PagePlace,
+    message: &Message,
+    mark: Mark,
+) -> bool {
+    if has_expired(cx, look.queue, message, look.wall) {
+        return true;
+    }
+    match look.purpose {
+        Purpose::Due => is_due(cx, look, place, message, mark),
+        Purpose::Search if searching_consumer(cx, look, place.index, message).is_none() => false,
+        Purpose::Search | Purpose::Next => {
+            let now = mark.scheduled <= look.wall || may_hold_scheduled(cx, look.queue);
+            if !now {
+                leave_behind(cx, look.queue, place.page, message, mark);
+            }
+            now
+        }
+    }
+}
+
+fn take_one(
+    cx: &mut Context,
+    look: Look,
+    place: PagePlace,
+    record: &MessageRecord,
+    mark: Mark,
+    finder: Option<ConsumerKey>,
+    turn: &mut Turn<'_>,
+) {
+    let (id, message) = (look.queue, record.message.id);
+    if look.purpose == Purpose::Next {
+        release_after(cx, id, message, turn);
+        show_up_to(cx, id, Some(message));
+    }
+    let origin = origin_of(cx, place);
+    cx.state
+        .put_on(id, &record.message, mark.count, mark.scheduled);
+    cx.state.mark_paged(id, message, place, finder);
+    if let Some(queue) = cx.state.queues.get_mut(id) {
+        if let Some(entry) = queue.entry_mut(message) {
+            entry.origin = origin;
+        }
+        // It was counted when it came.
+        queue.counters.added -= 1;
+    }
+    if reserve_again(cx, id, message, turn) {
+        return;
+    }
+    if has_expired(cx, id, &record.message, turn.now.wall) {
+        cx.expired.push((id, message));
+    } else {
+        cx.make_ready(id, message, turn.now);
+    }
+}
+
+/// Whether a message that was left behind has to be dealt with now; one that reading in order has not come to only
+/// if it has expired.
+fn is_due(cx: &mut Context, look: Look, place: PagePlace, message: &Message, mark: Mark) -> bool {
+    let queue = cx.state.queues.get(look.queue);
+    let next = queue.map_or_else(Place::default, |queue| queue.cursor.next);
+    let come_to = (place.page, place.index) < (next.page, next.index);
+    if come_to && mark.scheduled <= look.wall {
+        return true;
+    }
+    let scheduled = if come_to { mark.scheduled } else { 0 };
+    let mark = Mark { scheduled, ..mark };
+    leave_behind(cx, look.queue, place.page, message, mark);
+    false
+}
+
+/// A message stays in its page until it is to be delivered or expires.
+fn leave_behind(cx: &mut Context, id: QueueId, page: PageId, message: &Message, mark: Mark) {
+    let is_away = cx.state.client_sessions.is_away(id, message.id);
+    let expiration = if is_away { 0 } else { message.expiration };
+    let times = [mark.scheduled, expiration].into_iter();
+    if let Some(at) = times.filter(|at| *at != 0).min() {
+        leave_until(cx, id, page, at);
+    }
+}
+
+/// Something in the page is due and finds no room: it is looked at again when there is some.
+fn wait_for_capacity(cx: &mut Context, id: QueueId, page: PageId) {
+    if let Some(queue) = cx.state.queues.get_mut(id) {
+        queue.cursor.crowded.insert(page);
+    }
+}
+
+pub(super) fn leave_until(cx: &mut Context, id: QueueId, page: PageId, at: u64) {
+    if let Some(queue) = cx.state.queues.get_mut(id) {
+        queue.cursor.leave_behind(page, at);
+    }
+    cx.set_alarm(id);
+}
+
+/// Messages that wait for their time take at most half of the room.
+fn may_hold_scheduled(cx: &Context, id: QueueId) -> bool {
+    let queue = cx.state.queues.get(id);
+    let in_memory = queue.map_or_else(Ledger::default, |queue| queue.cursor.in_memory);
+    let window = depage_window(cx, id);
+    in_memory.bytes < window.bytes / 2 && in_memory.messages < window.messages / 2
+}
+
+/// Messages that came after those in pages, and not later than this one, may be delivered.
+pub(super) fn release_after(
+    cx: &mut Context,
+    id: QueueId,
+    message: MessageId,
+    turn: &mut Turn<'_>,
+) {
+    let Some(queue) = cx.state.queues.get_mut(id) else {
+        return;
+    };
+    if queue.cursor.after.is_empty() {
+        return;
+    }
+    let later = queue.cursor.after.split_off(&message);
+    let now = std::mem::replace(&mut queue.cursor.after, later);
+    for message in now {
+        cx.make_ready(id, message, turn.now);
+    }
+}

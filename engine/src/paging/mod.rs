@@ -1,0 +1,76 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Paging: [`PageStore`] writes the messages of full addresses to page files, and [`Depager`] reads them back (manual, chapter
+//! Paging).
+
+pub(crate) mod damage;
+pub(crate) mod depage;
+mod depage_limit;
+pub(crate) mod intake;
+pub(crate) mod non_destructive;
+mod page_limit;
+pub(crate) mod paged_message;
+mod read;
+pub(crate) mod search;
+pub(crate) mod store;
+
+use hind_model::id::QueueId;
+use hind_model::id::{AddressId, PageId};
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use crate::consumer_key::ConsumerKey;
+use crate::queue::page_cursor::Purpose;
+use crate::storage::page::Appender;
+use read::{ReadTurns, Retries};
+
+/// The write side of paging: the page files that are open or being sealed.
+#[derive(Debug, Default)]
+pub(crate) struct PageStore {
+    /// Pages with messages that are in memory and not in their file.
+    unwritten: BTreeSet<PageId>,
+    /// Pages that take no more messages and have not been handed to the disk for sealing.
+    closed: BTreeSet<PageId>,
+    /// The files being written.
+    files: BTreeMap<PageId, Appender>,
+    /// Bytes in the files of open pages.
+    open: u64,
+    /// Bytes in the files of closed pages whose messages the journal still holds.
+    sealing: BTreeMap<PageId, u64>,
+    /// Pages that have received a message in this turn.
+    touched: BTreeSet<PageId>,
+    /// Addresses that have reached `page-limit-bytes` or `page-limit-messages`.
+    full: BTreeSet<AddressId>,
+    /// Addresses whose producers are blocked until the disk catches up.
+    pressing: BTreeSet<Arc<str>>,
+    /// Files of an earlier run whose pages are to be written again.
+    left_over: BTreeSet<PageId>,
+    /// Bytes handed to the disk and not yet written.
+    under_way: u64,
+}
+
+/// The read side of paging: the page reads that are under way or waiting.
+#[derive(Debug, Default)]
+pub(crate) struct Depager {
+    /// Reads under way, by page and offset.
+    reads: BTreeMap<(PageId, u64), Read>,
+    retries: Retries,
+    /// Queues that wait until fewer reads are under way.
+    waiting: ReadTurns,
+    /// A page with an intact entry that this build cannot decode.
+    unknown_format: Option<PageId>,
+    /// How often a queue was checked for messages to read.
+    looks: u64,
+}
+
+/// A read under way.
+#[derive(Debug, Default)]
+pub(crate) struct Read {
+    /// The file has bytes at least up to here, of those asked for: fewer mean that it was cut short.
+    pub until: u64,
+    /// For whom.
+    pub readers: Vec<(QueueId, Purpose)>,
+    /// And for which browsers.
+    pub browsers: Vec<(QueueId, ConsumerKey)>,
+    /// How often it has failed.
+    pub failures: usize,
+}

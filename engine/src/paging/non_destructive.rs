@@ -1,0 +1,58 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Depaging for non-destructive queues, whose new consumers read the pages from the start.
+
+use hind_model::id::{MessageId, PageId, QueueId};
+
+use super::depage_limit::may_depage;
+use crate::context::Context;
+use crate::queue::Queue;
+use crate::queue::page_cursor::{Place as InPage, Purpose};
+
+/// A consumer has come. If it is to see everything, reading in pages begins anew, and until that has come to them it
+/// sees no later messages.
+pub(crate) fn restart_depaging(cx: &mut Context, id: QueueId) {
+    let queue = cx.state.queues.get_mut(id);
+    let Some(queue) = queue.filter(|queue| queue.options.non_destructive) else {
+        return;
+    };
+    let pages = cx.state.pages.after(queue.address_id(), PageId(0));
+    let mut pages = pages.filter(|(_, page)| page.left(id) > 0);
+    let Some(first) = pages.next().map(|(_, page)| page.first) else {
+        return;
+    };
+    drop(pages);
+    queue.cursor.read_before = Some(first);
+    queue.cursor.is_anew = true;
+    for message in queue.left_in_pages(true) {
+        cx.state.take_off(id, message);
+    }
+}
+
+/// Makes room for what consumers of a non-destructive queue have yet to see in pages: the rest stays there.
+pub(super) fn leave_in_pages(cx: &mut Context, id: QueueId) {
+    let Some(queue) = cx.state.queues.get_mut(id) else {
+        return;
+    };
+    if std::mem::take(&mut queue.cursor.is_anew) {
+        queue.cursor.next = InPage::default();
+    }
+    let stays = queue.options.non_destructive && queue.cursor.in_memory.messages > 0;
+    if !stays || may_depage(cx, id, Purpose::Next) {
+        return;
+    }
+    let queue = cx.state.queues.get(id);
+    let left = queue.map(|queue| queue.left_in_pages(false));
+    for message in left.unwrap_or_default() {
+        cx.state.take_off(id, message);
+    }
+}
+
+/// Reading anew has come to this message, or (`None`) to the end: consumers see so much.
+pub(super) fn show_up_to(cx: &mut Context, id: QueueId, message: Option<MessageId>) {
+    let queue = cx.state.queues.get_mut(id);
+    let cursor = |queue: &Queue| queue.cursor.read_before.is_some() && !queue.cursor.is_anew;
+    if let Some(queue) = queue.filter(|queue| cursor(queue)) {
+        queue.cursor.read_before = message.map(|message| MessageId(message.0 + 1));
+        cx.mark_dirty(id);
+    }
+}

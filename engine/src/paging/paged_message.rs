@@ -1,0 +1,69 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Changes to a single message that is in a page and not in memory, for bulk operations.
+
+use std::sync::Arc;
+
+use hind_model::id::{MessageId, QueueId};
+use hind_model::message::Message;
+
+use super::intake::{leave_until, mark_of_absent};
+use crate::context::Context;
+use crate::storage::record::{Mark, PagePlace, Record};
+use crate::turn::Turn;
+
+/// Puts a paged message on its queue, held, so that an operation can treat it like one in memory. `false`: it is in
+/// memory already, or no longer on the queue. [`unload_paged`] undoes this.
+pub(crate) fn load_paged(
+    cx: &mut Context,
+    id: QueueId,
+    place: PagePlace,
+    message: &Arc<Message>,
+) -> bool {
+    let Some(mark) = mark_of_absent(cx, id, place, message.id) else {
+        return false;
+    };
+    cx.state.put_on(id, message, mark.count, mark.scheduled);
+    cx.state.mark_paged(id, message.id, place, None);
+    if let Some(queue) = cx.state.queues.get_mut(id) {
+        // It was counted when it was routed.
+        queue.counters.added -= 1;
+    }
+    true
+}
+
+/// Drops a loaded message from memory if the operation has left it on the queue. It stays in its page.
+pub(crate) fn unload_paged(cx: &mut Context, id: QueueId, message: MessageId) {
+    let queue = cx.state.queues.get(id);
+    if queue.is_some_and(|queue| queue.entry(message).is_some()) {
+        cx.state.take_off(id, message);
+    }
+}
+
+/// A message that waits for its time in a page need wait no longer. Whether it is there.
+pub(crate) fn deliver_from_page(
+    cx: &mut Context,
+    queue: QueueId,
+    place: PagePlace,
+    message: MessageId,
+    turn: &mut Turn<'_>,
+) -> bool {
+    let Some(mark) = mark_of_absent(cx, queue, place, message) else {
+        return false;
+    };
+    if mark.scheduled != 0 {
+        let mark = Mark {
+            scheduled: 0,
+            ..mark
+        };
+        let record = Record::PageMark {
+            queue,
+            place,
+            message,
+            mark,
+        };
+        cx.commit(None, &[record], true, turn);
+        leave_until(cx, queue, place.page, turn.now.wall);
+        cx.to_depage.insert(queue);
+    }
+    true
+}

@@ -1,0 +1,190 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Page reads under way: requests to the disk, retries after errors, and the order in which queues may read.
+
+use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::time::Duration;
+
+use hind_model::id::{PageId, QueueId};
+use hind_model::time::Instant;
+
+use super::{Depager, Read};
+use crate::context::Context;
+use crate::notice::Notice;
+use crate::queue::page_cursor::Place;
+use crate::storage::request::{PageRequest, Request};
+use crate::turn::Turn;
+
+/// Reads are tried so often, and that long after each failure but the last.
+const PAUSES: [Duration; 4] = [
+    Duration::from_millis(50),
+    Duration::from_millis(250),
+    Duration::from_secs(1),
+    Duration::from_secs(4),
+];
+
+/// A part of a page: which, and from where on.
+type Part = (PageId, u64);
+
+/// Reads that wait to be tried again.
+///
+/// *Invariant*: `due` has each of them once.
+#[derive(Debug, Default)]
+pub(crate) struct Retries {
+    reads: BTreeMap<Part, Read>,
+    due: BTreeSet<(Instant, Part)>,
+}
+
+impl Retries {
+    /// The read of that part, if it waits to be tried again.
+    pub fn get_mut(&mut self, part: Part) -> Option<&mut Read> {
+        self.reads.get_mut(&part)
+    }
+
+    /// When the first of them is tried again.
+    pub fn deadline(&self) -> Option<Instant> {
+        self.due.first().map(|(at, _)| *at)
+    }
+
+    fn put(&mut self, part: Part, read: Read, at: Instant) {
+        self.due.insert((at, part));
+        self.reads.insert(part, read);
+    }
+
+    /// The first one whose time has come.
+    fn take_due(&mut self, now: Instant) -> Option<(Part, Read)> {
+        let first = *self.due.first().filter(|(at, _)| *at <= now)?;
+        self.due.remove(&first);
+        Some((first.1, self.reads.remove(&first.1)?))
+    }
+}
+
+/// Queues that wait to read, first come first served; each once.
+///
+/// *Invariant*: `line` and `there` hold the same queues.
+#[derive(Debug, Default)]
+pub(crate) struct ReadTurns {
+    line: VecDeque<QueueId>,
+    there: BTreeSet<QueueId>,
+}
+
+impl ReadTurns {
+    /// The queue stands behind those that wait already, unless it is one of them.
+    pub fn wait(&mut self, queue: QueueId) {
+        if self.there.insert(queue) {
+            self.line.push_back(queue);
+        }
+    }
+
+    /// The queue whose turn it is.
+    pub fn next(&mut self) -> Option<QueueId> {
+        let queue = self.line.pop_front()?;
+        self.there.remove(&queue);
+        Some(queue)
+    }
+
+    /// Nobody waits.
+    pub fn is_empty(&self) -> bool {
+        self.line.is_empty()
+    }
+}
+
+impl Depager {
+    /// The read of the part of a page that begins at `place`. The disk is asked for `length` bytes, unless that read is
+    /// under way already or waits for a retry.
+    pub(crate) fn request_read(
+        &mut self,
+        cx: &mut Context,
+        place: Place,
+        length: u64,
+        turn: &mut Turn<'_>,
+    ) -> &mut Read {
+        let part = (place.page, place.offset);
+        if let Some(read) = self.retries.get_mut(part) {
+            return read;
+        }
+        let written = cx
+            .state
+            .pages
+            .get(place.page)
+            .map_or(0, |page| page.written);
+        self.reads.entry(part).or_insert_with(|| {
+            turn.storage.ask(Request::Page(PageRequest::Read {
+                page: place.page,
+                offset: place.offset,
+                length: u32::try_from(length).unwrap_or(u32::MAX),
+            }));
+            Read {
+                until: written.min(place.offset + length),
+                ..Read::default()
+            }
+        })
+    }
+
+    /// Removes a read that the disk has answered, and returns who waits for it.
+    pub(crate) fn finish_read(&mut self, page: PageId, offset: u64) -> Read {
+        self.reads.remove(&(page, offset)).unwrap_or_default()
+    }
+
+    /// A read has failed: it is tried again after a while, and given back if it has been tried often enough.
+    pub(crate) fn schedule_retry(
+        &mut self,
+        cx: &mut Context,
+        part: Part,
+        mut read: Read,
+        why: &str,
+        turn: &mut Turn<'_>,
+    ) -> Option<Read> {
+        let pause = PAUSES.get(read.failures).copied();
+        let page = cx.state.pages.get(part.0);
+        let (Some(pause), Some(page)) = (pause, page) else {
+            return Some(read);
+        };
+        if read.failures == 0 {
+            let address = cx.state.addresses.get(page.address);
+            let address = address.map_or_else(|| "".into(), |address| address.record.name.clone());
+            turn.notices.push(Notice::PageReadFailed {
+                address,
+                page: part.0,
+                why: why.to_owned(),
+            });
+        }
+        read.failures += 1;
+        let at = turn.now.monotonic.after(pause);
+        self.retries.put(part, read, at);
+        None
+    }
+
+    /// Asks the disk again, while it has not too much to read already, for what it could not read.
+    pub(super) fn retry_reads(&mut self, reads_max: usize, turn: &mut Turn<'_>) {
+        while self.reads.len() < reads_max
+            && let Some((part, read)) = self.retries.take_due(turn.now.monotonic)
+        {
+            let (page, offset) = part;
+            let length = read.until.saturating_sub(offset);
+            turn.storage.ask(Request::Page(PageRequest::Read {
+                page,
+                offset,
+                length: u32::try_from(length).unwrap_or(u32::MAX),
+            }));
+            self.reads.insert(part, read);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn who_comes_first_is_first_and_nobody_stands_in_line_twice() {
+        let mut turns = ReadTurns::default();
+        for queue in [3, 1, 3, 2, 1] {
+            turns.wait(QueueId(queue));
+        }
+        assert_eq!(turns.next(), Some(QueueId(3)));
+        turns.wait(QueueId(3));
+        let rest: Vec<_> = std::iter::from_fn(|| turns.next()).collect();
+        assert_eq!(rest, [1, 2, 3].map(QueueId));
+        assert!(turns.is_empty());
+    }
+}

@@ -1,0 +1,46 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Limits the memory of messages that were read ahead for consumers with a filter, once those consumers have closed.
+
+use hind_model::id::QueueId;
+
+use super::depage_limit::depage_window;
+use crate::context::Context;
+use crate::queue::Place;
+use crate::queue::page_cursor::Place as InPage;
+use crate::storage::record::Mark;
+
+/// A consumer has left. If all who did have left behind more than may be in memory, what nobody has been given stays
+/// in its page again until its turn comes, or until somebody finds it.
+pub(crate) fn forget_left_behind(cx: &mut Context, id: QueueId) {
+    let window = depage_window(cx, id);
+    let Some(queue) = cx.state.queues.get(id) else {
+        return;
+    };
+    let left = queue.cursor.ahead.found_for(None);
+    if left.bytes <= window.bytes && left.messages <= window.messages {
+        return;
+    }
+    for (place, message) in queue.cursor.ahead.left_behind() {
+        let queue = cx.state.queues.get(id);
+        let entry = queue.and_then(|queue| queue.entry(message));
+        let Some(entry) = entry.filter(|entry| entry.place == Place::Ahead) else {
+            continue;
+        };
+        let (count, scheduled) = (entry.attempts, entry.scheduled);
+        let logs = queue.is_some_and(|queue| queue.logs_page(place.page));
+        let page = cx.state.pages.get(place.page);
+        let logged = logs && page.is_some_and(|page| page.is_durable(place.index));
+        let at = InPage {
+            page: place.page,
+            index: place.index,
+            offset: page.map_or(0, |page| page.offset_of(place.index)),
+        };
+        if count > 0 && !logged {
+            cx.state.pages.mark(id, place, Mark { count, scheduled });
+        }
+        let entry = cx.state.take_off(id, message);
+        if let Some((queue, entry)) = cx.state.queues.get_mut(id).zip(entry) {
+            queue.look_back(&entry.message, at);
+        }
+    }
+}

@@ -1,0 +1,415 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Starts and stops the paging of an address, and writes its pages.
+//!
+//! A paged message is in the journal like any other, but stays in memory only until it is written to its page file. Once that
+//! file is synced, the journal drops the message.
+
+use std::collections::BTreeSet;
+
+use hind_model::address::settings::AddressFullPolicy;
+use hind_model::event::Block;
+use hind_model::id::{AddressId, ConnectionId, PageId};
+
+use super::PageStore;
+use crate::address::pages::Stage;
+use crate::address::paging::Paging;
+use crate::context::Context;
+use crate::notice::Notice;
+use crate::queue::page_cursor::Place;
+use crate::queue_operation::ring::trim_ring_pages;
+use crate::storage::page::{Appender, PageHeader};
+use crate::storage::record::{PagePlace, Record};
+use crate::storage::request::{PageRequest, Request};
+use crate::turn::Turn;
+
+/// So much of a page is collected in memory before it is written.
+const PIECE: u64 = 64 * 1024;
+/// So much of all pages together may wait in memory, whatever the pieces.
+const UNWRITTEN: u64 = 4 * 1024 * 1024;
+/// So much of all open pages together may be known to the log only: it has to be read back before a broker serves.
+const UNSEALED: u64 = 32 * 1024 * 1024;
+/// With so much given to the disk and not yet written, those who send to addresses that page wait for it.
+const UNDER_WAY: u64 = 16 * 1024 * 1024;
+
+impl PageStore {
+    /// Bytes of pages given to the disk and not yet written.
+    pub(crate) fn bytes_under_way(&self) -> u64 {
+        self.under_way
+    }
+
+    /// After its record is in the log: the message is in its page, and may be seen when `position` is durable.
+    pub(crate) fn add_to_page(
+        &mut self,
+        cx: &mut Context,
+        place: PagePlace,
+        visible: bool,
+        turn: &mut Turn<'_>,
+    ) {
+        cx.state.pages.filled(place, turn.storage.live());
+        self.unwritten.insert(place.page);
+        self.touched.insert(place.page);
+        let Some(page) = cx.state.pages.get_mut(place.page) else {
+            return;
+        };
+        let address = page.address;
+        if visible {
+            schedule_depage(cx, place.page);
+        } else {
+            page.held.insert(place.index);
+        }
+        self.check_page_limit(cx, address, turn);
+    }
+
+    /// End of a turn: what has to be written is, what is full is put on the disk, what is done with goes.
+    pub(crate) fn finish_pages(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+        for id in std::mem::take(&mut self.touched) {
+            // A page that has been written since may stand on the disk by now: nothing must ever be written to it again.
+            if self.unwritten.contains(&id) && is_due_to_be_written(cx, id) {
+                self.write_page(cx, id, turn);
+            }
+        }
+        self.bound_unwritten(cx, turn);
+        self.bound_unsealed(cx, turn);
+        if !self.closed.is_empty() {
+            self.seal_closed(cx, turn);
+        }
+        if cx.state.pages.has_done() {
+            self.delete_done(cx, turn);
+        }
+        if !self.pressing.is_empty() {
+            self.unblock_producers(cx, turn);
+        }
+        if !self.full.is_empty() {
+            self.release_page_limits(cx, turn);
+        }
+    }
+
+    /// Who sends to an address that pages waits while too much is on its way to the disk; nobody else does.
+    pub(crate) fn wait_for_pages(
+        &mut self,
+        cx: &mut Context,
+        from: ConnectionId,
+        id: AddressId,
+        turn: &mut Turn<'_>,
+    ) {
+        let pressed = self.under_way > cx.share_of_memory(16, UNDER_WAY);
+        let address = cx.state.addresses.get(id);
+        if let Some(address) = address.filter(|address| pressed && address.paging.active) {
+            let name = address.record.name.clone();
+            self.pressing.insert(name.clone());
+            turn.events
+                .extend(cx.blocks.begin(from, Block::AddressFull(name)));
+        }
+    }
+
+    fn unblock_producers(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+        if self.under_way > cx.share_of_memory(16, UNDER_WAY) / 2 {
+            return;
+        }
+        for name in std::mem::take(&mut self.pressing) {
+            turn.events.extend(cx.blocks.end(&Block::AddressFull(name)));
+        }
+    }
+
+    /// Writes the oldest pages while too much waits: what came last may be consumed before it has to be written.
+    fn bound_unwritten(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+        let limit = cx.share_of_memory(16, UNWRITTEN);
+        if cx.state.pages.unwritten_bytes() <= limit {
+            return;
+        }
+        while cx.state.pages.unwritten_bytes() > limit / 2 {
+            let Some(id) = self.unwritten.first().copied() else {
+                return;
+            };
+            self.write_page(cx, id, turn);
+        }
+    }
+
+    /// Writes to its file what a page has in memory.
+    fn write_page(&mut self, cx: &mut Context, id: PageId, turn: &mut Turn<'_>) {
+        self.unwritten.remove(&id);
+        let Some(page) = cx.state.pages.get(id) else {
+            return;
+        };
+        let closed = page.stage > Stage::Open;
+        let address = cx.state.addresses.get(page.address);
+        let name = address.map_or("", |address| &address.record.name);
+        let limit = address.map_or(u64::MAX, |address| address.settings.page_size_bytes);
+        let file = self.files.entry(id).or_insert_with(|| {
+            Appender::new(&PageHeader {
+                page: id,
+                address: page.address,
+                name: name.to_owned(),
+            })
+        });
+        for kept in cx.state.pages.take_unwritten(id) {
+            file.push(kept.index, &kept.record);
+        }
+        let more = file.collected();
+        self.under_way += more;
+        if closed {
+            *self.sealing.entry(id).or_default() += more;
+        } else {
+            self.open += more;
+        }
+        let request = file.take();
+        let written = file.end();
+        turn.storage.ask_all(request.map(Request::Page));
+        if let Some(page) = cx.state.pages.get_mut(id) {
+            page.pieces.push((page.in_file, written));
+            page.written = written;
+        }
+        if written >= limit {
+            self.close_page(cx, id);
+        }
+    }
+
+    /// Closes the largest open pages while too much is known to the log only.
+    fn bound_unsealed(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+        let limit = cx.share_of_memory(8, UNSEALED);
+        if self.open <= limit {
+            return;
+        }
+        let files = self.files.iter();
+        let open = files.filter(|(id, _)| !self.sealing.contains_key(id));
+        let mut open: Vec<_> = open.map(|(id, file)| (file.end(), *id)).collect();
+        open.sort_unstable();
+        while self.open > limit / 2
+            && let Some((_, id)) = open.pop()
+        {
+            self.close_page(cx, id);
+            if self.unwritten.contains(&id) {
+                self.write_page(cx, id, turn);
+            }
+        }
+    }
+
+    /// The page takes no more messages and goes to the disk; also when the log wants its room back.
+    pub(crate) fn close_page(&mut self, cx: &mut Context, id: PageId) {
+        let Some(page) = cx.state.pages.get_mut(id) else {
+            return;
+        };
+        if page.stage > Stage::Open {
+            return;
+        }
+        page.close();
+        if page.unwritten_bytes > 0 {
+            self.unwritten.insert(id);
+            self.touched.insert(id);
+        }
+        let address = page.address;
+        let written = self.files.get(&id).map_or(0, Appender::end);
+        self.open -= written;
+        self.sealing.insert(id, written);
+        self.closed.insert(id);
+        if let Some(address) = cx.state.addresses.get_mut(address)
+            && address.paging.open == Some(id)
+        {
+            address.paging.open = None;
+        }
+    }
+
+    fn seal_closed(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+        for id in self.closed.clone() {
+            let Some(page) = cx.state.pages.get_mut(id) else {
+                self.closed.remove(&id);
+                continue;
+            };
+            // What may yet be lost with the end of the log must not stand in a page.
+            let complete = page.reserved == 0 && page.held.is_empty();
+            if complete && page.unwritten.is_empty() {
+                page.stage = Stage::Sealing;
+                self.closed.remove(&id);
+                let address = page.address;
+                turn.storage.ask(Request::Page(PageRequest::Seal(id)));
+                trim_ring_pages(cx, address, turn);
+            }
+        }
+    }
+
+    fn delete_done(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+        for (id, page) in cx.state.pages.take_done() {
+            self.unwritten.remove(&id);
+            self.closed.remove(&id);
+            self.forget_file(id);
+            if let Some(address) = cx.state.addresses.get_mut(page.address) {
+                if address.paging.open == Some(id) {
+                    address.paging.open = None;
+                }
+                for queue in address.queues.clone() {
+                    if let Some(queue) = cx.state.queues.get_mut(queue) {
+                        queue.cursor.behind.remove(&id);
+                        queue.cursor.crowded.remove(&id);
+                        if queue.cursor.due.page == id {
+                            queue.cursor.due = Place::default();
+                        }
+                    }
+                    cx.set_alarm(queue);
+                    // It may have been the last one that something waited for.
+                    cx.to_depage.insert(queue);
+                }
+            }
+            if self.left_over.remove(&id) || page.written > 0 {
+                let delete = Request::Page(PageRequest::Delete(id));
+                turn.storage.ask_when_synced(delete);
+            }
+        }
+    }
+
+    fn forget_file(&mut self, id: PageId) {
+        let file = self.files.remove(&id);
+        if self.sealing.remove(&id).is_none() {
+            self.open -= file.map_or(0, |file| file.end());
+        }
+    }
+
+    /// The disk has written this many bytes to a page file.
+    pub(crate) fn page_appended(&mut self, bytes: u64) {
+        self.under_way = self.under_way.saturating_sub(bytes);
+    }
+
+    /// Files of pages that the log knows nothing of, or will write anew.
+    pub(crate) fn delete_unknown(
+        &mut self,
+        cx: &mut Context,
+        files: &[PageId],
+        turn: &mut Turn<'_>,
+    ) {
+        for id in files {
+            match cx.state.pages.get(*id) {
+                None => turn.storage.ask(Request::Page(PageRequest::Delete(*id))),
+                Some(page) if page.stage < Stage::Sealed => {
+                    self.left_over.insert(*id);
+                }
+                Some(_) => {}
+            }
+        }
+    }
+
+    pub(crate) fn page_sealed(&mut self, cx: &mut Context, id: PageId, turn: &mut Turn<'_>) {
+        self.forget_file(id);
+        let page = cx.state.pages.get(id);
+        if page.is_none_or(|page| page.stage != Stage::Sealing) {
+            return;
+        }
+        if let Some(record) = cx.state.page_record(id) {
+            cx.commit(None, &[Record::Page(record)], false, turn);
+        }
+    }
+
+    /// The log has been read back: what was being paged goes on.
+    pub(crate) fn start_paging(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+        turn.storage.ask(Request::Page(PageRequest::List));
+        let pages = cx.state.pages.iter();
+        let pages: Vec<_> = pages
+            .map(|(id, page)| (id, page.address, page.stage))
+            .collect();
+        for (id, address, stage) in pages {
+            let Some(address) = cx.state.addresses.get_mut(address) else {
+                continue;
+            };
+            address.paging.active = true;
+            let before = match stage {
+                Stage::Sealed => None,
+                _ => address.paging.open.replace(id),
+            };
+            if stage != Stage::Sealed {
+                self.unwritten.insert(id);
+                self.touched.insert(id);
+            }
+            before
+                .into_iter()
+                .for_each(|before| self.close_page(cx, before));
+            schedule_depage(cx, id);
+        }
+        let of = cx.state.pages.iter().map(|(_, page)| page.address);
+        for address in of.collect::<BTreeSet<_>>() {
+            self.check_page_limit(cx, address, turn);
+        }
+    }
+}
+
+/// Where the next message for queues of this address goes, if it goes to a page.
+pub(crate) fn page_for(cx: &mut Context, id: AddressId, turn: &mut Turn<'_>) -> Option<PagePlace> {
+    let address = cx.state.addresses.get(id)?;
+    if !address.paging.active {
+        let pages = address.settings.address_full_policy == AddressFullPolicy::Page;
+        if !pages || !cx.begins_to_page(address) {
+            return None;
+        }
+        let notice = Notice::PagingStarted {
+            address: address.record.name.clone(),
+            fill: cx.fill(id),
+        };
+        turn.notices.push(notice);
+    }
+    let open = address.paging.open;
+    let open = open.filter(|open| {
+        let page = cx.state.pages.get(*open);
+        page.is_some_and(|page| page.stage == Stage::Open)
+    });
+    let page = match open {
+        Some(page) => page,
+        None => PageId(cx.new_id(turn)),
+    };
+    let address = cx.state.addresses.get_mut(id)?;
+    address.paging = Paging {
+        active: true,
+        open: Some(page),
+    };
+    Some(cx.state.pages.reserve(page, id))
+}
+
+/// A message of a page that waited may be seen.
+pub(crate) fn make_visible(cx: &mut Context, place: PagePlace) {
+    if let Some(page) = cx.state.pages.get_mut(place.page) {
+        page.held.remove(&place.index);
+        schedule_depage(cx, place.page);
+    }
+}
+
+/// Something has become visible in a page.
+fn schedule_depage(cx: &mut Context, id: PageId) {
+    let shares = cx.state.pages.get(id).into_iter();
+    let queues = shares.flat_map(|page| page.shares().map(|(queue, _)| *queue));
+    cx.to_depage.extend(queues);
+}
+
+fn is_due_to_be_written(cx: &Context, id: PageId) -> bool {
+    let page = cx.state.pages.get(id);
+    page.is_none_or(|page| {
+        let address = cx.state.addresses.get(page.address);
+        let size = address.map_or(PIECE, |address| address.settings.page_size_bytes);
+        page.unwritten_bytes >= PIECE.min(size) || page.stage > Stage::Open
+    })
+}
+
+/// The address stops paging if everything in its pages is in memory, too, and there is room.
+pub(super) fn stop_paging_if_done(cx: &mut Context, id: AddressId, turn: &mut Turn<'_>) {
+    let Some(address) = cx.state.addresses.get(id) else {
+        return;
+    };
+    if !address.paging.active || !cx.may_stop_paging(address) {
+        return;
+    }
+    let left = cx.state.pages.of(id).map_or(0, |of| of.left);
+    let queues = address
+        .queues
+        .iter()
+        .filter_map(|id| cx.state.queues.get(*id));
+    let in_memory: u64 = queues
+        .clone()
+        .map(|queue| queue.cursor.in_memory.messages)
+        .sum();
+    // What was found ahead has yet to come to its turn: until then nothing may come behind it.
+    let in_order = queues.clone().all(|queue| queue.cursor.ahead.is_empty());
+    if left == in_memory
+        && in_order
+        && let Some(address) = cx.state.addresses.get_mut(id)
+    {
+        address.paging.active = false;
+        let address = address.record.name.clone();
+        let fill = cx.fill(id);
+        turn.notices.push(Notice::PagingStopped { address, fill });
+    }
+}

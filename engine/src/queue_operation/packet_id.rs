@@ -1,0 +1,187 @@
+// SPDX-License-Identifier: Apache-2.0
+//! MQTT packet ids of sends and deliveries: duplicate detection for QoS 2, and redelivery under the same id.
+
+use hind_model::event::{Delivery, Event, Packet, Refusal};
+use hind_model::id::{ConnectionId, MessageId, PacketId, QueueId};
+use hind_model::message::Qos;
+
+use crate::consumer_key::ConsumerKey;
+use crate::context::Context;
+use crate::gate::Held;
+use crate::queue::Queue;
+use crate::queue::dispatch::Guarded;
+use crate::storage::record::{Flight, Record};
+use crate::turn::{Turn, Unit};
+
+/// Whether the client has sent a message under that id and not released it; without a client session none has an id.
+pub(crate) fn is_duplicate_packet(
+    cx: &mut Context,
+    from: ConnectionId,
+    packet: PacketId,
+    turn: &Turn<'_>,
+) -> Result<bool, Refusal> {
+    let client = cx.clients.get(from);
+    let id = client.and_then(|client| client.client_session);
+    let session = id.and_then(|id| cx.state.client_sessions.get(id));
+    let session = session.ok_or(Refusal::Unknown("client session"))?;
+    let is_known = session.packets.is_inbound(packet);
+    if is_known {
+        cx.wait_for_everything(from, turn);
+    }
+    Ok(is_known)
+}
+
+/// The client has sent a message under that id.
+pub(crate) fn record_packet(
+    cx: &mut Context,
+    from: ConnectionId,
+    packet: PacketId,
+    unit: &mut Unit,
+) {
+    let client = cx.clients.get(from);
+    let Some(id) = client.and_then(|client| client.client_session) else {
+        return;
+    };
+    let Some(session) = cx.state.client_sessions.get_mut(id) else {
+        return;
+    };
+    if session.kept {
+        let session = id;
+        unit.push(Record::PacketTaken { session, packet });
+    } else {
+        session.packets.taken(packet);
+    }
+}
+
+/// Deliveries that have packet ids become seen when those are durable, and in order.
+pub(crate) fn deliver_packets(cx: &mut Context, given: Vec<Guarded>, turn: &mut Turn<'_>) {
+    let sync = cx.settings.sync_non_transactional;
+    for guarded in given {
+        let records = guarded.record.as_slice();
+        cx.commit(None, records, sync, turn);
+        let event = Event::Deliver(guarded.delivery);
+        let session = cx.state.client_sessions.get_mut(guarded.session);
+        let Some(session) = session else {
+            continue;
+        };
+        if !records.is_empty() {
+            session.given = turn.storage.appended();
+        }
+        if cx.gate.is_open(session.given) {
+            turn.events.push((guarded.to, event));
+        } else {
+            let held = Held::Reply(guarded.to, event);
+            session.given = cx.gate.hold(session.given, held);
+        }
+    }
+}
+
+/// Delivers what only this consumer's client may be given: messages of a shared queue that it may have already.
+pub(crate) fn deliver_reserved(
+    cx: &mut Context,
+    key: ConsumerKey,
+    queue_id: QueueId,
+    turn: &mut Turn<'_>,
+) {
+    let Some(queue) = cx.state.queues.get_mut(queue_id) else {
+        return;
+    };
+    if !queue.is_shared_subscription() || cx.state.client_sessions.away.is_empty() {
+        return;
+    }
+    let of = queue.consumers.get(&key).and_then(|one| one.client_session);
+    let Some(session) = of.and_then(|id| cx.state.client_sessions.get_mut(id)) else {
+        return;
+    };
+    let mut again = Vec::new();
+    for (packet, flight) in session.packets.all_sent() {
+        if flight.queue == queue_id && is_reserved(queue, flight) {
+            again.push((packet, flight));
+        }
+    }
+    again.sort_unstable_by_key(|(_, flight)| flight.message);
+    for (packet, flight) in again {
+        if !send_again(cx, key, packet, flight, turn) {
+            return;
+        }
+    }
+}
+
+/// Sends a reserved message to the client it is reserved for, if it is there and not with the client. `false`: the
+/// client takes no more for now.
+fn send_again(
+    cx: &mut Context,
+    key: ConsumerKey,
+    id: PacketId,
+    flight: Flight,
+    turn: &mut Turn<'_>,
+) -> bool {
+    let queue = cx.state.queues.get(flight.queue);
+    let Some(entry) = queue.and_then(|queue| queue.entry(flight.message)) else {
+        return true;
+    };
+    let sessions = &mut cx.state.client_sessions;
+    let Some(owner) = sessions.owner_of(flight.queue, flight.message) else {
+        return true;
+    };
+    if let Some(session) = sessions.get_mut(owner) {
+        if !session.packets.has_open_room() {
+            // [MQTT-3.3.4-9] The rest when the client has answered for what is open.
+            session.stalled.push((flight.queue, key));
+            return false;
+        }
+        session.packets.resend(id);
+    }
+    sessions.away.remove(&(flight.queue, flight.message));
+    let message = entry.message.clone();
+    let attempts = entry.attempts;
+    if let Some(queue) = cx.state.queues.get_mut(flight.queue) {
+        queue.unreserve(flight.message);
+    }
+    let delivery = Delivery {
+        consumer: key.1,
+        delivery: Default::default(),
+        packet: Some(Packet {
+            id,
+            qos: flight.qos,
+            again: true,
+        }),
+        message,
+        attempts,
+    };
+    turn.events.push((key.0, Event::Deliver(delivery)));
+    true
+}
+
+/// A message has come back from a page. Whether it is reserved for a client that may have it already: then it waits
+/// for that client, or goes to it.
+pub(crate) fn reserve_again(
+    cx: &mut Context,
+    queue_id: QueueId,
+    message: MessageId,
+    turn: &mut Turn<'_>,
+) -> bool {
+    let sessions = &cx.state.client_sessions;
+    let Some((session, packet)) = sessions.sent_before(queue_id, message) else {
+        return false;
+    };
+    let Some(flight) = session.packets.flight(packet) else {
+        return false;
+    };
+    let connection = session.connection;
+    let queue = cx.state.queues.get_mut(queue_id);
+    let Some(queue) = queue.filter(|queue| is_reserved(queue, flight)) else {
+        return false;
+    };
+    queue.reserve(message);
+    let consumer = connection.and_then(|connection| queue.active_of(connection));
+    if let Some(consumer) = consumer {
+        send_again(cx, consumer, packet, flight, turn);
+    }
+    true
+}
+
+/// Whether the message waits for this session's client and goes to no other.
+pub(crate) fn is_reserved(queue: &Queue, flight: Flight) -> bool {
+    flight.qos == Qos::ExactlyOnce && queue.is_shared_subscription()
+}

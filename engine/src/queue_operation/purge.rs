@@ -1,0 +1,140 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Purges queues, a bounded number of messages per turn.
+
+use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+
+use hind_model::id::{MessageId, PageId, QueueId};
+
+use super::remove::{remove_messages, remove_paged};
+use crate::context::Context;
+use crate::queue::tally::Departure;
+use crate::storage::record::{PagePlace, Record};
+use crate::turn::{Turn, Unit};
+
+/// Messages taken off in one turn, for all queues together.
+const PORTION: usize = 2_048;
+
+/// The purges under way.
+#[derive(Debug, Default)]
+pub(crate) struct Purges {
+    /// For each queue, the last message that is to be removed.
+    up_to: BTreeMap<QueueId, MessageId>,
+}
+
+impl Purges {
+    /// Whether a queue is being purged.
+    pub(crate) fn is_busy(&self) -> bool {
+        !self.up_to.is_empty()
+    }
+
+    /// Takes everything off a queue that is with no consumer, and counts it as killed. Nothing is delivered until that is
+    /// done, which takes a turn for every few thousand messages; what comes meanwhile stays. How many messages go.
+    pub(crate) fn purge_queue(
+        &mut self,
+        cx: &mut Context,
+        id: QueueId,
+        turn: &mut Turn<'_>,
+    ) -> u64 {
+        let count = cx.state.message_count(id);
+        let last = cx.last_id();
+        let Some(queue) = cx.state.queues.get_mut(id) else {
+            return 0;
+        };
+        queue.pauses.purge = true;
+        // Messages in memory are counted as they are removed; these leave with their pages.
+        queue.counters.killed += count.saturating_sub(queue.len() as u64);
+        let delivering = queue.delivering();
+        let places = delivering.iter().filter_map(|(_, place)| *place).collect();
+        purge_pages(cx, id, PageId(u64::MAX), &places, turn);
+        self.up_to.insert(id, last);
+        self.continue_purges(cx, turn);
+        count.saturating_sub(delivering.len() as u64)
+    }
+
+    /// Takes off the next portion of what is to go.
+    pub(crate) fn continue_purges(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
+        let mut left = PORTION;
+        while left > 0
+            && let Some((id, up_to)) = self.up_to.pop_first()
+        {
+            let Some(queue) = cx.state.queues.get_mut(id) else {
+                continue;
+            };
+            let portion = queue.to_purge(up_to, left);
+            if portion.is_empty() {
+                queue.pauses.purge = false;
+                cx.mark_dirty(id);
+                continue;
+            }
+            left = left.saturating_sub(portion.len());
+            remove_messages(cx, None, id, &portion, Departure::Killed, false, turn);
+            self.up_to.insert(id, up_to);
+        }
+    }
+}
+
+/// Removes messages that have come back to a `purge-on-no-consumers` queue after its last consumer left, for example by
+/// a rollback.
+pub(crate) fn purge_returned(
+    cx: &mut Context,
+    id: QueueId,
+    messages: &[MessageId],
+    turn: &mut Turn<'_>,
+) {
+    let queue = cx.state.queues.get(id);
+    if queue.is_some_and(|queue| queue.options.purge_on_no_consumers && queue.is_deserted()) {
+        remove_messages(cx, None, id, messages, Departure::Killed, false, turn);
+    }
+}
+
+/// Nothing that pages before this one have for the queue is left, but for what stands in these places.
+pub(super) fn purge_pages(
+    cx: &mut Context,
+    id: QueueId,
+    before: PageId,
+    kept: &BTreeSet<PagePlace>,
+    turn: &mut Turn<'_>,
+) {
+    let Some(queue) = cx.state.queues.get(id) else {
+        return;
+    };
+    let pages = cx.state.pages.after(queue.address_id(), PageId(0));
+    let with_share = pages.filter(|(page, of)| *page < before && of.left(id) > 0);
+    let pages: Vec<PageId> = with_share.map(|(page, _)| page).collect();
+    for page in pages {
+        let of_page = PagePlace { page, index: 0 }..=PagePlace {
+            page,
+            index: u32::MAX,
+        };
+        if kept.range(of_page).next().is_some() {
+            purge_part_of_page(cx, id, page, kept, turn);
+            continue;
+        }
+        let of = cx.state.queues.get(id);
+        if of.is_some_and(|queue| queue.logs_page(page)) {
+            let record = Record::PagePurged { queue: id, page };
+            cx.commit(None, &[record], false, turn);
+        }
+        cx.state.pages.purge(id, page, turn.storage.live());
+    }
+}
+
+fn purge_part_of_page(
+    cx: &mut Context,
+    id: QueueId,
+    page: PageId,
+    kept: &BTreeSet<PagePlace>,
+    turn: &mut Turn<'_>,
+) {
+    let share = cx.state.pages.get(page).and_then(|of| of.share(id));
+    let pending = share.into_iter().flat_map(|share| share.pending.iter());
+    let places = pending.map(|index| PagePlace { page, index });
+    let places: Vec<PagePlace> = places.filter(|place| !kept.contains(place)).collect();
+    let mut unit = Unit::new();
+    for place in places {
+        // What of it is in memory leaves that with the rest.
+        remove_paged(cx, id, place, MessageId(0), &mut unit, turn);
+    }
+    cx.commit(None, &unit, false, turn);
+}

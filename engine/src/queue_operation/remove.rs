@@ -1,0 +1,86 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Removes messages from a queue for good.
+
+use hind_model::id::{ConnectionId, MessageId, QueueId};
+
+use crate::context::Context;
+use crate::queue::tally::Departure;
+use crate::storage::record::{PagePlace, Record};
+use crate::turn::{Turn, Unit};
+
+/// Takes messages off a queue in one unit.
+pub(crate) fn remove_messages(
+    cx: &mut Context,
+    from: Option<ConnectionId>,
+    queue_id: QueueId,
+    messages: &[MessageId],
+    why: Departure,
+    confirmed: bool,
+    turn: &mut Turn<'_>,
+) {
+    let mut unit = Unit::new();
+    for message in messages {
+        remove_message(cx, queue_id, *message, why, &mut unit, turn);
+    }
+    let sync = confirmed && cx.settings.sync_non_transactional;
+    cx.commit(from, &unit, sync, turn);
+}
+
+/// Takes a message off a queue, and counts it: by a record if it stands in the log, else at once.
+pub(crate) fn remove_message(
+    cx: &mut Context,
+    queue_id: QueueId,
+    message: MessageId,
+    why: Departure,
+    unit: &mut Unit,
+    turn: &mut Turn<'_>,
+) {
+    let Some(queue) = cx.state.queues.get_mut(queue_id) else {
+        return;
+    };
+    let Some(entry) = queue.entry(message) else {
+        return;
+    };
+    let logs = queue.logs(&entry.message);
+    let paged = entry.paged;
+    queue.counters.count(why);
+    if let Some((session, packet)) = cx.state.client_sessions.recall(queue_id, message) {
+        unit.push(Record::PacketCompleted { session, packet });
+    }
+    if let Some(place) = paged {
+        // There is room for more.
+        cx.to_depage.insert(queue_id);
+        remove_paged(cx, queue_id, place, message, unit, turn);
+    } else if logs {
+        unit.push(Record::Acknowledge {
+            queue: queue_id,
+            message,
+        });
+    } else {
+        cx.state.take_off(queue_id, message);
+    }
+}
+
+/// Takes a message of a page off a queue: by a record if the log knows of it, else at once.
+pub(crate) fn remove_paged(
+    cx: &mut Context,
+    queue: QueueId,
+    place: PagePlace,
+    message: MessageId,
+    unit: &mut Unit,
+    turn: &mut Turn<'_>,
+) {
+    let of = cx.state.queues.get(queue);
+    let logs = of.is_some_and(|queue| queue.logs_page(place.page));
+    let page = cx.state.pages.get(place.page);
+    if logs && page.is_some_and(|page| page.is_durable(place.index)) {
+        unit.push(Record::PageAcknowledge {
+            queue,
+            place,
+            message,
+        });
+    } else {
+        let live = turn.storage.live();
+        cx.state.acknowledge_paged(queue, place, message, live);
+    }
+}

@@ -1,0 +1,50 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Deletes the pages that a ring queue no longer needs.
+
+use std::collections::BTreeSet;
+
+use hind_model::id::{AddressId, PageId, QueueId};
+
+use super::purge::purge_pages;
+use crate::context::Context;
+use crate::turn::Turn;
+
+/// A page of the address takes no more: of the pages before it, those go that ring queues need no more, because what
+/// came after them fills the ring. So an address that pages without consumers does not fill the disk.
+pub(crate) fn trim_ring_pages(cx: &mut Context, address: AddressId, turn: &mut Turn<'_>) {
+    let Some(of) = cx.state.addresses.get(address) else {
+        return;
+    };
+    for id in of.queues.clone() {
+        let Some(queue) = cx.state.queues.get(id) else {
+            continue;
+        };
+        if let Some(size) = queue.options.ring_size
+            && let Some(before) = first_needed(cx, address, id, size)
+        {
+            // What has been read already goes in its turn.
+            let read = queue.entries.values();
+            let kept: BTreeSet<_> = read.filter_map(|entry| entry.paged).collect();
+            let count = cx.state.message_count(id);
+            purge_pages(cx, id, before, &kept, turn);
+            let replaced = count.saturating_sub(cx.state.message_count(id));
+            if let Some(queue) = cx.state.queues.get_mut(id) {
+                queue.counters.replaced += replaced;
+            }
+        }
+    }
+}
+
+/// The first page without which fewer than `size` messages would be left.
+fn first_needed(cx: &Context, address: AddressId, queue: QueueId, size: u64) -> Option<PageId> {
+    let pages = cx.state.pages.after(address, PageId(0));
+    let pages: Vec<(PageId, u32)> = pages.map(|(id, page)| (id, page.left(queue))).collect();
+    let mut left = 0;
+    for (id, of_page) in pages.into_iter().rev() {
+        left += u64::from(of_page);
+        if left >= size {
+            return Some(id);
+        }
+    }
+    None
+}

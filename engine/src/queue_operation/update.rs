@@ -1,0 +1,71 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Changes a queue's options, and resets its message groups.
+
+use hind_model::event::Refusal;
+use hind_model::id::{MessageId, QueueId};
+use hind_model::selector::Selector;
+
+use crate::context::Context;
+use crate::queue::update::QueueUpdate;
+use crate::storage::record::Record;
+use crate::turn::Turn;
+
+/// The next message of a group goes to whichever consumer is in turn; `None`: of every group.
+pub(crate) fn reset_group(cx: &mut Context, id: QueueId, group: Option<&str>) {
+    let Some(queue) = cx.state.queues.get_mut(id) else {
+        return;
+    };
+    let buckets = queue.options.group_buckets;
+    match (group, &mut queue.groups) {
+        (Some(group), Some(groups)) => {
+            groups.close(group, buckets);
+            queue.look_back_to(MessageId(0));
+        }
+        _ => queue.reset_groups(),
+    }
+    cx.mark_dirty(id);
+}
+
+/// Changes a queue; messages and consumers stay. Refused, nothing has changed.
+///
+/// # Errors
+/// [`Refusal::QueueMissing`], [`Refusal::InvalidSelector`], [`Refusal::RoutingTypeMismatch`] if the address does not
+/// have the routing type, [`Refusal::MaxConsumers`] if it has more consumers than it is to have.
+pub(crate) fn update_queue(
+    cx: &mut Context,
+    id: QueueId,
+    update: QueueUpdate,
+    turn: &mut Turn<'_>,
+) -> Result<(), Refusal> {
+    let queue = cx.state.queues.get(id);
+    let queue = queue.ok_or_else(|| Refusal::QueueMissing(id.to_string().into()))?;
+    let mut record = queue.record.clone();
+    if let Some(routing) = update.routing {
+        let address = cx.state.addresses.get(record.address);
+        if !address.is_some_and(|address| address.has(routing)) {
+            return Err(Refusal::RoutingTypeMismatch(queue.address.clone()));
+        }
+        record.routing = routing;
+    }
+    if let Some(filter) = update.filter {
+        Selector::parse(&filter).map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
+        record.filter = filter;
+    }
+    let options = update.options.over(queue.options.clone());
+    let too_many = |max: u32| queue.consumers.len() > max as usize;
+    if options.max_consumers.is_some_and(too_many) {
+        return Err(Refusal::MaxConsumers(queue.name().clone()));
+    }
+    record.options = options.to_record();
+    record.user = update.user.unwrap_or(record.user);
+    let durable = queue.durable;
+    if record == queue.record {
+        return Ok(());
+    }
+    match durable {
+        true => cx.commit(None, &[Record::Queue(record)], true, turn),
+        false => cx.state.put_queue(record, false),
+    }
+    cx.mark_dirty(id);
+    Ok(())
+}

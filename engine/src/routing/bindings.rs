@@ -1,0 +1,413 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Creates and deletes addresses and queues, explicitly or on first use.
+
+use std::sync::Arc;
+
+use hind_model::address::name::split_fqqn;
+use hind_model::address::queue_options::{QueueOptions, QueueOptionsOverrides};
+use hind_model::address::routing_type::RoutingType;
+use hind_model::event::Refusal;
+use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
+use hind_model::security::permissions::Permission;
+
+use super::Router;
+use crate::state::State;
+use crate::storage::record::{AddressRecord, QueueRecord, Record};
+use crate::turn::Turn;
+
+/// The longest address or queue name, in bytes: what an MQTT topic of full length comes to with every character escaped,
+/// behind a client id of full length.
+const NAME_MAX: usize = 65_535 + 1 + 2 * 65_535;
+/// Artemis keeps retained messages and sessions at addresses that begin so; nobody is to send there what another broker
+/// would take for one.
+const RESERVED: &str = "$sys.mqtt.";
+
+/// A queue to be made.
+#[derive(Debug)]
+pub(crate) struct NewQueue {
+    pub name: Arc<str>,
+    pub address: AddressId,
+    pub routing: RoutingType,
+    pub filter: Arc<str>,
+    pub user: Arc<str>,
+    pub options: QueueOptions,
+    pub durable: bool,
+    pub auto_created: bool,
+}
+
+impl Router {
+    /// Whether somebody may make an address or a queue of that name.
+    ///
+    /// # Errors
+    /// It is no name, or those that are there take as much memory as they may.
+    pub(crate) fn check_new(&self, name: &str) -> Result<(), Refusal> {
+        let weight = self.cx.state.queues.weight() + self.cx.state.addresses.weight();
+        if weight >= self.cx.settings.limits.binding_bytes {
+            return Err(Refusal::LimitReached("addresses and queues"));
+        }
+        check_name(name)
+    }
+
+    /// The address a message is sent to: as it is, with the routing type added, or made.
+    pub(super) fn address_for_send(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        name: &Arc<str>,
+        routing: Option<RoutingType>,
+        turn: &mut Turn<'_>,
+    ) -> Result<AddressId, Refusal> {
+        let (id, routing) = self.address_for_use(from, session, name, routing, turn)?;
+        let has_queue = |id: &QueueId| {
+            self.cx
+                .state
+                .queues
+                .get(*id)
+                .is_some_and(|queue| queue.routing() == RoutingType::Anycast)
+        };
+        let address = self
+            .cx
+            .state
+            .addresses
+            .get(id)
+            .ok_or_else(|| Refusal::AddressMissing(name.clone()))?;
+        let lacks_queue = routing == RoutingType::Anycast && !address.queues.iter().any(has_queue);
+        if lacks_queue
+            && address.settings.auto_create_queues
+            && self.cx.state.queues.named(name).is_none()
+        {
+            self.auto_create_queue(from, session, name.clone(), (id, routing), "", turn)?;
+        }
+        Ok(id)
+    }
+
+    /// The address, with the routing type asked for (or its own) settled; made or widened if settings and
+    /// permissions allow it.
+    pub(crate) fn address_for_use(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        name: &Arc<str>,
+        routing: Option<RoutingType>,
+        turn: &mut Turn<'_>,
+    ) -> Result<(AddressId, RoutingType), Refusal> {
+        if let Some(address) = self.cx.state.addresses.named(name) {
+            let only_multicast = address.record.multicast && !address.record.anycast;
+            let own = if only_multicast {
+                RoutingType::Multicast
+            } else {
+                RoutingType::Anycast
+            };
+            let wanted = routing.unwrap_or(own);
+            if address.has(wanted) {
+                return Ok((address.record.id, wanted));
+            }
+            if !address.settings.auto_create_addresses {
+                return Err(Refusal::RoutingTypeMismatch(name.clone()));
+            }
+            self.cx
+                .authorize(from, session, Permission::CreateAddress, name)?;
+            return Ok((
+                self.ensure_address(Some(from), name, &[wanted], true, turn),
+                wanted,
+            ));
+        }
+        self.check_new(name)?;
+        let settings = State::settings_of(&self.cx.settings, name);
+        if !settings.auto_create_addresses {
+            return Err(Refusal::AddressMissing(name.clone()));
+        }
+        self.cx
+            .authorize(from, session, Permission::CreateAddress, name)?;
+        let wanted = routing.unwrap_or(settings.default_address_routing_type);
+        Ok((
+            self.ensure_address(Some(from), name, &[wanted], true, turn),
+            wanted,
+        ))
+    }
+
+    /// Makes an address with these routing types, or adds them to it.
+    pub(crate) fn ensure_address(
+        &mut self,
+        from: Option<ConnectionId>,
+        name: &Arc<str>,
+        routing: &[RoutingType],
+        auto_created: bool,
+        turn: &mut Turn<'_>,
+    ) -> AddressId {
+        let existing = self
+            .cx
+            .state
+            .addresses
+            .named(name)
+            .map(|address| address.record.clone());
+        let mut record = match existing.clone() {
+            Some(record) => record,
+            None => AddressRecord {
+                id: AddressId(self.cx.new_id(turn)),
+                name: name.clone(),
+                anycast: false,
+                multicast: false,
+                auto_created,
+                paused: false,
+                temporary: false,
+            },
+        };
+        record.anycast |= routing.contains(&RoutingType::Anycast);
+        record.multicast |= routing.contains(&RoutingType::Multicast);
+        record.auto_created &= auto_created;
+        record.temporary &= auto_created;
+        let id = record.id;
+        if existing.as_ref() != Some(&record) {
+            self.cx.commit(from, &[Record::Address(record)], true, turn);
+        }
+        if existing.is_none() {
+            self.deploy_retroactive(id, turn);
+        }
+        id
+    }
+
+    /// The queue that an FQQN names, created if settings and permissions allow it. A new multicast queue is a subscription
+    /// and gets `filter`; a new anycast queue keeps what its first consumer does not select for the others.
+    pub(crate) fn queue_by_fqqn(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        fqqn: &str,
+        routing: Option<RoutingType>,
+        filter: &str,
+        turn: &mut Turn<'_>,
+    ) -> Result<QueueId, Refusal> {
+        let (address, queue) = split_fqqn(fqqn);
+        let queue = queue.unwrap_or(address);
+        if let Some(existing) = self.cx.state.queues.named(queue) {
+            if *existing.address != *address {
+                return Err(Refusal::QueueMissing(fqqn.into()));
+            }
+            return Ok(existing.id());
+        }
+        if !self.cx.settings_for(address).auto_create_queues {
+            return Err(Refusal::QueueMissing(queue.into()));
+        }
+        let (id, routing) = self.address_for_use(from, session, &address.into(), routing, turn)?;
+        let filter = match routing {
+            RoutingType::Multicast => filter,
+            RoutingType::Anycast => "",
+        };
+        self.auto_create_queue(from, session, queue.into(), (id, routing), filter, turn)
+    }
+
+    /// Creates a durable queue for messages that the broker itself routes, with the defaults of its address.
+    pub(super) fn create_broker_queue(
+        &mut self,
+        address: AddressId,
+        name: &str,
+        routing: RoutingType,
+        filter: &str,
+        turn: &mut Turn<'_>,
+    ) {
+        let Some(of) = self.cx.state.addresses.get(address) else {
+            return;
+        };
+        let new = NewQueue {
+            name: name.into(),
+            address,
+            routing,
+            filter: filter.into(),
+            user: "".into(),
+            options: QueueOptionsOverrides::default().resolve(&of.settings),
+            durable: true,
+            auto_created: true,
+        };
+        self.create_queue(None, new, turn);
+    }
+
+    /// Creates a durable queue because a client uses it.
+    pub(crate) fn auto_create_queue(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        name: Arc<str>,
+        (address, routing): (AddressId, RoutingType),
+        filter: &str,
+        turn: &mut Turn<'_>,
+    ) -> Result<QueueId, Refusal> {
+        self.check_new(&name)?;
+        let Some(of) = self.cx.state.addresses.get(address) else {
+            return Err(Refusal::AddressMissing(name));
+        };
+        let (address_name, settings) = (of.record.name.clone(), of.settings.clone());
+        let permission = Permission::CreateDurableQueue;
+        self.cx
+            .authorize_queue(from, session, permission, &address_name, &name)?;
+        self.check_queue_limit(from, session)?;
+        let options = QueueOptionsOverrides::default().resolve(&settings);
+        let user = self.cx.user_of(from, session);
+        let filter = filter.into();
+        let new = NewQueue {
+            name,
+            address,
+            routing,
+            filter,
+            user,
+            options,
+            durable: true,
+            auto_created: true,
+        };
+        Ok(self.create_queue(Some(from), new, turn))
+    }
+
+    /// Whether the session's user may make one more queue (manual, chapter Resource Limits).
+    ///
+    /// # Errors
+    /// He has made as many as he may have.
+    pub(crate) fn check_queue_limit(
+        &self,
+        from: ConnectionId,
+        session: SessionId,
+    ) -> Result<(), Refusal> {
+        if self.cx.settings.max_queues.is_empty() {
+            return Ok(());
+        }
+        let user = self.cx.user_of(from, session);
+        let Some(allowed) = self.cx.settings.max_queues.get(&user).copied() else {
+            return Ok(());
+        };
+        let his = self.cx.state.queues.iter();
+        let his = his.filter(|queue| queue.record.user == user);
+        match his.take(allowed as usize).count() < allowed as usize {
+            true => Ok(()),
+            false => Err(Refusal::QueueLimit { user, allowed }),
+        }
+    }
+
+    /// Makes a queue; a non-durable one is in no log.
+    pub(crate) fn create_queue(
+        &mut self,
+        from: Option<ConnectionId>,
+        new: NewQueue,
+        turn: &mut Turn<'_>,
+    ) -> QueueId {
+        let id = QueueId(self.cx.new_id(turn));
+        let record = QueueRecord {
+            id,
+            name: new.name,
+            address: new.address,
+            routing: new.routing,
+            filter: new.filter,
+            user: new.user,
+            options: new.options.to_record(),
+            auto_created: new.auto_created,
+            paused: false,
+        };
+        if new.durable {
+            self.cx.commit(from, &[Record::Queue(record)], true, turn);
+        } else {
+            self.cx.state.put_queue(record, false);
+        }
+        self.start_retroactive_copy(id, turn);
+        self.notify_of_binding(id, true, turn);
+        id
+    }
+
+    /// Deletes a queue with everything on it; its consumers are told.
+    pub(crate) fn delete_queue(
+        &mut self,
+        from: Option<ConnectionId>,
+        id: QueueId,
+        turn: &mut Turn<'_>,
+    ) {
+        let Some(queue) = self.cx.state.queues.get(id) else {
+            return;
+        };
+        let (durable, address, owner) = (queue.durable, queue.address_id(), queue.owner);
+        let refusal = Refusal::QueueMissing(queue.name().clone());
+        let keys = queue.consumers.keys().chain(queue.browsers.keys());
+        for (client, consumer) in keys.copied().collect::<Vec<_>>() {
+            if let Some(state) = self.cx.clients.get_mut(client) {
+                state.consumers.remove(&consumer);
+            }
+            turn.events.push((
+                client,
+                hind_model::event::Event::Detached(consumer, refusal.clone()),
+            ));
+        }
+        self.cx.clear_alarm(id);
+        self.notify_of_binding(id, false, turn);
+        if durable {
+            self.cx
+                .commit(from, &[Record::QueueRemoved(id)], true, turn);
+        } else {
+            self.cx.state.remove_queue(id, turn.storage.live());
+        }
+        if let Some(address) = self.cx.state.addresses.get_mut(address)
+            && address.queues.is_empty()
+        {
+            address.unused_since = Some(turn.now.wall);
+        }
+        if let Some(owner) = owner.and_then(|owner| self.cx.clients.get_mut(owner)) {
+            owner.temporary.remove(&id);
+        }
+        self.delete_temporary_address(from, address, turn);
+    }
+
+    pub(super) fn delete_queue_of(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        name: &Arc<str>,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        let queue = self
+            .cx
+            .state
+            .queues
+            .named(name)
+            .ok_or_else(|| Refusal::QueueMissing(name.clone()))?;
+        let (id, address, durable) = (queue.id(), queue.address.clone(), queue.durable);
+        if !queue.consumers.is_empty() {
+            return Err(Refusal::QueueInUse(name.clone()));
+        }
+        let permission = if durable {
+            Permission::DeleteDurableQueue
+        } else {
+            Permission::DeleteNonDurableQueue
+        };
+        self.cx
+            .authorize_queue(from, session, permission, &address, name)?;
+        self.delete_queue(Some(from), id, turn);
+        Ok(())
+    }
+
+    /// Deletes an address that has no queues any more; whoever waited to send there goes on.
+    pub(crate) fn delete_address(
+        &mut self,
+        from: Option<ConnectionId>,
+        id: AddressId,
+        turn: &mut Turn<'_>,
+    ) {
+        let address = self.cx.state.addresses.get(id);
+        let name = address.map(|address| address.record.name.clone());
+        self.cx
+            .commit(from, &[Record::AddressRemoved(id)], false, turn);
+        if let Some(name) = name {
+            self.undeploy_retroactive(&name, turn);
+        }
+    }
+}
+
+/// A name that every protocol can carry and no log line or file can be broken by.
+fn check_name(name: &str) -> Result<(), Refusal> {
+    let why = if name.is_empty() {
+        "it is empty"
+    } else if name.len() > NAME_MAX {
+        "it is longer than 196,606 bytes"
+    } else if name.starts_with(RESERVED) {
+        "it is reserved for the broker"
+    } else if name.chars().any(char::is_control) {
+        "it contains a control character"
+    } else {
+        return Ok(());
+    };
+    Err(Refusal::InvalidName(why.to_owned()))
+}

@@ -1,0 +1,144 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Queues that a client creates explicitly.
+
+use std::sync::Arc;
+
+use hind_model::address::name::split_fqqn;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::CreateQueue;
+use hind_model::event::Refusal;
+use hind_model::id::{AddressId, ConnectionId, SessionId};
+use hind_model::security::permissions::Permission;
+use hind_model::selector::Selector;
+
+use super::Router;
+use super::bindings::NewQueue;
+use crate::state::State;
+use crate::storage::record::{AddressRecord, Record};
+use crate::turn::Turn;
+
+impl Router {
+    /// A client makes a queue; its name or its address may be an FQQN, which then says both.
+    pub(super) fn create_queue_for(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        create: &CreateQueue,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        let (address, name) = names_of(create);
+        let existing = self.cx.state.queues.named(&name);
+        let is_same = existing.is_some_and(|queue| {
+            *queue.address == *address && *queue.record.filter == *create.filter
+        });
+        let exists = existing.is_some();
+        if create.shared && is_same {
+            // Whoever made it may not have been told yet that it is there to stay.
+            self.cx.wait_for_everything(from, turn);
+            return Ok(());
+        }
+        let permission = if create.durable {
+            Permission::CreateDurableQueue
+        } else {
+            Permission::CreateNonDurableQueue
+        };
+        self.cx
+            .authorize_queue(from, session, permission, &address, &name)?;
+        if exists {
+            return Err(match create.shared {
+                true => Refusal::SubscriptionInUse(name),
+                false => Refusal::QueueExists(name),
+            });
+        }
+        self.check_new(&name)?;
+        self.check_queue_limit(from, session)?;
+        Selector::parse(&create.filter)
+            .map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
+        let (address, routing) = self.address_for_queue(from, session, &address, create, turn)?;
+        let settings = self.cx.state.addresses.get(address);
+        let settings = settings.map(|of| of.settings.clone()).unwrap_or_default();
+        let new = NewQueue {
+            name,
+            address,
+            routing,
+            filter: create.filter.as_str().into(),
+            user: self.cx.user_of(from, session),
+            options: create.options.clone().resolve(&settings),
+            durable: create.durable && !create.temporary,
+            auto_created: create.auto_created,
+        };
+        let is_lasting = new.durable;
+        let id = self.create_queue(Some(from), new, turn);
+        if create.shared && !is_lasting {
+            self.end_with_last_consumer(from, id);
+        } else if create.temporary {
+            self.end_with_connection(from, id);
+        }
+        Ok(())
+    }
+
+    /// The address of a queue to be made. That of a temporary one is made whatever the settings say, and goes with it.
+    fn address_for_queue(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        name: &Arc<str>,
+        create: &CreateQueue,
+        turn: &mut Turn<'_>,
+    ) -> Result<(AddressId, RoutingType), Refusal> {
+        if !create.temporary {
+            return self.address_for_use(from, session, name, create.routing, turn);
+        }
+        if self.cx.state.addresses.named(name).is_none() {
+            return self.temporary_address(from, session, name, create.routing, turn);
+        }
+        let found = self.address_for_use(from, session, name, create.routing, turn);
+        match (found, create.routing) {
+            (Err(Refusal::RoutingTypeMismatch(_)), Some(routing)) => {
+                let id = self.ensure_address(Some(from), name, &[routing], true, turn);
+                Ok((id, routing))
+            }
+            (found, _) => found,
+        }
+    }
+
+    fn temporary_address(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        name: &Arc<str>,
+        routing: Option<RoutingType>,
+        turn: &mut Turn<'_>,
+    ) -> Result<(AddressId, RoutingType), Refusal> {
+        self.check_new(name)?;
+        let settings = State::settings_of(&self.cx.settings, name);
+        if settings.auto_create_addresses {
+            self.cx
+                .authorize(from, session, Permission::CreateAddress, name)?;
+        }
+        let routing = routing.unwrap_or(settings.default_queue_routing_type);
+        let id = AddressId(self.cx.new_id(turn));
+        let record = AddressRecord {
+            id,
+            name: name.clone(),
+            anycast: routing == RoutingType::Anycast,
+            multicast: routing == RoutingType::Multicast,
+            auto_created: true,
+            paused: false,
+            temporary: true,
+        };
+        self.cx
+            .commit(Some(from), &[Record::Address(record)], true, turn);
+        Ok((id, routing))
+    }
+}
+
+/// The names of the address and the queue.
+fn names_of(create: &CreateQueue) -> (Arc<str>, Arc<str>) {
+    for name in [&create.queue, &create.address] {
+        if let (address, Some(queue)) = split_fqqn(name) {
+            return (address.into(), queue.into());
+        }
+    }
+    (create.address.clone(), create.queue.clone())
+}

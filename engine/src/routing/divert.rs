@@ -1,0 +1,349 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Routes a message through diverts. Its copies become durable in one unit with it.
+
+use std::sync::Arc;
+
+use hind_model::address::name::split_fqqn;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::Send;
+use hind_model::event::Refusal;
+use hind_model::id::{AddressId, ConnectionId};
+use hind_model::message::properties::Value;
+use hind_model::message::{Message, properties};
+use hind_model::selector::Selector;
+use hind_model::settings::DivertDeployment;
+use smallvec::{SmallVec, smallvec};
+
+use super::{Routed, Router, Target};
+use crate::address::divert::{Divert, DivertRouting, Diverts};
+use crate::flow_control::address_full::{drops, note_dropped};
+use crate::notice::Notice;
+use crate::settings::divert_json;
+use crate::storage::record::{SettingKind, SettingRecord};
+use crate::turn::Turn;
+
+/// So many copies diverts may make of one message; what is beyond stays on the queues of the address it has come to.
+const COPIES_MAX: usize = 1_000;
+
+/// What diverts have made of a message.
+#[derive(Debug, Default)]
+pub(crate) struct Diverted {
+    pub copies: Vec<Routed>,
+    /// At least one divert accepts it.
+    pub applies: bool,
+    /// It does not go to the queues of its own address.
+    pub exclusive: bool,
+}
+
+/// A message on its way through a divert.
+struct Original<'a> {
+    message: &'a Message,
+    /// Where it is.
+    address: &'a str,
+    routing: Option<RoutingType>,
+    from: Option<ConnectionId>,
+}
+
+impl Router {
+    /// Those that operators have made while the broker ran are there again, but for one whose name the configuration has
+    /// given to another.
+    pub(super) fn restore_diverts(&mut self, turn: &mut Turn<'_>) {
+        let made = self.cx.state.made.of(SettingKind::Divert);
+        let made = made.filter(|record| self.diverts.named(&record.name).is_none());
+        let made: Vec<SettingRecord> = made.cloned().collect();
+        for record in made {
+            let made = divert_json::parse(&record.text);
+            let made = made.map_err(|failure| failure.0.unwrap_or_default());
+            let end = made.and_then(|it| self.create_divert(it).map_err(|it| it.to_string()));
+            if let Err(why) = end {
+                let queue = record.name;
+                turn.notices.push(Notice::BadFilter { queue, why });
+            }
+        }
+    }
+
+    /// Makes a divert, in place of one of the same name. It is in no log: whoever makes it makes it again after a restart,
+    /// as the configuration does.
+    ///
+    /// # Errors
+    /// [`Refusal::InvalidSelector`] if its filter is none.
+    pub(crate) fn create_divert(&mut self, deployment: DivertDeployment) -> Result<(), Refusal> {
+        let filter = Selector::parse(&deployment.filter)
+            .map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
+        self.diverts.remove(&deployment.name);
+        self.diverts.insert(Arc::new(Divert { deployment, filter }));
+        Ok(())
+    }
+
+    /// Ends a divert; whether there was one of that name.
+    pub(crate) fn destroy_divert(&mut self, name: &str) -> bool {
+        self.diverts.remove(name)
+    }
+
+    /// The diverts there are.
+    pub(crate) fn diverts(&self) -> &Diverts {
+        &self.diverts
+    }
+
+    /// Sends a message where the diverts of its address say. Exclusive ones come first: if one diverts it, the others do
+    /// not. No message passes twice through the same divert, nor comes back to an address where it is on queues already.
+    pub(super) fn divert(
+        &mut self,
+        message: &Message,
+        target: Target,
+        routing: Option<RoutingType>,
+        from: Option<ConnectionId>,
+        turn: &mut Turn<'_>,
+    ) -> Diverted {
+        let mut diverted = Diverted::default();
+        let address = self.cx.state.addresses.get(target.address);
+        let Some(name) = address.map(|address| address.record.name.clone()) else {
+            return diverted;
+        };
+        let mut diverts = self.applicable(&name, message);
+        diverted.applies = !diverts.is_empty();
+        diverted.exclusive = diverts.iter().any(|divert| divert.deployment.exclusive);
+        diverts.retain(|divert| divert.deployment.exclusive == diverted.exclusive);
+        if !diverted.exclusive {
+            self.diverts.take_turns(&mut diverts);
+        }
+        let is_first = self.diverts.way.is_empty();
+        if !diverted.exclusive {
+            self.diverts.passed.push(target.address);
+        }
+        for divert in diverts {
+            self.diverts.way.push(divert.deployment.name.clone());
+            let original = Original {
+                message,
+                address: &name,
+                routing,
+                from,
+            };
+            for forwarding in &divert.deployment.forwarding {
+                let copy = self.forward(&original, &divert, forwarding, turn);
+                diverted.copies.extend(copy);
+            }
+            self.diverts.way.pop();
+        }
+        if !diverted.exclusive {
+            self.diverts.passed.pop();
+        }
+        if is_first {
+            self.diverts.copies = 0;
+        }
+        diverted
+    }
+
+    fn applicable(&self, address: &str, message: &Message) -> Vec<Arc<Divert>> {
+        if self.diverts.copies >= COPIES_MAX {
+            return Vec::new();
+        }
+        let mut diverts = self.diverts.of(address);
+        diverts.retain(|divert| {
+            !self.diverts.way.contains(&divert.deployment.name) && divert.accepts(message)
+        });
+        diverts
+    }
+
+    fn forward(
+        &mut self,
+        original: &Original<'_>,
+        divert: &Divert,
+        forwarding: &Arc<str>,
+        turn: &mut Turn<'_>,
+    ) -> Option<Routed> {
+        let routing = routing_after(divert, original.routing);
+        let Some(target) = self.forwarding_target(forwarding, routing, turn) else {
+            let address = self.cx.state.addresses.id(split_fqqn(forwarding).0)?;
+            self.note_unrouted(address, routing, false, turn);
+            return None;
+        };
+        if self.diverts.passed.contains(&target.address) {
+            return None;
+        }
+        if drops(&self.cx, &self.pages, target.address) && !self.overflows(target, false) {
+            let fill = self.cx.fill(target.address);
+            note_dropped(&mut self.cx, target.address, Some(fill), turn);
+            return None;
+        }
+        self.diverts.copies += 1;
+        let copy = copy_of(original, divert, forwarding.clone());
+        let routed = self.route(copy.into(), target, routing, original.from, turn);
+        // Its id is remembered where it was sent.
+        Some(Routed {
+            duplicate: None,
+            ..routed
+        })
+    }
+
+    /// Where a divert sends. A missing address or queue is created if the settings allow it; the queue of an FQQN only for a
+    /// message with a routing type.
+    fn forwarding_target(
+        &mut self,
+        forwarding: &str,
+        routing: Option<RoutingType>,
+        turn: &mut Turn<'_>,
+    ) -> Option<Target> {
+        let (name, queue) = split_fqqn(forwarding);
+        let Some(queue) = queue else {
+            let address = self.forwarding_address(name, routing, turn)?;
+            let is_empty = self.cx.state.addresses.get(address)?.queues.is_empty();
+            if is_empty && routing != Some(RoutingType::Multicast) {
+                self.create_forwarding_queue(address, name, RoutingType::Anycast, turn);
+            }
+            let queue = None;
+            return Some(Target { address, queue });
+        };
+        if let Some(routing) = routing
+            && self.cx.state.queues.named(queue).is_none()
+        {
+            let address = self.forwarding_address(name, Some(routing), turn)?;
+            self.create_forwarding_queue(address, queue, routing, turn);
+        }
+        self.queue_target(name, queue)
+    }
+
+    /// A forwarding address. One without queues is created or given the routing type if `auto-create-addresses` allows it.
+    fn forwarding_address(
+        &mut self,
+        name: &str,
+        routing: Option<RoutingType>,
+        turn: &mut Turn<'_>,
+    ) -> Option<AddressId> {
+        if let Some(address) = self.cx.state.addresses.named(name)
+            && (!address.queues.is_empty() || routing.is_none_or(|routing| address.has(routing)))
+        {
+            return Some(address.record.id);
+        }
+        let settings = self.cx.settings_for(name);
+        if !settings.auto_create_addresses {
+            return self.bound_address(name, turn);
+        }
+        let routing = routing.unwrap_or(settings.default_address_routing_type);
+        Some(self.ensure_address(None, &name.into(), &[routing], true, turn))
+    }
+
+    /// Creates a queue for diverted messages, if the address allows it and the name is free.
+    fn create_forwarding_queue(
+        &mut self,
+        address: AddressId,
+        name: &str,
+        routing: RoutingType,
+        turn: &mut Turn<'_>,
+    ) {
+        let of = self.cx.state.addresses.get(address);
+        if of.is_some_and(|of| of.has(routing) && of.settings.auto_create_queues)
+            && self.cx.state.queues.named(name).is_none()
+        {
+            self.create_broker_queue(address, name, routing, "", turn);
+        }
+    }
+
+    /// Applies the policies of the addresses that a message will be diverted to: a full one blocks or refuses the sender.
+    /// Returns whether a divert accepts the message.
+    ///
+    /// # Errors
+    /// A forwarding address is full. Or, as in Artemis, a copy has a routing type and its destination cannot be created.
+    pub(super) fn admit_diverted(
+        &mut self,
+        from: ConnectionId,
+        send: &Send,
+        address: AddressId,
+        turn: &mut Turn<'_>,
+    ) -> Result<bool, Refusal> {
+        let mut seen: SmallVec<[_; 4]> = smallvec![(address, send.routing)];
+        let (mut next, mut is_diverted) = (0, false);
+        while let Some((id, routing)) = seen.get(next).copied() {
+            next += 1;
+            let Some(address) = self.cx.state.addresses.get(id) else {
+                continue;
+            };
+            let mut diverts = self.applicable(&address.record.name, &send.message);
+            let exclusive = diverts.iter().any(|divert| divert.deployment.exclusive);
+            diverts.retain(|divert| divert.deployment.exclusive == exclusive);
+            is_diverted |= !diverts.is_empty();
+            for divert in diverts {
+                let routing = routing_after(&divert, routing);
+                for name in &divert.deployment.forwarding {
+                    let Some(id) = self.admit_forwarding(name, routing, turn)? else {
+                        continue;
+                    };
+                    if seen.iter().any(|(seen, _)| *seen == id) {
+                        continue;
+                    }
+                    seen.push((id, routing));
+                    if !drops(&self.cx, &self.pages, id) {
+                        self.flow
+                            .admit(&mut self.cx, &mut self.pages, from, id, turn)?;
+                    }
+                }
+            }
+        }
+        Ok(is_diverted)
+    }
+
+    /// The address that takes a diverted copy; `None` if the copy is dropped.
+    fn admit_forwarding(
+        &mut self,
+        forwarding: &Arc<str>,
+        routing: Option<RoutingType>,
+        turn: &mut Turn<'_>,
+    ) -> Result<Option<AddressId>, Refusal> {
+        let target = self.forwarding_target(forwarding, routing, turn);
+        let is_missing = routing.is_some() && target.is_none_or(|it| self.lacks_queue(it, routing));
+        if is_missing && !self.has_bindings(split_fqqn(forwarding).0) {
+            return Err(Refusal::AddressMissing(forwarding.clone()));
+        }
+        Ok(target.map(|target| target.address))
+    }
+}
+
+/// The routing type of the copy that a divert makes of a message with this one.
+fn routing_after(divert: &Divert, routing: Option<RoutingType>) -> Option<RoutingType> {
+    match divert.deployment.routing {
+        DivertRouting::Strip => None,
+        DivertRouting::Pass => routing,
+        DivertRouting::Set(routing) => Some(routing),
+    }
+}
+
+/// A message as it stands at the forwarding address: the same, with where it came from (manual, chapter Copied Message
+/// Properties).
+fn copy_of(original: &Original<'_>, divert: &Divert, forwarding: Arc<str>) -> Message {
+    let headers = &divert.deployment.headers;
+    let gathered = (!headers.is_empty()).then(|| original.message.gathered());
+    let message = gathered.as_ref().unwrap_or(original.message);
+    let asked = message.asked_routing().map(Value::Byte);
+    let mut replaced = vec![
+        properties::ORIGINAL_ADDRESS,
+        properties::ORIGINAL_QUEUE,
+        properties::ORIGINAL_MESSAGE_ID,
+    ];
+    let keeps = divert.deployment.routing == DivertRouting::Pass;
+    replaced.extend((!keeps).then_some(properties::ROUTING_TYPE));
+    replaced.extend(asked.map(|_| properties::ORIGINAL_ROUTING_TYPE));
+    replaced.extend(headers.iter().map(|(name, _)| &**name));
+    let mut properties = message.properties.without(&replaced);
+    let id = i64::try_from(message.id.0).unwrap_or(i64::MAX);
+    properties.push(properties::ORIGINAL_ADDRESS, Value::Text(original.address));
+    properties.push(
+        properties::ORIGINAL_QUEUE,
+        Value::Text(&divert.deployment.name),
+    );
+    properties.push(properties::ORIGINAL_MESSAGE_ID, Value::Long(id));
+    if let Some(asked) = asked {
+        properties.push(properties::ORIGINAL_ROUTING_TYPE, asked);
+    }
+    if let DivertRouting::Set(routing) = divert.deployment.routing {
+        let routing = i8::from(routing == RoutingType::Anycast);
+        properties.push(properties::ROUTING_TYPE, Value::Byte(routing));
+    }
+    for (name, value) in headers {
+        properties.push(name, Value::Text(value));
+    }
+    Message {
+        address: forwarding,
+        properties: properties.finish(),
+        ..message.clone()
+    }
+}

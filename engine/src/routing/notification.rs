@@ -1,0 +1,273 @@
+// SPDX-License-Identifier: Apache-2.0
+//! The resource `acceptor.NAME`: Artemis's `AcceptorControl`. Doors are opened and closed by the host: here is remembered
+//! what an operator wants.
+
+use bytes::Bytes;
+use hind_model::event::Refusal;
+use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
+use hind_model::message::{Kind, Message, PropertiesBuilder, Value};
+
+use super::{Router, Target};
+use crate::audit::AuditLogger;
+use crate::consumer_key::ConsumerKey;
+use crate::notice::Notice;
+use crate::queue::Queue;
+use crate::queue::consumer::Consumer;
+use crate::turn::{Turn, Unit};
+
+/// What consoles look for to know that it is a socket.
+pub(crate) const FACTORY: &str =
+    "org.apache.activemq.artemis.core.remoting.impl.netty.NettyAcceptorFactory";
+const TYPE: &str = "_AMQ_NotifType";
+const TIMESTAMP: &str = "_AMQ_NotifTimestamp";
+
+impl Router {
+    /// A queue has been bound to its address, or is about to be unbound.
+    pub(super) fn notify_of_binding(&mut self, id: QueueId, added: bool, turn: &mut Turn<'_>) {
+        let (Some(to), Some(queue)) =
+            (self.cx.notification_address(), self.cx.state.queues.get(id))
+        else {
+            return;
+        };
+        let mut properties = self.queue_properties(queue);
+        let number = i64::try_from(id.0).unwrap_or(i64::MAX);
+        properties.push("_AMQ_Binding_ID", Value::Long(number));
+        if added {
+            properties.push("_AMQ_Binding_Type", Value::Int(0));
+        } else if queue.record.filter.is_empty() {
+            properties.push("_AMQ_FilterString", Value::Null);
+        }
+        let kind = if added {
+            "BINDING_ADDED"
+        } else {
+            "BINDING_REMOVED"
+        };
+        self.notify(to, kind, properties, turn);
+    }
+
+    /// A consumer has come to a queue, or has left it.
+    pub(crate) fn notify_of_consumer(
+        &mut self,
+        (client, id): ConsumerKey,
+        queue: QueueId,
+        consumer: Option<&Consumer>,
+        turn: &mut Turn<'_>,
+    ) {
+        let (Some(to), Some(queue)) = (
+            self.cx.notification_address(),
+            self.cx.state.queues.get(queue),
+        ) else {
+            return;
+        };
+        let is_new = consumer.is_none();
+        let Some(consumer) = consumer.or_else(|| queue.consumers.get(&(client, id))) else {
+            return;
+        };
+        let mut properties = self.queue_properties(queue);
+        let count = i32::try_from(queue.consumers.len()).unwrap_or(i32::MAX);
+        let number = i64::try_from(id.0).unwrap_or(i64::MAX);
+        properties.push("_AMQ_ConsumerCount", Value::Int(count));
+        properties.push("_AMQ_ConsumerName", Value::Long(number));
+        self.add_client_properties(client, consumer.session, &mut properties);
+        if is_new {
+            properties.push("_AMQ_CertSubjectDN", Value::Text("unavailable"));
+        }
+        let kind = if is_new {
+            "CONSUMER_CREATED"
+        } else {
+            "CONSUMER_CLOSED"
+        };
+        self.notify(to, kind, properties, turn);
+    }
+
+    /// A session has been opened, or is about to close.
+    pub(crate) fn notify_of_session(
+        &mut self,
+        client: ConnectionId,
+        session: SessionId,
+        opened: bool,
+        turn: &mut Turn<'_>,
+    ) {
+        let Some(to) = self.cx.notification_address() else {
+            return;
+        };
+        let mut properties = PropertiesBuilder::default();
+        let address = &self.cx.settings.management.notification_address;
+        properties.push("_AMQ_Address", Value::Text(address));
+        properties.push("_AMQ_Distance", Value::Int(0));
+        properties.push("_AMQ_ConnectionName", Value::Text(&client.to_string()));
+        let protocol = self
+            .cx
+            .clients
+            .get(client)
+            .map_or("", |it| it.facts.protocol);
+        properties.push("_AMQ_Protocol_Name", Value::Text(protocol));
+        self.add_client_properties(client, session, &mut properties);
+        let kind = if opened {
+            "SESSION_CREATED"
+        } else {
+            "SESSION_CLOSED"
+        };
+        self.notify(to, kind, properties, turn);
+    }
+
+    /// End of a turn: who was not allowed to do something in it.
+    pub(crate) fn notify_of_denied(&mut self, turn: &mut Turn<'_>) {
+        for (user, permission, address) in std::mem::take(&mut self.cx.denied) {
+            if self.cx.settings.audit.base {
+                let text = format!(
+                    "AMQ601264: User {user} gets security check failure, reason = AMQ229032: User: {user} does not have \
+                     permission='{permission}' on address {address}"
+                );
+                turn.notices.push(Notice::Audit(AuditLogger::Base, text));
+            }
+            let Some(to) = self.cx.notification_address() else {
+                continue;
+            };
+            let mut properties = PropertiesBuilder::default();
+            properties.push("_AMQ_Address", Value::Text(&address));
+            properties.push("_AMQ_CheckType", Value::Text(permission.name()));
+            properties.push("_AMQ_User", Value::Text(&user));
+            self.notify(to, "SECURITY_PERMISSION_VIOLATION", properties, turn);
+        }
+    }
+
+    /// No login module lets a client in.
+    pub(crate) fn notify_of_failed_login(
+        &mut self,
+        client: ConnectionId,
+        user: Option<&str>,
+        turn: &mut Turn<'_>,
+    ) {
+        let what = || {
+            let refusal = Refusal::NotAuthenticated {
+                user: user.map(str::to_owned),
+                subject: None,
+            };
+            format!("failed authentication on connection {client}, reason: {refusal}")
+        };
+        self.cx
+            .audit(AuditLogger::Resource, 601_716, client, what, turn);
+        let Some(to) = self.cx.notification_address() else {
+            return;
+        };
+        let remote = self.cx.clients.get(client).map(|of| of.facts.remote());
+        let mut properties = PropertiesBuilder::default();
+        properties.push("_AMQ_User", user.map_or(Value::Null, Value::Text));
+        properties.push("_AMQ_CertSubjectDN", Value::Text("unavailable"));
+        let remote = remote.as_deref().unwrap_or("null");
+        properties.push("_AMQ_RemoteAddress", Value::Text(remote));
+        self.notify(to, "SECURITY_AUTHENTICATION_VIOLATION", properties, turn);
+    }
+
+    /// An operator has started an acceptor, or has stopped it.
+    pub(crate) fn notify_of_acceptor(&mut self, place: usize, started: bool, turn: &mut Turn<'_>) {
+        let acceptors = &self.cx.settings.management.acceptors;
+        let (Some(to), Some(acceptor)) = (self.cx.notification_address(), acceptors.get(place))
+        else {
+            return;
+        };
+        let parameter = |name| acceptor.parameters.get(name).map_or("", String::as_str);
+        let mut properties = PropertiesBuilder::default();
+        properties.push("factory", Value::Text(FACTORY));
+        properties.push("host", Value::Text(parameter("host")));
+        let port = parameter("port").parse().unwrap_or_default();
+        properties.push("port", Value::Int(port));
+        let kind = if started {
+            "ACCEPTOR_STARTED"
+        } else {
+            "ACCEPTOR_STOPPED"
+        };
+        self.notify(to, kind, properties, turn);
+    }
+
+    /// A consumer settles fewer messages than it is to.
+    pub(crate) fn notify_of_slow(
+        &mut self,
+        (client, id): ConsumerKey,
+        queue: QueueId,
+        turn: &mut Turn<'_>,
+    ) {
+        let (Some(to), Some(queue)) = (
+            self.cx.notification_address(),
+            self.cx.state.queues.get(queue),
+        ) else {
+            return;
+        };
+        let Some(consumer) = queue.consumers.get(&(client, id)) else {
+            return;
+        };
+        let count = i32::try_from(queue.consumers.len()).unwrap_or(i32::MAX);
+        let number = i64::try_from(id.0).unwrap_or(i64::MAX);
+        let mut properties = PropertiesBuilder::default();
+        properties.push("_AMQ_ConsumerCount", Value::Int(count));
+        properties.push("_AMQ_Address", Value::Text(&queue.address));
+        properties.push("_AMQ_ConnectionName", Value::Text(&client.to_string()));
+        properties.push("_AMQ_ConsumerName", Value::Long(number));
+        self.add_client_properties(client, consumer.session, &mut properties);
+        self.notify(to, "CONSUMER_SLOW", properties, turn);
+    }
+
+    /// What every notification about a queue says of it.
+    fn queue_properties(&self, queue: &Queue) -> PropertiesBuilder {
+        let mut properties = PropertiesBuilder::default();
+        let cluster_name = format!("{}{}", queue.name(), self.cx.node_id);
+        properties.push("_AMQ_Address", Value::Text(&queue.address));
+        properties.push("_AMQ_RoutingName", Value::Text(queue.name()));
+        properties.push("_AMQ_ClusterName", Value::Text(&cluster_name));
+        properties.push("_AMQ_Distance", Value::Int(0));
+        if !queue.record.filter.is_empty() {
+            properties.push("_AMQ_FilterString", Value::Text(&queue.record.filter));
+        }
+        properties
+    }
+
+    fn add_client_properties(
+        &self,
+        client: ConnectionId,
+        id: SessionId,
+        properties: &mut PropertiesBuilder,
+    ) {
+        let Some(of) = self.cx.clients.get(client) else {
+            return;
+        };
+        let name = format!("{client}-{id}");
+        properties.push("_AMQ_SessionName", Value::Text(&name));
+        properties.push("_AMQ_RemoteAddress", Value::Text(&of.facts.remote()));
+        if let Some(session) = of.sessions.get(&id) {
+            let user = Value::Text(&session.identity.user);
+            properties.push("_AMQ_User", user);
+            properties.push("_AMQ_ValidatedUser", user);
+            if let Some(client_id) = &session.client_id {
+                properties.push("_AMQ_Client_ID", Value::Text(client_id));
+            }
+        }
+    }
+
+    fn notify(
+        &mut self,
+        address: AddressId,
+        kind: &str,
+        mut properties: PropertiesBuilder,
+        turn: &mut Turn<'_>,
+    ) {
+        let wall = turn.now.wall;
+        properties.push(TYPE, Value::Text(kind));
+        let now = i64::try_from(wall).unwrap_or(i64::MAX);
+        properties.push(TIMESTAMP, Value::Long(now));
+        let name = self.cx.settings.management.notification_address.clone();
+        let mut message = Message::new(name, Kind::Default, Bytes::from_static(&[0; 4]));
+        message.priority = 0;
+        message.timestamp = wall;
+        message.properties = properties.finish();
+        let target = Target {
+            address,
+            queue: None,
+        };
+        let routed = self.route_to(message.into(), target, None, None, turn);
+        let mut unit = Unit::new();
+        routed.records(&mut unit);
+        self.cx.commit(None, &unit, false, turn);
+        self.arrive(None, routed, turn);
+    }
+}

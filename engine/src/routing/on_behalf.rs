@@ -1,0 +1,27 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Sends on behalf of a client that may be gone: wills, and the commit of prepared branches.
+
+use hind_model::id::{ConnectionId, SessionId};
+
+use super::Router;
+use crate::session::{Client, Session};
+
+const EXECUTOR: ConnectionId = ConnectionId(u64::MAX);
+const SESSION: SessionId = SessionId(0);
+
+impl Router {
+    /// Does something as a connection that has this session and lasts as long as that takes.
+    pub(crate) fn on_behalf<T>(
+        &mut self,
+        session: Session,
+        act: impl FnOnce(&mut Self, ConnectionId, SessionId) -> T,
+    ) -> T {
+        let mut client = Client::default();
+        client.sessions.insert(SESSION, Box::new(session));
+        self.cx.clients.insert(EXECUTOR, Box::new(client));
+        let end = act(self, EXECUTOR, SESSION);
+        self.cx.clients.remove(EXECUTOR);
+        self.cx.blocks.forget(EXECUTOR);
+        end
+    }
+}

@@ -1,0 +1,182 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Clients' commands that create, delete or query addresses and queues.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use hind_model::address::name::split_fqqn;
+use hind_model::address::queue_options::QueueOptionsOverrides;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::command::{ResourceCommand, Send};
+use hind_model::event::{AddressFacts, Answer, Event, QueueFacts, Refusal};
+use hind_model::id::{ConnectionId, QueueId, SessionId, Ticket};
+use hind_model::message::{Body, Kind, Message};
+use hind_model::security::permissions::Permission;
+
+use super::Router;
+use crate::queue::Queue;
+use crate::turn::Turn;
+
+impl Router {
+    /// A client asks about or changes an address or queue. Asking needs no permission, as in Artemis.
+    pub(crate) fn resource(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        command: &ResourceCommand,
+        ticket: Ticket,
+        turn: &mut Turn<'_>,
+    ) {
+        let end = match command {
+            ResourceCommand::CreateAddress {
+                address,
+                routing,
+                auto_created,
+            } => self.create_address_for(from, session, address, routing, *auto_created, turn),
+            ResourceCommand::CreateQueue(create) => {
+                self.create_queue_for(from, session, create, turn)
+            }
+            ResourceCommand::Target { address, routing } => {
+                self.make_target(from, session, address, *routing, turn)
+            }
+            ResourceCommand::DeleteQueue { queue } => {
+                self.delete_queue_of(from, session, queue, turn)
+            }
+            ResourceCommand::QueryQueue { queue } => {
+                let answer = Answer::Queue(self.queue_facts(queue));
+                return self
+                    .cx
+                    .send_event(from, Event::Answer(ticket, Box::new(answer)), turn);
+            }
+            ResourceCommand::QueryAddress { address } => {
+                let answer = Answer::Address(self.address_facts(address));
+                return self
+                    .cx
+                    .send_event(from, Event::Answer(ticket, Box::new(answer)), turn);
+            }
+        };
+        self.cx.answer(from, Some(ticket), end, turn);
+    }
+
+    fn make_target(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        address: &Arc<str>,
+        routing: Option<RoutingType>,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        let probe = Send {
+            message: Message::new(Arc::clone(address), Kind::Default, Body::default()).into(),
+            routing,
+            transaction: None,
+            retain: false,
+            packet: None,
+            upload: None,
+            ticket: None,
+        };
+        if self.is_request(&probe) {
+            // Nothing is ever put on the address that management is asked at.
+            return Ok(());
+        }
+        let target = self.target(from, session, &probe, turn)?;
+        // Unlike a send, an attach is refused in spite of `send-to-dla-on-no-route`, as in Artemis.
+        if self.lacks_queue(target, routing) && self.diverts().of(address).is_empty() {
+            return Err(Refusal::AddressMissing(Arc::clone(address)));
+        }
+        Ok(())
+    }
+
+    fn create_address_for(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        name: &Arc<str>,
+        routing: &[RoutingType],
+        auto_created: bool,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        self.cx
+            .authorize(from, session, Permission::CreateAddress, name)?;
+        self.check_new(name)?;
+        let exists = self.cx.state.addresses.named(name).is_some();
+        let default = [self.cx.settings_for(name).default_address_routing_type];
+        let routing = match routing {
+            [] if !exists => &default,
+            asked => asked,
+        };
+        self.ensure_address(Some(from), name, routing, auto_created, turn);
+        if exists {
+            // Whoever made it may not have been told yet that it is there to stay.
+            self.cx.wait_for_everything(from, turn);
+        }
+        Ok(())
+    }
+
+    fn queue_facts(&self, asked: &Arc<str>) -> QueueFacts {
+        let (address, name) = split_fqqn(asked);
+        if let Some(queue) = self.cx.state.queues.named(name.unwrap_or(address)) {
+            return self.facts_of(queue);
+        }
+        let settings = self.cx.settings_for(address);
+        QueueFacts {
+            exists: false,
+            name: name.map_or_else(|| asked.clone(), Into::into),
+            address: address.into(),
+            routing: settings.default_queue_routing_type,
+            filter: "".into(),
+            durable: true,
+            temporary: false,
+            auto_created: false,
+            configured: false,
+            consumers: 0,
+            messages: 0,
+            options: QueueOptionsOverrides::default().resolve(&settings),
+            settings,
+        }
+    }
+
+    fn facts_of(&self, queue: &Queue) -> QueueFacts {
+        QueueFacts {
+            exists: true,
+            name: queue.name().clone(),
+            address: queue.address.clone(),
+            routing: queue.routing(),
+            filter: queue.record.filter.clone(),
+            durable: queue.durable,
+            temporary: queue.temporary || queue.owner.is_some(),
+            auto_created: queue.record.auto_created,
+            configured: queue.configured,
+            consumers: queue.consumers.len() as u64,
+            messages: self.cx.state.message_count(queue.id()),
+            options: queue.options.clone(),
+            settings: self.cx.settings_for(&queue.address),
+        }
+    }
+
+    fn address_facts(&self, asked: &Arc<str>) -> AddressFacts {
+        let (name, _) = split_fqqn(asked);
+        let address = self.cx.state.addresses.named(name);
+        let mut queues: BTreeSet<QueueId> = BTreeSet::new();
+        queues.extend(address.into_iter().flat_map(|address| &address.queues));
+        if self.cx.settings.wildcard.is_wildcard(name) {
+            let matching = self.cx.state.addresses.iter();
+            let matching =
+                matching.filter(|one| self.cx.settings.wildcard.matches(name, &one.record.name));
+            queues.extend(matching.flat_map(|address| &address.queues));
+        }
+        let queues = queues.iter().filter_map(|id| self.cx.state.queues.get(*id));
+        // Clients of JMS ask before they send there; it is no address, and takes requests all the same.
+        let is_management = *name == *self.cx.settings.management.address;
+        let routing = match is_management {
+            true => vec![RoutingType::Multicast, RoutingType::Anycast],
+            false => address.map_or_else(Vec::new, |address| address.routing_types()),
+        };
+        AddressFacts {
+            exists: is_management || address.is_some(),
+            routing,
+            queues: queues.map(|queue| queue.name().clone()).collect(),
+            settings: self.cx.settings_for(name),
+        }
+    }
+}

@@ -1,0 +1,237 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Retroactive addresses: the last messages of an address are kept for queues that are made on it later (manual, chapter
+//! Retroactive Addresses).
+//!
+//! As in Artemis, and under the same names, a divert copies what is sent into two ring queues, one for each routing type.
+
+use std::collections::VecDeque;
+use std::sync::Arc;
+
+use hind_model::address::queue_options::QueueOptionsOverrides;
+use hind_model::address::routing_type::RoutingType;
+use hind_model::id::{AddressId, QueueId};
+use hind_model::message::{Message, properties};
+
+use super::bindings::NewQueue;
+use super::{Router, Target};
+use crate::address::divert::{DivertDeployment, DivertRouting};
+use crate::queue::QueueUpdate;
+use crate::queue_operation::update::update_queue;
+use crate::state::State;
+use crate::turn::{Turn, Unit};
+
+/// How the names of what an address needs for this begin (`internal-naming-prefix`).
+const PREFIX: &str = "$.artemis.internal.";
+/// Messages given in one turn.
+const PORTION: usize = 1_024;
+
+/// What a new queue is still to be given.
+#[derive(Debug)]
+pub(crate) struct Kept {
+    queue: QueueId,
+    /// As they were kept, in their order.
+    messages: VecDeque<Arc<Message>>,
+}
+
+/// The names of what one address needs.
+struct Names {
+    divert: Arc<str>,
+    address: Arc<str>,
+    anycast: Arc<str>,
+    multicast: Arc<str>,
+}
+
+impl Names {
+    fn of(address: &str, delimiter: char) -> Self {
+        let name = |what: &str| {
+            let what = what.replace('.', &delimiter.to_string());
+            format!("{PREFIX}{address}{delimiter}{what}{delimiter}retro").into()
+        };
+        Self {
+            divert: name("divert"),
+            address: name("address"),
+            anycast: name("queue.anycast"),
+            multicast: name("queue.multicast"),
+        }
+    }
+
+    fn queue(&self, routing: RoutingType) -> &Arc<str> {
+        match routing {
+            RoutingType::Anycast => &self.anycast,
+            RoutingType::Multicast => &self.multicast,
+        }
+    }
+}
+
+impl Router {
+    /// Whether a new queue is still to receive messages of its retroactive address.
+    pub(crate) fn has_retroactive_copies(&self) -> bool {
+        !self.retroactive.is_empty()
+    }
+
+    /// An address is there, anew or since before a restart: if it is retroactive, its messages are kept from now on.
+    pub(crate) fn deploy_retroactive(&mut self, id: AddressId, turn: &mut Turn<'_>) {
+        let Some(address) = self.cx.state.addresses.get(id) else {
+            return;
+        };
+        let count = address.settings.retroactive_message_count;
+        let name = address.record.name.clone();
+        if count == 0 || name.starts_with(PREFIX) {
+            return;
+        }
+        let names = Names::of(&name, self.cx.settings.wildcard.delimiter);
+        let both = [RoutingType::Anycast, RoutingType::Multicast];
+        let address = self.ensure_address(None, &names.address, &both, false, turn);
+        if let Some(address) = self.cx.state.addresses.get_mut(address) {
+            address.configured = true;
+        }
+        for routing in both {
+            self.deploy_ring(address, names.queue(routing), routing, count, turn);
+        }
+        let divert = DivertDeployment {
+            name: names.divert,
+            address: name,
+            forwarding: vec![names.address],
+            filter: String::new(),
+            exclusive: false,
+            routing: DivertRouting::Pass,
+            headers: Vec::new(),
+            routing_name: None,
+        };
+        self.create_divert(divert).expect("an empty filter is one");
+    }
+
+    fn deploy_ring(
+        &mut self,
+        address: AddressId,
+        name: &Arc<str>,
+        routing: RoutingType,
+        size: u64,
+        turn: &mut Turn<'_>,
+    ) {
+        let options = QueueOptionsOverrides {
+            max_consumers: Some(Some(0)),
+            ring_size: Some(Some(size)),
+            purge_on_no_consumers: Some(false),
+            ..QueueOptionsOverrides::default()
+        };
+        let id = match self.cx.state.queues.named(name).map(|queue| queue.id()) {
+            Some(id) => {
+                let update = QueueUpdate {
+                    options,
+                    ..QueueUpdate::default()
+                };
+                // Nobody consumes from it, so that nothing can be in the way.
+                let _ = update_queue(&mut self.cx, id, update, turn);
+                id
+            }
+            None => {
+                let settings = State::settings_of(&self.cx.settings, name);
+                let new = NewQueue {
+                    name: name.clone(),
+                    address,
+                    routing,
+                    filter: "".into(),
+                    user: "".into(),
+                    options: options.resolve(&settings),
+                    durable: true,
+                    auto_created: false,
+                };
+                self.create_queue(None, new, turn)
+            }
+        };
+        if let Some(queue) = self.cx.state.queues.get_mut(id) {
+            queue.configured = true;
+        }
+    }
+
+    /// A queue has been made: it is given what its address has kept.
+    pub(super) fn start_retroactive_copy(&mut self, id: QueueId, turn: &mut Turn<'_>) {
+        let Some(queue) = self.cx.state.queues.get(id) else {
+            return;
+        };
+        let (address, name) = (queue.address_id(), queue.address.clone());
+        let settings = self.cx.state.addresses.get(address);
+        let keeps = settings.is_some_and(|of| of.settings.retroactive_message_count > 0);
+        if !keeps || name.starts_with(PREFIX) {
+            return;
+        }
+        let names = Names::of(&name, self.cx.settings.wildcard.delimiter);
+        let kept = self.cx.state.queues.named(names.queue(queue.routing()));
+        let kept = kept.map_or_else(Vec::new, |kept| kept.sorted());
+        if kept.is_empty() {
+            return;
+        }
+        let messages = kept.iter().map(|(_, entry)| entry.message.clone());
+        let messages = messages.collect();
+        self.retroactive.push_back(Kept {
+            queue: id,
+            messages,
+        });
+        self.copy_retroactive(turn);
+    }
+
+    /// The next portion of what queues that have been made are still to be given: nobody waits for all of it.
+    pub(crate) fn copy_retroactive(&mut self, turn: &mut Turn<'_>) {
+        let Some(mut kept) = self.retroactive.pop_front() else {
+            return;
+        };
+        let portion = kept.messages.len().min(PORTION);
+        for message in kept.messages.drain(..portion) {
+            let Some(queue) = self.cx.state.queues.get(kept.queue) else {
+                return;
+            };
+            let (address, message) = (queue.address_id(), as_sent(&message, &queue.address));
+            if !queue.accepts(&message, || None) {
+                continue;
+            }
+            let queue = Some(kept.queue);
+            let routed = self.route_to(message.into(), Target { address, queue }, None, None, turn);
+            let mut unit = Unit::new();
+            routed.records(&mut unit);
+            self.cx.commit(None, &unit, false, turn);
+            self.arrive(None, routed, turn);
+        }
+        if !kept.messages.is_empty() {
+            self.retroactive.push_back(kept);
+        }
+    }
+
+    /// An address has gone, and so does what was kept of it.
+    pub(super) fn undeploy_retroactive(&mut self, address: &str, turn: &mut Turn<'_>) {
+        let names = Names::of(address, self.cx.settings.wildcard.delimiter);
+        if !self.destroy_divert(&names.divert) {
+            return;
+        }
+        for queue in [names.anycast, names.multicast] {
+            if let Some(id) = self.cx.state.queues.named(&queue).map(|queue| queue.id()) {
+                self.delete_queue(None, id, turn);
+            }
+        }
+        if let Some(id) = self.cx.state.addresses.id(&names.address) {
+            let removed = crate::storage::record::Record::AddressRemoved(id);
+            self.cx.commit(None, &[removed], false, turn);
+        }
+    }
+}
+
+/// Whether an address, queue or divert of this name serves a retroactive address.
+pub(crate) fn is_retroactive(name: &str) -> bool {
+    name.starts_with(PREFIX) && name.ends_with("retro")
+}
+
+/// The message as it was before the divert copied it.
+fn as_sent(kept: &Message, address: &Arc<str>) -> Message {
+    let added = [
+        properties::ORIGINAL_ADDRESS,
+        properties::ORIGINAL_QUEUE,
+        properties::ORIGINAL_MESSAGE_ID,
+        properties::ORIGINAL_ROUTING_TYPE,
+        properties::DUPLICATE_ID,
+    ];
+    Message {
+        address: address.clone(),
+        properties: kept.properties.without(&added).finish(),
+        ..kept.clone()
+    }
+}

@@ -1,0 +1,68 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Temporary queues and addresses, which end with the connection that created them.
+
+use hind_model::id::{AddressId, ConnectionId, QueueId};
+
+use super::Router;
+use crate::turn::Turn;
+
+impl Router {
+    /// The queue goes with the connection.
+    pub(super) fn end_with_connection(&mut self, client: ConnectionId, queue: QueueId) {
+        if let Some(of) = self.cx.state.queues.get_mut(queue) {
+            of.owner = Some(client);
+        }
+        if let Some(client) = self.cx.clients.get_mut(client) {
+            client.temporary.insert(queue);
+        }
+    }
+
+    /// The queue goes with its last consumer; if nobody ever consumes, with the connection.
+    pub(super) fn end_with_last_consumer(&mut self, client: ConnectionId, queue: QueueId) {
+        self.end_with_connection(client, queue);
+        if let Some(of) = self.cx.state.queues.get_mut(queue) {
+            of.temporary = true;
+        }
+    }
+
+    /// The connection has closed, its consumers, too: its queues go.
+    pub(crate) fn delete_temporary(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
+        let client_of = self.cx.clients.get_mut(client);
+        let queues = client_of.map(|client| std::mem::take(&mut client.temporary));
+        for id in queues.unwrap_or_default() {
+            match self.cx.state.queues.get_mut(id) {
+                Some(queue) if queue.temporary && !queue.is_deserted() => queue.owner = None,
+                _ => self.delete_queue(Some(client), id, turn),
+            }
+        }
+    }
+
+    /// Nothing is bound to the address any more: if it was made for temporary queues, it goes.
+    pub(super) fn delete_temporary_address(
+        &mut self,
+        from: Option<ConnectionId>,
+        id: AddressId,
+        turn: &mut Turn<'_>,
+    ) {
+        let address = self.cx.state.addresses.get(id);
+        let is_done = |address: &&crate::address::registry::Address| {
+            address.record.temporary && address.queues.is_empty()
+        };
+        if address.filter(is_done).is_some() {
+            self.delete_address(from, id, turn);
+        }
+    }
+
+    /// After a restart: the connections of temporary queues are gone, their addresses may still be in the log.
+    pub(crate) fn delete_temporary_addresses(&mut self, turn: &mut Turn<'_>) {
+        let all = self
+            .cx
+            .state
+            .addresses
+            .iter()
+            .map(|address| address.record.id);
+        for id in all.collect::<Vec<_>>() {
+            self.delete_temporary_address(None, id, turn);
+        }
+    }
+}

@@ -1,0 +1,200 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Routes copies of messages to dead-letter and expiry addresses, and creates their queues.
+
+use std::sync::Arc;
+
+use hind_model::address::name::split_fqqn;
+use hind_model::address::settings::AddressSettings;
+use hind_model::id::AddressId;
+use hind_model::message::properties::Value;
+use hind_model::message::{Message, properties};
+
+use super::{Routed, Router, Target};
+use crate::queue::Queue;
+use crate::queue::tally::Departure;
+use crate::turn::Turn;
+
+/// Why a message is copied to another address.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub(crate) enum Cause {
+    Dead,
+    Expired,
+}
+
+/// Names and switches for the queues that are made as messages die or expire.
+struct Undelivered<'a> {
+    pub(crate) address: Option<&'a str>,
+    auto_create: bool,
+    prefix: &'a str,
+    suffix: &'a str,
+}
+
+impl Cause {
+    pub(crate) fn departure(self) -> Departure {
+        match self {
+            Self::Dead => Departure::Killed,
+            Self::Expired => Departure::Expired,
+        }
+    }
+
+    /// The dead-letter or expiry address that the settings name.
+    pub(crate) fn address(self, settings: &AddressSettings) -> Option<&str> {
+        self.of(settings).address.filter(|name| !name.is_empty())
+    }
+
+    fn of(self, settings: &AddressSettings) -> Undelivered<'_> {
+        match self {
+            Self::Dead => Undelivered {
+                address: settings.dead_letter_address.as_deref(),
+                auto_create: settings.auto_create_dead_letter_resources,
+                prefix: &settings.dead_letter_queue_prefix,
+                suffix: &settings.dead_letter_queue_suffix,
+            },
+            Self::Expired => Undelivered {
+                address: settings.expiry_address.as_deref(),
+                auto_create: settings.auto_create_expiry_resources,
+                prefix: &settings.expiry_queue_prefix,
+                suffix: &settings.expiry_queue_suffix,
+            },
+        }
+    }
+}
+
+impl Router {
+    /// For a message that reached no queue and whose address sends such messages to its dead-letter address.
+    pub(super) fn dead_letter_of(
+        &mut self,
+        message: &Message,
+        address: AddressId,
+        turn: &mut Turn<'_>,
+    ) -> Option<Routed> {
+        let of = self.cx.state.addresses.get(address)?;
+        let (settings, name) = (of.settings.clone(), of.record.name.clone());
+        if settings.dead_letter_address.as_deref() == Some(&*name) {
+            return None;
+        }
+        let (target, target_name) =
+            self.undelivered_target(&settings, message, &name, Cause::Dead, turn)?;
+        let copy = copy_of(message, None, None);
+        Some(self.route_copy(copy, target, target_name, turn))
+    }
+
+    /// The settings that name the dead-letter or expiry address. For a message that came through a wildcard, Artemis takes the
+    /// expiry address from the address that it was sent to; if that has none, the queue's still saves the message.
+    pub(crate) fn undelivered_settings(
+        &self,
+        queue: &Queue,
+        message: &Message,
+        cause: Cause,
+    ) -> Arc<AddressSettings> {
+        let sent_to = split_fqqn(&message.address).0;
+        if cause == Cause::Expired && *sent_to != *queue.address {
+            let settings = self.cx.settings_for(sent_to);
+            if cause.address(&settings).is_some() {
+                return settings;
+            }
+        }
+        self.cx.settings_for(&queue.address)
+    }
+
+    /// Routes a copy to the dead-letter or expiry address of that name, without a routing type.
+    pub(crate) fn route_copy(
+        &mut self,
+        copy: Message,
+        target: Target,
+        name: Arc<str>,
+        turn: &mut Turn<'_>,
+    ) -> Routed {
+        let copy = Message {
+            address: name,
+            ..copy
+        };
+        self.route_undelivered(copy, target, turn)
+    }
+
+    /// The dead-letter or expiry destination, an address or an FQQN, with its configured name.
+    ///
+    /// If the settings say so, its queue is created: the one that the FQQN names, else one for each address that messages
+    /// were sent to. (Artemis filters by the address of their queue, and so loses what came through a wildcard or an FQQN.)
+    pub(crate) fn undelivered_target(
+        &mut self,
+        settings: &AddressSettings,
+        message: &Message,
+        from_address: &str,
+        cause: Cause,
+        turn: &mut Turn<'_>,
+    ) -> Option<(Target, Arc<str>)> {
+        let undelivered = cause.of(settings);
+        let name = undelivered.address.filter(|name| !name.is_empty())?;
+        let (address, queue) = split_fqqn(name);
+        let creates = undelivered.auto_create && name != from_address;
+        if let Some(queue) = queue {
+            if creates {
+                self.create_undelivered_queue(address, queue, "", turn);
+            }
+            return Some((self.queue_target(address, queue)?, name.into()));
+        }
+        if creates {
+            let sent_to = split_fqqn(&message.address).0;
+            let queue = format!("{}{sent_to}{}", undelivered.prefix, undelivered.suffix);
+            let quoted = sent_to.replace('\'', "''");
+            let filter = format!("{} = '{quoted}'", properties::ORIGINAL_ADDRESS);
+            self.create_undelivered_queue(address, &queue, &filter, turn);
+        }
+        let (address, queue) = (self.bound_address(address, turn)?, None);
+        Some((Target { address, queue }, name.into()))
+    }
+
+    /// Creates a dead-letter or expiry queue and its address, unless the queue exists.
+    fn create_undelivered_queue(
+        &mut self,
+        address: &str,
+        queue: &str,
+        filter: &str,
+        turn: &mut Turn<'_>,
+    ) {
+        if self.cx.state.queues.named(queue).is_none() {
+            let routing = self.cx.settings_for(address).default_queue_routing_type;
+            let address = self.ensure_address(None, &address.into(), &[routing], true, turn);
+            self.create_broker_queue(address, queue, routing, filter, turn);
+        }
+    }
+}
+
+/// A message as it stands in a dead-letter or expiry address, or wherever else it was put, `expired` being when: the same, with where it came from (manual, chapter
+/// Copied Message Properties), and without an expiry or a routing type of its own. What is said of the routing type and
+/// the expiry of an earlier copy stays unless there is something newer to say; a duplicate id does not, because the same
+/// message may die on several queues.
+pub(crate) fn copy_of(message: &Message, queue: Option<&str>, expired: Option<u64>) -> Message {
+    let asked = message.asked_routing().map(Value::Byte);
+    let mut replaced = vec![
+        properties::ORIGINAL_ADDRESS,
+        properties::ORIGINAL_QUEUE,
+        properties::ORIGINAL_MESSAGE_ID,
+        properties::ROUTING_TYPE,
+        properties::SCHEDULED_DELIVERY,
+        properties::DUPLICATE_ID,
+    ];
+    replaced.extend(asked.map(|_| properties::ORIGINAL_ROUTING_TYPE));
+    replaced.extend(expired.map(|_| properties::ACTUAL_EXPIRY));
+    let mut properties = message.properties.without(&replaced);
+    let (address, _) = split_fqqn(&message.address);
+    let id = i64::try_from(message.id.0).unwrap_or(i64::MAX);
+    properties.push(properties::ORIGINAL_ADDRESS, Value::Text(address));
+    if let Some(queue) = queue {
+        properties.push(properties::ORIGINAL_QUEUE, Value::Text(queue));
+    }
+    properties.push(properties::ORIGINAL_MESSAGE_ID, Value::Long(id));
+    if let Some(asked) = asked {
+        properties.push(properties::ORIGINAL_ROUTING_TYPE, asked);
+    }
+    if let Some(wall) = expired {
+        let wall = i64::try_from(wall).unwrap_or(i64::MAX);
+        properties.push(properties::ACTUAL_EXPIRY, Value::Long(wall));
+    }
+    Message {
+        expiration: 0,
+        properties: properties.finish(),
+        ..message.clone()
+    }
+}

@@ -1,0 +1,135 @@
+// SPDX-License-Identifier: Apache-2.0
+//! A divert as JSON, with the member names of Artemis's `DivertConfiguration`.
+
+use hind_model::address::routing_type::RoutingType;
+use hind_model::json::Json;
+use hind_model::settings::{ADD_HEADERS, DivertDeployment, DivertRouting};
+
+use crate::failure::Failure;
+
+pub(crate) fn word(routing: DivertRouting) -> &'static str {
+    match routing {
+        DivertRouting::Strip => "STRIP",
+        DivertRouting::Pass => "PASS",
+        DivertRouting::Set(routing) => routing.word(),
+    }
+}
+
+/// A divert as an operator describes it, for the log.
+pub(crate) fn to_json(divert: &DivertDeployment) -> Json {
+    let mut members = vec![
+        ("name", (&divert.name).into()),
+        ("address", (&divert.address).into()),
+        ("forwarding-address", divert.forwarding.join(",").into()),
+        ("exclusive", divert.exclusive.into()),
+        ("filter-string", divert.filter.as_str().into()),
+        ("routing-type", word(divert.routing).into()),
+    ];
+    members.extend(
+        divert
+            .routing_name
+            .iter()
+            .map(|name| ("routing-name", name.into())),
+    );
+    if !divert.headers.is_empty() {
+        let headers = divert.headers.iter();
+        let headers = headers.map(|(name, value)| (&**name, Json::from(value)));
+        let transformer = [
+            ("class-name", ADD_HEADERS.into()),
+            ("properties", Json::object(headers)),
+        ];
+        members.push(("transformer-configuration", Json::object(transformer)));
+    }
+    Json::object(members)
+}
+
+/// Reads a divert that is described so.
+///
+/// # Errors
+/// It is no object, or lacks what a divert needs, or a member is of no use.
+pub(crate) fn parse(text: &str) -> Result<DivertDeployment, Failure> {
+    let members = match Json::parse(text) {
+        Ok(Json::Object(members)) => members,
+        _ => return Err(Failure::new(format!("a divert is a JSON object: {text}"))),
+    };
+    let members = members.iter();
+    of(members.map(|(name, value)| (name.as_str(), value)))
+}
+
+/// A divert of these members; what is `null` is not said.
+pub(crate) fn of<'a>(
+    members: impl Iterator<Item = (&'a str, &'a Json)>,
+) -> Result<DivertDeployment, Failure> {
+    let mut divert = DivertDeployment {
+        name: "".into(),
+        address: "".into(),
+        forwarding: Vec::new(),
+        filter: String::new(),
+        exclusive: false,
+        routing: DivertRouting::Strip,
+        headers: Vec::new(),
+        routing_name: None,
+    };
+    for (name, value) in members.filter(|(_, value)| **value != Json::Null) {
+        set(&mut divert, name, value)
+            .ok_or_else(|| Failure::new(format!("a divert's {name} cannot be {value}")))?;
+    }
+    let why = if divert.name.is_empty() {
+        "AMQ229015: Must specify a name for each divert. This one will not be deployed."
+    } else if divert.address.is_empty() {
+        "a divert needs an address"
+    } else if divert.forwarding.is_empty() {
+        "a divert needs a forwarding-address"
+    } else {
+        return Ok(divert);
+    };
+    Err(Failure::new(why))
+}
+
+/// Takes over one member; `None`: its value is of no use.
+pub(crate) fn set(divert: &mut DivertDeployment, name: &str, value: &Json) -> Option<()> {
+    match name {
+        "name" => divert.name = value.as_text()?.into(),
+        "routing-name" => {
+            let name = Some(value.as_text()?).filter(|name| !name.is_empty());
+            divert.routing_name = name.map(Into::into);
+        }
+        "address" => divert.address = value.as_text()?.into(),
+        "forwarding-address" => {
+            let names = value.as_text()?.split(',').map(str::trim);
+            let names = names.filter(|name| !name.is_empty());
+            divert.forwarding = names.map(Into::into).collect();
+        }
+        "exclusive" => {
+            let text = value
+                .as_text()
+                .map(|text| text.eq_ignore_ascii_case("true"));
+            divert.exclusive = value.as_flag().or(text)?;
+        }
+        "filter-string" => divert.filter = value.as_text()?.trim().to_owned(),
+        "routing-type" => {
+            divert.routing = match value.as_text()? {
+                "STRIP" => DivertRouting::Strip,
+                "PASS" => DivertRouting::Pass,
+                word => DivertRouting::Set(RoutingType::from_word(word)?),
+            };
+        }
+        "transformer-configuration" => {
+            // Any other is a Java class, which would have changed the messages in its own way.
+            let class = value.get("class-name").and_then(Json::as_text);
+            class.filter(|class| *class == ADD_HEADERS)?;
+            divert.headers = pairs(value.get("properties").unwrap_or(&Json::Null))?;
+        }
+        _ => return None,
+    }
+    Some(())
+}
+
+fn pairs(properties: &Json) -> Option<Vec<(std::sync::Arc<str>, std::sync::Arc<str>)>> {
+    let Json::Object(properties) = properties else {
+        return (*properties == Json::Null).then(Vec::new);
+    };
+    let pairs = properties.iter();
+    let pairs = pairs.map(|(name, value)| (name.as_str().into(), value.to_word().into()));
+    Some(pairs.collect())
+}

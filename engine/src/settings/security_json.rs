@@ -1,0 +1,73 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Permissions as JSON: for each of them the roles that have it, which is how they are set, and for each role what it may,
+//! which is how they are shown.
+
+use std::collections::BTreeSet;
+
+use hind_model::json::Json;
+use hind_model::security::permissions::{Permission, Permissions};
+
+use crate::failure::Failure;
+
+/// The order in which Artemis's management names them.
+pub(crate) const ORDER: [Permission; 12] = [
+    Permission::Send,
+    Permission::Consume,
+    Permission::CreateDurableQueue,
+    Permission::DeleteDurableQueue,
+    Permission::CreateNonDurableQueue,
+    Permission::DeleteNonDurableQueue,
+    Permission::Manage,
+    Permission::Browse,
+    Permission::CreateAddress,
+    Permission::DeleteAddress,
+    Permission::View,
+    Permission::Edit,
+];
+
+/// Reads `{"send": ["role", …], …}`. A permission that is not named is nobody's.
+///
+/// # Errors
+/// It is no such object.
+pub(crate) fn parse(text: &str) -> Result<Permissions, Failure> {
+    let wrong = |why: &str| Failure::new(format!("security settings: {why}"));
+    let members = match Json::parse(text) {
+        Ok(Json::Object(members)) => members,
+        Ok(_) => return Err(wrong("they are a JSON object")),
+        Err(why) => return Err(wrong(&why)),
+    };
+    let mut permissions = Permissions::default();
+    for (name, roles) in &members {
+        let permission = Permission::from_xml(name);
+        let permission =
+            permission.ok_or_else(|| wrong(&format!("there is no permission {name}")))?;
+        let Json::List(roles) = roles else {
+            return Err(wrong(&format!("{name} is no list of roles")));
+        };
+        for role in roles {
+            let role = role.as_text();
+            let role = role.ok_or_else(|| wrong(&format!("{name} is no list of roles")))?;
+            permissions.grant(permission, role);
+        }
+    }
+    Ok(permissions)
+}
+
+/// What [`parse`] reads, of lists with commas in the order of [`ORDER`].
+pub(crate) fn of_lists<'a>(lists: impl Iterator<Item = Option<&'a str>>) -> Json {
+    let members = ORDER.iter().zip(lists).map(|(permission, roles)| {
+        let roles = roles.unwrap_or_default().split(',').map(str::trim);
+        let roles: Vec<&str> = roles.filter(|role| !role.is_empty()).collect();
+        (permission.xml(), roles.into())
+    });
+    Json::object(members)
+}
+
+/// Every role that may do something, with what it may, in the order of [`ORDER`].
+pub(crate) fn roles(permissions: &Permissions) -> Vec<(String, [bool; 12])> {
+    let named = ORDER.iter().flat_map(|it| permissions.roles(*it));
+    let named: BTreeSet<&String> = named.collect();
+    let may = |role: &String| ORDER.map(|permission| permissions.roles(permission).contains(role));
+    let roles = named.into_iter();
+    roles.map(|role| (role.clone(), may(role))).collect()
+}

@@ -1,0 +1,213 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Puts messages on queues and takes them off, and accounts for their memory.
+
+use std::collections::BTreeMap;
+use std::sync::Arc;
+
+use hind_model::id::{AddressId, MessageId, QueueId};
+use hind_model::message::Message;
+
+use super::State;
+use crate::address::ledger::{Ledger, OVERHEAD, weight};
+use crate::consumer_key::ConsumerKey;
+use crate::queue::Entry;
+use crate::storage::record::PagePlace;
+
+/// A message is charged to the address of the queue it is on, once however many queues of that address hold it.
+/// Nothing is charged before [`State::recount`]: while the log is read, queues come before their addresses.
+impl State {
+    /// What all messages in memory take.
+    pub fn memory(&self) -> Ledger {
+        self.memory
+    }
+
+    /// A message comes to a queue, held.
+    pub(crate) fn put_on(
+        &mut self,
+        queue: QueueId,
+        message: &Arc<Message>,
+        attempts: u32,
+        scheduled: u64,
+    ) {
+        let Some(on) = self.queues.get_mut(queue) else {
+            return;
+        };
+        if !on.put(message.clone(), attempts, scheduled) {
+            return;
+        }
+        let address = on.address_id();
+        self.large.acquire_of(message);
+        if self.counting {
+            self.charge(address, queue, message);
+        }
+    }
+
+    /// A message leaves a queue's memory.
+    pub(crate) fn take_off(&mut self, queue: QueueId, message: MessageId) -> Option<Entry> {
+        let on = self.queues.get_mut(queue)?;
+        let address = on.address_id();
+        let entry = on.take(message)?;
+        self.large.release_of(&entry.message);
+        self.uncharge(address, message, &entry);
+        Some(entry)
+    }
+
+    /// A message on a queue came from a page: read in its turn, or found `ahead` of it for a consumer.
+    pub(crate) fn mark_paged(
+        &mut self,
+        queue: QueueId,
+        message: MessageId,
+        place: PagePlace,
+        ahead: Option<ConsumerKey>,
+    ) {
+        let on = self.queues.get_mut(queue);
+        if let Some(size) = on.and_then(|on| on.mark_paged(message, place, ahead)) {
+            self.from_pages.add(size);
+        }
+    }
+
+    fn charge(&mut self, id: AddressId, queue: QueueId, message: &Arc<Message>) {
+        let Some(address) = self.addresses.get_mut(id) else {
+            return;
+        };
+        let shared = address.queues.len() > 1;
+        if shared {
+            let holders = address.holders.entry(message.id).or_default();
+            *holders += 1;
+            if *holders > 1 {
+                self.share(queue, message.id);
+                return;
+            }
+        }
+        address.memory.add(weight(message));
+        address.large_bytes += message.body.in_file();
+        self.memory.add(weight(message));
+        if shared {
+            self.share(queue, message.id);
+        }
+    }
+
+    /// A retained message, or one of a prepared branch, is charged to all addresses together and not to its own: what an
+    /// address may hold is for what waits there, and its policy could do nothing against what stays.
+    pub(crate) fn charge_apart(&mut self, message: &Message) {
+        if self.counting {
+            self.memory.add(weight(message));
+        }
+    }
+
+    pub(crate) fn uncharge_apart(&mut self, message: &Message) {
+        if self.counting {
+            self.memory.subtract(weight(message));
+        }
+    }
+
+    fn share(&mut self, queue: QueueId, message: MessageId) {
+        let entry = self.queues.get_mut(queue);
+        if let Some(entry) = entry.and_then(|queue| queue.entry_mut(message)) {
+            entry.shared = true;
+        }
+    }
+
+    pub(crate) fn uncharge(&mut self, id: AddressId, message: MessageId, entry: &Entry) {
+        if !self.counting {
+            return;
+        }
+        if entry.paged.is_some() {
+            self.from_pages.subtract(entry.message.size());
+        }
+        let Some(address) = self.addresses.get_mut(id) else {
+            return;
+        };
+        if entry.shared {
+            let Some(holders) = address.holders.get_mut(&message) else {
+                return;
+            };
+            *holders -= 1;
+            if *holders > 0 {
+                return;
+            }
+            address.holders.remove(&message);
+        }
+        address.memory.subtract(weight(&entry.message));
+        address.large_bytes -= entry.message.body.in_file();
+        self.memory.subtract(weight(&entry.message));
+    }
+
+    /// What is charged to no address.
+    fn apart(&self) -> Ledger {
+        let (retained, prepared) = (self.retained.memory(), self.prepared.memory());
+        Ledger {
+            messages: retained.messages + prepared.messages,
+            bytes: retained.bytes + prepared.bytes,
+        }
+    }
+
+    /// Counts everything anew and keeps count from then on.
+    pub(crate) fn recount(&mut self) {
+        self.counting = true;
+        self.memory = self.apart();
+        let mut shared = Vec::new();
+        for queue in self.queues.by_id() {
+            let Some(address) = self.addresses.get_mut(queue.address_id()) else {
+                continue;
+            };
+            if address.queues.len() > 1 {
+                let messages = queue.entries().map(|(_, entry)| entry.message.clone());
+                let messages: Vec<_> = messages.collect();
+                shared.push((queue.address_id(), queue.id(), messages));
+                continue;
+            }
+            // Nobody shares what is on it: the queue has counted.
+            let Ledger { messages, bytes } = queue.held.all;
+            address.large_bytes += queue.held.large_bytes;
+            for ledger in [&mut address.memory, &mut self.memory] {
+                ledger.messages += messages;
+                ledger.bytes += bytes + OVERHEAD * messages;
+            }
+        }
+        for (address, queue, messages) in shared {
+            for message in messages {
+                self.charge(address, queue, &message);
+            }
+        }
+    }
+
+    /// What the ledgers should say.
+    ///
+    /// # Panics
+    /// If they say something else.
+    pub(crate) fn check_ledgers(&self) {
+        if !self.counting {
+            return;
+        }
+        let mut total = self.apart();
+        for address in self.addresses.iter() {
+            let mut held: BTreeMap<MessageId, Vec<&Entry>> = BTreeMap::new();
+            let queues = address.queues.iter().filter_map(|id| self.queues.get(*id));
+            let remains = self.remains.values();
+            let queues =
+                queues.chain(remains.filter(|queue| queue.address_id() == address.record.id));
+            for (id, entry) in queues.flat_map(|queue| queue.entries()) {
+                held.entry(id).or_default().push(entry);
+            }
+            let (mut ledger, mut large_bytes) = (Ledger::default(), 0);
+            for entries in held.values() {
+                let alone = entries.iter().filter(|entry| !entry.shared).count();
+                let together = usize::from(alone < entries.len());
+                (0..alone + together).for_each(|_| ledger.add(weight(&entries[0].message)));
+                large_bytes += (alone + together) as u64 * entries[0].message.body.in_file();
+            }
+            assert_eq!(ledger, address.memory, "{}: ledger", address.record.name);
+            assert_eq!(large_bytes, address.large_bytes, "{}", address.record.name);
+            total.messages += ledger.messages;
+            total.bytes += ledger.bytes;
+        }
+        assert_eq!(total, self.memory, "the ledger of all addresses");
+        let mut from_pages = Ledger::default();
+        for queue in self.queues.iter().chain(self.remains.values()) {
+            from_pages.messages += queue.cursor.in_memory.messages;
+            from_pages.bytes += queue.cursor.in_memory.bytes;
+        }
+        assert_eq!(from_pages, self.from_pages, "what came from pages");
+    }
+}

@@ -1,0 +1,234 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Prepared branches: what is durable of distributed transactions.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use hind_model::command::Send;
+use hind_model::id::{MessageId, PreparedId, Xid};
+use hind_model::message::Message;
+
+use super::State;
+use crate::address::ledger::{Ledger, weight};
+use crate::session::transaction::Operation;
+use crate::storage::Liveness;
+use crate::storage::record::{Key, PreparedRecord, PreparedSendRecord};
+
+/// A branch that waits for its transaction manager, or has been ended by an operator.
+#[derive(Debug, Default)]
+pub struct PreparedBranch {
+    /// What the log says of it; `None` only while the log is read.
+    record: Option<PreparedRecord>,
+    /// What it sends, in order.
+    sends: BTreeMap<MessageId, PreparedSendRecord>,
+    /// What it settles that is in no log, or otherwise than by an acknowledgement: after a restart that has not
+    /// happened, and the messages are delivered again.
+    volatile: Vec<Operation>,
+}
+
+impl PreparedBranch {
+    /// Messages that it sends when it commits, in their order.
+    pub fn messages(&self) -> impl Iterator<Item = &Message> {
+        self.sends.values().map(|send| &*send.message.message)
+    }
+
+    /// What the log says of them.
+    pub(crate) fn sends(&self) -> impl Iterator<Item = &PreparedSendRecord> {
+        self.sends.values()
+    }
+
+    /// Everything it does when it commits, in no other order than its transaction had.
+    fn operations(&self) -> Vec<Operation> {
+        let send = |send: &PreparedSendRecord| {
+            Operation::Send(Send {
+                message: Arc::clone(&send.message.message),
+                retain: false,
+                packet: None,
+                routing: send.routing,
+                transaction: None,
+                upload: None,
+                ticket: None,
+            })
+        };
+        let mut operations: Vec<Operation> = self.sends.values().map(send).collect();
+        let acknowledged = self.record.iter().flat_map(|record| &record.acknowledged);
+        operations.extend(
+            acknowledged.map(|(queue, message)| Operation::acknowledgement(*queue, *message)),
+        );
+        operations.extend(self.volatile.iter().cloned());
+        operations
+    }
+}
+
+/// All of them.
+///
+/// *Invariants*: `by_xid` names exactly the branches with a record; `memory` is the sum of what their messages weigh; the
+/// numbers of a branch's messages lie between its own and that of the next branch.
+#[derive(Debug, Default)]
+pub struct PreparedBranches {
+    branches: BTreeMap<PreparedId, PreparedBranch>,
+    by_xid: BTreeMap<Xid, PreparedId>,
+    memory: Ledger,
+}
+
+impl PreparedBranches {
+    /// The branch of that name.
+    pub fn named(&self, xid: &Xid) -> Option<(&PreparedRecord, &PreparedBranch)> {
+        let branch = self.branches.get(self.by_xid.get(xid)?)?;
+        Some((branch.record.as_ref()?, branch))
+    }
+
+    /// All of them, the one that was prepared first at the front.
+    pub fn iter(&self) -> impl Iterator<Item = (&PreparedRecord, &PreparedBranch)> {
+        let branches = self.branches.values();
+        branches.filter_map(|branch| Some((branch.record.as_ref()?, branch)))
+    }
+
+    /// How many there are.
+    pub fn len(&self) -> usize {
+        self.branches.len()
+    }
+
+    /// There are none.
+    pub fn is_empty(&self) -> bool {
+        self.branches.is_empty()
+    }
+
+    /// What their messages take in memory.
+    pub fn memory(&self) -> Ledger {
+        self.memory
+    }
+
+    /// What the branch does when it commits.
+    pub(crate) fn operations(&self, id: PreparedId) -> Vec<Operation> {
+        let branch = self.branches.get(&id);
+        branch.map(PreparedBranch::operations).unwrap_or_default()
+    }
+
+    /// Remembers what of a branch is in no log.
+    pub(crate) fn add_volatile(&mut self, id: PreparedId, operations: Vec<Operation>) {
+        if let Some(branch) = self.branches.get_mut(&id) {
+            branch.volatile = operations;
+        }
+    }
+
+    /// What is durable, a line for each thing.
+    pub fn lines(&self) -> Vec<String> {
+        let branch = |branch: &PreparedBranch| {
+            let sends = branch.sends.values().map(|send| format!("{send:?}"));
+            let mut lines: Vec<String> = sends.collect();
+            lines.push(format!("{:?}", branch.record));
+            lines
+        };
+        self.branches.values().flat_map(branch).collect()
+    }
+
+    /// Checks the invariants; for the simulator and tests.
+    ///
+    /// # Panics
+    /// If one does not hold.
+    pub fn check(&self) {
+        let mut memory = Ledger::default();
+        let mut named = BTreeSet::new();
+        for (id, branch) in &self.branches {
+            let next = self.branches.range(PreparedId(id.0 + 1)..).next();
+            let next = next.map_or(u64::MAX, |(id, _)| id.0);
+            let between = |message: &MessageId| (id.0..next).contains(&message.0);
+            assert!(branch.sends.keys().all(between), "numbers of {id}");
+            branch.messages().for_each(|one| memory.add(weight(one)));
+            let Some(record) = &branch.record else {
+                continue;
+            };
+            assert_eq!(self.by_xid.get(&record.xid), Some(id), "{}", record.xid);
+            named.insert(*id);
+            let over = record.heuristic.is_some();
+            let nothing = branch.sends.is_empty() && record.acknowledged.is_empty();
+            assert!(!over || nothing, "{} is over", record.xid);
+        }
+        assert_eq!(self.memory, memory, "prepared branches: ledger");
+        assert_eq!(self.by_xid.len(), named.len(), "prepared branches: names");
+    }
+}
+
+/// Records about prepared branches. The messages of one may come before its own record when cleaning has written that
+/// again.
+impl State {
+    pub(crate) fn apply_prepared(&mut self, record: &PreparedRecord, live: &mut Liveness) {
+        let branch = self.prepared.branches.entry(record.id).or_default();
+        branch.record = Some(record.clone());
+        self.prepared.by_xid.insert(record.xid.clone(), record.id);
+        if record.heuristic.is_some() {
+            branch.volatile.clear();
+            let sends = std::mem::take(&mut branch.sends);
+            self.let_prepared_go(sends, live);
+        }
+    }
+
+    pub(crate) fn apply_prepared_send(&mut self, record: &PreparedSendRecord) {
+        let branch = self.prepared.branches.entry(record.branch).or_default();
+        let message = &record.message.message;
+        if branch.sends.insert(message.id, record.clone()).is_none() {
+            self.large.acquire_of(message);
+            self.prepared.memory.add(weight(message));
+            self.charge_apart(message);
+        }
+    }
+
+    pub(crate) fn apply_prepared_ended(&mut self, id: PreparedId, live: &mut Liveness) {
+        live.dead(Key::Prepared(id));
+        let Some(branch) = self.prepared.branches.remove(&id) else {
+            return;
+        };
+        if let Some(record) = branch.record {
+            self.prepared.by_xid.remove(&record.xid);
+        }
+        self.let_prepared_go(branch.sends, live);
+    }
+
+    fn let_prepared_go(
+        &mut self,
+        sends: BTreeMap<MessageId, PreparedSendRecord>,
+        live: &mut Liveness,
+    ) {
+        for (id, send) in sends {
+            let message = &send.message.message;
+            self.large.release_of(message);
+            self.prepared.memory.subtract(weight(message));
+            self.uncharge_apart(message);
+            live.dead(Key::PreparedSend(id));
+        }
+    }
+
+    /// What has to be written again to keep a message of a branch alive.
+    pub(crate) fn prepared_send_record(&self, id: MessageId) -> Option<PreparedSendRecord> {
+        let mut branches = self.prepared.branches.range(..PreparedId(id.0));
+        let (_, branch) = branches.next_back()?;
+        branch.sends.get(&id).cloned()
+    }
+
+    /// The same for a branch itself.
+    pub(crate) fn prepared_record(&self, id: PreparedId) -> Option<PreparedRecord> {
+        self.prepared.branches.get(&id)?.record.clone()
+    }
+
+    /// After replay: messages whose branch has no record belong to one that ended long ago.
+    pub(crate) fn forget_stray_branches(&mut self, live: &mut Liveness) {
+        let branches = self.prepared.branches.iter();
+        let strays = branches.filter(|(_, branch)| branch.record.is_none());
+        let strays: Vec<PreparedId> = strays.map(|(id, _)| *id).collect();
+        for id in strays {
+            self.apply_prepared_ended(id, live);
+        }
+    }
+
+    /// After replay: what a prepared branch has acknowledged is given to nobody.
+    pub(crate) fn reserve_acknowledged(&mut self) {
+        let branches = self.prepared.branches.values();
+        let records = branches.filter_map(|branch| branch.record.as_ref());
+        for (queue, message) in records.flat_map(|record| &record.acknowledged) {
+            if let Some(queue) = self.queues.get_mut(*queue) {
+                queue.reserve(*message);
+            }
+        }
+    }
+}

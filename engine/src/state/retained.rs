@@ -1,0 +1,41 @@
+// SPDX-License-Identifier: Apache-2.0
+//! Applies the records of retained messages.
+
+use std::sync::Arc;
+
+use hind_model::id::MessageId;
+use hind_model::message::Message;
+
+use crate::retained::Put;
+use crate::storage::Liveness;
+use crate::storage::record::Key;
+
+/// Records about retained messages.
+impl crate::state::State {
+    pub(crate) fn apply_retained(&mut self, message: &Arc<Message>, live: &mut Liveness) {
+        match self.retained.put(message) {
+            Put::Added(before) => {
+                self.large.acquire_of(message);
+                self.charge_apart(message);
+                if let Some(before) = before {
+                    self.let_retained_go(&before, live);
+                }
+            }
+            Put::Known => {}
+            Put::TooOld => live.dead(Key::Retained(message.id)),
+        }
+    }
+
+    pub(crate) fn apply_retained_removed(&mut self, id: MessageId, live: &mut Liveness) {
+        match self.retained.remove(id) {
+            Some(message) => self.let_retained_go(&message, live),
+            None => live.dead(Key::Retained(id)),
+        }
+    }
+
+    fn let_retained_go(&mut self, message: &Arc<Message>, live: &mut Liveness) {
+        self.large.release_of(message);
+        self.uncharge_apart(message);
+        live.dead(Key::Retained(message.id));
+    }
+}
