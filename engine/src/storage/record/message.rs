@@ -112,7 +112,9 @@ impl MessageRecord {
             | bit(message.body.large().is_some(), LARGE)
             | bit(message.published.is_some(), PUBLISHED)
             | message.original.as_ref().map_or(0, |original| {
-                ORIGINAL | bit(original.is_whole(), WHOLE) | bit(original.lends_properties(), LENDS)
+                ORIGINAL
+                    | bit(original.is_whole(), WHOLE)
+                    | bit(original.has_properties_in_place(), LENDS)
             });
         out.u64s([message.id.0, message.timestamp, message.expiration]);
         out.put(&[message.kind as u8, message.priority, bits, 0]);
@@ -135,7 +137,7 @@ impl MessageRecord {
             out.count(original.annotations().len());
             out.count(original.head().len());
             out.block(original.around());
-            out.block(original.seams());
+            out.block(original.section_boundaries());
         }
         out.block(message.properties.encoded());
         match &message.body {
@@ -185,7 +187,7 @@ impl MessageRecord {
                 let (around, seams) = (from.block()?, from.block()?);
                 let is_whole = bits & WHOLE != 0;
                 let original = Original::stored(around, annotations, head, seams, is_whole)?;
-                Some(original.lending(bits & LENDS != 0))
+                Some(original.with_properties_in_place(bits & LENDS != 0))
             }
         };
         let properties = match from.block()? {

@@ -41,7 +41,8 @@ fn messages() -> Vec<Record> {
         size: 1 << 40,
     });
     let mut foreign = full.clone();
-    foreign.original = Some(Original::whole(b"annotations", b"head").lending(true));
+    foreign.original =
+        Some(Original::whole(b"annotations", b"head").with_properties_in_place(true));
     let mut sewn = large.clone();
     sewn.original = Some(Original::in_parts(
         b"annotations",
