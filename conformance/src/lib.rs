@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The second host, and what Hind promises, as tests.
+//! Conformance tools: the deterministic simulator, and a player of raw MQTT packet sequences.
 #![forbid(unsafe_code)]
 
 pub mod sequences;

@@ -12,13 +12,13 @@ use hind_conformance::sequences::script::{self, Sequence};
 
 const USAGE: &str = "usage: mqtt-sequences HOST:PORT FOLDER [--only WORD] [--patience MILLISECONDS] [--expect COUNT] [--clauses FILE]…";
 
-/// What the arguments ask for.
+/// The parsed command line.
 struct Task {
     broker: Broker,
     folder: PathBuf,
     /// Only sequences with this in their file or name.
     only: String,
-    /// How many there must be.
+    /// The number of sequences that the folder must hold.
     expected: Option<usize>,
     /// Clause lists; the sequences that they name must be there.
     clauses: Vec<PathBuf>,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How long a lone STOMP producer waits for each receipt: persistent messages of 1 KiB, one after the other.
+//! Measures the latency of a single STOMP producer that sends persistent messages of 1 KiB and waits for each receipt.
 //!
 //! `one-at-a-time PORT [COUNT]` logs in as `a` with password `a` on this machine and prints one line of JSON.
 
@@ -8,7 +8,7 @@ use std::io::{BufRead, BufReader, Write};
 use std::net::TcpStream;
 use std::time::Instant;
 
-/// Until the clocks of both processors, the caches and the broker's segments are as they stay.
+/// Messages sent before measuring, until CPU frequencies, caches and the journal's segments are steady.
 const WARM_UP: usize = 1_000;
 
 #[allow(clippy::print_stdout)] // what this program is for

@@ -11,14 +11,14 @@ use hind_conformance::simulator::world::{self, Options};
 const USAGE: &str =
     "usage: simulate --seed N | --seeds A..B | --count N | --hours H | --planted BUG A..B";
 
-/// What the arguments ask for.
+/// The parsed command line.
 #[derive(Clone, Copy, Debug)]
 enum Task {
     /// One seed, every event printed.
     One(u64),
     /// Seeds from the first up to but not including the second, no new ones after the time.
     Many(u64, u64, Option<Duration>),
-    /// The same with a bug that is to be found.
+    /// Like `Many`, with a planted bug that the checks must find.
     Planted(Planted, u64, u64),
 }
 
@@ -65,7 +65,7 @@ fn parse_range(range: &str) -> Option<(u64, u64)> {
     Some((first.parse().ok()?, end.parse().ok()?))
 }
 
-/// A long run looks where none has looked before.
+/// A seed from the wall clock, so that each long run covers new seeds.
 fn fresh_seed() -> u64 {
     let since = std::time::SystemTime::now().duration_since(std::time::UNIX_EPOCH);
     since.map_or(0, |since| since.as_secs() * 1_000_000)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Whether a packet is the expected one, where the specification leaves a broker a choice that the files do not.
+//! Compares a received packet with the expected one, allowing the variations that the specification leaves to a broker.
 
 const CONNACK: u8 = 2;
 const PUBLISH: u8 = 3;
@@ -15,17 +15,17 @@ pub fn kind(packet: &[u8]) -> u8 {
     packet.first().map_or(0, |first| first >> 4)
 }
 
-/// Whether it is a PUBLISH: what may come before or after the answer to a publication of one's own.
+/// Whether it is a PUBLISH, which may arrive before or after the acknowledgement of the client's own publication.
 pub fn is_publish(packet: &[u8]) -> bool {
     kind(packet) == PUBLISH
 }
 
-/// Whether it is a DISCONNECT: what may be left out before a close.
+/// Whether it is a DISCONNECT, which a broker may omit before it closes.
 pub fn is_disconnect(packet: &[u8]) -> bool {
     kind(packet) == DISCONNECT
 }
 
-/// Whether it says why the connection is about to be closed: a CONNACK or, since version 5, a DISCONNECT, with an error.
+/// Whether the packet announces a close: a CONNACK or, since version 5, a DISCONNECT with an error code.
 pub fn is_farewell(packet: &[u8], version: u8) -> bool {
     match kind(packet) {
         CONNACK => packet.get(3).is_some_and(|code| *code != 0),

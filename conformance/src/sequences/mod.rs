@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Raw MQTT packet sequences against a running broker: bytes sent, bytes expected, and what is left of the connection.
+//! Plays raw MQTT packet sequences against a running broker, and checks the replies and whether the connection stays
+//! open.
 //!
-//! [`script`] reads the files, [`payload`] their language of bytes, [`play`] plays one sequence over [`wire`], and
-//! [`matching`] decides whether a packet that came is the one that was expected.
+//! [`script`] reads the files, [`payload`] parses their byte notation, [`play`] plays one sequence over a [`wire`]
+//! connection, and [`matching`] compares received packets with expected ones.
 
 pub mod matching;
 pub mod payload;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The files' language of bytes: tokens split by blanks, each a piece of a packet.
+//! The byte notation of the sequence files: blank-separated tokens, each a part of a packet.
 
 /// The bytes that `text` writes.
 ///

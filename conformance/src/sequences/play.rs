@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Plays one sequence against a broker and says where it departs.
+//! Plays one sequence against a broker and reports the first mismatch.
 
 use std::fmt;
 use std::net::SocketAddr;
@@ -13,16 +13,16 @@ const PINGREQ: &[u8] = &[0xC0, 0];
 const PINGRESP: &[u8] = &[0xD0, 0];
 const HELPER: &str = "helper";
 
-/// Where the broker is and how long it may take to answer.
+/// The address of the broker under test, and the timeout for its replies.
 #[derive(Clone, Copy, Debug)]
 pub struct Broker {
     /// Its MQTT acceptor.
     pub address: SocketAddr,
-    /// For each answer, each close.
+    /// The longest wait for each reply or close.
     pub patience: Duration,
 }
 
-/// Something came that was not expected, or the other way round.
+/// A difference between what the sequence expects and what the broker did.
 #[derive(Debug)]
 pub struct Departure {
     expected: String,
@@ -96,7 +96,7 @@ struct Player<'a> {
     wire: Wire,
     sequence: &'a Sequence,
     sent: Vec<Vec<u8>>,
-    /// Packets that came before their turn.
+    /// Packets that arrived before the step that expects them.
     early: Vec<Vec<u8>>,
 }
 
@@ -150,10 +150,10 @@ impl<'a> Player<'a> {
         matches(expected, came, self.sequence.version)
     }
 
-    /// Waits for the packet; answers whether there is anything left to play.
+    /// Waits for the packet, and returns whether steps are left to play.
     ///
-    /// A message and the answers to what its publisher sent may change places: which of them is first is not
-    /// said by the specification. Before a close the DISCONNECT is the broker's choice.
+    /// The specification does not order a message and the acknowledgements to its publisher, so they may change places.
+    /// The DISCONNECT before a close is optional.
     fn receive(&mut self, expected: &[u8], later: &[Step]) -> Result<bool, Departure> {
         if let Some(at) = self.early.iter().position(|came| self.fits(expected, came)) {
             self.early.remove(at);
@@ -184,7 +184,7 @@ impl<'a> Player<'a> {
         self.sequence.closes && is_disconnect(expected) && later.is_empty()
     }
 
-    /// The broker closes, and says at most why.
+    /// Expects the broker to close, after at most one packet with the reason.
     fn closed(&mut self) -> Result<(), Departure> {
         let mut arrival = self.wire.receive();
         if matches!(&arrival, Arrival::Packet(last) if is_farewell(last, self.sequence.version)) {
@@ -202,7 +202,7 @@ impl<'a> Player<'a> {
     }
 }
 
-/// A message from a client of its own, through its whole exchange.
+/// Publishes a message from a second client and completes its QoS exchange.
 fn publish(broker: Broker, packet: &[u8], qos: u8) -> Result<(), Departure> {
     let helper = Sequence {
         file: String::new(),

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The files of sequences: groups of tests, each a list of messages; a test's own keys override its group's.
+//! Reads the sequence files: groups of tests, each a list of messages. A test's own keys override its group's.
 
 use std::fs;
 use std::path::Path;
@@ -25,7 +25,7 @@ pub struct Sequence {
     pub steps: Vec<Step>,
 }
 
-/// One thing that a sequence does.
+/// One step of a sequence.
 #[derive(Clone, Debug)]
 pub enum Step {
     /// Bytes written to the broker.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A client's socket that gives back whole packets, and the few packets that a runner writes itself.
+//! A client socket that returns whole MQTT packets, and encoders for the few packets that the player sends by itself.
 
 use std::io::{self, Read as _, Write as _};
 use std::net::{SocketAddr, TcpStream};
@@ -20,7 +20,7 @@ pub fn split(bytes: &mut Vec<u8>) -> Option<Vec<u8>> {
     None
 }
 
-/// What reading gave.
+/// The result of one read.
 #[derive(Debug, PartialEq, Eq)]
 pub enum Arrival {
     /// A whole packet.
@@ -31,7 +31,7 @@ pub enum Arrival {
     Nothing(Vec<u8>),
 }
 
-/// One connection to the broker; its reads give up after the patience it was opened with.
+/// One connection to the broker, with a timeout on reads and writes.
 #[derive(Debug)]
 pub struct Wire {
     stream: TcpStream,

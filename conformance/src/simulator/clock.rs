@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Virtual time: nanoseconds since the run began, and what the two clocks of a host show then.
+//! Virtual time, in nanoseconds since the start of the run, and the monotonic and wall clocks derived from it.
 
 use hind_model::time::{Instant, Now};
 

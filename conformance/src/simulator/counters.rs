@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How often everything happened, so that a budget of seeds can show what it covered.
+//! Coverage counters: how often each kind of event happened in a run or a range of seeds.
 
 use std::collections::BTreeMap;
 use std::fmt;
 
-/// Names and how often each was hit, in name order. Names are `group.thing`, for example `fault.torn`.
+/// Event counts by name, in name order. Names are `group.thing`, for example `fault.torn`.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Counters(BTreeMap<&'static str, u64>);
 

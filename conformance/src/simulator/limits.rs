@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How little memory the broker of a run may use: drawn from the seed, so that most runs page all the time, and some not
-//! at all.
+//! The memory and paging limits of a run. They are drawn from the seed, so that most runs with limits page constantly.
 
 use hind_model::address::settings::{AddressFullPolicy, AddressSettingsOverrides, PageFullPolicy};
 
@@ -8,10 +7,10 @@ use super::model::{PlaceId, QUEUES, RETRIED, TOPIC};
 use super::random::Random;
 use super::{amqp, core, mqtt};
 
-/// The queue whose address does not always page: its producers wait, are refused, or send in vain.
+/// The queue whose address may block, refuse or drop messages instead of paging them.
 pub const PRESSED: PlaceId = PlaceId(1);
 
-/// What one address may have in memory, and what becomes of more.
+/// The address settings that limit one address.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limit {
     /// `address-full-policy`.
@@ -30,7 +29,7 @@ pub struct Limit {
     pub pages: Option<(PageFullPolicy, u64)>,
 }
 
-/// The limits of a run.
+/// The address limits and the global limit of a run.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Limits {
     /// Of every address that has none of its own.
@@ -48,7 +47,7 @@ pub struct Limits {
 impl Limits {
     /// Seeds from this one on have limits.
     pub const FIRST_SEED: u64 = 1_000_000;
-    /// Seeds from this one on have queues of other kinds, too.
+    /// From this seed on there are also message groups, a last-value queue and a ring queue.
     pub const FIRST_OF_KINDS: u64 = 4_000_000;
 
     /// The limits of a seed. Drawn apart from everything else.
@@ -70,7 +69,7 @@ impl Limits {
             kinds,
         };
         if with_mqtt || of_core || of_amqp && !amqp::is_pressed(seed) {
-            // Clients of MQTT are promised what they send; the others know here nothing of waiting and of refusals.
+            // The MQTT, Core and AMQP clients of these seeds do not handle blocking or refusals.
             return Some(limits);
         }
         limits.pressed.policy = random.pick(&[
@@ -84,7 +83,7 @@ impl Limits {
             limits.pressed.messages = Some(random.between(10, 80));
         }
         if of_amqp && limits.blocks() {
-            // What has credit comes nevertheless.
+            // Messages that already have credit would exceed a global limit.
             limits.global_bytes = None;
         }
         if random.chance(15) {
@@ -94,7 +93,7 @@ impl Limits {
         Some(limits)
     }
 
-    /// Whether the broker may say yes to a message sent there and forget it.
+    /// Whether the broker may confirm a message to this place and then drop it.
     pub fn forgets(&self, place: Option<PlaceId>) -> bool {
         let limit = self.at(place);
         self.replaces(place)

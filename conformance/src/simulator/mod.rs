@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The simulated host: the same broker as the real one, on virtual time, with a disk and a network that fail; or two of them,
-//! the halves of a replicated pair, with clients that go to whichever serves.
+//! The simulated host: it runs the real broker in virtual time, with disks and networks that fail. A run has one broker
+//! or a replicated pair, whose clients connect to the active one.
 //!
 //! ```text
 //! seed ─▶ plan (what goes wrong when)          workload (what clients do next)
@@ -12,7 +12,7 @@
 //!           └──────── check ◀────────── model (what each client knows)      disk (written, synced, torn)
 //! ```
 //!
-//! Reading order: [`world`], then whatever the story there mentions. A run is wholly determined by its seed.
+//! Start reading at [`world`]. The seed determines the whole run.
 
 pub mod amqp;
 pub mod check;

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Links between clients and the broker: streams with delay, chunks cut anywhere, and ends that die.
+//! The simulated network between clients and brokers: byte streams with delay, arbitrary chunking and connection loss.
 //!
-//! A link is a stream, so nothing inside it is lost or reordered; it can only end, and then what was under way is gone.
-//! Each end learns of the end by itself: an orderly close arrives behind the bytes, a reset arrives at some time, and of
-//! a half-open link one end never hears again.
+//! A link is a TCP connection, so nothing inside it is lost or reordered. When it ends, the bytes in flight are lost.
+//! Each end learns of that separately: an orderly close arrives behind the bytes, a reset at some later time, and one
+//! end of a half-open link never.
 
 use bytes::Bytes;
 
@@ -15,11 +15,11 @@ pub const DELAY_MAX: u64 = 400_000;
 /// The longest time that a broker waits for a silent replica before it serves without it, in nanoseconds.
 pub const SILENT_MAX: u64 = 5_000_000_000;
 
-/// One link for its whole life; never used twice.
+/// Identifies a network link; never reused.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct LinkId(pub u64);
 
-/// A way through a link.
+/// The direction of bytes on a link.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Direction {
     /// From the client to the broker.
@@ -31,7 +31,7 @@ pub enum Direction {
 /// How a link ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum End {
-    /// Without a word.
+    /// By a reset or a crash.
     Cut,
     /// By a broker that did not serve any more, and may have read nothing of what came last.
     Dismissed,
@@ -39,12 +39,12 @@ pub enum End {
     Served,
 }
 
-/// One link: when the last byte of each way arrives, and whether anything still does.
+/// A simulated TCP connection between a client and a broker.
 #[derive(Debug)]
 pub struct Link {
-    /// Which client's.
+    /// The client's number.
     pub client: usize,
-    /// Which machine's, at the other end.
+    /// The number of the broker's machine.
     pub machine: usize,
     /// What the model calls the connection over it.
     pub connection: ConnectionNumber,

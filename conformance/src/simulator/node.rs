@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! One simulated process: a `Node`, the protocol machines of its connections, and the deeds they want done.
+//! A simulated broker process: a `Node`, the protocol machines of its connections, and the actions that they request.
 //!
-//! The process does nothing itself: whatever the node and the machines ask for is queued as [`Deed`]s in order, and the
-//! world carries them out one by one. So the world can stop between any two of them, which is what a crash is.
+//! The process has no effect by itself. It queues the requests of the node and the machines as [`Deed`]s, and the world
+//! executes them one by one, so a crash can fall between any two.
 
 mod reattach;
 
@@ -34,36 +34,37 @@ use super::planted::Planted;
 use super::settings;
 use crate::simulator::node::reattach::Names;
 
-/// One thing a process does to the world.
+/// An action that a process requests from its host.
 #[derive(Debug)]
 pub enum Deed {
-    /// Asks the disk.
+    /// Submits a disk request.
     Disk(Request),
     /// Sends bytes.
     Bytes(LinkId, Bytes),
-    /// Gives a message to a machine of AMQP, where it may wait for room in its session as others do in a socket.
+    /// Passes a message to an AMQP connection, where it may wait for the session window as other protocols' wait in a
+    /// socket.
     Deliver,
-    /// Breaks a promise in a way that no client can be sure of.
+    /// Reports a violation that no client could prove.
     Breach(Violation),
     /// Ends a link after what was sent; in order (`true`) or because of a fault.
     Close(LinkId, bool),
-    /// Opens its doors to clients.
+    /// Opens the acceptors.
     Open,
     /// Ends; with success (`true`) or failure.
     Exit(bool),
-    /// Begins anew as soon as the disk has done what it was asked.
+    /// Restarts the process once the disk has finished its requests.
     Again,
-    /// Says something to the log.
+    /// Logs an engine notice.
     Notice(Notice),
-    /// Asks for something about the other half of its pair.
+    /// Makes a request concerning the peer.
     Peer(PeerRequest),
-    /// Asks the arbiter of its pair.
+    /// Sends a request to the arbiter.
     Arbiter(Asked),
-    /// Says something about its pair to the log.
+    /// Logs an HA event.
     Turning(HaEvent),
 }
 
-/// What the client at the other end of a link speaks.
+/// The protocol of a client connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Speaks {
     /// STOMP, of any version.
@@ -83,27 +84,27 @@ struct Socket {
     speaks: Speaks,
     machine: Box<dyn Connection>,
     input: BytesMut,
-    /// When the host gives up on a client that has not said who it is (`handshake-timeout`); `None`: it has.
+    /// When the `handshake-timeout` ends; `None` once the handshake is complete.
     patience: Option<Instant>,
-    /// The link has ended, and the machine waits for another.
+    /// The link has ended, and the machine waits for a reattach.
     is_away: bool,
-    /// The last one, for [`Planted::DeliversAfterHandOver`].
+    /// The last delivery, for [`Planted::DeliversAfterHandOver`].
     delivered: Option<Delivery>,
 }
 
 impl Socket {
-    /// When something is due: the machine's own deadline, which it has from CONNECT on, or the end of patience.
+    /// The machine's own deadline, which it has from CONNECT on, or else that of the handshake.
     fn deadline(&self) -> Option<Instant> {
         self.machine.deadline().or(self.patience)
     }
 }
 
-/// How long a client may take to say who it is.
+/// The time that a client has for its handshake.
 const HANDSHAKE_TIMEOUT: Duration = Duration::from_secs(1);
-/// The same at a pair: a broker that has just lost its replica cannot answer before it is sure of that.
+/// The handshake timeout of a pair: a broker that has just lost its replica cannot answer until it is sure of the loss.
 const HANDSHAKE_TIMEOUT_OF_PAIR: Duration = Duration::from_secs(10);
 
-/// One process for its whole life.
+/// One incarnation of a broker process.
 #[derive(Debug)]
 pub struct Process {
     node: Node,
@@ -114,16 +115,16 @@ pub struct Process {
     amqp: Arc<hind_amqp::Options>,
     effects: Effects,
     commands: VecDeque<(ConnectionId, Vec<Command>)>,
-    /// What it wants done.
+    /// The actions that it has requested, oldest first.
     pub deeds: VecDeque<Deed>,
-    /// A bug of its host.
+    /// The bug planted in its host, if any.
     pub planted: Option<Planted>,
     names: Names,
     events_first: bool,
     handshake_timeout: Duration,
-    /// Where the node is served, as clients of AMQP are told.
+    /// The topology for AMQP clients.
     topology: Option<Arc<Topology>>,
-    /// It listens without serving, to tell whoever asks where to go.
+    /// It is not active, but accepts connections to redirect them.
     pub is_ajar: bool,
 }
 
@@ -167,18 +168,18 @@ impl Process {
         &self.node
     }
 
-    /// How many commands of each connection wait is not known; how many connections there are is.
+    /// The number of open connections.
     pub fn connections(&self) -> usize {
         self.sockets.len()
     }
 
-    /// Starts, or tells the node something that is not about a connection.
+    /// Passes an input to the node and processes all that follows from it.
     pub fn tell(&mut self, now: Now, input: Input) {
         self.node.handle(self.told(now), input, &mut self.effects);
         self.settle(now);
     }
 
-    /// The time as the node is told it.
+    /// The time that the node sees, which a planted bug may shift.
     fn told(&self, mut now: Now) -> Now {
         if self.planted == Some(Planted::ExpiresLate) {
             now.wall -= 20;
@@ -249,8 +250,8 @@ impl Process {
         }
     }
 
-    /// A client's link is broken: what has arrived and has not been read, because its machine waits for something, is
-    /// taken for not arrived. A client that comes back by another link is not to be overtaken by what it said long before.
+    /// Discards the unread input of a broken link, as if it had not arrived. Otherwise old frames could overtake those
+    /// that the client sends after reconnecting.
     pub fn forget_unread(&mut self, link: LinkId) {
         let mut sockets = self.sockets.values_mut();
         if let Some(socket) = sockets.find(|socket| socket.link == link) {
@@ -337,7 +338,7 @@ impl Process {
         }
     }
 
-    /// What a machine wants: bytes out, commands to the node, its login checked, its link closed.
+    /// Executes a machine's output: bytes, commands, a login and a close.
     fn carry_out(&mut self, now: Now, id: ConnectionId, mut out: Outbound, violation: bool) {
         let Some(link) = self.sockets.get(&id).map(|socket| socket.link) else {
             return;
@@ -366,7 +367,7 @@ impl Process {
         }
     }
 
-    /// Hands effects to whom they concern, and what follows from them to the node, until nothing follows.
+    /// Dispatches effects and the commands that they cause, until there are no more.
     fn settle(&mut self, now: Now) {
         loop {
             self.hand_out(now);
@@ -423,7 +424,7 @@ impl Process {
         }
     }
 
-    /// Clients of AMQP hear where the node is served; what others make of it is not looked at here.
+    /// Sends the topology to the AMQP connections. The simulator does not check it for other protocols.
     fn announce(&mut self, now: Now, topology: Topology) {
         let topology = Arc::new(topology);
         let sockets = self.sockets.iter();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What goes wrong in a run, and when: drawn from the seed before the run begins, so that every run has its share.
+//! The fault schedule of a run, drawn from the seed before the run begins.
 
 use std::collections::VecDeque;
 
@@ -7,14 +7,14 @@ use super::disk::exhaustion::{self, RequestKind};
 use super::disk::fault::Fault;
 use super::random::Random;
 
-/// One thing that goes wrong, or is looked into.
+/// A fault to inject, or a check to trigger.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Mishap {
-    /// The disk does what it should not.
+    /// A disk fault.
     Disk(Fault),
-    /// The process is killed between two of its deeds.
+    /// The process is killed between two of its actions.
     Kill,
-    /// The machine loses power between two deeds of the process.
+    /// The machine loses power between two actions of the process.
     PowerLoss,
     /// An operator stops the broker in order and starts it again.
     Stop,
@@ -24,9 +24,9 @@ pub enum Mishap {
     Reset,
     /// A client vanishes, and the broker is not told.
     Vanish,
-    /// What is live is compared with what the log says, as soon as the disk is at rest.
+    /// The live state is compared with a replay of the journal, as soon as the disk is idle.
     Fold,
-    /// Nothing gets through between the machines of a pair, for a while.
+    /// The network between the machines of a pair is partitioned for a while.
     Cut,
     /// The process is killed, and files of its data directory are damaged or lost.
     Loss,
@@ -37,7 +37,7 @@ pub const OPERATIONS: u64 = 2_000;
 /// How many disk faults a run meets at least.
 pub const FAULTS: u64 = 5;
 
-/// Mishaps by the number of client operations before them.
+/// The faults of a run, each due after a number of client operations.
 #[derive(Debug)]
 pub struct Plan {
     mishaps: VecDeque<(u64, Mishap)>,
@@ -143,7 +143,7 @@ impl Plan {
         self.mishaps.insert(place, (at, mishap));
     }
 
-    /// The next mishap if it is due after `operations`.
+    /// The next fault, if it is due after `operations`.
     pub fn next(&mut self, operations: u64) -> Option<Mishap> {
         let due = self
             .mishaps

@@ -8,7 +8,7 @@ use hind_engine::storage::request::Segment;
 
 use super::disk::journal;
 
-/// A planted bug.
+/// A deliberate bug that the checks must find.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Planted {
     /// Acknowledges before the sync: the disk says `Stored` when a batch is written; the sync comes with the next

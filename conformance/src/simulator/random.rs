@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The one source of chance in a simulation: everything random is drawn from it, so a seed is a whole run.
+//! The simulator's only source of randomness, so that a seed determines the whole run.
 
 /// SplitMix64 (Steele, Lea, Flood 2014): tiny, fast, and every seed is a good one.
 #[derive(Clone, Debug)]

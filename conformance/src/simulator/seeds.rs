@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Many seeds on all cores: each run is alone in its thread, so their number changes nothing but the wall time.
+//! Runs a range of seeds on all cores. Each run stays on one thread, so the number of threads changes only the wall
+//! time.
 
 use std::panic;
 use std::sync::Mutex;
@@ -10,18 +11,18 @@ use super::counters::Counters;
 use super::planted::Planted;
 use super::world::{self, Options};
 
-/// What became of some seeds.
+/// The result of running a range of seeds.
 #[derive(Clone, Default, Debug)]
 pub struct Outcome {
     /// How many passed.
     pub passed: u64,
-    /// What they hit.
+    /// The sum of their counters.
     pub counters: Counters,
     /// The lowest seed that failed before the others were called off, and how.
     pub failure: Option<(u64, String)>,
 }
 
-/// Which seeds, and how.
+/// A range of seeds to run, with a time limit and a planted bug.
 #[derive(Clone, Copy, Debug)]
 pub struct Seeds {
     /// The first.
@@ -79,7 +80,7 @@ pub fn run_one(seed: u64, planted: Option<Planted>) -> Result<Counters, String> 
     if let Ok(Ok(report)) = panic::catch_unwind(|| world::run(&quiet)) {
         return Ok(report.counters);
     }
-    // Once more, to tell how it came to that.
+    // Run it again with a trace, for the report.
     let options = Options {
         quiet: false,
         keep: true,

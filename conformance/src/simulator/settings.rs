@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How a simulated broker is configured: everything small and quick, so that a short run meets every edge.
+//! The configuration of a simulated broker. Sizes and timeouts are small, so that a short run reaches every limit.
 
 use std::time::Duration;
 
@@ -19,15 +19,15 @@ use super::model::{ATTEMPTS_MAX, DEAD_LETTERS, EXPIRED, ID_CACHE_SIZE, QUEUES, R
 
 /// The role of every simulated client.
 pub const ROLE: &str = "everything";
-/// The queue whose messages wait before they are tried again, and whose address stays when it is not used: an address that
-/// goes takes its duplicate ids along, so that no producer may count on them elsewhere.
+/// The queue with a redelivery delay, whose address is not auto-deleted. Deleting an address drops its duplicate ids,
+/// so producers can rely on them only here.
 const LASTING: &str = QUEUES[RETRIED.0];
 /// From this size on the body of a message goes to a file of its own.
 pub const LARGE_FROM: u64 = 5_000;
 /// Bytes of a journal segment.
 pub const SEGMENT: usize = 64 * 1024;
 
-/// What the node is told.
+/// The node's settings.
 pub fn node(limits: Option<&Limits>) -> hind_ha::Settings {
     hind_ha::Settings {
         engine: hind_engine::settings::Settings {
@@ -51,8 +51,8 @@ pub fn node(limits: Option<&Limits>) -> hind_ha::Settings {
     }
 }
 
-/// How STOMP is served. Not every client promises to beat: the silence that ends the connection of one that does not has
-/// to outlast a run's pauses. Every twentieth body or so is large.
+/// The STOMP options. Not every client sends heart-beats, so the connection TTL must outlast a run's pauses. About one
+/// body in twenty is large.
 pub fn stomp() -> hind_stomp::Options {
     hind_stomp::Options {
         large_message_bytes_min: Some(LARGE_FROM),

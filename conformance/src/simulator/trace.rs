@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What happened, one line per event in fixed columns: virtual time, actor, what.
+//! The trace of a run: one line per event, with virtual time, actor and description.
 //!
-//! Every line is hashed, so that two runs can be compared without keeping them; lines are printed only when asked for,
-//! and the last ones are kept to be shown with a failure. Where only the verdict counts nothing is written at all: a run
-//! that fails is told again.
+//! Every line is hashed, so two runs can be compared without keeping them. Lines are printed only on request, and the
+//! last ones are kept for a failure report. A quiet trace formats nothing; a run that fails is repeated with a full
+//! trace.
 
 use std::collections::VecDeque;
 use std::fmt::{self, Write as _};
 
-/// The line of events of one run.
+/// The hash, the count and the last lines of a run's events.
 #[derive(Debug)]
 pub struct Trace {
     hash: Fnv,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What clients do next: random operations, weighted so that queues neither run dry nor grow.
+//! The random workload of the STOMP clients, weighted so that queues neither run dry nor grow.
 
 use hind_engine::storage::large_message::CHUNK;
 
@@ -10,7 +10,7 @@ use super::model::{AckMode, Kind, Place, PlaceId, QUEUES, RETRIED, Sending, Shad
 use super::random::Random;
 use super::settings::LARGE_FROM;
 
-/// One thing a client may do.
+/// An action that the workload can choose.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Act {
     Send,
@@ -27,14 +27,14 @@ enum Act {
     Offend,
 }
 
-/// Messages nobody has dealt with above which producers hold back.
+/// The backlog, in messages, above which producers slow down.
 const BACKLOG_MAX: usize = 300;
-/// The place that clients consume from without answering.
+/// The queue that is consumed with `ack:auto`.
 const AUTO: PlaceId = PlaceId(QUEUES.len() - 1);
-/// The place where nothing is given back on purpose, so that its order can be checked.
+/// The queue whose messages are never rejected, so that its order can be checked.
 const CALM: PlaceId = PlaceId(0);
 
-/// A connected client does one thing: the bytes of a frame.
+/// Performs one random action of a connected client, and returns its frame.
 pub fn step(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
     match choose(client, scene) {
         Act::Send => send(client, scene),
@@ -123,12 +123,12 @@ fn size(random: &mut Random) -> usize {
     usize::try_from(size).expect("a body is small")
 }
 
-/// Whether whoever sends to the pressed queue may have to wait until somebody else consumes from it.
+/// Whether producers of [`PRESSED`] may be blocked until another client consumes from it.
 fn waits(limits: Option<&Limits>) -> bool {
     limits.is_some_and(Limits::blocks)
 }
 
-/// One of those who send to that queue; the others consume from it.
+/// Whether the client sends to [`PRESSED`]; the others consume from it.
 fn is_producer(client: &Client) -> bool {
     client.number.is_multiple_of(2)
 }
@@ -238,7 +238,7 @@ fn unsubscribe(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
     client.unsubscribe(at, delete, scene)
 }
 
-/// A client ends what is open, and leaves.
+/// Commits the client's open transaction, or else disconnects.
 pub fn end(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
     if client.transaction.is_some() {
         return client.commit(scene);

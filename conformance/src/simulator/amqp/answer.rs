@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a client says of the messages that it was given.
+//! The AMQP client's dispositions for the deliveries that it has received.
 
 use hind_amqp::codec::{DeliveryState, Disposition, Modified, Outcome, Role};
 
@@ -9,19 +9,19 @@ use super::session::{Awaited, Held};
 use super::transaction::Begun;
 use crate::simulator::client::Scene;
 
-/// What becomes of a message.
+/// The outcome that the client gives to a delivery.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Verdict {
     Accepted,
-    /// Nothing was done with it.
+    /// `released`: the message was not processed.
     Released,
-    /// It failed; `true`: and is not to come to this link again.
+    /// `modified` with `delivery-failed`; `true` also sets `undeliverable-here`.
     Failed(bool),
-    /// It was not tried, and is not to come to this link again.
+    /// `modified` with `undeliverable-here` only.
     Declined,
-    /// It can never be dealt with.
+    /// `rejected`: the message can never be processed.
     Rejected,
-    /// Nothing is said of it, which counts as a failure.
+    /// Settled without an outcome, which counts as a failure.
     Unsaid,
 }
 
@@ -57,7 +57,7 @@ impl Verdict {
 }
 
 impl Client {
-    /// Says what becomes of the deliveries from `first` to `last` that are not settled; in a transaction, if one is given.
+    /// Sends the outcome of the unsettled deliveries from `first` to `last`; in a transaction, if one is given.
     pub(super) fn answer(
         &mut self,
         at: usize,
@@ -104,7 +104,7 @@ impl Client {
         frame(Self::channel(at), &disposition, &[])
     }
 
-    /// The model hears of it.
+    /// Records the outcome in the model.
     fn rule(
         &mut self,
         at: usize,

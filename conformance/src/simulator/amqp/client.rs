@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A byte-level client of AMQP: what belongs to its connection.
+//! The connection state of a simulated AMQP client.
 
 use bytes::{BufMut, BytesMut};
 use hind_amqp::codec::{
@@ -15,53 +15,53 @@ use crate::simulator::client::Scene;
 use crate::simulator::model::{ConnectionNumber, Uid};
 use crate::simulator::network::LinkId;
 
-/// Where a client is in its life.
+/// The state of the client's connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Stage {
     /// Not connected.
     Away,
-    /// It has logged in, opened its connection and begun its sessions, and waits for the answers.
+    /// SASL, open and begin were sent; ends with the broker's replies.
     Connecting,
-    /// May say anything.
+    /// The client may send any frame.
     Connected,
     /// Its close frame was sent; ends with the broker's.
     Leaving,
-    /// Both have closed; ends with the end of the link.
+    /// Both close frames were exchanged; ends when the network link does.
     Closed,
 }
 
-/// What the client does next, apart from saying something.
+/// The result of one step of the client.
 #[derive(Debug, Default)]
 pub struct ClientOutput {
-    /// What it says.
+    /// The bytes to send.
     pub bytes: Vec<u8>,
-    /// Then its link breaks.
+    /// The client breaks its network link after sending them.
     pub breaks: bool,
 }
 
-/// One client.
+/// A simulated AMQP client that works at the byte level.
 #[derive(Debug)]
 pub struct Client {
-    /// Which one.
+    /// Its index among the AMQP clients.
     pub number: usize,
-    /// Where it is in its life.
+    /// The state of its connection.
     pub stage: Stage,
-    /// Its present link.
+    /// Its current network link.
     pub link: Option<LinkId>,
-    /// How long it and its broker have been silent.
+    /// The idle timers of both ends.
     pub idle: Idle,
     pub(super) connection: Option<ConnectionNumber>,
     pub(super) input: BytesMut,
-    /// The longest frame that it takes, in bytes.
+    /// The client's `max-frame-size`.
     pub(super) frame_max: u32,
-    /// The longest that the broker does.
+    /// The broker's `max-frame-size`.
     pub(super) broker_frame_max: usize,
     pub(super) sessions: [Session; 2],
     /// Transactions that are open.
     pub(super) transactions: Vec<Begun>,
-    /// The name of one that ended with its coordinator.
+    /// The id of a transaction that ended when its coordinator link was detached.
     pub(super) gone: Option<Vec<u8>>,
-    /// Messages with a duplicate id of which it does not know whether they arrived.
+    /// Messages with a duplicate id whose outcome the client never received.
     pub(super) unconfirmed: Vec<Uid>,
     pub(super) last_link: usize,
 }
@@ -95,7 +95,7 @@ impl Client {
         3 * u16::try_from(at).expect("there are two") + 1
     }
 
-    /// A new link is up: the client says all at once what it needs to begin.
+    /// Returns the bytes that open a connection on a new network link: SASL, open and begin, pipelined.
     pub fn connect(
         &mut self,
         link: LinkId,
@@ -159,14 +159,14 @@ impl Client {
         frame(Self::channel(at), &begin, &[])
     }
 
-    /// A sign of life.
+    /// An empty frame, which resets the broker's idle timeout.
     pub fn ping(&self) -> Vec<u8> {
         let mut out = BytesMut::new();
         Frame::write(FrameKind::Amqp, 0, &mut out, |_| {});
         out.to_vec()
     }
 
-    /// Closes everything, in order.
+    /// Closes the connection in order.
     pub fn leave(&mut self, scene: &mut Scene<'_>) -> Vec<u8> {
         scene.counters.hit("amqp_out.close");
         self.stage = Stage::Leaving;
@@ -177,7 +177,7 @@ impl Client {
         frame(0, &Close { error: None }, &[])
     }
 
-    /// Messages of which not all was sent will never be there.
+    /// Records in the model that the partly sent messages of a session will never be completed.
     pub(super) fn give_up_parts(&mut self, at: usize, scene: &mut Scene<'_>) {
         let connection = self.connection();
         for link in self.sessions[at].links.values_mut() {
@@ -189,7 +189,7 @@ impl Client {
         }
     }
 
-    /// The link has ended, whoever ended it.
+    /// Resets the client after its network link has ended.
     pub fn disconnected(&mut self, scene: &mut Scene<'_>) {
         for at in 0..self.sessions.len() {
             self.give_up_parts(at, scene);

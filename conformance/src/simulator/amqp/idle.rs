@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How long either end is silent, and whether the other one minds [AMQP 2.4.5].
+//! The idle timeouts of the client and the broker [AMQP 2.4.5].
 
 use super::broken;
 use crate::simulator::check::Violation;
 
-/// After so many milliseconds without a frame a client would give the broker up, and the broker a client.
+/// The idle timeout of both ends, in milliseconds.
 pub const TIME_OUT: u64 = 1_000;
 const MS: u64 = 1_000_000;
 /// What a slow network and a suspended process may add, in milliseconds.
 const SLACK: u64 = 300;
 
-/// When a client and its broker have last been heard.
+/// When the client last sent and last received a frame.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct Idle {
     spoke: u64,
@@ -28,40 +28,41 @@ impl Idle {
         }
     }
 
-    /// The client says something.
+    /// Notes that the client sends a frame.
     pub fn speaks(&mut self, now: u64) {
-        // What it says when it has been silent for so long may be too late.
+        // After a long silence, a frame may reach the broker too late.
         if !self.mute {
             self.spoke = now;
         }
     }
 
-    /// The broker does.
+    /// Notes that the client receives a frame.
     pub fn hears(&mut self, now: u64) {
         self.heard = now;
     }
 
-    /// From now on the client says nothing, not even that it is there.
+    /// Stops all frames of the client, empty ones included.
     pub fn fall_silent(&mut self) {
         self.mute = true;
     }
 
-    /// Whether the client says nothing any more.
+    /// Whether the client has stopped sending.
     pub fn is_mute(&self) -> bool {
         self.mute
     }
 
-    /// Whether it is time for a sign of life.
+    /// Whether an empty frame is due.
     pub fn is_due(&self, now: u64) -> bool {
         !self.mute && now >= self.spoke + TIME_OUT / 4 * MS
     }
 
-    /// Whether the broker is right to give this client up.
+    /// Whether the broker may close the connection for its idle timeout.
     pub fn is_missed(&self, now: u64) -> bool {
         self.mute && now >= self.spoke + TIME_OUT * MS
     }
 
-    /// The client is still connected. `may_wait`: for room, or for a disk; then it is not read and not missed.
+    /// Checks the timers of a connected client. With `may_wait`, back-pressure may keep the broker from reading the
+    /// client, which suspends its timeout.
     ///
     /// # Errors
     /// The broker should have been heard by now, or should have given the client up.

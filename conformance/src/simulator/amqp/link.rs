@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! One link of a session, and what it is for.
+//! The state of one link of a simulated AMQP client.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -7,36 +7,36 @@ use bytes::BytesMut;
 
 use crate::simulator::model::{AckMode, PlaceId, SubscriptionId, Uid};
 
-/// How far a link is.
+/// The state of a link.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Stage {
     /// Its attach frame was sent; ends with the broker's.
     Attaching,
-    /// It works.
+    /// Both attach frames were exchanged.
     Attached,
-    /// The broker has answered that it cannot be had; ends with its detach frame.
+    /// The broker's attach had no terminus; ends with its detach frame.
     Refused,
     /// Its detach frame was sent; ends with the broker's.
     Detaching,
 }
 
-/// One link.
+/// An AMQP link: a producer, a consumer or a transaction coordinator.
 #[derive(Debug)]
 pub(super) struct Link {
-    /// No other one of its client has the same.
+    /// Unique among the links of its client.
     pub number: usize,
     pub name: String,
     pub stage: Stage,
-    /// What the broker calls it.
+    /// The broker's handle.
     pub remote: Option<u32>,
-    /// Messages that have begun to come or go (`delivery-count`).
+    /// The `delivery-count`: transfers that have begun.
     pub count: u32,
-    /// How far that may go: what the receiving end has said.
+    /// The `delivery-count` up to which the receiver has given credit.
     pub limit: u32,
     pub work: Work,
 }
 
-/// What a link is for.
+/// The purpose of a link, with the state that it needs for that.
 #[derive(Debug)]
 pub(super) enum Work {
     Produces(Producer),
@@ -44,12 +44,12 @@ pub(super) enum Work {
     Coordinates,
 }
 
-/// Where the messages of a producer go.
+/// The target of a producer link.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum To {
     /// To a queue, or to the topic.
     One(Option<PlaceId>),
-    /// Each says so itself.
+    /// An anonymous link: each message names its address.
     Any,
 }
 
@@ -57,11 +57,11 @@ pub(super) enum To {
 #[derive(Debug)]
 pub(super) struct Producer {
     pub to: To,
-    /// What is still to be sent of a message.
+    /// The unsent frames of a multi-frame transfer.
     pub rest: Option<Rest>,
 }
 
-/// Frames of a message that has begun.
+/// A multi-frame transfer that is partly sent.
 #[derive(Debug)]
 pub(super) struct Rest {
     pub uid: Uid,
@@ -77,17 +77,17 @@ pub(super) struct Consumer {
     pub mode: AckMode,
     /// How much credit it gives at a time.
     pub window: u32,
-    /// A message of which parts are still to come.
+    /// A multi-frame transfer that is partly received.
     pub incoming: Option<Incoming>,
-    /// Credit is to be used up, and the broker has not said that it is.
+    /// A drain was requested, and the broker has not confirmed it.
     pub drains: bool,
-    /// What is not to come here again.
+    /// Messages that must not be redelivered on this link.
     pub declined: BTreeSet<Uid>,
-    /// The subscription is its client's alone, and can be ended for good.
+    /// The subscription is durable and unshared, so this client may delete it.
     pub is_own: bool,
 }
 
-/// A message that comes in parts.
+/// A multi-frame transfer that is partly received.
 #[derive(Debug)]
 pub(super) struct Incoming {
     /// Its `delivery-id`.
@@ -97,13 +97,13 @@ pub(super) struct Incoming {
 }
 
 impl Link {
-    /// Messages that may still come or go.
+    /// The remaining link credit.
     pub fn credit(&self) -> u32 {
         let left = self.limit.wrapping_sub(self.count);
         if left > u32::MAX / 2 { 0 } else { left }
     }
 
-    /// The producer behind it, if it is one that works.
+    /// The producer, if this is an attached producer link.
     pub fn producer(&self) -> Option<&Producer> {
         match &self.work {
             Work::Produces(producer) if self.stage == Stage::Attached => Some(producer),
@@ -111,7 +111,7 @@ impl Link {
         }
     }
 
-    /// The consumer behind it, if it is one that works.
+    /// The consumer, if this is an attached consumer link.
     pub fn consumer(&self) -> Option<&Consumer> {
         match &self.work {
             Work::Consumes(consumer) if self.stage == Stage::Attached => Some(consumer),

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Messages as their sections: made from their number alone, so that whoever is given one knows every byte of it.
+//! Encodes and verifies AMQP messages. Their content is derived from their [`Uid`], so a receiver can check every byte.
 
 use bytes::{BufMut, BytesMut};
 use hind_amqp::codec::{
@@ -16,7 +16,7 @@ const APPLICATION_PROPERTIES: Descriptor<'static> = Descriptor::Code(0x74);
 const DATA: Descriptor<'static> = Descriptor::Code(0x75);
 const VALUE: Descriptor<'static> = Descriptor::Code(0x77);
 const FOOTER: Descriptor<'static> = Descriptor::Code(0x78);
-/// An annotation that says nothing to the broker, and is to be passed on.
+/// An annotation that the broker does not interpret and must pass on.
 const OWN: &str = "x-opt-own";
 
 /// The address of what a message is sent to.
@@ -38,7 +38,7 @@ pub(super) fn encode(uid: Uid, model: &Model) -> BytesMut {
     };
     Composite::write(&header, &mut out);
     out.descriptor(MESSAGE_ANNOTATIONS);
-    // For those that say themselves where they go: a queue or a topic.
+    // The destination type, for anonymous links.
     let kind = i8::from(sending.place.is_none());
     out.map(if sending.due.is_some() { 6 } else { 4 }, |out| {
         out.value(&Value::Symbol("x-opt-jms-dest"));
@@ -54,7 +54,7 @@ pub(super) fn encode(uid: Uid, model: &Model) -> BytesMut {
     encoded
 }
 
-/// What of a message nobody may change.
+/// The bare message, which the broker must not change.
 fn bare(uid: Uid, sending: &Sending) -> BytesMut {
     let mut bare = BytesMut::new();
     let mut out = Encoder::new(&mut bare);
@@ -87,7 +87,7 @@ fn bare(uid: Uid, sending: &Sending) -> BytesMut {
     bare
 }
 
-/// The same bytes in all the forms that there are for them.
+/// Writes the body in one of five section layouts, chosen by `uid`.
 fn write_body(uid: Uid, body: &[u8], out: &mut Encoder<'_>) {
     let mut section = |descriptor, value: Value<'_>| {
         out.descriptor(descriptor);
@@ -116,7 +116,7 @@ fn write_body(uid: Uid, body: &[u8], out: &mut Encoder<'_>) {
     }
 }
 
-/// Which message has come, and whether it says that it was delivered before.
+/// Identifies a received message, and returns whether its header marks it as redelivered.
 ///
 /// # Errors
 /// It is none that was sent, or it is not as it was sent.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Clients of AMQP 1.0 in the simulator, byte for byte: alone, or on the same queues as those of other protocols.
+//! Simulated AMQP 1.0 clients, which run alone or share queues with the clients of other protocols.
 //!
 //! ```text
 //! client ─ sessions ─ links ─┬─ producer: messages, in parts now and then, each with its outcome
@@ -7,8 +7,8 @@
 //!                            └─ coordinator: transactions that any session works in
 //! ```
 //!
-//! Windows, credit and frames are small, so that all of them run out all the time; both ends are held to what was agreed.
-//! Frames are made and read by the codec of the protocol itself, which is proved on recorded ones.
+//! Windows, credit and frames are small, so that all of them run out often, and the client checks that the broker
+//! respects them. Frames are encoded and decoded by the broker's own codec, which is tested against recorded frames.
 
 mod answer;
 pub mod client;
@@ -30,13 +30,13 @@ use hind_amqp::codec::{DeliveryState, Frame, Outcome, Performative, ProtocolHead
 
 use super::check::Violation;
 
-/// Seeds from this one on have clients of AMQP, and no others but the one that empties every queue in the end.
+/// From this seed on, only AMQP clients run, apart from the STOMP client that drains the queues at the end.
 pub const FIRST_SEED: u64 = 5_000_000;
-/// Seeds from this one on have them beside those of other protocols.
+/// From this seed on, AMQP clients run beside those of other protocols.
 pub const FIRST_MIXED: u64 = 6_000_000;
-/// Seeds from this one on have none.
+/// From this seed on, there are no AMQP clients.
 const END: u64 = 7_000_000;
-/// How many of them work.
+/// The number of AMQP clients.
 pub const CLIENTS: usize = 5;
 
 /// Whether a seed has clients of AMQP.
@@ -44,7 +44,7 @@ pub fn is_in(seed: u64) -> bool {
     (FIRST_SEED..END).contains(&seed)
 }
 
-/// Whether nobody else works.
+/// Whether only AMQP clients run.
 pub fn is_alone(seed: u64) -> bool {
     (FIRST_SEED..FIRST_MIXED).contains(&seed)
 }
@@ -58,7 +58,7 @@ pub fn is_with_mqtt(seed: u64) -> bool {
     is_mixed(seed) && seed % 4 == 1
 }
 
-/// Whether clients of Core do.
+/// Whether Core clients run beside them.
 pub fn is_with_core(seed: u64) -> bool {
     is_mixed(seed) && matches!(seed % 8, 3 | 5 | 7)
 }
@@ -68,8 +68,7 @@ pub fn is_with_limits(seed: u64) -> bool {
     is_in(seed) && seed % 4 == 2
 }
 
-/// Whether, with little memory, a full address does not always page: its producers get no credit, are refused, or send in
-/// vain.
+/// Whether a full address may block, refuse or drop messages instead of paging them.
 pub fn is_pressed(seed: u64) -> bool {
     is_in(seed) && seed % 8 == 6
 }
@@ -78,7 +77,7 @@ fn broken<T>(what: String) -> Result<T, Violation> {
     Err(Violation::new("amqp", what))
 }
 
-/// What some bytes of a client say, in short.
+/// A summary of a client's frames, for the trace.
 pub fn frames(bytes: &[u8]) -> impl fmt::Display + '_ {
     fmt::from_fn(move |f| {
         let mut rest = bytes;
@@ -100,13 +99,13 @@ pub fn frames(bytes: &[u8]) -> impl fmt::Display + '_ {
     })
 }
 
-/// Whether some bytes of a broker tell its client what became of a message.
+/// Whether these bytes from a broker hold the outcome of a message.
 pub fn is_answer(bytes: &[u8]) -> bool {
     let mut rest = bytes;
     while let Ok(Some(frame)) = Frame::next(rest, usize::MAX) {
         rest = &rest[frame.length..];
         let is_one = match Performative::read(frame.body) {
-            // That a transaction has begun is no promise, nor that there is none of some name.
+            // Neither a declared transaction nor an unknown transaction id confirms anything.
             Ok((Performative::Disposition(said), _)) => match said.state {
                 Some(DeliveryState::Outcome(Outcome::Declared(_))) => false,
                 Some(DeliveryState::Outcome(Outcome::Rejected(Some(error)))) => {

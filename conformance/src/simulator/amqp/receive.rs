@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a client makes of what the broker says.
+//! The AMQP client's handling of the broker's frames.
 
 use bytes::{Buf, Bytes, BytesMut};
 use hind_amqp::codec::{
@@ -17,11 +17,11 @@ use crate::simulator::check::Violation;
 use crate::simulator::client::Scene;
 use crate::simulator::model::AckMode;
 
-/// Deliveries that the broker may answer in one word.
+/// The most deliveries that one disposition may cover.
 const RANGE_MAX: u32 = 10_000;
 
 impl Client {
-    /// Bytes have arrived.
+    /// Handles bytes from the broker.
     ///
     /// # Errors
     /// They are not of the protocol, or the broker broke a promise.
@@ -143,7 +143,8 @@ impl Client {
         }
     }
 
-    /// Neither the session nor the connection has been ended by this client, nor has it fallen silent.
+    /// Whether the client may send in this session: neither the session nor the connection is ending, and it has not
+    /// gone silent.
     fn may_speak(&self, at: usize) -> bool {
         let is_open = self.sessions[at].stage == session::Stage::Open;
         self.stage == Stage::Connected && is_open && !self.idle.is_mute()
@@ -228,7 +229,7 @@ impl Client {
         };
         match link.stage {
             link::Stage::Detaching => Ok(Vec::new()),
-            // A connection that the broker does not miss yet has the subscription.
+            // An earlier connection that the broker has not timed out yet still holds the subscription.
             link::Stage::Refused if is_durable || scene.ending => {
                 scene.counters.hit("amqp.not_attached");
                 let answer = Detach {
@@ -279,7 +280,7 @@ impl Client {
         Ok(Vec::new())
     }
 
-    /// Outcomes of what the client has sent.
+    /// Handles the outcomes of deliveries that the client has sent.
     fn answered(
         &mut self,
         at: usize,
@@ -369,7 +370,7 @@ impl Client {
         Ok(())
     }
 
-    /// The broker has settled what the client wanted to hear of.
+    /// Handles the broker's settlement of deliveries that the client has received.
     fn settled(
         &mut self,
         at: usize,
@@ -432,7 +433,7 @@ impl Client {
         Ok(bytes)
     }
 
-    /// A whole message has come.
+    /// Checks a complete message and records its delivery.
     fn delivered(
         &mut self,
         at: usize,
@@ -487,7 +488,7 @@ impl Client {
     }
 }
 
-/// What comes on a link; the message, if that is all of it.
+/// Adds a transfer frame to the link's incoming message, and returns the message once it is complete.
 fn part(
     link: &mut Link,
     transfer: &Transfer<'_>,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a client sends, and what it says of credit and of the ends of links and sessions.
+//! The AMQP client's outgoing transfers, flows, detaches and ends.
 
 use hind_amqp::codec::{DeliveryState, Detach, End, Flow, Transfer};
 
@@ -10,21 +10,21 @@ use super::session::{self, Sent};
 use crate::simulator::client::Scene;
 use crate::simulator::model::{AckMode, Kind, Sending, SubscriptionId, Uid};
 
-/// What a transfer needs beside its payload at most, in bytes.
+/// The most bytes that a transfer frame needs beside its payload.
 const HEAD_MAX: usize = 64;
 
-/// What is said of a link's credit.
+/// The link fields of a flow frame.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Credit {
     pub messages: u32,
-    /// What cannot be used is to be used up.
+    /// The broker must use up the credit or give it back.
     pub drain: bool,
-    /// The broker is to say how it sees that.
+    /// The broker must reply with its own flow state.
     pub echo: bool,
 }
 
 impl Client {
-    /// Sends a message nobody has sent before.
+    /// Sends a new message.
     pub(super) fn send(
         &mut self,
         (at, handle): (usize, u32),
@@ -40,7 +40,7 @@ impl Client {
         self.say(at, handle, uid, settled, scene)
     }
 
-    /// Sends again, with the same duplicate id, what may or may not have arrived. `None`: there is nothing.
+    /// Resends an unconfirmed message with its duplicate id. `None` if there is none.
     pub(super) fn send_again(
         &mut self,
         (at, handle): (usize, u32),
@@ -93,7 +93,7 @@ impl Client {
                 delivery_id: is_first.then_some(number),
                 delivery_tag: is_first.then_some(&tag),
                 message_format: is_first.then_some(0),
-                // It is enough that the last part says so.
+                // It is enough that the last frame is settled.
                 settled: settled && place == last,
                 more: place < last,
                 state: name.as_deref().filter(|_| is_first).map(|txn_id| {
@@ -135,7 +135,7 @@ impl Client {
         self.go_on((at, handle), frames, scene)
     }
 
-    /// Sends so many more frames of a message that has begun.
+    /// Sends up to `frames` more frames of a partly sent message.
     pub(super) fn go_on(
         &mut self,
         (at, handle): (usize, u32),
@@ -165,7 +165,7 @@ impl Client {
         bytes
     }
 
-    /// Gives up a message that has begun.
+    /// Aborts a partly sent message.
     pub(super) fn abort(&mut self, (at, handle): (usize, u32), scene: &mut Scene<'_>) -> Vec<u8> {
         let connection = self.connection();
         let session = &mut self.sessions[at];
@@ -188,13 +188,13 @@ impl Client {
         frame(Self::channel(at), &aborted, &[])
     }
 
-    /// Says how many more transfers it takes in a session, and how many messages on one of its links.
+    /// A flow frame with the session's incoming window and, optionally, the credit of one link.
     pub(super) fn flow(&mut self, at: usize, of: Option<(u32, Credit)>) -> Vec<u8> {
         let session = &mut self.sessions[at];
         session.limit = session.next_incoming.wrapping_add(session.window);
         let link = of.and_then(|(handle, credit)| {
             let link = session.links.get_mut(&handle)?;
-            // What it has said before may be used as long as the broker does not know better.
+            // The broker may use earlier credit until it receives this frame.
             link.limit = link.limit.max(link.count + credit.messages);
             Some((handle, link.count, credit))
         });
@@ -276,7 +276,7 @@ impl Client {
         frame(Self::channel(at), &End { error: None }, &[])
     }
 
-    /// What a consumer that acknowledges nothing had under way is lost with it.
+    /// Records the end of a consumer. Pre-settled messages in flight to it are lost.
     pub(super) fn let_go(id: SubscriptionId, scene: &mut Scene<'_>) {
         let of = &scene.model.subscriptions[id.0];
         if of.mode == AckMode::Auto {

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! One session: its links, and what either end has not settled.
+//! The state of one session of a simulated AMQP client: its links and its unsettled deliveries.
 
 use std::collections::BTreeMap;
 
 use super::link::{Link, Work};
 use crate::simulator::model::{Model, SubscriptionId, TransactionNumber, Uid};
 
-/// How far a session is.
+/// The state of a session.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub(super) enum Stage {
     /// There is none on this channel.
@@ -14,31 +14,31 @@ pub(super) enum Stage {
     Away,
     /// Its begin frame was sent; ends with the broker's.
     Beginning,
-    /// It works.
+    /// Both begin frames were exchanged.
     Open,
     /// Its end frame was sent; ends with the broker's.
     Ending,
 }
 
-/// Something sent whose outcome is to come.
+/// An outgoing delivery, by what its outcome will mean.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Sent {
     Message(Uid),
     /// It counts only when its transaction commits.
     InTransaction(Uid),
-    /// The client does not wait for one.
+    /// A pre-settled message: the client expects no outcome.
     Settled(Uid),
     /// The client has aborted it, or detached its link, before all of it had gone.
     BrokenOff,
     Declare(u32),
     Commit(TransactionNumber),
     RollBack,
-    /// The end of a transaction that there is not any more.
+    /// The discharge of a transaction that has already ended.
     Late,
 }
 
 impl Sent {
-    /// Its session has ended before its outcome came.
+    /// Records in the model that the session ended before the outcome arrived.
     pub fn unheard(&self, model: &mut Model) {
         match *self {
             Self::Message(uid) => model.unheard(uid),
@@ -48,7 +48,7 @@ impl Sent {
     }
 }
 
-/// A delivery of which nothing was said yet.
+/// An incoming delivery that has no outcome yet.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Held {
     pub handle: u32,
@@ -56,7 +56,7 @@ pub(super) struct Held {
     pub uid: Uid,
 }
 
-/// What a client wants to hear of before it settles.
+/// An outcome that the client has sent, and that the broker has yet to settle.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Awaited {
     Accepted(SubscriptionId, Uid),
@@ -64,52 +64,53 @@ pub(super) enum Awaited {
     GivenBack,
 }
 
-/// One session.
+/// An AMQP session of the client.
 #[derive(Debug, Default)]
 pub(super) struct Session {
     pub stage: Stage,
     /// The broker's channel.
     pub remote: Option<u16>,
-    /// Transfers that it takes at a time (`incoming-window`).
+    /// The `incoming-window`.
     pub window: u32,
-    /// Number of the next transfer that comes.
+    /// The id of the next incoming transfer.
     pub next_incoming: u32,
-    /// The first one for which there is no room.
+    /// The first transfer id beyond the window.
     pub limit: u32,
-    /// Number of the next transfer that goes.
+    /// The id of the next outgoing transfer.
     pub next_outgoing: u32,
-    /// Number of the next delivery that goes.
+    /// The id of the next outgoing delivery.
     pub next_delivery: u32,
-    /// By its own handles.
+    /// By the client's handle.
     pub links: BTreeMap<u32, Link>,
-    /// By `delivery-id`, what has gone.
+    /// Outgoing deliveries that wait for an outcome, by `delivery-id`.
     pub sent: BTreeMap<u32, Sent>,
-    /// What has gone in parts of which only the last one said that it is settled, or was broken off: it may be refused before that.
+    /// Multi-frame deliveries that were settled only by their last frame, or aborted. The broker may have refused them
+    /// before that.
     pub settled: BTreeMap<u32, Sent>,
-    /// What has come.
+    /// Incoming deliveries without an outcome.
     pub held: BTreeMap<u32, Held>,
-    /// What has come, and was answered.
+    /// Incoming deliveries with an outcome that the broker has not settled.
     pub awaited: BTreeMap<u32, Awaited>,
-    /// Frames that settle what has gone, kept back while the client is silent.
+    /// Dispositions that are held back while the client is silent.
     pub unsaid: Vec<u8>,
 }
 
 impl Session {
-    /// No outcome is awaited of this delivery any more, though a refusal may be on its way.
+    /// Stops waiting for the outcome of this delivery, though a refusal may be in flight.
     pub fn break_off(&mut self, number: u32) {
         if self.sent.remove(&number).is_some() {
             self.settled.insert(number, Sent::BrokenOff);
         }
     }
 
-    /// The handle of the link that the broker calls so.
+    /// The client's handle for the broker's handle `remote`.
     pub fn handle_of(&self, remote: u32) -> Option<u32> {
         let mut links = self.links.iter();
         let found = links.find(|(_, link)| link.remote == Some(remote));
         found.map(|(handle, _)| *handle)
     }
 
-    /// A handle that nothing is attached under.
+    /// The lowest unused handle.
     pub fn free_handle(&self) -> u32 {
         let free = (0..).find(|handle| !self.links.contains_key(handle));
         free.expect("there are few links")

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Links about to be attached: to queues, to the topic and its subscriptions, and to the coordinator of transactions.
+//! The AMQP client's attach frames: for queues, for the topic and its subscriptions, and for the transaction
+//! coordinator.
 
 use std::collections::BTreeSet;
 
@@ -20,7 +21,7 @@ const SELECTOR: Descriptor<'static> = Descriptor::Code(0x0000_468c_0000_0004);
 /// The queue of a subscription that clients of all containers share.
 const SHARED: &str = "team:global";
 
-/// What is consumed from, as it is asked for.
+/// The source that a consumer link requests.
 #[derive(Debug)]
 struct Wanted {
     place: PlaceId,
@@ -66,7 +67,7 @@ fn attach(name: &str, handle: u32, role: Role) -> Attach<'_> {
 }
 
 impl Client {
-    /// A link that is being attached, under the handle that is free.
+    /// Adds a link in the stage `Attaching`, under the lowest free handle.
     fn add_link(
         &mut self,
         at: usize,
@@ -113,7 +114,7 @@ impl Client {
         frame(Self::channel(at), &attach, &[])
     }
 
-    /// Attaches a link to begin transactions by.
+    /// Attaches a link to the transaction coordinator.
     pub(super) fn coordinate(&mut self, at: usize, scene: &mut Scene<'_>) -> Vec<u8> {
         scene.counters.hit("amqp_out.coordinate");
         let (handle, name) = self.add_link(at, None, 0, Work::Coordinates);
@@ -146,7 +147,7 @@ impl Client {
         self.receive_from(at, wanted, mode, selector, scene)
     }
 
-    /// Subscribes to the topic: for as long as the link lasts, for good, or with others. `None`: it has that already.
+    /// Attaches to a temporary, a durable or a shared subscription. `None` if the durable one is already attached.
     pub(super) fn subscribe(&mut self, at: usize, scene: &mut Scene<'_>) -> Option<Vec<u8>> {
         let draw = scene.random.below(10);
         if draw < 4 {
@@ -171,7 +172,7 @@ impl Client {
                 ("own".to_owned(), queue, vec!["topic"])
             }
             false => {
-                // What stands behind the bar tells links of one client apart.
+                // The suffix after the bar distinguishes the links of one client.
                 let name = format!("team|{}", self.last_link);
                 (name, SHARED.to_owned(), vec!["topic", "shared", "global"])
             }
@@ -243,7 +244,7 @@ impl Client {
         };
         let mut bytes = frame(Self::channel(at), &attach, &[]);
         if scene.random.chance(70) {
-            // Before the link is there.
+            // Pipelined: the broker has not confirmed the link yet.
             let credit = Credit {
                 messages: window,
                 drain: false,

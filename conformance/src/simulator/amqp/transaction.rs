@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Transactions, which a client begins and ends by messages to a coordinator.
+//! The AMQP client's transactions, declared and discharged through a coordinator link.
 
 use bytes::BytesMut;
 use hind_amqp::codec::{Composite, Declare, Descriptor, Discharge, Encoder, Transfer};
@@ -9,13 +9,13 @@ use super::session::Sent;
 use crate::simulator::client::Scene;
 use crate::simulator::model::TransactionNumber;
 
-/// One that is open.
+/// A transaction that is declared and not yet discharged.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) struct Begun {
     pub number: TransactionNumber,
-    /// What the broker calls it.
+    /// The broker's `txn-id`.
     pub name: Vec<u8>,
-    /// The session whose coordinator has begun it: it ends with either.
+    /// The session of its coordinator link. The transaction ends with either.
     pub at: usize,
 }
 
@@ -48,19 +48,19 @@ impl Client {
         frame(Self::channel(at), &transfer, &payload)
     }
 
-    /// Begins one. It is there when the broker has named it.
+    /// Declares a transaction. It is open once the broker has returned its id.
     pub(super) fn declare(&mut self, to: (usize, u32), scene: &mut Scene<'_>) -> Vec<u8> {
         scene.counters.hit("amqp_out.declare");
         self.request(to, &Declare { global_id: None }, Sent::Declare(to.1))
     }
 
-    /// Whether one is about to begin.
+    /// Whether a declare waits for its outcome.
     pub(super) fn declares(&self) -> bool {
         let mut sent = self.sessions.iter().flat_map(|it| it.sent.values());
         sent.any(|sent| matches!(sent, Sent::Declare(_)))
     }
 
-    /// Ends one that is open.
+    /// Commits an open transaction or, with `fail`, rolls it back.
     pub(super) fn discharge(
         &mut self,
         to: (usize, u32),
@@ -92,7 +92,7 @@ impl Client {
         self.request(to, &discharge, sent)
     }
 
-    /// Commits one that its broker has undone when its coordinator went.
+    /// Tries to commit a transaction that the broker rolled back when its coordinator link was detached.
     pub(super) fn discharge_late(&mut self, to: (usize, u32), scene: &mut Scene<'_>) -> Vec<u8> {
         let Some(name) = self.gone.take() else {
             return Vec::new();
@@ -105,7 +105,7 @@ impl Client {
         self.request(to, &discharge, Sent::Late)
     }
 
-    /// A coordinator goes: nothing that was begun with it and is open ever happens.
+    /// Records that the open transactions of a session's coordinator link are rolled back.
     pub(super) fn end_transactions(&mut self, at: usize, scene: &mut Scene<'_>) {
         for begun in &self.transactions {
             if begun.at == at {

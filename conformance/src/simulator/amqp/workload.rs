@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What clients of AMQP do next.
+//! The random workload of the AMQP clients.
 
 use super::answer::Verdict;
 use super::client::{Client, ClientOutput};
@@ -11,16 +11,16 @@ use crate::simulator::clock;
 use crate::simulator::limits::{Limits, PRESSED};
 use crate::simulator::model::{AckMode, PlaceId, QUEUES, RETRIED, Sending, Shade};
 
-/// Messages nobody has dealt with above which producers hold back.
+/// The backlog, in messages, above which producers slow down.
 const BACKLOG_MAX: usize = 300;
 /// Transactions that a client has open at the same time.
 const TRANSACTIONS_MAX: usize = 2;
-/// The place that clients consume from without answering.
+/// The queue that is consumed pre-settled.
 const AUTO: PlaceId = PlaceId(QUEUES.len() - 1);
-/// The place where nothing is given back on purpose, so that its order can be checked.
+/// The queue whose messages are always accepted, so that its order can be checked.
 const CALM: PlaceId = PlaceId(0);
 
-/// One thing a client may do.
+/// An action that the workload can choose.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Act {
     Send,
@@ -45,7 +45,7 @@ enum Act {
     Break,
 }
 
-/// A connected client does one thing in one of its sessions.
+/// Performs one random action in one session of a connected client.
 pub fn step(client: &mut Client, scene: &mut Scene<'_>) -> ClientOutput {
     let at = scene.random.index(client.sessions.len());
     let bytes = match choose(client, at, scene) {
@@ -117,7 +117,7 @@ fn producers(session: &Session) -> Vec<u32> {
     })
 }
 
-/// Those of them that lead to where messages are sent again.
+/// The [`producers`] that can send to the queue for resends.
 fn for_retries(session: &Session) -> Vec<u32> {
     let leads_there = |handle: &u32| {
         let producer = session.links[handle].producer();
@@ -126,14 +126,14 @@ fn for_retries(session: &Session) -> Vec<u32> {
     producers(session).into_iter().filter(leads_there).collect()
 }
 
-/// Links on which a message has begun.
+/// Links with a partly sent message.
 fn unfinished(session: &Session) -> Vec<u32> {
     handles(session, |link| {
         link.producer().is_some_and(|it| it.rest.is_some())
     })
 }
 
-/// Links of consumers whose credit is not being used up.
+/// Consumer links that are not draining.
 fn consumers(session: &Session) -> Vec<u32> {
     handles(session, |link| {
         link.consumer().is_some_and(|consumer| !consumer.drains)
@@ -235,7 +235,7 @@ fn send(client: &mut Client, at: usize, scene: &mut Scene<'_>) -> Vec<u8> {
         } as usize,
         ..sending
     };
-    // Nobody hears of it if such a message is refused.
+    // The client would not learn that a pre-settled message was refused.
     let limits = scene.model.limits.as_ref();
     let may_refuse = limits.is_some_and(|limits| limits.refuses(place));
     let settled = !sending.duplicate_id && !may_refuse && random.chance(20);
@@ -322,7 +322,7 @@ fn discharge(client: &mut Client, fail: bool, scene: &mut Scene<'_>) -> Vec<u8> 
     client.discharge((at, handle), number, fail, scene)
 }
 
-/// A client ends what is open, and leaves when it has every answer and could send again.
+/// Completes the client's open work, and closes once it has every outcome and credit to send again.
 pub fn end(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
     for at in 0..client.sessions.len() {
         if let Some(handle) = unfinished(&client.sessions[at]).first() {
@@ -332,7 +332,7 @@ pub fn end(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
     if !client.transactions.is_empty() {
         return discharge(client, false, scene);
     }
-    // Of a full address nobody may be left to make room; one that refuses gives no credit either, as in Artemis.
+    // No consumer may be left to drain a full address. One that refuses messages gives no credit either, as in Artemis.
     let limits = scene.model.limits.as_ref();
     let blocks = limits.is_some_and(Limits::blocks);
     let refuses = limits.is_some_and(|limits| limits.refuses(Some(PRESSED)));
@@ -349,7 +349,8 @@ pub fn end(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
     if !client.sessions.iter().any(is_busy) {
         return client.leave(scene);
     }
-    // Whoever has been silent has left its broker without room, and gets no credit for what it has not settled.
+    // A client that was silent has let its session window run out, and gets no credit for deliveries that it has not
+    // settled.
     let sessions = 0..client.sessions.len();
     let open = sessions.filter(|at| client.sessions[*at].stage == session::Stage::Open);
     let open: Vec<usize> = open.collect();

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the broker remembers is bounded by what it was given: its ledgers are the sums they claim to be, and at rest
-//! nothing is left of what is over.
+//! Checks that memory and disk use are bounded: the ledgers equal the sums that they track, and an idle broker keeps
+//! nothing of finished work.
 
 use hind_engine::address::ledger::{Ledger, weight};
 use hind_engine::queue::Queue;
@@ -15,7 +15,7 @@ use crate::simulator::model::{Kind, Message, Model, TOPIC_NAMES};
 use crate::simulator::node::Process;
 use crate::simulator::settings;
 
-/// Things the gate may hold when everything appended is stored: none.
+/// Checks that nothing waits at the gate once everything appended is stored.
 ///
 /// # Errors
 /// Something waits for what has already happened.
@@ -38,7 +38,7 @@ pub fn at_any_time(process: &Process) -> Result<(), Violation> {
     Ok(())
 }
 
-/// What messages take in memory is what the ledgers say, and no more than the limits of the run allow.
+/// Checks that the ledgers match the messages in memory, and that those stay within the limits of the run.
 ///
 /// # Errors
 /// A ledger has drifted, or more is in memory than may be.
@@ -88,8 +88,8 @@ pub fn within_limits(process: &Process, model: &Model) -> Result<(), Violation> 
             "{could_be_paged} bytes that could be in pages are in memory, of {limit}"
         ));
     }
-    // While all are full, what queues read takes an eighth, and each may have one message in order, one that is due, and
-    // one for each consumer that chooses.
+    // While all addresses are full, depaged messages may take an eighth. Each queue may also hold one message in order,
+    // one scheduled message, and one for each consumer with a filter.
     let one_each = queues_read * (2 + 7) * (settings::LARGE_FROM + MORE);
     if all > most.saturating_add(limit.unwrap_or(0) / 8 + one_each) {
         return broken(format!(
@@ -99,11 +99,11 @@ pub fn within_limits(process: &Process, model: &Model) -> Result<(), Violation> 
     Ok(())
 }
 
-/// Headers, and what a message takes beside its own bytes.
+/// The allowance for a message's headers and bookkeeping, in bytes.
 const MORE: u64 = 1_000;
 
-/// Bytes that may come to memory though nothing more is to come: the last message, or the last transaction; and one of
-/// each client that is told to wait by it.
+/// The bytes by which memory may exceed a limit: the last message or transaction, and one message of each client that
+/// it blocks.
 fn at_once(model: &Model) -> u64 {
     /// The topic's own address, and those of the wildcards that match it.
     const ADDRESSES: u64 = TOPIC_NAMES.len() as u64;
@@ -129,9 +129,9 @@ fn at_once(model: &Model) -> u64 {
     of_one.max().unwrap_or(0) + (clients - 1 + ADDRESSES) * (largest + MORE)
 }
 
-/// What a queue has read from pages: what `max-read-page-bytes` and `-messages` allow and the message that reaches them,
-/// as much again of what is due, and what was found ahead before its turn came. And what is ahead: the same once for what
-/// those who left have left, and for seven consumers at most 1 + 1/2 + … + 1/7 of it, each of them one message more.
+/// Checks a queue's depaged messages. In order, it may hold what `max-read-page-bytes` and `-messages` allow plus the
+/// message that reaches them, as much again of scheduled messages, and what it had read ahead. Ahead, it may hold that
+/// amount once for closed consumers, and 1 + 1/2 + … + 1/7 of it for seven consumers, plus one message each.
 fn what_is_read(queue: &Queue, state: &State) -> Result<(), Violation> {
     let all = queue.cursor.in_memory;
     let ahead = queue.cursor.ahead.memory();
@@ -163,10 +163,10 @@ fn what_is_read(queue: &Queue, state: &State) -> Result<(), Violation> {
     ))
 }
 
-/// Segments the log may hold beyond twice what lives: the one being written, and the one being cleaned.
+/// Segments that the journal may hold beyond twice its live bytes: the one being written, and the one being compacted.
 const SEGMENTS_SPARE: u64 = 2;
 
-/// Every queue that certainly exists has been drained and every client has left.
+/// Checks an idle broker, after every queue that certainly exists has been drained and every client has left.
 ///
 /// # Errors
 /// Something is left, or the log takes more room than it may.
@@ -210,7 +210,7 @@ pub fn at_rest(process: &Process, model: &Model, disk: &Disk) -> Result<(), Viol
     Ok(())
 }
 
-/// No page is kept that nothing is left in, except for queues that may have anything; no file without its page, unless it
+/// Checks that no page is left, except for queues whose content is in doubt, and that every page file has its page or
 /// was set aside.
 fn pages_at_rest(
     process: &Process,

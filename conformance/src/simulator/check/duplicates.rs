@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-//! No message comes twice without a reason its consumer can know: it failed, or whoever had it went away without
-//! having been told that its acknowledgement is durable.
+//! Checks that a message is redelivered only for a reason: its delivery failed, or its consumer disconnected before its
+//! acknowledgement was confirmed.
 
 use super::Violation;
 use crate::simulator::model::{
     ATTEMPTS_MAX, Ack, Condemned, Copy, End, Model, PlaceId, SubscriptionId, Uid,
 };
 
-/// A message arrives at a live subscription.
+/// Checks the delivery of a message to a live subscription.
 ///
 /// # Errors
 /// It was acknowledged for good, is held by somebody else, or should have been given up; or it says wrongly whether
@@ -69,7 +69,7 @@ pub fn on_delivery(
     Ok(())
 }
 
-/// A message was found among the dead letters or the expired ones.
+/// Checks a message that was found at the dead letter or the expiry address.
 ///
 /// # Errors
 /// It is somewhere else too, or was acknowledged for good, or was given up too early.
@@ -91,7 +91,8 @@ pub fn on_end(model: &Model, uid: Uid, place: PlaceId, end: End) -> Result<(), V
             "{uid} of {name} is {end:?} although a prepared branch has acknowledged it"
         ));
     }
-    // Who collects it does not wait for the confirmation: it comes again when its broker ends meanwhile.
+    // The collecting client does not wait for a confirmation, so the message comes again if the broker crashes
+    // meanwhile.
     let again = copy.end == Some(end) && copy.end_epoch < model.crashes;
     if let Some(before) = copy.end.filter(|_| !again) {
         return broken(format!(
@@ -108,8 +109,7 @@ pub fn on_end(model: &Model, uid: Uid, place: PlaceId, end: End) -> Result<(), V
     Ok(())
 }
 
-/// Whether the last delivery still counts: its subscription lives, or its connection does and was told what became
-/// of the message.
+/// Whether the last delivery still counts: its subscription is live, or its connection is and has acknowledged it.
 pub(super) fn is_held(model: &Model, copy: &Copy) -> bool {
     copy.holder.is_some_and(|holder| {
         let holder = &model.subscriptions[holder.0];

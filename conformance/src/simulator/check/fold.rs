@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! State is a fold over records: whoever reads the log gets what whoever wrote it has, however often it is read, and a
-//! record that is applied twice changes nothing the second time.
+//! Checks that state is a fold over records: replaying the journal gives the live state, and applying a record twice
+//! changes nothing.
 
 use hind_engine::engine::Engine;
 use hind_engine::state::State;
@@ -13,14 +13,14 @@ use crate::simulator::disk::Disk;
 use crate::simulator::limits::Limits;
 use crate::simulator::settings;
 
-/// What is live is what the log says, with every record applied once or with every record applied twice.
+/// Compares the live state with a replay of the journal that applies each record once or twice.
 ///
 /// # Errors
 /// It does not.
 pub fn live_is_log(live: &Node, disk: &mut Disk, limits: Option<&Limits>) -> Result<(), Violation> {
     let live = live.engine().state();
     let digest = live.durable_digest();
-    // Now the one, now the other, as it comes: reading the log is most of the work.
+    // Only one of the two per call, because reading the journal is most of the work.
     let times = 1 + u32::from(!digest.is_multiple_of(2));
     let folded = fold(disk, times, limits)?;
     if folded.state().durable_digest() != digest {
@@ -31,7 +31,7 @@ pub fn live_is_log(live: &Node, disk: &mut Disk, limits: Option<&Limits>) -> Res
     Ok(())
 }
 
-/// The first thing two states disagree on, in words.
+/// Describes the first difference between two states.
 fn difference(live: &State, folded: &State) -> String {
     let (live, folded) = (lines(live), lines(folded));
     let only = |these: &[String], those: &[String]| {
@@ -41,7 +41,7 @@ fn difference(live: &State, folded: &State) -> String {
     format!("live has {live:?}, the log has {folded:?}")
 }
 
-/// What is durable, one thing a line.
+/// The durable state, one item per line.
 fn lines(state: &State) -> Vec<String> {
     let mut lines: Vec<String> = state
         .addresses
@@ -68,7 +68,7 @@ fn lines(state: &State) -> Vec<String> {
     lines
 }
 
-/// What the log on this disk says, with each record applied so many `times` in a row.
+/// Replays the journal on this disk, applying each record `times` times in a row.
 fn fold(disk: &mut Disk, times: u32, limits: Option<&Limits>) -> Result<Engine, Violation> {
     let mut engine = Engine::new(settings::node(limits).engine, 0);
     let mut replay = Replay::new(disk.files().map(|(segment, _)| segment).collect());

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What of a message group is with consumers is with one of them.
+//! Checks that the unsettled messages of a message group are all with one consumer.
 
 use super::Violation;
 use super::duplicates::is_held;
 use crate::simulator::model::{Ack, Kind, Model, SubscriptionId, Uid};
 
-/// So many messages back it is looked for others of the group.
+/// How many of the latest messages are searched for others of the group.
 const RECENT: usize = 1_000;
 
-/// A message arrives at a live subscription.
+/// Checks the delivery of a message to a live subscription.
 ///
 /// # Errors
 /// Another one has a message of its group.
@@ -17,7 +17,7 @@ pub fn on_delivery(model: &Model, subscription: SubscriptionId, uid: Uid) -> Res
     let Some(group) = model.group_of(uid).filter(|_| !model.forked) else {
         return Ok(());
     };
-    // One that has a group and does not take all of it keeps nobody from the rest.
+    // A consumer whose selector takes only a part of a group does not keep others from the rest.
     let mut of_place = model.subscriptions.iter().filter(|it| it.place == place);
     let is_chosen_from = of_place.any(|it| it.selector.is_some());
     if model.places[place.0].kind != Kind::Queue || is_chosen_from {

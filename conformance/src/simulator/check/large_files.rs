@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! At rest there is a file for each large body that a message on a queue has, and no other but those set aside.
+//! Checks that an idle broker has a file for each large message on a queue, and no others except those set aside.
 
 use std::collections::BTreeSet;
 
@@ -10,7 +10,7 @@ use crate::simulator::disk::Disk;
 use crate::simulator::disk::bulk::Name;
 use crate::simulator::node::Process;
 
-/// Every client has left and the disk has nothing to do. How many files there are.
+/// Checks the files after every client has left and the disk is idle, and returns their number.
 ///
 /// # Errors
 /// A file is missing or left over, or the engine counts bodies that nobody has.
@@ -36,7 +36,7 @@ pub fn at_rest(process: &Process, disk: &Disk) -> Result<u64, Violation> {
             Name::Body(_) | Name::Page(_) => None,
         })
         .collect();
-    // A message in a page keeps its body until somebody asks for it, though the file was lost meanwhile.
+    // A paged message keeps its body until it is read, even if the file was lost meanwhile.
     let mut missing = counted.difference(&files);
     let lost = missing.all(|body| disk.bulk.is_damaged(Name::Body(*body)));
     if !files.is_subset(&counted) || !lost {

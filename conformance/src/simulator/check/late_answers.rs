@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Of two brokers one answers: as soon as another one serves, clients hear from the old one only that they are to go.
+//! Checks fencing: once another broker is active, the former one sends its clients no confirmation and no message.
 
 use super::Violation;
 use crate::simulator::node::Speaks;
 use crate::simulator::{amqp, core};
 
-/// A node gives a message to a client of AMQP.
+/// Checks that a node which delivers to an AMQP client is still active.
 ///
 /// # Errors
 /// It does not serve any more.
@@ -17,15 +17,15 @@ pub fn on_delivery(is_late: bool) -> Result<(), Violation> {
     }
 }
 
-/// A broker that does not serve any more says something to a client.
+/// Checks the bytes that a superseded broker sends to a client.
 ///
 /// # Errors
 /// It is an answer, or a message.
 pub fn on_bytes(speaks: Speaks, bytes: &[u8]) -> Result<(), Violation> {
-    /// Types of packets by which a broker of Core answers or delivers: null response, message, large message. What was done
-    /// before may be confirmed still.
+    /// The Core packet types that confirm or deliver: null response, message, large message. Packet confirmations for
+    /// earlier commands are still allowed.
     const CORE: [u8; 3] = [21, 75, 76];
-    /// Behind this one stands what was said before: the client comes back over another link, and may have missed it.
+    /// The reattach response. What follows it is a replay of earlier packets, which the client may have missed.
     const REATTACHED: u8 = 33;
     let first = bytes.first().copied().unwrap_or_default();
     let is_answer = match speaks {

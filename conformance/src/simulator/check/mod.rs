@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! One file per promise. Some are checked with every delivery, some when everything has come to rest.
+//! The simulator's checks, one file per guarantee. Some run at every delivery, others once the broker is idle.
 
 pub mod bounded_memory;
 pub mod duplicates;
@@ -15,7 +15,7 @@ pub mod transactions;
 
 use std::fmt;
 
-/// A promise broken.
+/// A guarantee that the broker has violated.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Violation {
     /// The check that found it.

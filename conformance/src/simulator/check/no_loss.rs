@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What was confirmed is there: after every queue has been drained, each message that had to be somewhere was seen there
-//! and acknowledged, or is a dead letter, or expired.
+//! Checks that no confirmed message is lost: after all queues are drained, each required copy was acknowledged,
+//! dead-lettered or expired.
 
 use super::Violation;
 use crate::simulator::model::{Copy, Fate, Message, Model, Uid};
 
-/// Everything has been drained.
+/// Checks every message after all queues are drained.
 ///
 /// # Errors
 /// A message is missing.
@@ -32,7 +32,7 @@ pub fn is_missing(model: &Model, uid: Uid, copy: &Copy) -> bool {
     copy.required && !copy.is_over() && !is_excused(model, uid, copy)
 }
 
-/// Whether nothing is promised any more of what was on the place.
+/// Whether the copy may be lost, for example because its queue was deleted or its page damaged.
 pub fn is_excused(model: &Model, uid: Uid, copy: &Copy) -> bool {
     let place = &model.places[copy.place.0];
     let limits = model.limits.as_ref();
@@ -41,7 +41,7 @@ pub fn is_excused(model: &Model, uid: Uid, copy: &Copy) -> bool {
     place.deleted || place.haunted || uid.0 < place.lost_below || damaged || replaced
 }
 
-/// How many copies this check has something to say about.
+/// The number of copies that this check covers.
 pub fn promises(messages: &[Message]) -> u64 {
     let certain = messages
         .iter()

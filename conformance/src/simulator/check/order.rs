@@ -1,10 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What one producer sends to one queue with one priority arrives in that order, as far as nothing was given back.
+//! Checks that the messages of one producer, queue and priority arrive in order, unless some were returned to the
+//! queue.
 
 use super::Violation;
 use crate::simulator::model::{Model, SubscriptionId, Uid};
 
-/// A message arrives at a live subscription.
+/// Checks the delivery of a message to a live subscription.
 ///
 /// # Errors
 /// A later one of its producer was there before it.

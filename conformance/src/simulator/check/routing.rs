@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A message arrives only where it was sent, and only where the selector lets it.
+//! Checks that a message arrives only at its destination, and only if the selector matches.
 
 use super::Violation;
 use crate::simulator::model::{Kind, Model, SubscriptionId, TOPIC_NAMES, Uid};
 
-/// A message arrives at a subscription.
+/// Checks the delivery of a message to a subscription.
 ///
 /// # Errors
 /// It was sent somewhere else, or the subscription's selector excludes it.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A scheduled message never comes early, an expired one never comes late.
+//! Checks that a scheduled message is never delivered early, and an expired one never at all.
 
 use hind_model::event::Delivery;
 use hind_model::time::Now;
@@ -9,8 +9,7 @@ use crate::simulator::clock;
 use crate::simulator::model::{End, Model, Uid};
 use crate::simulator::node::Speaks;
 
-/// A node gives a message to a protocol's machine. Here the time is exact; a client has to allow for whatever may hold the
-/// message up from here on.
+/// Checks a message as the node dispatches it. The time is exact here, whereas a client must allow for later delays.
 ///
 /// # Errors
 /// It has expired.
@@ -24,7 +23,7 @@ pub fn on_dispatch(speaks: Speaks, delivery: &Delivery, now: Now) -> Result<(), 
     Ok(())
 }
 
-/// A message arrives at a subscription at `now`, nanoseconds of virtual time, having been under way for at most so long.
+/// Checks a message that arrives at `now` after at most `delay` in transit, both in nanoseconds of virtual time.
 ///
 /// # Errors
 /// It is early or late.
@@ -46,7 +45,7 @@ pub fn on_delivery(model: &Model, uid: Uid, now: u64, delay: u64) -> Result<(), 
     Ok(())
 }
 
-/// A message was found among those the broker has given up.
+/// Checks a message that was found at the dead letter or the expiry address.
 ///
 /// # Errors
 /// It had not expired.

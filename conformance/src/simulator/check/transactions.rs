@@ -1,11 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! All of a transaction or nothing: nothing before COMMIT, nothing after ABORT, and one outcome where it is in doubt.
+//! Checks that transactions are atomic: nothing is visible before a commit or after a rollback, and one in doubt has a
+//! single outcome.
 
 use super::Violation;
 use super::no_loss::is_excused;
 use crate::simulator::model::{Ack, Fate, Model, Stage, Transaction, TransactionNumber, Uid};
 
-/// A message arrives somewhere.
+/// Checks the delivery of a message.
 ///
 /// # Errors
 /// Its transaction has not committed, or never will, or it was refused.
@@ -21,7 +22,7 @@ pub fn on_delivery(model: &Model, uid: Uid) -> Result<(), Violation> {
     ))
 }
 
-/// Everything has been drained.
+/// Checks the transactions in doubt after all queues are drained.
 ///
 /// # Errors
 /// Part of a transaction in doubt has happened and part has not.
@@ -57,7 +58,7 @@ fn committed(
         let copy = model.copy(*uid, *place);
         lasting
             && copy.is_some_and(|copy| {
-                // In a pair of which both served it may have been consumed before, by the other one's client.
+                // After a split brain, a client of the other broker may have consumed it before.
                 let only_here = copy.ack == Ack::InTransaction(number) && !copy.over_before;
                 only_here && !is_excused(model, *uid, copy)
             })

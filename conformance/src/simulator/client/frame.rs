@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The client's side of STOMP frames, written from the three specifications and independent of the broker's own codec,
-//! so that a mistake made there is not made here as well.
+//! The client's STOMP codec. It is written from the three specifications and shares no code with the broker's, so that
+//! the two do not share a mistake.
 
 use std::fmt;
 
-/// The versions a client may speak.
+/// The STOMP version of a client.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Version {
     /// STOMP 1.0: no escapes, no NACK, acknowledges by message id.
@@ -25,7 +25,7 @@ impl fmt::Display for Version {
     }
 }
 
-/// One frame, either way.
+/// A STOMP frame, in either direction.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Frame {
     /// The command.
@@ -68,7 +68,7 @@ impl Frame {
         found.map(|(_, value)| value.as_str())
     }
 
-    /// The frame in one line, for the trace: what tells it from others.
+    /// The command and the identifying headers in one line, for the trace.
     pub fn summary(&self) -> impl fmt::Display + '_ {
         const TELLING: [&str; 6] = [
             "uid",
@@ -120,7 +120,7 @@ fn put(bytes: &mut Vec<u8>, text: &str, escaped: bool, version: Version) {
     }
 }
 
-/// Cuts a stream of bytes into frames.
+/// Splits a byte stream into frames.
 #[derive(Debug, Default)]
 pub struct Decoder {
     bytes: Vec<u8>,

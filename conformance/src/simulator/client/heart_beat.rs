@@ -1,37 +1,37 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A client's side of heart-beating (STOMP 1.2, Heart-beating): what it promises to say, what it wants to hear, and
-//! whether the broker keeps to both.
+//! The client's side of heart-beating (STOMP 1.2, Heart-beating), and checks that the broker keeps to the negotiated
+//! intervals.
 
 use crate::simulator::check::Violation;
 use crate::simulator::random::Random;
 
 /// Nanoseconds of a millisecond.
 const MS: u64 = 1_000_000;
-/// The broker beats no more often than this, whatever is wanted, in milliseconds.
+/// The broker's shortest heart-beat interval, in milliseconds.
 const BROKERS_INTERVAL_MIN: u64 = 500;
-/// How long the broker waits for a client whose promise is shorter than half of it (`connectionTtlMin`), in milliseconds.
+/// The broker's timeout for a client whose interval is shorter than half of it (`connectionTtlMin`), in milliseconds.
 pub const PATIENCE: u64 = 1_000;
-/// What links, clients that look only now and then, and a process that is suspended may add, in milliseconds.
+/// The allowance for network delay, a client's polling and a suspended process, in milliseconds.
 const SLACK: u64 = 80;
-/// What a slow disk may add for a client that is silent, in milliseconds: while the large body it has sent waits for the
-/// disk it is not read, and who is not read is not missed.
+/// The allowance for a slow disk, in milliseconds: while a client's large message waits for the disk, the broker
+/// neither reads the client nor times it out.
 const NOT_READ: u64 = 400;
 
-/// What one connection has agreed on, in milliseconds, and when each side last spoke, in nanoseconds of virtual time.
+/// The heart-beat intervals of one connection in milliseconds, and its last traffic in nanoseconds of virtual time.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct HeartBeat {
-    /// The client says something at least so often; 0: no promise.
+    /// The client sends at least this often; 0: it sends no heart-beats.
     promised: u64,
-    /// The client wants to hear something at least so often; 0: it does not care.
+    /// The client expects traffic at least this often; 0: it expects none.
     wanted: u64,
     spoken: u64,
     heard: u64,
-    /// The client breaks its promise.
+    /// The client has stopped sending heart-beats.
     mute: bool,
 }
 
 impl HeartBeat {
-    /// A connection begins, with some promise and some wish, or without.
+    /// Draws the intervals of a new connection.
     pub fn begin(now: u64, random: &mut Random) -> Self {
         Self {
             promised: random.pick(&[0, 300, 400]),
@@ -47,7 +47,7 @@ impl HeartBeat {
         format!("{},{}", self.promised, self.wanted)
     }
 
-    /// The broker's answer in CONNECTED.
+    /// Checks the `heart-beat` header of CONNECTED.
     ///
     /// # Errors
     /// It announces other beats than it is to send, or expects more than was promised.
@@ -65,7 +65,7 @@ impl HeartBeat {
         broken(format!("{:?} was answered by {answer:?}", self.header()))
     }
 
-    /// How often the broker has to be heard.
+    /// The interval at which the broker must send.
     fn interval(&self) -> u64 {
         match self.wanted {
             0 => 0,
@@ -73,34 +73,34 @@ impl HeartBeat {
         }
     }
 
-    /// The client says something.
+    /// Notes that the client sends something.
     pub fn spoke(&mut self, now: u64) {
         self.spoken = now;
     }
 
-    /// Something came. Says whether it was a beat: nothing but an end of line, after a silence.
+    /// Notes received bytes, and returns whether they are a heart-beat: a lone end of line after a silence.
     pub fn hears(&mut self, now: u64, bytes: &[u8]) -> bool {
         let silence = now - std::mem::replace(&mut self.heard, now);
         bytes == b"\n" && silence > 300 * MS
     }
 
-    /// From now on the client breaks its promise, if it has given one.
+    /// Stops the client's heart-beats, if it has announced any.
     pub fn fall_silent(&mut self) {
         self.mute = self.promised > 0;
     }
 
-    /// Whether it is time to beat: well before the promise is broken.
+    /// Whether a heart-beat is due, well before the interval ends.
     pub fn is_due(&self, now: u64) -> bool {
         self.promised > 0 && !self.mute && now - self.spoken >= self.promised * MS * 7 / 10
     }
 
-    /// Whether the broker is right to give this client up for its silence.
+    /// Whether the broker may close the connection for its timeout.
     pub fn is_missed(&self, now: u64) -> bool {
         self.mute && now - self.spoken >= PATIENCE * MS
     }
 
-    /// The client is still connected. `may_wait`: for room at a full address, for as long as nobody makes any; like one
-    /// whose body waits for the disk it is not read then, and not missed.
+    /// Checks the timers of a connected client. With `may_wait`, a full address may block the client indefinitely; the
+    /// broker then neither reads it nor times it out.
     ///
     /// # Errors
     /// The broker should have been heard by now, or should have given the client up.

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A byte-level STOMP client: what it says, what it waits for, and what it makes of what comes.
+//! A simulated STOMP client that works at the byte level.
 //!
-//! It tells the [`Model`] what it asks for before it asks, and what it sees when it sees it; the model is how a broken
-//! promise is noticed.
+//! The client records each request in the [`Model`] before it sends it, and each frame when it receives it. The model
+//! detects violated guarantees.
 
 pub mod frame;
 pub mod heart_beat;
@@ -23,39 +23,39 @@ use super::network::LinkId;
 use super::random::Random;
 use super::trace::Trace;
 
-/// What a client sees of the world while it acts.
+/// The parts of the simulation that a client of any protocol uses during one step.
 #[derive(Debug)]
 pub struct Scene<'a> {
     /// Virtual time.
     pub now: u64,
-    /// What is known.
+    /// The reference model.
     pub model: &'a mut Model,
-    /// Chance.
+    /// The run's random generator.
     pub random: &'a mut Random,
-    /// What was done.
+    /// The run's coverage counters.
     pub counters: &'a mut Counters,
-    /// The broker is on its way out and may say so.
+    /// The broker is stopping or handing over, so it may refuse and disconnect clients.
     pub ending: bool,
-    /// The line of events.
+    /// The run's trace.
     pub trace: &'a mut Trace,
 }
 
-/// Where a client is in its life.
+/// The state of the client's connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Stage {
     /// Not connected; will be again.
     Away,
     /// CONNECT was sent; ends with CONNECTED.
     Connecting,
-    /// May say anything.
+    /// The client may send any frame.
     Connected,
     /// DISCONNECT was sent; ends with its receipt and the end of the link.
     Leaving,
-    /// The broker said ERROR, or is about to; ends with the end of the link.
+    /// The broker has sent ERROR, or is about to; ends with the network link.
     Refused,
 }
 
-/// What a receipt stands for.
+/// The request that a receipt confirms.
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum Expected {
     Sent(Uid),
@@ -70,30 +70,30 @@ enum Expected {
 /// A subscription of the present connection.
 #[derive(Debug)]
 pub struct Subscribed {
-    /// The model's number for it.
+    /// Its id in the model.
     pub id: SubscriptionId,
-    /// What it consumes.
+    /// The queue that it consumes from.
     pub place: PlaceId,
     /// How it acknowledges.
     pub mode: AckMode,
-    /// The client's name for it.
+    /// Its `id` header.
     pub name: String,
     /// The name of the durable subscription.
     pub durable: Option<String>,
     /// UNSUBSCRIBE was sent.
     pub closed: bool,
-    /// What was delivered and not answered, oldest first, with what an answer has to name.
+    /// Unacknowledged deliveries, oldest first, each with the id that ACK or NACK must name.
     pub unanswered: Vec<(Uid, String)>,
 }
 
-/// One client.
+/// A simulated STOMP client.
 #[derive(Debug)]
 pub struct Client {
-    /// Which one.
+    /// Its index among the STOMP clients.
     pub number: usize,
-    /// Where it is in its life.
+    /// The state of its connection.
     pub stage: Stage,
-    /// Its present link.
+    /// Its current network link.
     pub link: Option<LinkId>,
     /// The model's number for its present connection.
     pub connection: Option<ConnectionNumber>,
@@ -101,15 +101,15 @@ pub struct Client {
     pub subscriptions: Vec<Subscribed>,
     /// The open transaction.
     pub transaction: Option<TransactionNumber>,
-    /// What the present connection has agreed on.
+    /// The heart-beat state of the current connection.
     pub heart_beat: HeartBeat,
     version: Version,
     decoder: Decoder,
     expected: BTreeMap<String, Expected>,
     names: u64,
-    /// Persistent sends with a duplicate id whose receipt never came: said again when connected.
+    /// Sends whose receipt never came. Those with a duplicate id are resent after reconnecting.
     unconfirmed: Vec<Uid>,
-    /// Consumes what the broker gave up: by queue.
+    /// Subscriptions to the dead letter and expiry queues, by `id` header.
     given_up: BTreeMap<String, super::model::End>,
 }
 
@@ -133,7 +133,7 @@ impl Client {
         }
     }
 
-    /// Nothing it asked for is unanswered and it holds nothing.
+    /// Whether it waits for no receipt and has no unacknowledged delivery.
     pub fn is_settled(&self) -> bool {
         self.expected.is_empty()
             && self
@@ -147,7 +147,7 @@ impl Client {
         self.version > Version::V10
     }
 
-    /// A new link is up: what the client says first.
+    /// Returns the CONNECT frame for a new network link.
     pub fn connect(
         &mut self,
         link: LinkId,
@@ -179,7 +179,7 @@ impl Client {
             .encode(self.version)
     }
 
-    /// The link has ended, whoever ended it.
+    /// Resets the client after its network link has ended.
     pub fn disconnected(&mut self) {
         for expected in std::mem::take(&mut self.expected).into_values() {
             if let Expected::Sent(uid) = expected {
@@ -202,7 +202,7 @@ impl Client {
         self.connection.expect("acts only while connected")
     }
 
-    /// A name nothing of this client has had before.
+    /// A new id for a subscription or a receipt.
     fn name(&mut self, kind: &str) -> String {
         self.names += 1;
         format!("{kind}{}", self.names)

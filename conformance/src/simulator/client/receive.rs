@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a client makes of what the broker says.
+//! The STOMP client's handling of the broker's frames.
 
 use super::frame::{Frame, Version};
 use super::{Client, Expected, Scene, Stage};
@@ -8,7 +8,7 @@ use crate::simulator::limits::PRESSED;
 use crate::simulator::model::{AckMode, Message, Model, QUEUES, TOPIC, Uid};
 
 impl Client {
-    /// Bytes have arrived.
+    /// Handles bytes from the broker.
     ///
     /// # Errors
     /// They are not STOMP, or the broker broke a promise.
@@ -31,8 +31,8 @@ impl Client {
         }
     }
 
-    /// Whether the link ended inside a message, where nothing can be said, and for a reason: its body cannot be read to its
-    /// end, or this client has been silent for too long.
+    /// Whether the link ended inside a MESSAGE frame, where no ERROR can follow, for a valid reason: the body is
+    /// damaged, or the client has timed out.
     pub fn is_broken_off(&self, model: &Model, now: u64) -> bool {
         let Some(frame) = self.decoder.unfinished(self.version) else {
             return false;
@@ -112,7 +112,7 @@ impl Client {
         let answers = frame.header("receipt-id");
         let answered = answers.and_then(|name| self.expected.get(name));
         if message.contains("AMQ229017") && matches!(answered, Some(Expected::Unsubscribed(_))) {
-            // What the client said over a link that vanished may have been heard late: it wanted the same then.
+            // The broker may have processed the same UNSUBSCRIBE late, from an earlier link that vanished.
             return Ok(());
         }
         if message.contains("AMQ229102") && self.is_refused(frame, message, scene) {
@@ -125,8 +125,8 @@ impl Client {
         )))
     }
 
-    /// Whether what was refused because its address is full was sent to one that may refuse it. If the answer says which
-    /// message it was, that one must never be seen.
+    /// Whether an "address is full" error concerns an address that may refuse messages. If the error identifies the
+    /// message, that message must never be delivered.
     fn is_refused(&mut self, frame: &Frame, message: &str, scene: &mut Scene<'_>) -> bool {
         let refused = frame.header("receipt-id").unwrap_or_default();
         if let Some(Expected::Sent(uid)) = self.expected.get(refused) {
@@ -181,7 +181,7 @@ impl Client {
         Ok(())
     }
 
-    /// The message is as it was sent, byte by byte.
+    /// Checks that the body and the headers are as they were sent.
     fn check_content(&self, frame: &Frame, uid: Uid, scene: &Scene<'_>) -> Result<(), Violation> {
         let sending = &scene.model.messages[uid.0].sending;
         if frame.body != Message::body(uid, sending.size) {

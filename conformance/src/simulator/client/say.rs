@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a client says: one method per kind of thing, each giving the bytes of a frame.
+//! The STOMP client's outgoing frames: one method per command, each returning the frame's bytes.
 
 use super::{Client, Expected, Scene, Stage, Subscribed};
 use crate::simulator::client::frame::{Frame, Version};
@@ -9,11 +9,11 @@ use crate::simulator::model::{
     Sending, Shade, TOPIC, TOPIC_NAMES, Uid,
 };
 
-/// Where nobody may send to.
+/// An address on which no client has a permission.
 pub const FORBIDDEN: &str = "forbidden.vault";
 
 impl Client {
-    /// SEND a message nobody has sent before.
+    /// SEND a new message.
     pub fn send(&mut self, sending: Sending, receipt: bool, scene: &mut Scene<'_>) -> Vec<u8> {
         let duplicate_id = sending.duplicate_id;
         let in_transaction = sending.transaction.is_some();
@@ -27,7 +27,7 @@ impl Client {
         self.send_frame(uid, receipt, scene)
     }
 
-    /// SEND again, with the same duplicate id, what may or may not have arrived the last time. `None`: there is nothing.
+    /// SEND an unconfirmed message again with its duplicate id. `None` if there is none.
     pub fn send_again(&mut self, scene: &mut Scene<'_>) -> Option<Vec<u8>> {
         let uid = loop {
             let uid = self.unconfirmed.pop()?;
@@ -157,7 +157,7 @@ impl Client {
         self.subscription_frame(frame, id, place, mode, None, scene)
     }
 
-    /// SUBSCRIBE to what the broker has given up.
+    /// SUBSCRIBE to the dead letter queue and the expiry queue.
     pub fn drain_given_up(&mut self) -> Vec<u8> {
         let mut bytes = Vec::new();
         for (queue, end) in [(DEAD_LETTERS, End::DeadLettered), (EXPIRED, End::Expired)] {
@@ -231,7 +231,7 @@ impl Client {
             .encode(self.version)
     }
 
-    /// ACK what is at `index` of what subscription `at` holds, and in mode `client` everything before it.
+    /// ACK the delivery at `index` of subscription `at` and, in mode `client`, all before it.
     pub fn acknowledge(
         &mut self,
         at: usize,
@@ -262,7 +262,7 @@ impl Client {
             .encode(self.version)
     }
 
-    /// NACK what is at `index` of what subscription `at` holds, and in mode `client` everything before it.
+    /// NACK the delivery at `index` of subscription `at` and, in mode `client`, all before it.
     pub fn reject(&mut self, at: usize, index: usize, scene: &mut Scene<'_>) -> Vec<u8> {
         let (uids, frame) = self.answer("NACK", at, index);
         scene.model.rejecting(self.subscriptions[at].id, &uids);
@@ -339,7 +339,7 @@ impl Client {
         b"\n".to_vec()
     }
 
-    /// The beat that was promised, if it is time for it.
+    /// A heart-beat, if one is due.
     pub fn beat_if_due(&mut self, scene: &mut Scene<'_>) -> Vec<u8> {
         if !self.heart_beat.is_due(scene.now) {
             return Vec::new();
@@ -348,7 +348,7 @@ impl Client {
         b"\n".to_vec()
     }
 
-    /// Something the broker has to refuse with ERROR.
+    /// An invalid frame, which the broker must refuse with ERROR.
     pub fn offend(&mut self, scene: &mut Scene<'_>) -> Vec<u8> {
         self.stage = Stage::Refused;
         scene.counters.hit("command.offence");

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Branches of distributed transactions, as their manager knows them. It asks one thing at a time.
+//! The Core client as an XA transaction manager. It has one XA request outstanding at a time.
 
 use bytes::Bytes;
 use hind_core::codec::packet::transaction::{XaCommit, XaEnd, xa};
@@ -12,35 +12,35 @@ use crate::simulator::check::Violation;
 use crate::simulator::client::Scene;
 use crate::simulator::model::TransactionNumber;
 
-/// How far a branch is.
+/// The state of a branch, as far as the client knows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Progress {
-    /// The session is at work on it.
+    /// Started: the session is associated with it.
     AtWork,
-    /// The work is done.
+    /// Ended, and not yet prepared.
     Idle,
     /// PREPARE was sent, and its answer never came.
     Unknown,
-    /// It waits for a decision.
+    /// Prepared, and waiting for a decision.
     Prepared,
-    /// It is to be committed, whatever happens.
+    /// The client has decided to commit it.
     Commits,
-    /// It is to be rolled back, whatever happens.
+    /// The client has decided to roll it back.
     RollsBack,
 }
 
-/// One branch that is not over.
+/// An XA branch that is not yet complete.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Branch {
-    /// Which one of its manager.
+    /// Its branch qualifier, unique for this client.
     pub name: u32,
-    /// What it does.
+    /// Its transaction in the model.
     pub number: TransactionNumber,
-    /// How far it is.
+    /// Its state.
     pub progress: Progress,
 }
 
-/// What the one XA request under way is about.
+/// The outstanding XA request, with the qualifier of its branch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Asked {
     Start(u32),
@@ -60,7 +60,7 @@ impl Client {
         }
     }
 
-    /// The branch of that name, if it is one of this client's.
+    /// The qualifier of `xid`, if the branch is one of this client's.
     fn name_of(&self, xid: &Xid) -> Option<u32> {
         let name = xid.branch_qualifier[..].try_into().ok();
         let name = name.map(u32::from_be_bytes)?;
@@ -71,7 +71,7 @@ impl Client {
         self.branches.iter_mut().find(|branch| branch.name == name)
     }
 
-    /// Whether it may ask something about a branch.
+    /// Whether the client may send an XA request.
     pub(super) fn may_manage(&self) -> bool {
         self.asked.is_none() && !self.session(Work::Xa).is_busy
     }
@@ -96,7 +96,7 @@ impl Client {
         self.packet(Work::Xa, packet)
     }
 
-    /// The next thing to do about a branch: towards its end, in one of the ways that are left.
+    /// Sends the next request that moves a branch towards commit or rollback.
     pub(super) fn go_on(&mut self, branch: Branch, scene: &mut Scene<'_>) -> Vec<u8> {
         let Branch {
             name,
@@ -143,14 +143,14 @@ impl Client {
         }
     }
 
-    /// As the clients of Artemis do: the session stops, what it had at hand goes back, then the branch is undone.
+    /// Starts a rollback as Artemis's client does: stop the session, return the buffered messages, then roll back.
     fn roll_back(&mut self, branch: Branch, scene: &mut Scene<'_>) -> Vec<u8> {
         scene.counters.hit("core_out.xa_rollback");
         self.asked = Some(Asked::Rollback(branch.name));
         self.stop(Work::Xa)
     }
 
-    /// The session has stopped: the branch is undone.
+    /// Rolls the branch back, now that the session has stopped.
     pub(super) fn roll_back_now(&mut self, scene: &mut Scene<'_>) -> Vec<u8> {
         let Some(Asked::Rollback(name)) = self.asked else {
             return Vec::new();
@@ -171,7 +171,7 @@ impl Client {
         }
     }
 
-    /// The answer to the request under way.
+    /// Handles the response to the outstanding XA request.
     pub(super) fn managed(
         &mut self,
         code: i32,
@@ -182,7 +182,7 @@ impl Client {
         };
         let read_only = matches!(asked, Asked::Prepare(_)) && code == xa::READ_ONLY;
         if code != xa::OK && !read_only {
-            // What has become of it is found out when the broker is back.
+            // Recovery finds the branch's state once the broker is back.
             return match scene.ending {
                 true => Ok(Vec::new()),
                 false => broken(format!("{asked:?} was answered by {code}")),
@@ -223,9 +223,9 @@ impl Client {
         Some(self.branches.remove(at))
     }
 
-    /// The connection is gone: what was not prepared is gone with it; of what was, the broker will say what it knows.
+    /// Forgets the unprepared branches, which end with the connection. Recovery resolves the others.
     pub(super) fn forget_unprepared(&mut self) {
-        // Of a commit in one phase nobody will ever know.
+        // The outcome of a one-phase commit stays unknown.
         if let Some(Asked::CommitAtOnce(name)) = self.asked.take() {
             self.over(name);
         }
@@ -233,7 +233,7 @@ impl Client {
             .retain(|branch| !matches!(branch.progress, Progress::AtWork | Progress::Idle));
     }
 
-    /// Which branches are prepared, after a connection was lost or the broker has died.
+    /// Reconciles the client's branches with those that the broker lists as prepared, after a reconnect.
     pub(super) fn recovered(
         &mut self,
         found: &[Xid],
@@ -279,7 +279,7 @@ impl Client {
         Ok(())
     }
 
-    /// Its session is told to stop, and `Expected::Stopped` leads on.
+    /// Stops the session; the response, `Expected::Stopped`, triggers the next step.
     fn stop(&mut self, work: Work) -> Vec<u8> {
         let session = self.session_mut(work);
         session.is_busy = true;
@@ -287,7 +287,7 @@ impl Client {
         self.packet(work, &Packet::StopSession(()))
     }
 
-    /// A transaction of the session is to be rolled back.
+    /// Starts the rollback of the local transaction by stopping its session.
     pub(super) fn begin_rollback(&mut self, scene: &mut Scene<'_>) -> Vec<u8> {
         scene.counters.hit("core_out.rollback");
         self.stop(Work::Transacted)

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Looking at a queue without taking anything from it.
+//! The Core client's queue browsers.
 
 use std::collections::BTreeSet;
 
@@ -13,19 +13,19 @@ use crate::simulator::check::{self, Violation};
 use crate::simulator::client::Scene;
 use crate::simulator::model::{Ack, PlaceId, QUEUES, Shade, Uid};
 
-/// One look at a queue.
+/// A browse-only consumer, with what it may and may not receive.
 #[derive(Debug)]
 pub(super) struct Browser {
     queue: PlaceId,
     selector: Option<Shade>,
-    /// What was certainly gone when it began.
+    /// Messages whose acknowledgement was confirmed before it was created.
     gone: BTreeSet<Uid>,
-    /// What it has been shown.
+    /// Messages that it has received.
     seen: BTreeSet<Uid>,
 }
 
 impl Client {
-    /// Looks at a queue.
+    /// Creates a browser on a queue.
     pub(super) fn browse(
         &mut self,
         work: Work,
@@ -62,12 +62,12 @@ impl Client {
         });
         bytes.extend(self.packet(work, &create));
         bytes.extend(self.credits(work, number, -1));
-        // It has seen everything when the mark comes.
+        // The forced-delivery marker follows the last message.
         bytes.extend(self.force(work, number, scene));
         bytes
     }
 
-    /// A browser is shown a message. `None`: that consumer is none.
+    /// Checks a message that a browser receives. `None` if the consumer is not a browser.
     pub(super) fn shown(
         &mut self,
         work: Work,

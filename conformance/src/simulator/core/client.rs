@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A byte-level client of the Core protocol: what belongs to its connection, and the branches that do not.
+//! The connection state of a simulated Core client, and its XA branches, which outlive connections.
 
 use bytes::BytesMut;
 use hind_core::codec::packet::connection::Ping;
@@ -14,62 +14,62 @@ use crate::simulator::model::{ConnectionNumber, Uid};
 use crate::simulator::network::LinkId;
 use crate::simulator::settings::LARGE_FROM;
 
-/// How long the broker may wait for a sign of life, in ms.
+/// The connection TTL that the client announces, in milliseconds.
 const TTL_MS: i64 = 1_500;
 
-/// Where a client is in its life.
+/// The state of the client's connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Stage {
     /// Not connected.
     Away,
     /// Its sessions are being created.
     Connecting,
-    /// May say anything.
+    /// The client may send any packet.
     Connected,
     /// Its sessions are being closed; then it closes the connection.
     Leaving,
-    /// It asks for the sessions that it had over an earlier link.
+    /// It is reattaching the sessions of an earlier network link.
     Returning,
-    /// The broker does not know them any more, so that it closes its link and begins anew.
+    /// Reattaching failed, so it closes the link and starts a new connection.
     Forgotten,
 }
 
-/// What the client does next, apart from saying something.
+/// The result of one step of the client.
 #[derive(Debug, Default)]
 pub struct ClientOutput {
-    /// What it says.
+    /// The bytes to send.
     pub bytes: Vec<u8>,
-    /// Then it closes its connection.
+    /// The client closes its network link after sending them.
     pub closes: bool,
 }
 
-/// One client.
+/// A simulated Core client that works at the byte level.
 #[derive(Debug)]
 pub struct Client {
-    /// Which one.
+    /// Its index among the Core clients.
     pub number: usize,
-    /// Where it is in its life.
+    /// The state of its connection.
     pub stage: Stage,
-    /// Its present link.
+    /// Its current network link.
     pub link: Option<LinkId>,
-    /// When it last said something.
+    /// When it last sent something.
     pub spoke: u64,
-    /// Branches that are not over, also those of earlier connections.
+    /// Incomplete XA branches, including those of earlier connections.
     pub branches: Vec<Branch>,
     pub(super) connection: Option<ConnectionNumber>,
     pub(super) input: BytesMut,
     pub(super) sessions: [Session; 3],
-    /// The link over which they were created.
+    /// The network link on which the sessions were created; part of their names.
     born: u64,
-    /// The confirmation window of its sessions, in bytes: with one they go on over another link.
+    /// The confirmation window of its sessions, in bytes. Only sessions with one can reattach.
     pub(super) window: Option<i32>,
-    /// Messages with a duplicate id of which it does not know whether they arrived.
+    /// Messages whose confirmation the client never received.
     pub(super) unconfirmed: Vec<Uid>,
-    /// Sessions that are created, found again, or closed.
+    /// How many sessions the broker has created, reattached or closed so far.
     pub(super) answered: usize,
-    /// The request about a branch that is under way.
+    /// The outstanding XA request.
     pub(super) asked: Option<Asked>,
-    /// The broker has been asked which branches are prepared.
+    /// An XA recovery request is outstanding.
     pub(super) recovers: bool,
     pub(super) last_name: u32,
     pub(super) last_correlation: i64,
@@ -124,7 +124,7 @@ impl Client {
         format!("{}-{}-{work:?}", self.number, self.born)
     }
 
-    /// A new link is up: the client greets, and creates its sessions.
+    /// Returns the handshake and the session creations for a new network link.
     pub fn connect(
         &mut self,
         link: LinkId,
@@ -163,7 +163,7 @@ impl Client {
         bytes.to_vec()
     }
 
-    /// A sign of life.
+    /// A ping packet.
     pub fn ping(&self) -> Vec<u8> {
         let mut bytes = BytesMut::new();
         let ping = Packet::Ping(Ping {
@@ -173,7 +173,7 @@ impl Client {
         bytes.to_vec()
     }
 
-    /// Its sessions are there: they are started, and the one for branches asks which are prepared.
+    /// Counts a created session. Once all exist, starts them and requests XA recovery.
     pub(super) fn created(&mut self) -> Vec<u8> {
         self.answered += 1;
         if self.answered < Work::ALL.len() {
@@ -204,7 +204,7 @@ impl Client {
         bytes
     }
 
-    /// The link has ended, whoever ended it.
+    /// Resets the client after its network link has ended, unless it is going to reattach.
     pub fn disconnected(&mut self, scene: &mut Scene<'_>) {
         let connection = self.connection();
         self.link = None;

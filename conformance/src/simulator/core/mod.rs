@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Clients of the Core protocol in the simulator, byte for byte: they work on the same queues as those of STOMP, so that
-//! what one protocol sends the other receives.
+//! Simulated Core clients. They share queues with the STOMP clients, so messages cross protocols.
 //!
 //! ```text
 //! client ─ three sessions ─┬─ one acknowledges at once
@@ -9,10 +8,10 @@
 //!                             what is prepared outlives the connection and the broker, and is ended by the next one
 //! ```
 //!
-//! Half of them have a confirmation window: their sessions go on over another link when one is lost, and both ends say again
-//! what the other has not received. To the model that is one connection.
+//! Some have a confirmation window: after a network link is lost their sessions reattach, and both ends resend what the
+//! other has not received. The model counts that as one connection.
 //!
-//! Their frames are made and read by the codec of the protocol itself, which is proved on recorded ones.
+//! Frames are encoded and decoded by the broker's own codec, which is tested against recorded frames.
 
 pub mod branch;
 mod browse;
@@ -32,7 +31,7 @@ use super::limits::Limits;
 
 /// Seeds from this one on have clients of Core beside those of STOMP.
 pub const FIRST_SEED: u64 = 3_000_000;
-/// How many of them work.
+/// The number of Core clients.
 pub const CLIENTS: usize = 4;
 
 /// Whether a seed has clients of Core.
@@ -50,7 +49,7 @@ pub fn is_with_limits(seed: u64) -> bool {
     is_in(seed) && seed % 4 == 2
 }
 
-/// The type of each frame, and how long it is behind its length.
+/// The packet type and the length field of each frame.
 pub fn frames(bytes: &[u8]) -> impl Iterator<Item = (u8, usize)> {
     let mut rest = bytes;
     std::iter::from_fn(move || {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a client makes of what the broker says.
+//! The Core client's handling of the broker's packets.
 
 use bytes::{Bytes, BytesMut};
 use hind_core::codec::packet::connection::{PacketsConfirmed, UNCORRELATED, code};
@@ -15,11 +15,11 @@ use crate::simulator::client::Scene;
 use crate::simulator::clock;
 use crate::simulator::model::{AckMode, Message, Model, Uid};
 
-/// The mark behind everything that there was.
+/// The property that marks the reply to a forced delivery.
 const MARK: &str = "_hornetq.forced.delivery.seq";
 
 impl Client {
-    /// Bytes have arrived.
+    /// Handles bytes from the broker.
     ///
     /// # Errors
     /// They are not of the protocol, or the broker broke a promise.
@@ -68,7 +68,7 @@ impl Client {
         }
     }
 
-    /// Now and then the broker is told what has come.
+    /// Occasionally confirms the packets received.
     fn confirm(&mut self, work: Work, scene: &mut Scene<'_>) -> Vec<u8> {
         if self.window.is_none() || !scene.random.chance(10) {
             return Vec::new();
@@ -131,7 +131,7 @@ impl Client {
                 let correlation = exception.correlation.0.filter(|it| *it != UNCORRELATED);
                 let refused = self.session_mut(work).take(correlation);
                 match refused {
-                    // It went for want of use between its creation and its consumer's.
+                    // The queue was auto-deleted between its creation and the consumer's.
                     Some(Expected::Consumes(number))
                         if exception.code == code::QUEUE_DOES_NOT_EXIST =>
                     {
@@ -143,7 +143,7 @@ impl Client {
                         }
                         Ok(Vec::new())
                     }
-                    // A connection that the broker does not miss yet consumes from it.
+                    // An earlier connection that the broker has not timed out yet still consumes from it.
                     Some(Expected::Deleted) if exception.code == code::ILLEGAL_STATE => {
                         scene.counters.hit("core.not_deleted");
                         Ok(Vec::new())
@@ -235,10 +235,10 @@ impl Client {
         Ok(bytes)
     }
 
-    /// Whether it is in the middle of a large message whose file was damaged: the broker can only break off.
+    /// Whether the client is receiving a large message whose file is damaged, so that the broker has to disconnect it.
     pub fn is_broken_off(&self, model: &Model) -> bool {
         let mut unfinished = self.sessions.iter().flat_map(|it| it.unfinished.values());
-        // One that comes back may not have heard yet that such a message had begun: that was lost with its link.
+        // A reattaching client may have lost the start of such a message with its link.
         let may_have_begun = self.stage == Stage::Returning;
         unfinished.any(|uid| model.messages[uid.0].body_damaged)
             || may_have_begun && model.messages.iter().any(|message| message.body_damaged)
@@ -292,8 +292,8 @@ impl Client {
         Ok(bytes)
     }
 
-    /// A whole message has come. One that has expired on its way, perhaps behind a large one, is no delivery: the client says
-    /// so, as Artemis's do.
+    /// Checks a complete message and records its delivery. If it has expired in transit, perhaps behind a large one,
+    /// the client reports that instead, as Artemis's client does.
     fn delivered(
         &mut self,
         work: Work,
@@ -323,7 +323,7 @@ impl Client {
         let expires = scene.model.messages[uid.0].sending.expires;
         let is_expired = expires.is_some_and(|at| at <= clock::wall(scene.now));
         if is_expired && consumer.closed && resumes {
-            // It was kept for a client that has come back since.
+            // It was kept for resending while the client was disconnected.
             return Ok(Vec::new());
         }
         if is_expired && !consumer.closed {
@@ -362,7 +362,7 @@ fn read_uid(head: &Head, body: &Bytes, scene: &Scene<'_>) -> Result<Uid, Violati
     }
 }
 
-/// The message is as it was sent, whichever protocol that was.
+/// Checks that the message is as it was sent, over whichever protocol.
 fn check_content(uid: Uid, head: &Head, body: &Bytes, scene: &Scene<'_>) -> Result<(), Violation> {
     let sending = &scene.model.messages[uid.0].sending;
     let expected = Message::body(uid, sending.size);

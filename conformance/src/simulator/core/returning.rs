@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A client comes back over another link, and goes on with the sessions it had.
+//! Session reattach: a Core client continues its sessions on a new network link.
 
 use bytes::BytesMut;
 use hind_core::codec::packet::session::{ReattachSession, ReattachSessionResponse};
@@ -14,7 +14,7 @@ use crate::simulator::model::ConnectionNumber;
 use crate::simulator::network::LinkId;
 
 impl Client {
-    /// Whether it goes on with that connection when a link is lost, or has lost one.
+    /// Whether the client reattaches to `connection` after losing its network link.
     pub fn goes_on(&self, connection: ConnectionNumber) -> bool {
         let has_sessions = matches!(
             self.stage,
@@ -23,17 +23,17 @@ impl Client {
         self.connection == Some(connection) && self.window.is_some() && has_sessions
     }
 
-    /// The connection it is to go on with over another link.
+    /// The connection that has lost its link and waits to be reattached.
     pub fn lost(&self) -> Option<ConnectionNumber> {
         self.connection.filter(|_| self.stage == Stage::Away)
     }
 
-    /// Whether it has something to end in order.
+    /// Whether the client must reconnect to finish a branch or a session.
     pub fn has_to_return(&self) -> bool {
         !self.branches.is_empty() || self.lost().is_some()
     }
 
-    /// A new link is up: the client asks for its sessions, one after the other.
+    /// Starts reattaching the sessions, one after the other, on a new network link.
     pub fn come_back(&mut self, link: LinkId, scene: &mut Scene<'_>) -> Vec<u8> {
         self.link = Some(link);
         self.stage = Stage::Returning;
@@ -59,14 +59,14 @@ impl Client {
         bytes.to_vec()
     }
 
-    /// The broker has the session, or not: that has to be what the model says of the connection.
+    /// Handles a reattach response, which must agree with the model on whether the connection is live.
     pub(super) fn reattached(
         &mut self,
         response: &ReattachSessionResponse,
         scene: &mut Scene<'_>,
     ) -> Result<Vec<u8>, Violation> {
         let is_live = scene.model.is_live(self.connection());
-        // It was, when a broker said so that has been told to stop since: its answer was under way.
+        // The broker may have sent this response before it was told to stop.
         let was_live = response.reattached && scene.ending;
         if self.stage != Stage::Returning || (response.reattached != is_live && !was_live) {
             let what = format!("core{}: {response:?}, live: {is_live}", self.number);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a client says in its sessions: messages, consumers, acknowledgements, transactions.
+//! The Core client's outgoing packets: messages, consumers, acknowledgements and transactions.
 
 use std::borrow::Cow;
 
@@ -38,7 +38,7 @@ impl Client {
         self.last_correlation
     }
 
-    /// Sends a message nobody has sent before; `awaited`: the client wants to hear that it is there.
+    /// Sends a new message; with `awaited`, requests a response.
     pub(super) fn send(
         &mut self,
         work: Work,
@@ -52,7 +52,7 @@ impl Client {
         self.say(work, uid, awaited, scene)
     }
 
-    /// Sends again, with the same duplicate id, what may or may not have arrived. `None`: there is nothing.
+    /// Resends an unconfirmed message with its duplicate id. `None` if there is none.
     pub(super) fn send_again(&mut self, scene: &mut Scene<'_>) -> Option<Vec<u8>> {
         let uid = loop {
             let uid = self.unconfirmed.pop()?;
@@ -172,7 +172,7 @@ impl Client {
         self.packet(work, &Packet::ConsumerCredits(credits))
     }
 
-    /// Asks for all there is, and a mark behind it.
+    /// Forces a delivery: the broker sends the available messages, then a marker.
     pub(super) fn force(&mut self, work: Work, consumer_id: i64, scene: &mut Scene<'_>) -> Vec<u8> {
         scene.counters.hit("core_out.force_delivery");
         let force = ForceDelivery {
@@ -210,7 +210,7 @@ impl Client {
         bytes
     }
 
-    /// Acknowledges what is at `index` of what a consumer holds, and by its mode everything before it.
+    /// Acknowledges the consumer's delivery at `index` and, in cumulative mode, all before it.
     pub(super) fn acknowledge(
         &mut self,
         work: Work,
@@ -265,7 +265,7 @@ impl Client {
         self.packet(Work::Transacted, &Packet::Commit(commit))
     }
 
-    /// The session has stopped: its transaction is undone.
+    /// Rolls the local transaction back, now that the session has stopped.
     pub(super) fn rollback_now(&mut self, scene: &mut Scene<'_>) -> Vec<u8> {
         self.give_back(Work::Transacted, scene);
         let session = self.session_mut(Work::Transacted);
@@ -279,13 +279,13 @@ impl Client {
         self.packet(Work::Transacted, &Packet::Rollback(rollback))
     }
 
-    /// A session clears its buffers: the broker is to have what was in them.
+    /// Clears the buffers of the session's consumers; the broker requeues those messages.
     pub(super) fn give_back(&mut self, work: Work, scene: &mut Scene<'_>) {
         for consumer in self.session_mut(work).consumers.values_mut() {
             let uids = consumer.unanswered.drain(..).map(|(uid, _)| uid);
             let uids: Vec<Uid> = uids.collect();
             scene.model.given_back(consumer.id, &uids);
-            // What is left of a large message belongs to nothing.
+            // The remaining chunks of a large message are ignored.
             consumer.incoming = None;
         }
     }

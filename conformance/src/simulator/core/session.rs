@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! One session of a client: its consumers, and what it waits for.
+//! The state of one session of a simulated Core client: its consumers and its outstanding requests.
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -10,14 +10,14 @@ use super::browse::Browser;
 use super::tally::Tally;
 use crate::simulator::model::{AckMode, SubscriptionId, TransactionNumber, Uid};
 
-/// What a session is for, and its place among those of its client.
+/// The transaction mode of a session. A client has one session of each.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Work {
-    /// Everything counts at once.
+    /// Sends and acknowledgements are committed automatically.
     Auto,
-    /// Everything is part of its transaction.
+    /// They belong to a local transaction.
     Transacted,
-    /// Everything is part of the branch it is at work on.
+    /// They belong to the current XA branch.
     Xa,
 }
 
@@ -34,16 +34,16 @@ impl Work {
     }
 }
 
-/// What an answer stands for.
+/// The request that a response answers.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Expected {
     Sent(Uid),
     Acknowledged(SubscriptionId, Vec<Uid>),
     Committed(TransactionNumber),
-    /// Nothing comes any more; then what was begun goes on.
+    /// The session has stopped, so the rollback can proceed.
     Stopped,
     RolledBack,
-    /// The answer to a consumer's beginning.
+    /// The creation of this consumer.
     Consumes(i64),
     /// A consumer is closed.
     Unsubscribed(i64),
@@ -52,23 +52,23 @@ pub(super) enum Expected {
     Closed,
 }
 
-/// A consumer.
+/// A Core consumer of the client.
 #[derive(Debug)]
 pub(super) struct Consumer {
     pub id: SubscriptionId,
     pub mode: AckMode,
-    /// It gives back the credit for what it has read.
+    /// It uses flow control, and returns credit for each frame.
     pub has_window: bool,
     pub closed: bool,
-    /// Its beginning has been answered: before that its client waits for nothing else.
+    /// The broker has confirmed its creation.
     pub is_open: bool,
-    /// What was delivered and not acknowledged, oldest first, with the broker's number for it.
+    /// Unacknowledged deliveries, oldest first, each with the broker's message id.
     pub unanswered: Vec<(Uid, i64)>,
-    /// A large message that is coming.
+    /// A large message that is partly received.
     pub incoming: Option<Incoming>,
 }
 
-/// A large message of which parts are still to come.
+/// A large message that is partly received.
 #[derive(Debug)]
 pub(super) struct Incoming {
     pub head: Head,
@@ -76,27 +76,27 @@ pub(super) struct Incoming {
     pub body: BytesMut,
 }
 
-/// One session.
+/// A Core session of the client.
 #[derive(Debug, Default)]
 pub(super) struct Session {
     pub consumers: BTreeMap<i64, Consumer>,
     pub last_consumer: i64,
-    /// With the correlation that the answer has, if it has one.
+    /// Outstanding requests, each with its correlation id if it has one.
     pub expected: VecDeque<(Option<i64>, Expected)>,
-    /// What is done now belongs to this.
+    /// The current local transaction or XA branch.
     pub transaction: Option<TransactionNumber>,
-    /// It is told to stop, undoes something, and is started again: until then it does nothing else.
+    /// It is stopping, rolling back or restarting, and does nothing else.
     pub is_busy: bool,
-    /// Large messages of which parts are still to come, whatever has become of their consumers since.
+    /// Large messages that are partly received, even if their consumer has closed since.
     pub unfinished: BTreeMap<i64, Uid>,
-    /// What it looks at without taking it.
+    /// Its browsers, by consumer id.
     pub browsers: BTreeMap<i64, Browser>,
-    /// How it goes on over another link.
+    /// The state for reattaching.
     pub tally: Tally,
 }
 
 impl Session {
-    /// What the answer with this correlation, or the next one without, stands for.
+    /// Removes the request with this correlation id, or the oldest one without.
     pub fn take(&mut self, correlation: Option<i64>) -> Option<Expected> {
         let mut expected = self.expected.iter();
         let at = expected.position(|(of, _)| *of == correlation)?;
@@ -111,13 +111,13 @@ impl Session {
         })
     }
 
-    /// Deliveries that wait for a word of it.
+    /// The number of unacknowledged deliveries.
     pub fn holds(&self) -> usize {
         let consumers = self.consumers.values();
         consumers.map(|consumer| consumer.unanswered.len()).sum()
     }
 
-    /// A consumer's beginning is not answered: until then clients say nothing else in the session.
+    /// Whether a consumer's creation is unconfirmed. Clients send nothing else in the session until then.
     pub fn is_beginning(&self) -> bool {
         let mut expected = self.expected.iter();
         expected.any(|(_, it)| matches!(it, Expected::Consumes(_)))

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What is consumed from: queues, and subscriptions to the topic, which are queues of their own.
+//! The queues that the Core client creates and deletes, subscription queues included.
 
 use hind_core::codec::packet::queue::{
     CreateQueue, CreateSharedQueue, DeleteQueue, QueueDetails, QueueOptions,
@@ -15,7 +15,7 @@ use crate::simulator::model::{Kind, PlaceId, TOPIC};
 const SHARED: [&str; 2] = ["team.first", "team.second"];
 
 impl Client {
-    /// A subscription to the topic: shared, durable and its own, or one that goes with its session.
+    /// Chooses a subscription to the topic: shared, durable or temporary.
     pub(super) fn subscription(&self, scene: &mut Scene<'_>) -> PlaceId {
         let name = match scene.random.below(10) {
             0..5 => scene.random.pick(&SHARED).to_owned(),
@@ -31,7 +31,7 @@ impl Client {
             .unwrap_or_else(|| scene.model.new_place(name, TOPIC, Kind::Durable))
     }
 
-    /// Whether nobody but this client's only consumer of it consumes from the place.
+    /// Whether the place is an unshared durable subscription with exactly one consumer of this client.
     pub(super) fn may_delete(&self, place: PlaceId, scene: &Scene<'_>) -> bool {
         let of = &scene.model.places[place.0];
         let consumers = self.sessions.iter().flat_map(|it| it.consumers.values());
@@ -40,7 +40,7 @@ impl Client {
         of.kind == Kind::Durable && !SHARED.contains(&&*of.name) && count == 1
     }
 
-    /// As JMS clients do before they consume: nothing happens if it is there.
+    /// Creates the queue if it is missing, as JMS clients do before they consume.
     pub(super) fn create_queue(
         &mut self,
         work: Work,
@@ -102,7 +102,7 @@ impl Client {
     }
 }
 
-/// What the broker calls a place.
+/// The name of a place's queue.
 pub(super) fn queue_name(place: PlaceId, scene: &Scene<'_>) -> String {
     let of = &scene.model.places[place.0];
     match of.kind {

@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a session needs to go on over another link, counted apart from the broker's own code.
+//! The packet counters and the resend cache that a session needs to reattach. They share no code with the broker's.
 
 use std::collections::VecDeque;
 
 use super::broken;
 use crate::simulator::check::Violation;
 
-/// Packets that count, on their way to and from the broker.
+/// Counts a session's confirmable packets, and keeps the sent ones until the broker confirms them.
 #[derive(Debug, Default)]
 pub(super) struct Tally {
-    /// How many have come.
+    /// Packets received.
     received: i32,
-    /// How many of those the broker has been told of.
+    /// Received packets that the client has confirmed.
     told: i32,
-    /// How many the broker is known to have.
+    /// Sent packets that the broker has confirmed.
     confirmed: i32,
-    /// Those behind them, to be said again.
+    /// Sent packets that it has not confirmed.
     kept: VecDeque<Vec<u8>>,
 }
 
@@ -30,18 +30,18 @@ impl Tally {
         self.received += 1;
     }
 
-    /// The number of the last one that has come; −1: none.
+    /// The command id of the last packet received; −1: none.
     pub fn last(&self) -> i32 {
         self.received - 1
     }
 
-    /// The same, to be told to the broker, if it does not know.
+    /// The command id to confirm, if packets have arrived since the last confirmation.
     pub fn news(&mut self) -> Option<i32> {
         let is_news = std::mem::replace(&mut self.told, self.received) != self.received;
         is_news.then_some(self.last())
     }
 
-    /// The broker says that it has everything up to that number.
+    /// Drops the packets up to the command id `last`, which the broker has confirmed.
     ///
     /// # Errors
     /// It was never sent, or it knew of more before.
@@ -58,7 +58,7 @@ impl Tally {
         Ok(())
     }
 
-    /// What the broker has not received.
+    /// The unconfirmed packets, to be resent.
     pub fn again(&self) -> Vec<u8> {
         self.kept.iter().flatten().copied().collect()
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What clients of Core do next.
+//! The random workload of the Core clients.
 
 use super::branch::Progress;
 use super::client::{Client, ClientOutput};
@@ -8,12 +8,12 @@ use crate::simulator::client::Scene;
 use crate::simulator::clock;
 use crate::simulator::model::{PlaceId, QUEUES, RETRIED, Sending, Shade};
 
-/// Messages nobody has dealt with above which producers hold back.
+/// The backlog, in messages, above which producers slow down.
 const BACKLOG_MAX: usize = 300;
 /// Branches that a client has at the same time.
 const BRANCHES_MAX: usize = 4;
 
-/// One thing a client may do.
+/// An action that the workload can choose.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Act {
     Send,
@@ -32,7 +32,7 @@ enum Act {
     Break,
 }
 
-/// A connected client does one thing.
+/// Performs one random action of a connected client.
 pub fn step(client: &mut Client, scene: &mut Scene<'_>) -> ClientOutput {
     let work = scene.random.pick(&Work::ALL);
     let bytes = match choose(client, work, scene) {
@@ -82,7 +82,7 @@ pub fn step(client: &mut Client, scene: &mut Scene<'_>) -> ClientOutput {
     }
 }
 
-/// One that is not consumed from without acknowledgements.
+/// Any queue except the one that is consumed without acknowledgements.
 fn queue(scene: &mut Scene<'_>) -> PlaceId {
     PlaceId(scene.random.index(QUEUES.len() - 1))
 }
@@ -100,7 +100,7 @@ fn choose(client: &Client, work: Work, scene: &mut Scene<'_>) -> Act {
     let full = scene.model.backlog() > BACKLOG_MAX;
     let open = session.open().len();
     let consumers = session.consumers.len();
-    // Outside of its branches a session for them does nothing but listen.
+    // Outside a branch, the XA session only receives.
     let works = work != Work::Xa || session.transaction.is_some() && client.asked.is_none();
     let manages = work == Work::Xa && client.may_manage() && !client.recovers;
     let transacted = work == Work::Transacted && session.transaction.is_some();
@@ -147,7 +147,7 @@ fn choose(client: &Client, work: Work, scene: &mut Scene<'_>) -> Act {
         (4, Act::Ping),
         (when(ends && may_leave, 1), Act::Leave),
         (when(ends, 1), Act::Break),
-        // Sessions that go on over another link lose nothing by it.
+        // Sessions that reattach lose nothing by a break.
         (when(client.window.is_some(), 2), Act::Break),
     ])
 }
@@ -193,7 +193,7 @@ fn acknowledge(client: &mut Client, work: Work, scene: &mut Scene<'_>) -> Vec<u8
     client.acknowledge(work, consumer, index, scene)
 }
 
-/// A client ends what is open, branches included, and leaves.
+/// Completes the client's open work, XA branches included, and then closes.
 pub fn end(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
     let is_busy = |session: &Session| session.is_busy || session.is_beginning();
     let busy = client.recovers || client.sessions.iter().any(is_busy);

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The side of the simulated disk that holds pages and the bodies of large messages: requests are carried out in order
-//! among themselves, one at a time, and beside the journal's.
+//! The part of the simulated disk that holds page files and large-message files. It executes its requests in order, one
+//! at a time, and independently of the journal's.
 //!
-//! It promises no more than the real one: until a file is sealed a power loss leaves of it what it likes, its name
-//! included; a deleted file may be back, whatever is in it, and one that was set aside may have its old name again.
+//! It guarantees no more than the real disk. Until a file is sealed, a power loss may leave any part of it, or not even
+//! its name. A deleted file may reappear with any content, and one that was set aside may get its old name back.
 
 mod damage;
 mod deed;
@@ -21,7 +21,7 @@ use super::file::{File, Losses, SECTOR, Survival};
 use super::{Crash, Disk};
 use crate::simulator::random::Random;
 
-/// Which file.
+/// Identifies a page file or a large-message file.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Name {
     /// That of a page.
@@ -43,7 +43,7 @@ pub struct Bulk {
     /// The first request of the node that breaks its side of the contract, if there was one.
     pub(super) breach: Option<String>,
     damage: Vec<Damage>,
-    /// What was in files before they were damaged, until somebody asks.
+    /// The former content of damaged files, until [`Bulk::take_before_damage`] collects it.
     before_damage: Vec<(Name, Vec<u8>)>,
     random: Random,
 }
@@ -52,7 +52,7 @@ pub struct Bulk {
 struct Entry {
     file: File,
     sealed: bool,
-    /// Sealed by the process that runs: another one, whose log does not say so, begins the file anew.
+    /// Sealed by the running process. A later process whose journal lacks the seal may rewrite the file.
     finished: bool,
     aside: bool,
 }
@@ -71,13 +71,12 @@ struct Operation {
 }
 
 impl Disk {
-    /// Begins the next operation about pages or large messages if none is under way, and says how long it takes in
-    /// nanoseconds.
+    /// Begins the next page or large-message operation if none is running, and returns its duration in nanoseconds.
     pub fn begin_bulk(&mut self) -> Option<u64> {
         self.bulk.begin(&mut self.armed)
     }
 
-    /// Ends the operation about pages or large messages under way and says what became of it.
+    /// Ends the running page or large-message operation and returns its completions.
     pub fn finish_bulk(&mut self) -> Vec<Completion> {
         let done = self.bulk.finish(&mut self.armed);
         if self.breach.is_none() {
@@ -107,7 +106,7 @@ impl Bulk {
         self.queue.push_back(request);
     }
 
-    /// Begins the next operation if none is under way, and says how long it takes in nanoseconds.
+    /// Begins the next operation if none is running, and returns its duration in nanoseconds.
     pub(super) fn begin(&mut self, armed: &mut Armed) -> Option<u64> {
         if self.operation.is_some() || self.failed {
             return None;
@@ -138,7 +137,7 @@ impl Bulk {
         Some(slow + self.random.between(low, high))
     }
 
-    /// Ends the operation under way and says what became of it.
+    /// Ends the running operation and returns its completion.
     pub(super) fn finish(&mut self, armed: &mut Armed) -> Option<Completion> {
         let operation = self.operation.take()?;
         let Some(fault) = operation.fails else {
@@ -378,7 +377,7 @@ impl Bulk {
         }
     }
 
-    /// What a crash leaves of the operation it meets.
+    /// Applies the partial effect of an operation that a crash interrupts.
     fn leave_half_done(&mut self, request: &Request) {
         let begun = self.random.chance(50);
         match Deed::from(request) {

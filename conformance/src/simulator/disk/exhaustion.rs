@@ -8,7 +8,7 @@ use hind_engine::storage::request::{LargeRequest, PageRequest, Request};
 
 use crate::simulator::random::Random;
 
-/// What has run out.
+/// The resource that is exhausted.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Resource {
     /// ENOSPC.

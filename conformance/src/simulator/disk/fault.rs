@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What can go wrong with a disk, and the switchboard that says when.
+//! The kinds of disk fault, and the queue of faults that wait for an operation.
 
 use std::fmt;
 
@@ -10,14 +10,14 @@ use super::exhaustion::{RequestKind, Resource};
 use super::file::Losses;
 use crate::simulator::counters::Counters;
 
-/// A kind of fault.
+/// A kind of disk fault.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Fault {
     /// One operation takes hundreds of milliseconds.
     Slow,
     /// A write fails: some of it was written.
     FailedWrite,
-    /// A sync fails: everything is written, nothing synced, and nobody may believe a later sync (fsyncgate).
+    /// A sync fails: everything is written, nothing is synced, and a later sync proves nothing (fsyncgate).
     FailedSync,
     /// A read fails while the broker starts.
     FailedRead,
@@ -25,19 +25,19 @@ pub enum Fault {
     Full,
     /// ENOSPC or EMFILE at the next request of this kind.
     Exhausted(Resource, RequestKind),
-    /// The disk is fuller than the broker's settings allow, and says so before anything fails.
+    /// The disk exceeds the broker's usage limit, which is reported before any request fails.
     NearlyFull,
-    /// One bit of what was synced long ago turns while the broker is down.
+    /// One bit of synced data flips while the broker is down.
     BitFlip,
-    /// The power goes while a write is under way.
+    /// Power fails during a write.
     Torn,
-    /// One bit of a sealed page has turned when it is read.
+    /// One bit of a sealed page is flipped when it is read.
     PageFlipped,
     /// A sealed page has been cut short when it is read.
     PageCut,
     /// A sealed page cannot be read, this once.
     PageUnreadable,
-    /// One bit of the body of a large message has turned when it is read.
+    /// One bit of a large-message file is flipped when it is read.
     BodyFlipped,
     /// The body of a large message has been cut short when it is read.
     BodyCut,
@@ -109,21 +109,21 @@ impl fmt::Display for Fault {
     }
 }
 
-/// Faults that wait for the operation they spoil, and the count of those that have.
+/// The faults that wait for a matching operation, and counters of those that have occurred.
 #[derive(Clone, Default, Debug)]
 pub struct Armed {
     waiting: Vec<Fault>,
-    /// What was hit.
+    /// The faults that have occurred.
     pub hits: Counters,
 }
 
 impl Armed {
-    /// The next operation of the right kind meets this fault.
+    /// Makes the next matching operation fail with this fault.
     pub fn arm(&mut self, fault: Fault) {
         self.waiting.push(fault);
     }
 
-    /// Takes back every fault that has not been met.
+    /// Cancels every fault that has not occurred.
     pub fn disarm(&mut self) {
         self.waiting.clear();
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! One simulated file: what is on the platter, and what was written but not synced.
+//! A simulated file: its durable content, and the writes that are not yet synced.
 
 use bytes::Bytes;
 
@@ -8,7 +8,7 @@ use crate::simulator::random::Random;
 /// What the device writes as one: a sector is old or new after a power loss, never a mixture.
 pub const SECTOR: usize = 512;
 
-/// One journal file.
+/// A file whose unsynced writes a power loss can undo or tear.
 #[derive(Clone, Debug)]
 pub struct File {
     durable: Vec<u8>,

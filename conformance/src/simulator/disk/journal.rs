@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The log's bytes, read independently of the broker (by `engine/src/storage/FORMAT.md`): to count what was written, to
-//! find a bit whose damage must be noticed, and to plant bugs.
+//! A reader of journal segments that follows `engine/src/storage/FORMAT.md` and shares no code with the broker's. It
+//! counts records, finds bits whose damage recovery must detect, and plants bugs.
 
 use std::ops::Range;
 
@@ -80,7 +80,7 @@ impl Record {
     }
 }
 
-/// What a segment's header says.
+/// The fields of a segment's header that the simulator needs.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Header {
     /// The position of its first record.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What happens to a data directory while its broker is down: a file is damaged, deleted or replaced by an old one.
+//! Faults in the data directory of a stopped broker: a file is damaged, deleted or replaced by an old one.
 
 use hind_engine::storage::Manifest;
 use hind_engine::storage::request::Segment;
@@ -8,7 +8,7 @@ use hind_ha::identity::NodeState;
 use super::{Disk, journal};
 use crate::simulator::random::Random;
 
-/// One such fault.
+/// A kind of damage to a data directory.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Loss {
     /// A bit of a segment is flipped.

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The simulated disk: carries out the same requests as the real one, on virtual time, and fails in every way a disk can.
+//! The simulated disk: executes the same requests as the real one, in virtual time and with injected faults.
 //!
 //! It keeps apart what was *written* (a process that restarts reads it, a power loss may undo it) and what was *synced*
 //! (only a bit flip changes it). Requests are carried out in order, one operation at a time; all batches that wait are
 //! taken together and share one sync. Recycled files keep their old content behind what is written over it, and a
 //! directory change (create, release) is undone by a power loss unless a later sync covered it.
 //!
-//! Pages and large messages are another matter, with an order of their own: see [`bulk`].
+//! Page files and large-message files have a request queue of their own: see [`bulk`].
 //!
-//! The disk also holds the node to its side of the contract: a request that breaks it is answered as the real disk does
-//! (one table of expectations is run against both), and remembered as a [breach](Disk::breach).
+//! The disk also checks the node's side of the contract. A request that breaks it is answered as by the real disk (one
+//! table of expectations is run against both), and recorded as a [breach](Disk::breach).
 
 pub mod bulk;
 pub mod exhaustion;
@@ -80,7 +80,7 @@ enum Change {
     Released(Segment, File),
 }
 
-/// What the disk is doing.
+/// The running operation, and the fault that it will meet.
 #[derive(Clone, Debug)]
 struct Operation {
     what: What,
@@ -130,7 +130,7 @@ impl Disk {
         }
     }
 
-    /// Begins the next operation if none is under way, and says how long it takes in nanoseconds.
+    /// Begins the next operation if none is running, and returns its duration in nanoseconds.
     pub fn begin(&mut self) -> Option<u64> {
         if self.operation.is_some() || self.failed {
             return None;
@@ -150,7 +150,7 @@ impl Disk {
         Some(duration)
     }
 
-    /// Ends the operation under way and says what became of it.
+    /// Ends the running operation and returns its completions.
     pub fn finish(&mut self) -> Vec<Completion> {
         let Some(operation) = self.operation.take() else {
             return Vec::new();
@@ -170,7 +170,7 @@ impl Disk {
         self.execute(operation.what)
     }
 
-    /// Carries an operation out, or breaks down over it.
+    /// Executes an operation. An impossible request fails the disk and is recorded as a breach.
     fn execute(&mut self, what: What) -> Vec<Completion> {
         let done = match what {
             What::Group(group) => self.finish_group(group),
@@ -188,7 +188,7 @@ impl Disk {
         })
     }
 
-    /// Does everything it was asked, as far as nothing fails; nobody hears the answers.
+    /// Executes all queued requests until one fails, and discards the completions.
     pub fn finish_all(&mut self) {
         while self.begin().is_some() || self.operation.is_some() {
             self.finish();
@@ -462,7 +462,7 @@ impl Disk {
         }
     }
 
-    /// Writes what can be written of a batch nobody will get an answer to.
+    /// Writes a batch that will get no completion.
     fn write_some(&mut self, batch: Batch) {
         if let Err(impossible) = self.write(batch) {
             self.breach.get_or_insert(impossible);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the journal's files are after the power has gone.
+//! The effect of a power loss on the journal's files.
 
 use super::file::{Losses, Survival};
 use super::{Change, Disk};

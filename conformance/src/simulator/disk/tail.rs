@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The end of the log is copied away, and cut; and what a process that dies over it leaves.
+//! Setting aside and truncating the journal's tail, and what a crash during these operations leaves.
 
 use hind_engine::storage::request::{Completion, Request, Segment};
 

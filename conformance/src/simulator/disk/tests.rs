@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The contract every disk keeps, the real one's table; and what only this one can do: what a crash leaves.
+//! Runs the disk contract against the simulated disk, and tests what its crashes leave.
 
 use hind_acceptors::disk::contract::{self, Subject};
 use hind_engine::storage::request::Write;

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! One message on one place.
+//! The model's record of one message on one queue.
 
 use super::{Model, PlaceId, SubscriptionId, TransactionNumber, Uid};
 
-/// What is known of a message on one place.
+/// What the clients know of a message on one place.
 #[derive(Clone, Debug)]
 pub struct Copy {
-    /// Where.
+    /// The queue that holds the copy.
     pub place: PlaceId,
     /// The place certainly existed when the message was sent, so the message has to be there.
     pub required: bool,
@@ -22,20 +22,19 @@ pub struct Copy {
     pub failed_epoch: Option<u32>,
     /// How often it has failed since that crash.
     pub failures_in_epoch: u32,
-    /// Whether a client has said that it can never be dealt with.
+    /// Whether a client has rejected it.
     pub condemned: Condemned,
     /// A page it may have been in was damaged.
     pub damaged: bool,
     /// How it left the place other than by an acknowledgement.
     pub end: Option<End>,
-    /// How many brokers had ended when it was found there.
+    /// The crash count when it was found at the dead letter or expiry address.
     pub end_epoch: u32,
-    /// Somebody had acknowledged it when it came again, which is nothing bad where two brokers have served: when they meet it
-    /// is gone.
+    /// It was acknowledged before it was redelivered. That is allowed after a split brain, and the merge removes it.
     pub over_before: bool,
 }
 
-/// How far an acknowledgement has got.
+/// The state of an acknowledgement.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Ack {
     /// Not asked for.
@@ -48,14 +47,14 @@ pub enum Ack {
     Durable,
 }
 
-/// Whether a message becomes a dead letter at once.
+/// Whether a client has rejected a message, which dead-letters it at once.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Condemned {
-    /// Nobody has asked for that.
+    /// No client has rejected it.
     No,
-    /// It may have.
+    /// The rejection was sent.
     Perhaps,
-    /// It has.
+    /// The rejection was confirmed.
     Certainly,
 }
 
@@ -69,7 +68,7 @@ pub enum End {
 }
 
 impl Copy {
-    /// A copy nobody has seen yet.
+    /// A copy that has not been delivered yet.
     pub fn new(place: PlaceId, required: bool) -> Self {
         Self {
             place,
@@ -88,20 +87,20 @@ impl Copy {
         }
     }
 
-    /// Somebody has dealt with it, or may have.
+    /// Whether it was, or may have been, acknowledged, dead-lettered or expired.
     pub fn is_over(&self) -> bool {
         self.ack != Ack::None || self.end.is_some() || self.over_before
     }
 }
 
 impl Model {
-    /// A client is about to say that a message can never be dealt with.
+    /// A client is about to reject a message.
     pub fn condemning(&mut self, subscription: SubscriptionId, uid: Uid) {
         self.rejecting(subscription, &[uid]);
         self.condemn(subscription, uid, Condemned::Perhaps);
     }
 
-    /// The broker has confirmed that.
+    /// The broker has confirmed the rejection.
     pub fn condemned(&mut self, subscription: SubscriptionId, uid: Uid) {
         self.condemn(subscription, uid, Condemned::Certainly);
     }

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What ends with a broker.
+//! The model's bookkeeping when a broker crashes or stops.
 
 use super::{ConnectionNumber, Fate, Model};
 
 impl Model {
-    /// The broker has ended, in order or not: whatever was not durable is in doubt.
-    /// Connections that lead `elsewhere` go on: the other broker may serve by the time that it hears them.
+    /// The broker has crashed or stopped: whatever was not durable is in doubt. The connections in `elsewhere`
+    /// continue, because their broker may be active by the time it reads them.
     pub fn crashed(&mut self, elsewhere: &[ConnectionNumber]) {
         let all = (0..self.connections.len()).map(ConnectionNumber);
         for connection in all.filter(|it| !elsewhere.contains(it)) {
@@ -17,7 +17,7 @@ impl Model {
         self.volatile.clear();
     }
 
-    /// One of two brokers that served has ended, and these connections with it.
+    /// One of two active brokers has ended, and these connections with it.
     pub fn one_crashed(&mut self, connections: impl Iterator<Item = ConnectionNumber>) {
         for connection in connections {
             self.ended(connection, false);

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! One message, as its producer knows it.
+//! The model's record of one message.
 
 use std::fmt;
 
 use super::{ConnectionNumber, Copy, Model, PlaceId, TransactionNumber};
 use crate::simulator::random::Random;
 
-/// The number a producer writes into the message itself, so that it is known wherever it turns up.
+/// The number that a producer writes into a message, which identifies it in every protocol.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Uid(pub usize);
 
@@ -16,7 +16,7 @@ impl fmt::Display for Uid {
     }
 }
 
-/// What selectors look at.
+/// The value of the message property that selectors test.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Shade {
     /// Half of the messages.
@@ -34,7 +34,7 @@ impl fmt::Display for Shade {
     }
 }
 
-/// What a producer asks for.
+/// The destination, headers and size with which a producer sends a message.
 #[derive(Clone, Debug)]
 pub struct Sending {
     /// The queue; `None` is the topic.
@@ -58,7 +58,8 @@ pub struct Sending {
 }
 
 impl Sending {
-    /// Any message that goes there, still without a body. `may_retry`: it may be sent again, and then needs a duplicate id.
+    /// Random headers for a message to this place, with size 0. With `may_retry`, it may get a duplicate id so that it
+    /// can be resent.
     pub fn any(
         (place, persistent, transaction): (Option<PlaceId>, bool, Option<TransactionNumber>),
         may_retry: bool,
@@ -83,7 +84,7 @@ impl Sending {
     }
 }
 
-/// What is known of a message's arrival at the broker.
+/// Whether the broker has a message, as far as its producer knows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Fate {
     /// Sent on a connection that still lives: it will be there.
@@ -98,26 +99,26 @@ pub enum Fate {
     Never,
 }
 
-/// One message.
+/// A message that a client has sent, with everything that the clients know of it.
 #[derive(Clone, Debug)]
 pub struct Message {
-    /// Who sent it.
+    /// The producer's connection.
     pub connection: ConnectionNumber,
-    /// In which of its sessions: what one says may overtake another when they go on over a new link.
+    /// The producer's session. After a reattach, one session may overtake another.
     pub session: usize,
-    /// What was asked for.
+    /// Its destination, headers and size.
     pub sending: Sending,
-    /// What became of that.
+    /// Whether the broker has it.
     pub fate: Fate,
-    /// Its place among the messages of all producers; for one connection that is the order it may count on.
+    /// Its position among the messages of all producers. The order is guaranteed within one connection.
     pub order: u64,
     /// Sent more than once with its duplicate id: its place in the order is that of one of the sends.
     pub retried: bool,
     /// How many sends with a duplicate id there had been, this one included.
     pub duplicate_number: usize,
-    /// Sent over MQTT, which has no words for some of what was asked for.
+    /// Sent over MQTT, which cannot carry all of the headers.
     pub of_mqtt: bool,
-    /// Sent over AMQP: those who receive it by the same get the very bytes.
+    /// Sent over AMQP, so AMQP consumers must receive the same bytes.
     pub of_amqp: bool,
     /// Sent again without a duplicate id: it may come twice.
     pub doubled: bool,
@@ -146,12 +147,12 @@ impl Message {
         }
     }
 
-    /// Among which messages it keeps its order: those of its producer's session with its priority.
+    /// The key within which its order is guaranteed: connection, session and priority.
     pub fn producer(&self) -> (ConnectionNumber, usize, u8) {
         (self.connection, self.session, self.sending.priority)
     }
 
-    /// Whether anybody has seen it anywhere.
+    /// Whether any client has received it.
     pub fn was_seen(&self) -> bool {
         self.copies
             .iter()
@@ -204,7 +205,7 @@ impl Model {
         }
     }
 
-    /// The broker's word on a message will not be heard any more: a full address may have refused it.
+    /// The outcome of a message will never arrive; a full address may have refused it.
     pub fn unheard(&mut self, uid: Uid) {
         if self.messages[uid.0].fate == Fate::Pending && self.may_be_refused(uid) {
             self.messages[uid.0].fate = Fate::Doubtful;
@@ -212,7 +213,7 @@ impl Model {
         }
     }
 
-    /// Whether what is seen of a message may be another one than before: it was sent twice, or two brokers have had it.
+    /// Whether a delivery may be a legitimate duplicate: the message was sent twice, or two brokers have had it.
     pub fn may_be_another(&self, uid: Uid) -> bool {
         self.messages[uid.0].doubled || self.forked
     }

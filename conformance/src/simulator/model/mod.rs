@@ -1,9 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The tiny reference broker: not a second broker, but what every client knows it may count on.
+//! The reference model: what the clients know, and may therefore rely on. It is not a second broker.
 //!
-//! It keeps *facts* (what was asked, what was confirmed, what was seen, what broke) for every message on every place
-//! it may be. The checks under [`super::check`] turn facts into promises kept or broken. What cannot be known (a
-//! send whose receipt never came) is kept as doubt: both outcomes are allowed then, but only consistent ones.
+//! For every message and every queue that may hold it (a [`Place`]), the model records what was requested, confirmed
+//! and received. The checks in [`super::check`] compare these facts with the broker's guarantees. What cannot be known,
+//! such as a send whose receipt never came, is recorded as doubtful: both outcomes are allowed, but only consistent
+//! ones.
 
 mod copy;
 mod crash;
@@ -44,7 +45,7 @@ pub const EXPIRED: &str = "ExpiryQueue";
 /// How often a message is tried before it is a dead letter.
 pub const ATTEMPTS_MAX: u32 = 3;
 
-/// Everything that is known.
+/// The messages, queues, subscriptions and transactions of a run, as its clients know them.
 #[derive(Clone, Debug, Default)]
 pub struct Model {
     /// By [`Uid`].
@@ -55,15 +56,15 @@ pub struct Model {
     pub subscriptions: Vec<Subscription>,
     /// By [`TransactionNumber`].
     pub transactions: Vec<Transaction>,
-    /// What the broker may forget or refuse.
+    /// The limits that allow the broker to drop or refuse messages.
     pub limits: Option<Limits>,
     connections: Vec<Connection>,
     /// How often the broker has crashed or stopped.
     pub crashes: u32,
-    /// What clients are told waits for another broker, too.
+    /// Confirmations also wait for a replica.
     pub replicated: bool,
-    /// Two brokers have served at the same time. From then on a message may come twice, out of order, and late, and
-    /// subscriptions of a topic may miss some; whatever was confirmed still has to come.
+    /// A split brain has happened. From then on a message may arrive twice, out of order or late, and topic
+    /// subscriptions may miss some. Confirmed messages must still arrive.
     pub forked: bool,
     pending: BTreeSet<Uid>,
     volatile: Vec<Uid>,
@@ -215,8 +216,8 @@ impl Model {
         }
     }
 
-    /// A message has arrived at a subscription of a live connection. Says whether the client is to deal with it; what
-    /// comes for a subscription already given up is not its business.
+    /// Checks and records a delivery on a live connection. Returns whether the client must settle it, which it need not
+    /// if the subscription is already closing.
     ///
     /// # Errors
     /// The broker broke a promise by it.
@@ -256,8 +257,8 @@ impl Model {
         Ok(true)
     }
 
-    /// A message was found where its broker puts those it has given up, `place` being where it was before. Says
-    /// nothing about places only the broker knows.
+    /// Checks and records a message that was found at the dead letter or expiry address. `place` is its original queue,
+    /// if the model knows that.
     ///
     /// # Errors
     /// The broker broke a promise by it.
@@ -322,7 +323,7 @@ impl Model {
         }
     }
 
-    /// A connection has ended (cut, closed by the broker, or given up by the client after an orderly goodbye).
+    /// A connection has ended: cut, closed by the broker, or closed in order by the client.
     pub fn ended(&mut self, connection: ConnectionNumber, orderly: bool) {
         if !std::mem::replace(&mut self.connections[connection.0].live, false) {
             return;
@@ -342,7 +343,7 @@ impl Model {
         }
     }
 
-    /// The broker has answered something with ERROR that was right to ask for: what was said behind it came to nothing.
+    /// The broker has refused a valid frame with ERROR, so the frames after it may not have been executed.
     pub fn cut_short(&mut self, connection: ConnectionNumber) {
         self.doubt(|message| message.connection == connection);
     }
@@ -392,7 +393,7 @@ impl Model {
         }
     }
 
-    /// How many messages nobody has acknowledged yet, about: counted anew with every 32nd question.
+    /// The approximate number of unacknowledged messages; recounted at every 32nd call.
     pub fn backlog(&mut self) -> usize {
         self.backlog_asked += 1;
         if self.backlog_asked >= 32 {

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A place messages wait at: a queue, or a subscription's queue on the topic.
+//! The model's record of one queue: an anycast queue, or the queue of a topic subscription.
 
 use super::Model;
 
-/// The number of a place.
+/// The index of a [`Place`] in the model.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct PlaceId(pub usize);
 
-/// What kind of place.
+/// The kind of queue that a [`Place`] stands for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {
     /// An anycast queue, made when first used.
@@ -18,24 +18,24 @@ pub enum Kind {
     Temporary,
 }
 
-/// One place.
+/// A queue as the model tracks it. A durable subscription that is deleted and created again is a new place.
 #[derive(Clone, Debug)]
 pub struct Place {
     /// The queue's name; of a temporary one only the broker knows it.
     pub name: String,
     /// The address it is bound to; that of a subscription may be a wildcard.
     pub address: &'static str,
-    /// What kind.
+    /// The kind of queue.
     pub kind: Kind,
     /// It certainly exists.
     pub established: bool,
-    /// Its end was asked for: nothing on it is promised any more.
+    /// Its deletion was requested, so its messages may be lost.
     pub deleted: bool,
-    /// The end of one of the same name was asked for over a link that has gone, and not answered: it may still be heard.
+    /// The deletion of a subscription of the same name was sent over a link that has gone, and may still take effect.
     pub haunted: bool,
     /// A consumer was once asked for.
     pub consumed: bool,
-    /// How many consumers of it ended without a goodbye; each may have taken unseen deliveries with it.
+    /// How many of its consumers ended abnormally; each may have caused deliveries that no client saw.
     pub breaks: u32,
     /// How many consumers of it are on their way out.
     pub closing: u32,
@@ -46,7 +46,7 @@ pub struct Place {
 }
 
 impl Place {
-    /// A place nobody knows anything of.
+    /// A place that is not yet known to exist.
     pub fn new(name: String, address: &'static str, kind: Kind) -> Self {
         Self {
             name,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Subscriptions and connections, as the client that made them knows them.
+//! The model's records of subscriptions and connections.
 
 use std::collections::BTreeMap;
 
@@ -8,11 +8,11 @@ use crate::simulator::disk::SLOW_MAX;
 use crate::simulator::network::{DELAY_MAX, SILENT_MAX};
 use crate::simulator::settings::LARGE_FROM;
 
-/// The number of a subscription.
+/// The index of a [`Subscription`] in the model.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct SubscriptionId(pub usize);
 
-/// The number of a connection.
+/// The index of a connection in the model.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct ConnectionNumber(pub usize);
 
@@ -27,22 +27,22 @@ pub enum AckMode {
     Individual,
 }
 
-/// One subscription.
+/// A consumer on a [`Place`], of any protocol except MQTT.
 #[derive(Clone, Debug)]
 pub struct Subscription {
-    /// What it consumes.
+    /// The queue that it consumes from.
     pub place: PlaceId,
-    /// Whose it is.
+    /// Its connection.
     pub connection: ConnectionNumber,
     /// How it acknowledges.
     pub mode: AckMode,
-    /// Takes only these.
+    /// Its selector.
     pub selector: Option<Shade>,
     /// Nothing has ended it yet.
     pub live: bool,
     /// Its end was asked for, and what it held may go back at any moment.
     pub closing: bool,
-    /// What it is given waits for room in a session of AMQP.
+    /// It is an AMQP link, so its deliveries may wait for the session window.
     pub of_amqp: bool,
     /// The last one seen, in its producer's order, by producer, its session and priority.
     pub last: BTreeMap<(ConnectionNumber, usize, u8), u64>,
@@ -69,7 +69,7 @@ impl Subscription {
     }
 }
 
-/// One connection.
+/// A client connection as the model tracks it.
 #[derive(Clone, Debug)]
 pub(super) struct Connection {
     /// Nothing has ended it yet.
@@ -83,7 +83,7 @@ pub(super) struct Connection {
 }
 
 impl Model {
-    /// The broker has certainly let go of what the subscription held.
+    /// The broker has certainly requeued what the subscription held.
     pub fn unsubscribed(&mut self, subscription: SubscriptionId) {
         let place = self.subscriptions[subscription.0].place;
         if std::mem::take(&mut self.subscriptions[subscription.0].closing) {
@@ -92,18 +92,18 @@ impl Model {
         self.disturb(place);
     }
 
-    /// A client takes little at a time, and its broker has to wait for it.
+    /// Notes that a client's small window delays the broker's deliveries.
     pub fn throttled(&mut self, connection: ConnectionNumber, now: u64) {
         self.connections[connection.0].given_large = Some(now);
     }
 
-    /// How long what a subscription is given at `now` may have been under way since the broker let it go, in nanoseconds: a
-    /// slow disk may hold up a large body, and whatever comes behind it.
+    /// The longest time, in nanoseconds, that a delivery arriving at `now` may have been in transit. A slow disk can
+    /// delay a large message and everything behind it.
     pub(super) fn delay_max(&mut self, subscription: SubscriptionId, uid: Uid, now: u64) -> u64 {
         /// What reading a body from a slow disk may take.
         const READING: u64 = SLOW_MAX + 100_000_000;
         if self.replicated && self.subscriptions[subscription.0].of_amqp {
-            // The flow that makes room may stand behind a request that waits for a silent replica.
+            // The flow that opens the window may be queued behind a request that waits for a silent replica.
             return DELAY_MAX + READING + SILENT_MAX;
         }
         let connection = self.subscriptions[subscription.0].connection;

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A transaction, as the client that began it knows it.
+//! The model's record of one transaction, local or XA.
 
 use super::{Ack, ConnectionNumber, Copy, Fate, Model, PlaceId, SubscriptionId, Uid};
 use crate::simulator::check::Violation;
 
-/// The number of a transaction.
+/// The index of a [`Transaction`] in the model.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct TransactionNumber(pub usize);
 
-/// How far it has got.
+/// The state of a transaction, as far as its client knows.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 pub enum Stage {
     /// Nothing of it may be seen.
@@ -26,10 +26,10 @@ pub enum Stage {
     Prepared,
 }
 
-/// One transaction.
+/// The sends and acknowledgements of a transaction, and its state.
 #[derive(Clone, Default, Debug)]
 pub struct Transaction {
-    /// How far it has got.
+    /// Its state.
     pub stage: Stage,
     /// Messages sent in it.
     pub sends: Vec<Uid>,
@@ -39,7 +39,7 @@ pub struct Transaction {
     pub came_again: bool,
     /// How often the broker had ended when COMMIT was last sent.
     pub committed_after: u32,
-    /// It is certainly prepared, or was: it ends as it is told to.
+    /// The broker has confirmed that it is prepared, so only its manager decides its outcome.
     pub is_certain: bool,
 }
 
@@ -98,7 +98,7 @@ impl Model {
         }
     }
 
-    /// The answer to a COMMIT will not be heard any more: a full address may have refused it, as a whole.
+    /// The outcome of a COMMIT will never arrive; a full address may have refused the whole transaction.
     pub fn commit_unheard(&mut self, number: TransactionNumber) {
         if self.may_fail(number) {
             self.doubt(|message| message.sending.transaction == Some(number));
@@ -150,7 +150,7 @@ impl Model {
 }
 
 impl Model {
-    /// A message has come again of which that was asked before.
+    /// Notes a redelivery, which proves that a transaction that acknowledged the message did not commit.
     pub(super) fn came_again(&mut self, uid: Uid, ack: Ack) {
         if let Ack::InTransaction(transaction) = ack
             && !self.may_be_another(uid)
@@ -196,7 +196,7 @@ impl Model {
     pub fn not_prepared(&mut self, number: TransactionNumber) {
         if self.end_branch(number) {
             for (uid, place) in self.transactions[number.0].acknowledges.clone() {
-                // Whether the broker has counted an attempt nobody knows.
+                // It is unknown whether the broker has counted an attempt.
                 self.places[place.0].breaks += 1;
                 let copy = self.copy_mut(uid, place);
                 if copy.ack == Ack::InTransaction(number) {
@@ -219,7 +219,7 @@ impl Model {
         }
     }
 
-    /// Nothing of it will ever be seen. Whether that is news.
+    /// Marks the branch as rolled back. Returns `false` if it already was.
     fn end_branch(&mut self, number: TransactionNumber) -> bool {
         let stage = std::mem::replace(&mut self.transactions[number.0].stage, Stage::Aborted);
         if stage == Stage::Aborted {
@@ -231,7 +231,8 @@ impl Model {
         true
     }
 
-    /// Whether a prepared branch has acknowledged the message, and not been rolled back: nobody else is given it.
+    /// Whether a prepared branch has acknowledged the message and not been rolled back, so that it must not be
+    /// delivered.
     pub fn is_locked(&self, copy: &Copy) -> bool {
         let Ack::InTransaction(number) = copy.ack else {
             return false;
@@ -240,7 +241,7 @@ impl Model {
         transaction.is_certain && transaction.stage != Stage::Aborted
     }
 
-    /// A client has thrown away what it had at hand, and the broker is to have it back.
+    /// A client has discarded its buffered messages, and the broker requeues them.
     pub fn given_back(&mut self, subscription: SubscriptionId, uids: &[Uid]) {
         let place = self.subscriptions[subscription.0].place;
         for uid in uids {

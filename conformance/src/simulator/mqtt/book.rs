@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What clients of MQTT may count on, beyond what the model has for every client: by subscription what has to come, what
-//! is retained, which wills are to be sent.
+//! The MQTT part of the reference model: the messages that each subscription must receive, the retained messages and
+//! the wills.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -15,7 +15,8 @@ use crate::simulator::disk::SLOW_MAX;
 use crate::simulator::model::{Fate, Message, Model, TOPIC, Uid};
 use crate::simulator::network::SILENT_MAX;
 
-/// A family of topics; a client subscribes to each by one filter at most, so that nothing comes twice by right.
+/// A group of topics. A client subscribes to each with at most one filter, so a second copy of a message is always an
+/// error.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Strand {
     /// The topic of the model, where clients of STOMP send and listen as well.
@@ -32,7 +33,7 @@ impl Strand {
     /// All of them; their places are their Subscription Identifiers less one.
     pub const ALL: [Self; 4] = [Self::News, Self::Home, Self::Jobs, Self::Odds];
 
-    /// Of which the topic is.
+    /// The group of a topic.
     pub fn of(topic: &str) -> Option<Self> {
         Some(match topic.split('/').next()? {
             "news" => Self::News,
@@ -74,22 +75,22 @@ impl Strand {
     }
 }
 
-/// What an MQTT client has sent.
+/// The MQTT details of a published message.
 #[derive(Clone, Debug)]
 pub struct Origin {
-    /// Which one.
+    /// The client's index.
     pub client: usize,
-    /// With which QoS.
+    /// The QoS of the PUBLISH.
     pub qos: u8,
-    /// Where to.
+    /// The topic.
     pub topic: String,
     /// It has no payload, and clears what is retained.
     pub clears: bool,
-    /// It is a will; its place among them.
+    /// If it is a will, its index among the wills.
     pub will: Option<usize>,
 }
 
-/// Everything that is known.
+/// The subscriptions, retained messages and wills that the MQTT clients know of.
 #[derive(Debug, Default)]
 pub struct Book {
     /// By their numbers.
@@ -98,19 +99,19 @@ pub struct Book {
     pub retained: History,
     /// In the order in which they were registered.
     pub wills: Vec<Will>,
-    /// When the broker last opened its doors.
+    /// When the broker last became active.
     pub opened: u64,
     origins: BTreeMap<Uid, Origin>,
     /// Messages looked at so far.
     observed: usize,
     /// Those that were in a page which was damaged.
     damaged: BTreeSet<Uid>,
-    /// What has to come to those who share a subscription, and what has come to any of them.
+    /// For each shared subscription: the messages that it must receive, and those that any of its clients has received.
     shared: BTreeMap<Strand, (BTreeSet<Uid>, BTreeSet<Uid>)>,
 }
 
 impl Book {
-    /// A broker begins to serve: what waits for its time begins to wait then, as far as it knows.
+    /// A broker has become active, and restarts the delays of wills.
     pub fn serves(&mut self, now: u64) {
         self.opened = now;
         self.wills.iter_mut().for_each(|will| will.wait_anew(now));
@@ -121,7 +122,7 @@ impl Book {
         self.origins.insert(uid, origin);
     }
 
-    /// Who sent a message; `None`: a client of STOMP.
+    /// The MQTT details of a message; `None` if another protocol sent it.
     pub fn origin(&self, uid: Uid) -> Option<&Origin> {
         self.origins.get(&uid)
     }
@@ -137,8 +138,8 @@ impl Book {
         self.damaged.insert(uid);
     }
 
-    /// Looks at what has been sent since the last time: it has to reach every subscription that certainly exists. To be
-    /// called before any of them changes.
+    /// Adds the messages sent since the last call to every subscription that certainly exists. Call it before a
+    /// subscription changes.
     pub fn observe(&mut self, model: &Model) {
         let from = std::mem::replace(&mut self.observed, model.messages.len());
         for number in from..model.messages.len() {
@@ -169,8 +170,8 @@ impl Book {
         }
     }
 
-    /// A subscription is over, or may be: nothing more is promised of it, nor of what it shares, which may have been under
-    /// way to it.
+    /// A subscription has ended, or may have. Nothing more is required of it, nor of its shared group, whose messages
+    /// may have been in flight to it.
     pub fn end(&mut self, id: SubscriptionId) {
         let one = &mut self.subscriptions[id.0];
         one.end();
@@ -179,7 +180,7 @@ impl Book {
         }
     }
 
-    /// A message comes for a subscription, and not again under a packet identifier that its client knows.
+    /// Checks and records a delivery, other than a QoS 2 resend under a packet id that the client already knows.
     ///
     /// # Errors
     /// The broker broke a promise by it.
@@ -240,8 +241,8 @@ impl Book {
         Ok(())
     }
 
-    /// What comes again says so, and comes under the identifier it had. One of QoS 0 may come again after a crash: its
-    /// broker does not wait for the disk to have forgotten it.
+    /// Checks that a redelivery has DUP set and its earlier packet id. QoS 0 may be repeated after a crash, because the
+    /// broker does not wait for its removal to be durable.
     fn once(
         &self,
         id: SubscriptionId,
@@ -296,7 +297,7 @@ impl Book {
         }
     }
 
-    /// Every client has come back to its session and has taken what there is.
+    /// Checks for missing messages and wills, after every client has resumed and drained its session.
     ///
     /// # Errors
     /// A message is missing, or a will.

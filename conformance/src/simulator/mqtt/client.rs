@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A byte-level MQTT client: what belongs to its connection, and what it keeps of its session from one to the next.
+//! The state of a simulated MQTT client: its connection, and the session state that outlives it.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -13,66 +13,66 @@ use crate::simulator::client::Scene;
 use crate::simulator::model::{ConnectionNumber, Fate, Message, PlaceId, Sending, Shade, Uid};
 use crate::simulator::network::{End, LinkId};
 
-/// Stands for every topic that clients of STOMP know nothing of.
+/// The place of every topic that only MQTT clients use.
 pub const ELSEWHERE: PlaceId = PlaceId(usize::MAX);
 
-/// Where a client is in its life.
+/// The state of the client's connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Stage {
     /// Not connected.
     Away,
     /// CONNECT was sent; ends with CONNACK.
     Connecting,
-    /// May say anything.
+    /// The client may send any packet.
     Connected,
     /// DISCONNECT was sent, or came; ends with the end of the link.
     Leaving,
 }
 
-/// A message of this client that is not answered for good.
+/// An outgoing QoS 1 or 2 message whose exchange is incomplete.
 #[derive(Clone, Debug)]
 pub(super) struct Outgoing {
     pub id: u16,
     pub uid: Uid,
     pub qos: u8,
     pub retain: bool,
-    /// PUBREC came: PUBREL is what is left to say.
+    /// PUBREC has arrived, so only PUBREL is resent.
     pub released: bool,
 }
 
-/// What an answer of the broker is awaited for.
+/// A request that waits for its SUBACK or UNSUBACK.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Asked {
     Subscribe(SubscriptionId),
     Unsubscribe(Strand),
 }
 
-/// What the client does next, apart from saying something.
+/// The result of one step of the client.
 #[derive(Debug, Default)]
 pub struct ClientOutput {
-    /// What it says.
+    /// The bytes to send.
     pub bytes: Vec<u8>,
-    /// Then it breaks its link.
+    /// The client breaks its network link after sending them.
     pub breaks: bool,
 }
 
-/// One client.
+/// A simulated MQTT client that works at the byte level.
 #[derive(Debug)]
 pub struct Client {
-    /// Which one; the last one looks at what is retained.
+    /// Its index among the MQTT clients. The last one only checks the retained messages.
     pub number: usize,
-    /// Where it is in its life.
+    /// The state of its connection.
     pub stage: Stage,
-    /// Its present link.
+    /// Its current network link.
     pub link: Option<LinkId>,
-    /// What it may count on of its session.
+    /// What it knows of its session at the broker.
     pub known: Known,
-    /// What came as retained, or replaced that, for the client that looks at that; `None` clears.
+    /// For the client that checks retained messages: what it has received, by topic. `None` clears the topic.
     pub found: Vec<(String, Option<Uid>)>,
     pub(super) version: Version,
     pub(super) connection: Option<ConnectionNumber>,
     pub(super) decoder: Decoder,
-    /// Its subscriptions, by strand.
+    /// Its subscriptions, by topic group.
     pub(super) subscriptions: BTreeMap<Strand, SubscriptionId>,
     pub(super) outgoing: VecDeque<Outgoing>,
     /// Messages of QoS 2 that were received and are not released.
@@ -95,13 +95,13 @@ pub struct Client {
     pub(super) before: Known,
     /// When CONNECT was sent.
     pub(super) began: u64,
-    /// When the broker was last heard.
+    /// When it last received something.
     pub(super) heard: u64,
-    /// When the broker was last told something.
+    /// When it last sent something.
     pub spoke: u64,
     /// DISCONNECT without a will was sent.
     pub(super) said_goodbye: bool,
-    /// When it said DISCONNECT, with its will or without.
+    /// When it sent DISCONNECT, with its will or without.
     pub(super) last_word: Option<u64>,
     /// The will of this connection.
     pub(super) will: Option<usize>,
@@ -158,12 +158,12 @@ impl Client {
         self.ended || !self.known.possible
     }
 
-    /// Whether it only looks at what is retained.
+    /// Whether this is the client that only checks the retained messages.
     pub fn is_judge(&self) -> bool {
         self.number == CLIENTS
     }
 
-    /// Nothing it has said is unanswered, and it has answered everything.
+    /// Whether all its requests and all its deliveries are acknowledged.
     pub fn is_settled(&self) -> bool {
         self.outgoing.is_empty() && self.unanswered.is_empty() && self.asked.is_empty()
     }
@@ -317,7 +317,7 @@ impl Client {
         uid
     }
 
-    /// The link has ended, whoever ended it.
+    /// Resets the connection state after the network link has ended.
     pub fn disconnected(&mut self, end: End, book: &mut Book, scene: &mut Scene<'_>) {
         book.observe(scene.model);
         let (now, crashes) = (scene.now, scene.model.crashes);
@@ -335,7 +335,7 @@ impl Client {
             let orderly = said && end == End::Served;
             let noticed = now + super::MISSED;
             book.wills[will].lost(orderly, said, self.heard, noticed, crashes);
-            // What the broker had said before may have arrived later than the will that its client's last word brought on.
+            // The broker's earlier packets may have arrived later than the will that the DISCONNECT triggered.
             book.wills[will].heard = self.heard.min(self.last_word.unwrap_or(u64::MAX));
         }
         for asked in std::mem::take(&mut self.asked).into_values() {

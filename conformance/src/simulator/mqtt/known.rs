@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a client may count on of its session at the broker: whether it is there, and until when.
+//! What a client knows of its session at the broker: whether it exists, and when it expires.
 
 use super::{Book, MISSED, SLACK, after, broken};
 use crate::simulator::check::Violation;
 
-/// What is known of a client's session while it has no connection.
+/// Bounds on the existence and the expiry of a client's session.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Known {
     /// There may be one.
@@ -15,7 +15,7 @@ pub struct Known {
     pub expiry: (u32, u32),
     /// When its connection ended, at the earliest.
     left: u64,
-    /// When the broker knew, at the latest, unless another one serves since.
+    /// The latest time at which the broker noticed that, unless another broker has activated since.
     noticed: u64,
     /// How often the broker had crashed then.
     crashes: u32,
@@ -56,7 +56,7 @@ impl Known {
         Ok(())
     }
 
-    /// Its connection has ended, which was last heard of at `heard`.
+    /// Notes the end of the connection, whose last packet arrived at `heard`.
     pub fn left(&mut self, was_connected: bool, heard: u64, now: u64, crashes: u32) {
         if was_connected {
             self.left = heard;
@@ -74,8 +74,8 @@ impl Known {
         ended_with_connection || now > after(noticed, self.expiry.1).saturating_add(SLACK)
     }
 
-    /// Whether it may have ended. If it has, and another has begun of which its client was never told, the client cannot tell
-    /// the one from the other.
+    /// Whether the session may have ended. The client could not then distinguish it from a new one whose CONNACK it
+    /// missed.
     pub fn may_be_over(&self, now: u64) -> bool {
         self.possible && now.saturating_add(SLACK) >= after(self.left, self.expiry.0)
     }

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! MQTT clients in the simulator, byte for byte: they work beside those of STOMP, on a topic of theirs and on topics of
-//! their own.
+//! Simulated MQTT clients. They share one topic with the STOMP clients and have others of their own.
 //!
 //! ```text
 //! workload ─▶ client ── say ──▶ packet ─ bytes ─▶ broker
@@ -11,8 +10,8 @@
 //!             book: subscriptions, retained messages, wills      known: what a client may count on of its session
 //! ```
 //!
-//! Every message has a [`Uid`](super::model::Uid) of the model, whoever sent it, so that what one protocol sends is known
-//! where another receives it. What clients of MQTT may count on is in the [`Book`].
+//! Every message has a [`Uid`](super::model::Uid) in the reference model, whichever protocol sent it. The guarantees
+//! that only MQTT has are tracked in the [`Book`].
 
 pub mod book;
 pub mod client;
@@ -34,15 +33,15 @@ use super::check::Violation;
 pub const FIRST_SEED: u64 = 2_000_000;
 /// Seeds from this one on have little memory, too.
 pub const FIRST_LIMITED: u64 = 2_500_000;
-/// How many of them work; one more looks at the end what is retained.
+/// The number of MQTT clients with a workload. One more checks the retained messages at the end.
 pub const CLIENTS: usize = 5;
 /// Nanoseconds of a second.
 pub const SECOND: u64 = 1_000_000_000;
-/// What links, clients that look only now and then, and a process that is suspended may add to a time, in nanoseconds.
+/// The allowance for network delay, a client's polling and a suspended process, in nanoseconds.
 pub const SLACK: u64 = 100_000_000;
 /// The keep alive that clients announce, in seconds.
 pub const KEEP_ALIVE: u16 = 1;
-/// How long the broker may take to miss a client.
+/// The longest time that the broker takes to time a client out.
 pub const MISSED: u64 = SECOND * 3 / 2 + SLACK;
 /// A time that never comes, in seconds.
 pub const NEVER: u32 = u32::MAX;

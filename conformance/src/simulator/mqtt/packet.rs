@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The client's side of MQTT packets, written from the two specifications and independent of the broker's own codec, so
-//! that a mistake made there is not made here as well.
+//! The client's MQTT codec. It is written from the two specifications and shares no code with the broker's, so that the
+//! two do not share a mistake.
 
 use std::fmt;
 
-/// The versions a client may speak.
+/// The MQTT version of a client.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Version {
     /// MQTT 3.1.1: no properties, no reasons.
@@ -26,7 +26,7 @@ pub enum Step {
     PubComp = 7,
 }
 
-/// A message, either way.
+/// A PUBLISH packet, in either direction.
 #[derive(Clone, Default, PartialEq, Eq, Debug)]
 pub struct Publish {
     /// DUP.
@@ -47,7 +47,7 @@ pub struct Publish {
     pub subscriptions: Vec<u32>,
 }
 
-/// What the broker says.
+/// A packet from the broker.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Packet {
     /// CONNACK: Session Present, and a code.
@@ -92,12 +92,12 @@ impl fmt::Display for Packet {
     }
 }
 
-/// What a client wants to be said when it is gone.
+/// The will of a CONNECT packet.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Will {
-    /// Where.
+    /// The Will Topic.
     pub topic: String,
-    /// What.
+    /// The Will Payload.
     pub payload: Vec<u8>,
     /// 0, 1 or 2.
     pub qos: u8,
@@ -105,7 +105,7 @@ pub struct Will {
     pub delay: u32,
 }
 
-/// CONNECT.
+/// A CONNECT packet.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Connect {
     /// The client identifier.
@@ -124,7 +124,7 @@ pub struct Connect {
     pub aliases: u16,
 }
 
-/// One filter of a SUBSCRIBE.
+/// A SUBSCRIBE packet with one filter.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Subscribe {
     /// The packet identifier.
@@ -225,7 +225,7 @@ pub fn unsubscribe(id: u16, filter: &str, version: Version) -> Vec<u8> {
     packet(0xa2, &body)
 }
 
-/// PUBACK, PUBREC, PUBREL or PUBCOMP as bytes: that all is well.
+/// A successful PUBACK, PUBREC, PUBREL or PUBCOMP as bytes.
 pub fn step(step: Step, id: u16) -> Vec<u8> {
     let flags = if step == Step::PubRel { 2 } else { 0 };
     packet((step as u8) << 4 | flags, &id.to_be_bytes())
@@ -281,7 +281,7 @@ fn data(bytes: &mut Vec<u8>, data: &[u8]) {
     bytes.extend_from_slice(data);
 }
 
-/// Cuts a stream of bytes into packets.
+/// Splits a byte stream into packets.
 #[derive(Debug, Default)]
 pub struct Decoder {
     bytes: Vec<u8>,
@@ -454,8 +454,8 @@ impl<'a> Cursor<'a> {
         Ok(text.to_owned())
     }
 
-    /// Those that are numbers; a block that has what this packet must not have, or twice what it may have once, is an
-    /// error (MQTT 5.0, 2.2.2).
+    /// Reads a property block and returns its numeric properties. A property that the packet must not have, or not
+    /// twice, is an error (MQTT 5.0, 2.2.2).
     fn properties(&mut self, version: Version, packet: u8) -> Result<Vec<(u8, u32)>, String> {
         let mut numbers = Vec::new();
         if version == Version::V311 {

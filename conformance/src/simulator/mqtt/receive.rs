@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a client makes of what the broker says.
+//! The MQTT client's handling of the broker's packets.
 
 use super::client::{Asked, Client, Stage};
 use super::packet::{self, Packet, Publish, Step, Version};
@@ -9,7 +9,7 @@ use crate::simulator::client::Scene;
 use crate::simulator::model::{Message, Uid};
 
 impl Client {
-    /// Bytes have arrived; what the client says to them at once.
+    /// Handles bytes from the broker, and returns the client's immediate reply.
     ///
     /// # Errors
     /// They are not MQTT, or the broker broke a promise.

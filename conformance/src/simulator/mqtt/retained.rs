@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What is to be retained of each topic: each has one client that says so, so that what comes last is known.
+//! The history of retained messages. Each topic has a single publisher, so its order is known.
 
 use super::CLIENTS;
 use crate::simulator::model::{Fate, Message, Uid};
 
-/// A place in the list of each topic.
+/// For each topic, a position in its [`History`].
 pub type Retained = [usize; CLIENTS];
 
-/// What was sent to be retained, by the client that did, oldest first; and whether it is to clear the topic.
+/// The retained messages that each client has published, oldest first, each with whether it clears the topic.
 #[derive(Debug, Default)]
 pub struct History([Vec<(Uid, bool)>; CLIENTS]);
 
@@ -17,7 +17,8 @@ impl History {
         self.0[client].push((uid, clears));
     }
 
-    /// Whether a message was sent to be retained, or is without payload, which is said only of what clears.
+    /// Whether a message was published as retained. `None` stands for an empty payload, which is only sent to clear a
+    /// topic.
     pub fn has(&self, uid: Option<Uid>) -> bool {
         uid.is_none_or(|uid| self.0.iter().flatten().any(|(sent, _)| *sent == uid))
     }

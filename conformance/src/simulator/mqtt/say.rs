@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a client says: one method per kind of thing, each giving the bytes of a packet.
+//! The MQTT client's outgoing packets: one method per packet type, each returning the packet's bytes.
 
 use super::client::{Asked, Client, Outgoing, Stage};
 use super::packet::{self, Publish, Step, Subscribe, Version};
@@ -9,7 +9,7 @@ use crate::simulator::client::Scene;
 use crate::simulator::model::{Fate, Message};
 
 impl Client {
-    /// PUBLISH a message nobody has sent before.
+    /// PUBLISH a new message.
     pub fn publish(
         &mut self,
         topic: &str,
@@ -85,7 +85,7 @@ impl Client {
         .encode(self.version)
     }
 
-    /// What was not answered for good before says the client again, in the same order [MQTT-4.4.0-1].
+    /// Resends the unacknowledged PUBLISH and PUBREL packets in their original order [MQTT-4.4.0-1].
     pub(super) fn say_again(&mut self, book: &Book, scene: &mut Scene<'_>) -> Vec<u8> {
         let mut bytes = Vec::new();
         let connection = self.connection.expect("it has just connected");
@@ -117,7 +117,7 @@ impl Client {
         }
     }
 
-    /// SUBSCRIBE to a strand; again, if it is subscribed to.
+    /// SUBSCRIBE to a topic group, possibly for the second time.
     pub fn subscribe(&mut self, strand: Strand, book: &mut Book, scene: &mut Scene<'_>) -> Vec<u8> {
         scene.counters.hit("mqtt_out.subscribe");
         let qos = strand.qos(self.number);

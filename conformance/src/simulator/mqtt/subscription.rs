@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A subscription of a client session, as its client knows it.
+//! The model's record of one MQTT subscription.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -7,11 +7,11 @@ use super::Strand;
 use super::retained::Retained;
 use crate::simulator::model::{ConnectionNumber, Uid};
 
-/// The number of a subscription.
+/// The index of an MQTT [`Subscription`].
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct SubscriptionId(pub usize);
 
-/// Where a subscription is in its life.
+/// The state of a subscription, as far as its client knows.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Stage {
     /// SUBSCRIBE was sent; ends with SUBACK.
@@ -25,15 +25,15 @@ pub enum Stage {
 /// One subscription, from the SUBSCRIBE that made it until its session or an UNSUBSCRIBE ends it.
 #[derive(Clone, Debug)]
 pub struct Subscription {
-    /// Whose.
+    /// The client's index.
     pub client: usize,
-    /// What it takes.
+    /// The topics that it matches.
     pub strand: Strand,
     /// The greatest QoS.
     pub qos: u8,
     /// It does not take what its own client sends.
     pub no_local: bool,
-    /// Where it is in its life.
+    /// Its state.
     pub stage: Stage,
     /// Since when it certainly exists.
     pub since: u64,

@@ -5,7 +5,7 @@
 use super::{SLACK, after};
 use crate::simulator::model::{ConnectionNumber, Uid};
 
-/// What is known of a will.
+/// Whether and when a will must be published.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Stage {
     /// Its client is connected, or about to be.
@@ -22,7 +22,7 @@ pub enum Stage {
     Certain,
 }
 
-/// One will.
+/// A will that a client has registered, and what is known of its publication.
 #[derive(Clone, Debug)]
 pub struct Will {
     /// Its message.
@@ -39,9 +39,9 @@ pub struct Will {
     pub survived_crash: bool,
     /// How often the broker had crashed when its client connected.
     pub crashes: u32,
-    /// What is known.
+    /// Whether and when it must be published.
     pub stage: Stage,
-    /// When its connection was last heard of, or had said its last word: who subscribed before has to get it.
+    /// When its connection last received a packet, or sent DISCONNECT. Subscriptions older than that must receive it.
     pub heard: u64,
 }
 
@@ -57,14 +57,14 @@ impl Will {
         };
     }
 
-    /// A broker begins to serve now that has to wait before it sends it.
+    /// A broker becomes active now, and restarts the will's delay.
     pub fn wait_anew(&mut self, now: u64) {
         if let Stage::Due(_, latest) = &mut self.stage {
             *latest = (*latest).max(after(now, self.delay));
         }
     }
 
-    /// Its client says CONNECT again at `now`. A clean start ends the session, and what waits for that is sent.
+    /// Its client sends CONNECT again at `now`. A clean start ends the session, which publishes a delayed will.
     pub fn contested(&mut self, now: u64, clean: bool) {
         if let Stage::Due(earliest, latest) = self.stage
             && clean

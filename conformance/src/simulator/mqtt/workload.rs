@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What clients of MQTT do next.
+//! The random workload of the MQTT clients.
 
 use super::client::{Client, ClientOutput};
 use super::packet::Version;
@@ -10,7 +10,7 @@ use crate::simulator::client::Scene;
 /// Messages that a client has under way at most.
 const OUTGOING_MAX: usize = 12;
 
-/// One thing a client may do.
+/// An action that the workload can choose.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Act {
     Publish,
@@ -37,7 +37,7 @@ pub fn session(client: &Client, scene: &mut Scene<'_>) -> (bool, u32) {
     }
 }
 
-/// A connected client does one thing.
+/// Performs one random action of a connected client.
 pub fn step(client: &mut Client, book: &mut Book, scene: &mut Scene<'_>) -> ClientOutput {
     let bytes = match choose(client, book, scene) {
         Act::Publish => publish(client, book, scene),
@@ -80,7 +80,7 @@ fn choose(client: &Client, book: &Book, scene: &mut Scene<'_>) -> Act {
     ])
 }
 
-/// Strands that are subscribed to, as far as the client knows.
+/// The topic groups that the client is subscribed to, as far as it knows.
 fn live(client: &Client, book: &Book) -> Vec<Strand> {
     let live = client.subscriptions.iter();
     live.filter(|(_, id)| book.subscriptions[id.0].stage != Stage::Over)
@@ -112,8 +112,8 @@ fn publish(client: &mut Client, book: &mut Book, scene: &mut Scene<'_>) -> Vec<u
     client.publish(&topic, qos, retain, size, book, scene)
 }
 
-/// To a strand that is not subscribed to, or `again` to one that is. Those that share have sessions that last: others
-/// would take messages along.
+/// Subscribes to a new topic group or, with `again`, to a current one. Only persistent sessions join shared
+/// subscriptions, because others would lose messages in flight.
 fn subscribe(client: &mut Client, again: bool, book: &mut Book, scene: &mut Scene<'_>) -> Vec<u8> {
     let live = live(client, book);
     let lasts = client.expiry > 0;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Clients that come back: their new link leads to the machine that they had behind the old one, as in the real host.
+//! Session reattach in the simulated host: a client's new link is routed to the protocol machine of its old one.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -11,7 +11,7 @@ use hind_model::time::Now;
 use super::Process;
 use crate::simulator::planted::{self, Planted};
 
-/// Which machine has which name, and which links lead to another machine than the one that was made for them.
+/// The session names of each protocol machine, and the links that were reattached to another machine.
 #[derive(Debug, Default)]
 pub(super) struct Names {
     owners: BTreeMap<Arc<str>, ConnectionId>,
@@ -19,7 +19,7 @@ pub(super) struct Names {
 }
 
 impl Names {
-    /// What a machine says about names; the one it wants, if it wants one.
+    /// Applies a machine's changes to its session names, and returns the name that it wants to reattach to, if any.
     pub fn hear(&mut self, id: ConnectionId, said: Vec<Reattachment>) -> Option<Arc<str>> {
         let mut wanted = None;
         for succession in said {
@@ -46,8 +46,8 @@ impl Process {
         (socket.link.0 == link.0 && !socket.is_away).then_some(machine)
     }
 
-    /// A client's link has ended. Whether its machine goes on without one; `None`: nothing was behind the link any more, or
-    /// a machine that nobody can come back to, because the client was still looking for the one it had.
+    /// Handles the end of a client's link, and returns whether its machine waits for a reattach. `None` if the link had
+    /// no machine, or only one that was still looking for its sessions.
     pub fn lost(&mut self, now: Now, link: ConnectionId) -> Option<bool> {
         let id = self.behind(link)?;
         let was_known = self.names.owners.values().any(|owner| *owner == id);
@@ -64,7 +64,7 @@ impl Process {
         (goes_on || was_known).then_some(goes_on)
     }
 
-    /// Gives the link of a machine to the one of that name, if there is one.
+    /// Moves the link of machine `id` to the machine that owns the session `name`, if there is one.
     pub(super) fn pass_on(&mut self, now: Now, id: ConnectionId, name: &str) {
         let heir = self.names.owners.get(name).copied();
         let heir = heir.filter(|heir| *heir != id && self.sockets.contains_key(heir));

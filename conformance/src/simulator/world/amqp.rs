@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Clients of AMQP in the world: the same links, the same broker, the same mishaps.
+//! Connects the AMQP clients to the world's event loop and network.
 
 use super::{Happening, Phase, World};
 use crate::simulator::amqp::client::{Client, ClientOutput, Stage};
@@ -10,19 +10,19 @@ use crate::simulator::limits::Limits;
 use crate::simulator::network::{Direction, End, LinkId};
 use crate::simulator::random::Random;
 
-/// How they are numbered: behind all others.
+/// The world's number for the first AMQP client.
 pub(super) const FIRST: usize = 200;
 
-/// They.
+/// The AMQP clients of a run.
 #[derive(Debug, Default)]
 pub(super) struct Amqp {
     clients: Vec<Client>,
-    /// Nobody else works.
+    /// No other clients have a workload.
     pub is_alone: bool,
 }
 
 impl Amqp {
-    /// Those of a seed.
+    /// The clients of a seed.
     pub fn of(seed: u64) -> Self {
         let clients = match amqp::is_in(seed) {
             true => amqp::CLIENTS,
@@ -34,7 +34,7 @@ impl Amqp {
         }
     }
 
-    /// What they are called in the world.
+    /// Their numbers in the world.
     pub fn names(&self) -> impl Iterator<Item = usize> + use<> {
         FIRST..FIRST + self.clients.len()
     }
@@ -44,7 +44,7 @@ impl Amqp {
         self.clients.iter().filter_map(|client| client.link)
     }
 
-    /// Some of them say nothing any more.
+    /// Makes some of them stop sending.
     pub fn fall_silent(&mut self, random: &mut Random) {
         for client in &mut self.clients {
             if client.stage == Stage::Connected && random.chance(30) {
@@ -53,7 +53,7 @@ impl Amqp {
         }
     }
 
-    /// Who is connected.
+    /// The clients that are still connected.
     pub fn left(&self) -> Vec<(usize, Stage)> {
         let left = self.clients.iter().filter(|it| it.stage != Stage::Away);
         left.map(|client| (client.number, client.stage)).collect()
@@ -69,14 +69,14 @@ impl World {
         let mut client = std::mem::replace(&mut self.amqp.clients[number], Client::new(number));
         let serves = self.machine.open;
         let mut scene = self.scene();
-        // Who does not serve says so.
+        // A broker that is not active refuses clients.
         scene.ending |= !serves;
         let result = act(&mut client, &mut scene);
         self.amqp.clients[number] = client;
         result
     }
 
-    /// A client's turn.
+    /// Runs one step of a client.
     pub(super) fn amqp_act(&mut self, number: usize) -> Result<(), Violation> {
         let slow = match self.phase {
             Phase::Listen => 100,
@@ -100,7 +100,7 @@ impl World {
         }
         let (phase, now) = (self.phase, self.now);
         if phase == Phase::Listen {
-            // One that has just lost its replica answers nobody, and reads nobody's next word.
+            // A broker that has just lost its replica neither answers nor reads its clients.
             let may_wait = self.limits.as_ref().is_some_and(Limits::blocks) || self.other.is_some();
             self.amqp.clients[number].idle.check(now, may_wait)?;
         }
@@ -146,7 +146,7 @@ impl World {
 
     fn amqp_connect(&mut self, number: usize) {
         let connection = self.model.connected();
-        // Now and then it tries the one first that does not serve.
+        // Occasionally the client tries the inactive broker first.
         let other = self.other.as_ref().filter(|other| !other.open);
         let to = match other {
             Some(other) if self.random.chance(10) => other.number,
@@ -184,7 +184,7 @@ impl World {
             return Ok(());
         }
         let silent = client.stage != Stage::Closed;
-        // Who turned it away at the door may have begun to serve since.
+        // The broker that refused the connection may have become active since.
         let is_turned_away = client.stage == Stage::Connecting && end == End::Dismissed;
         let is_owed_a_word = end != End::Cut && !is_turned_away;
         if silent && is_owed_a_word && self.machine.open && !self.machine.sends_away() {

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Those who vote on which half of a pair serves, a single witness or three; the ways to them from each machine, which are
-//! slow or cut, and their own restarts.
+//! The simulated arbiter of a pair: one witness or a set of voters, with their restarts and their slow or cut links.
 
 use hind_ha::arbiter::voter::{Ask, Asker, Reply, Voter};
 use hind_ha::arbiter::voters::{Next, Voters};
@@ -14,28 +13,28 @@ use super::{Happening, Phase, World, clocks};
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
 
-/// Whoever asks waits so long for an answer.
+/// The timeout of a request to the arbiter.
 const PATIENCE: u64 = 500 * MILLISECOND;
 
-/// The third party of a pair.
+/// The voters of a pair, and each machine's request in progress.
 #[derive(Debug, Default)]
 pub(super) struct Arbiter {
     posts: Vec<Post>,
-    /// They are brokers of the pair's cluster, of which it has to hear first.
+    /// The voters are brokers of the pair's cluster, which the pair must discover first.
     pub is_cluster: bool,
-    /// What each machine's process makes of their votes.
+    /// Each machine's request in progress.
     polls: [Option<Poll>; 2],
-    /// Where the steps of the latest one begin: what was asked before that is not mistaken for it.
+    /// The first step number of the latest poll, so that replies to earlier polls are not mistaken for its own.
     steps: u64,
 }
 
-/// Which posts vote.
+/// The indices of the voters in this set.
 fn numbers(electorate: &VoterSet) -> Vec<usize> {
     let seats = electorate.seats.iter().map(|seat| seat.parse());
     seats.collect::<Result<_, _>>().expect("seats are numbers")
 }
 
-/// A voter, and how it is reached.
+/// A voter, and the state of its links to the two machines.
 #[derive(Debug, Default)]
 struct Post {
     seat: Voter,
@@ -43,12 +42,12 @@ struct Post {
     cut_until: [u64; 2],
 }
 
-/// The question of a process.
+/// The requests of one process to one voter set.
 #[derive(Debug)]
 struct Poll {
     incarnation: u64,
     voters: Voters,
-    /// Whom it asks.
+    /// The indices of the voters that it asks.
     posts: Vec<usize>,
     /// The number of its latest step.
     step: u64,
@@ -56,7 +55,7 @@ struct Poll {
     asker: Asker,
 }
 
-/// One step of a question, on its way to one of them or back.
+/// A request or a reply in flight between a machine and one voter.
 #[derive(Clone, Debug)]
 pub(super) struct Step<T> {
     machine: usize,
@@ -68,7 +67,7 @@ pub(super) struct Step<T> {
 }
 
 impl Arbiter {
-    /// One witness or three; or five brokers that would vote.
+    /// One witness or three; or five brokers of a cluster that can vote.
     pub fn of(seed: u64) -> Self {
         let is_cluster = has_cluster(seed);
         let seats = if is_cluster {
@@ -83,7 +82,7 @@ impl Arbiter {
         }
     }
 
-    /// Everything gets through.
+    /// Heals all links.
     pub fn come_to_rest(&mut self) {
         self.posts
             .iter_mut()
@@ -92,7 +91,7 @@ impl Arbiter {
 }
 
 impl World {
-    /// The process on stage asks. What takes too long may still be done.
+    /// Starts a request of the current process. A request that times out may still take effect.
     pub(super) fn ask_arbiter(&mut self, asked: Asked) {
         let (number, incarnation) = (self.machine.number, self.machine.incarnation);
         let at = asked.at;
@@ -128,7 +127,7 @@ impl World {
         self.later(PATIENCE, never);
     }
 
-    /// The next step goes to all who vote.
+    /// Sends the next step of a request to every voter.
     fn poll(&mut self, machine: usize, ask: &Ask) {
         let Some(poll) = &mut self.arbiter.polls[machine] else {
             return;
@@ -160,7 +159,7 @@ impl World {
         }
     }
 
-    /// A question reaches one of them.
+    /// Delivers a request to a voter.
     pub(super) fn arbitrate(&mut self, step: Step<Ask>) {
         let now = clocks(self).monotonic;
         let post = &mut self.arbiter.posts[step.post];
@@ -194,7 +193,7 @@ impl World {
         }
     }
 
-    /// The process on stage hears from one of them.
+    /// Delivers a voter's reply to the current process.
     pub(super) fn voted(&mut self, step: Step<Reply>) -> Result<(), Violation> {
         let poll = self.arbiter.polls[step.machine].as_mut();
         let Some(poll) =
@@ -216,7 +215,7 @@ impl World {
         }
     }
 
-    /// The process on stage hears of the arbiter, or gives up waiting.
+    /// Delivers the arbiter's answer, or a timeout, to the current process.
     pub(super) fn arbitrated(&mut self, at: Instant, answer: Answer) -> Result<(), Violation> {
         let now = clocks(self);
         match &mut self.machine.process {
@@ -228,7 +227,7 @@ impl World {
         }
     }
 
-    /// The broker on stage hears now and then that other ones would vote, or none.
+    /// Occasionally offers the current broker another voter set, or none.
     pub(super) fn propose(&mut self) -> Result<(), Violation> {
         if !self.arbiter.is_cluster || self.phase != Phase::Work || !self.random.chance(2) {
             return Ok(());
@@ -252,7 +251,7 @@ impl World {
         }
     }
 
-    /// One restarts, or nothing gets through to it for a while from one machine or both.
+    /// Restarts a voter, or cuts its link to one or both machines for a while.
     pub(super) fn trouble_arbiter(&mut self) {
         let now = clocks(self).monotonic;
         let post = self.random.between(0, self.arbiter.posts.len() as u64 - 1) as usize;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Clients of Core in the world: the same links, the same broker, the same mishaps.
+//! Connects the Core clients to the world's event loop and network.
 
 use std::fmt;
 
@@ -11,19 +11,19 @@ use crate::simulator::core::client::{Client, ClientOutput, Stage};
 use crate::simulator::core::{self, workload};
 use crate::simulator::network::{Direction, Link, LinkId};
 
-/// How they are numbered: behind all others.
+/// The world's number for the first Core client.
 pub(super) const FIRST: usize = 100;
-/// How long one may be silent before it gives a sign of life, in nanoseconds.
+/// The idle time after which a client pings, in nanoseconds.
 const SILENCE: u64 = 250_000_000;
 
-/// They.
+/// The Core clients of a run.
 #[derive(Debug, Default)]
 pub(super) struct Core {
     clients: Vec<Client>,
 }
 
 impl Core {
-    /// Those of a seed.
+    /// The clients of a seed.
     pub fn of(seed: u64) -> Self {
         let clients = match core::is_in(seed) || amqp::is_with_core(seed) {
             true => core::CLIENTS,
@@ -34,7 +34,7 @@ impl Core {
         }
     }
 
-    /// What they are called in the world.
+    /// Their numbers in the world.
     pub fn names(&self) -> impl Iterator<Item = usize> + use<> {
         FIRST..FIRST + self.clients.len()
     }
@@ -44,14 +44,14 @@ impl Core {
         self.clients.iter().filter_map(|client| client.link)
     }
 
-    /// Who is connected or has something to come back for.
+    /// The clients that are connected or have to reconnect.
     pub fn left(&self) -> Vec<(usize, Stage)> {
         let left = |client: &&Client| client.stage != Stage::Away || client.has_to_return();
         let left = self.clients.iter().filter(left);
         left.map(|client| (client.number, client.stage)).collect()
     }
 
-    /// Whether the client of that link has sessions that go on over another one.
+    /// Whether the client of this link reattaches its sessions after losing it.
     pub fn goes_on(&self, link: &Link) -> bool {
         let client = link.client.checked_sub(FIRST);
         let client = client.and_then(|number| self.clients.get(number));
@@ -71,7 +71,7 @@ impl World {
         result
     }
 
-    /// A client's turn.
+    /// Runs one step of a client.
     pub(super) fn core_act(&mut self, number: usize) {
         let slow = match self.phase {
             Phase::Listen => 100,

@@ -22,7 +22,7 @@ pub(super) fn loses_directories(seed: u64) -> bool {
 }
 
 impl World {
-    /// Kills the broker on stage, and sometimes its peer, and damages its disk.
+    /// Kills the current broker, and sometimes its peer, and damages its disk.
     pub(super) fn lose_files(&mut self) {
         if !self.is_whole() {
             // Only a single fault can be survived: it comes when the last one has been repaired.
@@ -88,7 +88,7 @@ impl World {
         machine.disk.bulk.replace_vanished() || is_mended
     }
 
-    /// The broker on stage reports damage, or a repair.
+    /// Checks the current broker's report of damage or of a repair.
     pub(super) fn integrity(&mut self, event: &Integrity) -> Result<(), Violation> {
         self.counters.hit(match event {
             Integrity::AwaitsRepair(_) => "repair.awaited",

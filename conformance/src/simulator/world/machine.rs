@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The machines of a run: one, or the two of a replicated pair.
 //!
-//! The rest of the world deals with the one that is *on stage*. Whatever happens to a machine brings it on stage first, and
-//! between two things that happen the one that serves stands there, if any does.
+//! Most methods of [`World`] act on the *current* machine. Each event first makes its machine the current one. Between
+//! events, the current machine is the active one, if there is one.
 
 use std::collections::VecDeque;
 
@@ -15,16 +15,15 @@ use crate::simulator::disk::{Crash, Disk};
 use crate::simulator::network::LinkId;
 use crate::simulator::node::Process;
 
-/// With so much added a seed has the same clients and limits, and a replicated pair to serve them; with three times as much
-/// a pair of the isolation policy `safe-standby`, with twice as much one of `available`, if all clients speak STOMP, with
-/// four times as much one that asks an arbiter, and with five times as much one on which the brokers of its cluster vote.
+/// The offset between the seeds of one workload in different topologies. `seed / PAIRS` selects: 0 a single broker, 1 a
+/// pair with the isolation policy `safe`, 2 one with `available` (if all clients use STOMP), 3 one with `safe-standby`,
+/// 4 one with an arbiter, and 5 one on which its cluster votes.
 pub const PAIRS: u64 = 10_000_000;
 
-/// Up to here seeds have clients of STOMP only: what others may count on when two brokers serve is not written down here.
+/// Seeds below this have only STOMP clients. The model does not define what other clients may rely on in a split brain.
 pub(super) const ALL_STOMP: u64 = 2_000_000;
 
-/// Who goes on when the two machines of a seed cannot see each other, `None` for whoever an arbiter names; nothing at all:
-/// there is one machine.
+/// The isolation policy of the seed's pair, `Some(None)` for a pair with an arbiter, and `None` for a single broker.
 pub(super) fn pair_of(seed: u64) -> Option<Option<IsolationPolicy>> {
     match seed / PAIRS % 6 {
         1 | 5 => Some(Some(IsolationPolicy::Safe)),
@@ -43,11 +42,11 @@ pub(super) fn has_cluster(seed: u64) -> bool {
 /// A machine with its disk, and the broker's process on it.
 #[derive(Debug)]
 pub(super) struct Machine {
-    /// Which one; the first is that of the primary.
+    /// Its index; the primary's is 0.
     pub number: usize,
     pub disk: Disk,
     pub process: Option<Process>,
-    /// No two processes of a run have the same.
+    /// Identifies its process; unique within the run.
     pub incarnation: u64,
     /// The broker accepts clients.
     pub open: bool,
@@ -57,9 +56,9 @@ pub(super) struct Machine {
     pub hands_over: bool,
     /// When the process asked to be woken.
     pub wake: Option<u64>,
-    /// What waits for a suspended process to go on; `None`: it is not suspended.
+    /// The events queued for a suspended process; `None`: it is not suspended.
     pub suspended: Option<VecDeque<Happening>>,
-    /// The process is killed after so many more deeds.
+    /// The process crashes after this many more actions.
     pub deeds_left: Option<(u64, Crash)>,
     /// The power goes when the disk next writes.
     pub crash_while_writing: bool,
@@ -73,7 +72,7 @@ pub(super) struct Machine {
     pub old_copy: Option<Disk>,
     /// Compare what is live with the log at the next chance.
     pub fold_due: bool,
-    /// Since when its system answers, be there a broker or not.
+    /// The time from which its operating system answers probes, with or without a broker.
     pub answers_from: u64,
 }
 
@@ -101,12 +100,12 @@ impl Machine {
         })
     }
 
-    /// Whether its clients are to go.
+    /// Whether the broker may disconnect its clients.
     pub fn sends_away(&self) -> bool {
         self.ending || self.hands_over
     }
 
-    /// Nothing goes wrong here any more.
+    /// Cancels all pending faults.
     pub fn come_to_rest(&mut self) {
         self.disk.armed.disarm();
         self.deeds_left = None;
@@ -116,20 +115,20 @@ impl Machine {
 }
 
 impl World {
-    /// All machines, the one on stage first.
+    /// All machines, the current one first.
     pub(super) fn machines(&mut self) -> impl Iterator<Item = &mut Machine> {
         let other = self.other.as_deref_mut();
         std::iter::once(&mut *self.machine).chain(other)
     }
 
-    /// Changes the one on stage for the other one, if there is one.
+    /// Makes the other machine the current one, if there is one.
     pub(super) fn turn(&mut self) {
         if let Some(other) = &mut self.other {
             std::mem::swap(&mut self.machine, other);
         }
     }
 
-    /// Brings the machine on stage to which this happens.
+    /// Makes the machine that an event concerns the current one.
     pub(super) fn bring_on(&mut self, happening: &Happening) {
         let Some(other) = &self.other else { return };
         let concerns_other = match happening {
@@ -153,13 +152,13 @@ impl World {
         }
     }
 
-    /// Both halves of a pair serve, and clients come to either.
+    /// Whether both brokers of a pair are active, so that clients may connect to either.
     pub(super) fn both_serve(&self) -> bool {
         let other = self.other.as_ref();
         self.machine.open && other.is_some_and(|other| other.open && !other.sends_away())
     }
 
-    /// Brings the one on stage that a client is connected to, or that it comes to.
+    /// In a split brain, makes the machine of this link the current one, or a random one if there is no link.
     pub(super) fn face(&mut self, link: Option<LinkId>) {
         if !self.both_serve() {
             return;
@@ -171,7 +170,7 @@ impl World {
         }
     }
 
-    /// Brings the one on stage that serves.
+    /// Makes the active machine the current one.
     pub(super) fn face_clients(&mut self) {
         if !self.machine.open && self.other.as_ref().is_some_and(|other| other.open) {
             self.turn();
@@ -188,7 +187,7 @@ impl World {
         }
     }
 
-    /// What the disks have met so far.
+    /// The disk faults that have occurred so far.
     pub(super) fn hits(&mut self) -> Counters {
         let mut hits = Counters::default();
         for machine in self.machines() {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What goes wrong, when its time has come.
+//! Injects the faults of the plan.
 
 use std::collections::VecDeque;
 
@@ -12,7 +12,7 @@ use crate::simulator::network::{Direction, LinkId};
 use crate::simulator::plan::Mishap;
 
 impl World {
-    /// Something goes wrong.
+    /// Injects a fault into a random machine.
     pub(super) fn mishap(&mut self, mishap: Mishap) -> Result<(), Violation> {
         self.trace
             .line(self.now, format_args!("world"), format_args!("{mishap:?}"));
@@ -24,7 +24,7 @@ impl World {
         happened
     }
 
-    /// To the machine on stage.
+    /// Injects a fault into the current machine.
     fn go_wrong(&mut self, mishap: Mishap) -> Result<(), Violation> {
         match mishap {
             Mishap::Disk(fault) => return self.disk_fault(fault),
@@ -70,7 +70,7 @@ impl World {
         Ok(())
     }
 
-    /// The disk fills up, and is given room again a little later.
+    /// Reports the disk as nearly full, and as free again a little later.
     fn crowd(&mut self) -> Result<(), Violation> {
         let now = clocks(self);
         if let Some(process) = self.machine.process.as_mut().filter(|_| self.machine.open) {
@@ -125,7 +125,7 @@ impl World {
         Ok(())
     }
 
-    /// A link breaks. `told`: the broker learns of it soon, else not before it misses the client.
+    /// Breaks a random link. With `told`, the broker gets a reset; otherwise it must time the client out.
     fn lose_link(&mut self, told: bool) {
         let connected: Vec<LinkId> = self.clients[..CLIENTS]
             .iter()

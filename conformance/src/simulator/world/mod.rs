@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The world: seed → event heap → the next thing that happens.
+//! The simulator's event loop, with the machines, links and clients that it drives.
 //!
-//! Virtual time jumps from event to event. Everything is derived from the seed and nothing is shared, so a run is its
-//! seed. Reading order: here what can happen and the loop, in `process.rs` what the broker's process does to the world
-//! and how it ends, in `mishap.rs` what goes wrong, in `story.rs` a run from its beginning to its end.
+//! Virtual time jumps from event to event, and the seed determines all of them. This file has the events and the loop.
+//! `process.rs` hosts the broker's process, `fault_injection.rs` injects faults, and `run.rs` has the phases of a run.
 
 mod amqp;
 mod arbiter;
@@ -49,15 +48,15 @@ use super::plan::Plan;
 use super::random::Random;
 use super::trace::Trace;
 
-/// How many clients work.
+/// The number of STOMP clients with a workload.
 const CLIENTS: usize = 6;
 /// A run longer than this in virtual time is stuck.
 const TIME_MAX: u64 = 3_600_000_000_000;
 
-/// One thing that will happen.
+/// A scheduled event of the simulation.
 #[derive(Debug)]
 enum Happening {
-    /// A client does its next thing.
+    /// A client takes its next step.
     Act(usize),
     /// A client's link reaches the broker.
     Accept(LinkId),
@@ -67,7 +66,7 @@ enum Happening {
     Closed(LinkId, Direction),
     /// The disk has finished what it did for this incarnation of the process.
     Disk(u64),
-    /// The same for pages and large messages.
+    /// A page or large-message operation has finished for this incarnation.
     Bulk(u64),
     /// A deadline of this incarnation is due.
     Wake(u64),
@@ -75,15 +74,15 @@ enum Happening {
     Crash(u64, Crash),
     /// The operator starts the broker of this machine.
     Restart(usize),
-    /// Something of the other half of a pair arrives at this incarnation.
+    /// An event from the peer arrives at this incarnation.
     Peer(u64, PeerLink, Box<PeerEvent>),
-    /// A step of a question reaches one of those who vote.
+    /// A request reaches a voter.
     Question(Box<Step<Ask>>),
-    /// What one of them says to it reaches this incarnation.
+    /// A voter's reply reaches this incarnation.
     Reply(u64, Box<Step<Reply>>),
-    /// The question of that moment is answered to this incarnation, or given up.
+    /// The arbiter request of that time is answered, or times out, for this incarnation.
     Answer(u64, Instant, Box<Answer>),
-    /// The halves of a pair look for each other.
+    /// The brokers of a pair try to connect to each other.
     Dial,
     /// A suspended process goes on.
     Resume(u64),
@@ -91,12 +90,12 @@ enum Happening {
     Room(u64),
 }
 
-/// What clients are to do.
+/// The phase of a run, which decides what clients do.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Phase {
-    /// Whatever comes to mind.
+    /// Random operations.
     Work,
-    /// Say no more than was promised, and listen.
+    /// Only heart-beats.
     Listen,
     /// End what is open, and leave.
     Leave,
@@ -104,7 +103,7 @@ enum Phase {
     Drain,
 }
 
-/// Everything there is.
+/// The whole state of a run.
 #[derive(Debug)]
 struct World {
     now: u64,
@@ -123,21 +122,21 @@ struct World {
     amqp: Amqp,
     links: BTreeMap<LinkId, Link>,
     last_link: u64,
-    /// The one on stage.
+    /// The current machine; see [`machine`].
     machine: Box<Machine>,
-    /// That of the other half of a pair.
+    /// The other machine of a pair.
     other: Option<Box<Machine>>,
-    /// What is between them.
+    /// The network between the two.
     wire: Wire,
-    /// Whom they ask, if they ask anybody.
+    /// Their arbiter, if they use one.
     arbiter: Arbiter,
-    /// Which of them clients have been served by last, if that is still there.
+    /// The machine that served clients last, if its process is still running.
     serving: Option<usize>,
     /// Processes so far.
     incarnations: u64,
     /// How much slower clients are than those of a broker alone.
     pace: u64,
-    /// How often there was a chance to look at what the broker has in memory.
+    /// Counts the opportunities for the memory check, which runs at every 16th.
     looks: u64,
     model: Model,
     counters: Counters,
@@ -204,7 +203,7 @@ impl World {
         }
     }
 
-    /// Lets something happen `after` nanoseconds from now.
+    /// Schedules an event `after` nanoseconds from now.
     fn later(&mut self, after: u64, happening: Happening) {
         self.at(self.now + after, happening);
     }
@@ -225,7 +224,7 @@ impl World {
         id
     }
 
-    /// The next thing happens.
+    /// Runs the next event.
     fn step(&mut self) -> Result<(), Violation> {
         let Some(((time, _), happening)) = self.events.pop_first() else {
             return Err(Violation::new(
@@ -318,7 +317,7 @@ impl World {
         }
     }
 
-    /// A client's turn.
+    /// Runs one step of a client.
     fn act(&mut self, client: usize) -> Result<(), Violation> {
         match who(client) {
             (Speaks::Stomp, number) => self.stomp_act(number),
@@ -331,7 +330,7 @@ impl World {
         }
     }
 
-    /// A client at work does something: what goes wrong is told by how much they have done.
+    /// Counts a client operation, and injects the faults that are due by then.
     fn operate(&mut self) -> Result<(), Violation> {
         self.operations += 1;
         while let Some(mishap) = self.plan.next(self.operations) {
@@ -365,7 +364,7 @@ impl World {
         }
     }
 
-    /// Breaks a link: what is under way is gone, unless its client comes back and says it again.
+    /// Breaks a link. The bytes in flight are lost, unless the client reattaches and resends them.
     fn cut(&mut self, id: LinkId) {
         if let Some(link) = self.links.get_mut(&id) {
             link.cut();
@@ -403,7 +402,7 @@ fn concerns_process(happening: &Happening) -> bool {
     )
 }
 
-/// What a client speaks, and its number among those who do.
+/// A client's protocol, and its index among the clients of that protocol.
 fn who(client: usize) -> (Speaks, usize) {
     let behind_others = [
         (amqp::FIRST, Speaks::Amqp),

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Clients of MQTT in the world: the same links, the same broker, the same mishaps.
+//! Connects the MQTT clients to the world's event loop and network.
 
 use super::{CLIENTS, Happening, Phase, World};
 use crate::simulator::amqp;
@@ -10,20 +10,20 @@ use crate::simulator::mqtt::client::{Client, ClientOutput, Stage};
 use crate::simulator::mqtt::{self, Book, SECOND, workload};
 use crate::simulator::network::{Direction, End, LinkId};
 
-/// How they are numbered: behind those of STOMP.
+/// The world's number for the first MQTT client.
 pub(super) const FIRST: usize = CLIENTS + 1;
 
-/// They and what they know.
+/// The MQTT clients of a run, and their model.
 #[derive(Debug, Default)]
 pub(super) struct Mqtt {
     clients: Vec<Client>,
     pub book: Book,
-    /// They are to end their sessions when they leave.
+    /// The clients must end their sessions when they leave.
     farewell: bool,
 }
 
 impl Mqtt {
-    /// Those of a seed.
+    /// The clients of a seed.
     pub fn of(seed: u64) -> Self {
         let own = (mqtt::FIRST_SEED..core::FIRST_SEED).contains(&seed);
         let clients = match own || core::is_with_mqtt(seed) || amqp::is_with_mqtt(seed) {
@@ -46,14 +46,14 @@ impl Mqtt {
         self.clients.iter().filter_map(|client| client.link)
     }
 
-    /// Whether nobody is connected, and whoever has to end a session has done so.
+    /// Whether all clients have disconnected and, if required, ended their sessions.
     pub fn have_left(&self) -> bool {
         let left =
             |client: &Client| client.stage == Stage::Away && (!self.farewell || client.has_ended());
         self.clients.iter().all(left)
     }
 
-    /// Whether everybody has come back who has something to come back to, and has nothing to do.
+    /// Whether every client that may have a session has resumed it and is idle.
     pub fn is_settled(&self) -> bool {
         let settled = |client: &Client| match client.stage {
             Stage::Away => !client.known.possible && !client.is_judge(),
@@ -65,7 +65,7 @@ impl Mqtt {
 }
 
 impl World {
-    /// Lets everything of theirs happen with them taken out of the world.
+    /// Calls `act` with a client and the MQTT model, both borrowed from the world.
     fn with_mqtt<R>(
         &mut self,
         number: usize,
@@ -79,7 +79,7 @@ impl World {
         result
     }
 
-    /// A client's turn.
+    /// Runs one step of a client.
     pub(super) fn mqtt_act(&mut self, number: usize) -> Result<(), Violation> {
         let slow = match self.phase {
             Phase::Work => 2 * self.pace,
@@ -210,7 +210,8 @@ impl World {
         Ok(())
     }
 
-    /// Everything has been taken: what had to come has come, and what is retained is what was acknowledged last.
+    /// Checks after the drain that all required messages have arrived, and that each topic retains its last
+    /// acknowledged message.
     pub(super) fn mqtt_judge(&mut self) -> Result<(), Violation> {
         if self.mqtt.len() == 0 {
             return Ok(());

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the world sees of pages: what is asked of them, and which messages may be lost when a file was damaged.
+//! Traces requests for page and large-message files, and tells the model which messages a damaged file held.
 
 use bytes::Bytes;
 use hind_engine::storage::page::Entries;
@@ -13,7 +13,7 @@ use crate::simulator::disk::bulk::Name;
 use crate::simulator::model::{Message, Uid};
 
 impl World {
-    /// What is asked of pages, for the trace.
+    /// Traces a request for a page or large-message file.
     pub(super) fn trace_page(&mut self, request: &Request) {
         let request = match request {
             Request::Page(request) => request,
@@ -52,7 +52,7 @@ impl World {
         );
     }
 
-    /// What is asked of the bodies of large messages.
+    /// Traces a request for a large-message file.
     fn trace_body(&mut self, request: &LargeRequest) {
         let what = match request {
             LargeRequest::Append {
@@ -121,7 +121,7 @@ impl World {
     }
 }
 
-/// Which message it is: clients of STOMP say so in a property, those of MQTT in the body.
+/// The id of a message: STOMP clients put it in a property, MQTT clients in the body.
 fn uid(message: &hind_model::message::Message) -> Option<Uid> {
     let said = message.carries("uid");
     match (said, &message.body) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What is between the two machines of a pair: one link at a time, which delays, is held up for a while, and ends.
+//! The replication link between the two machines of a pair: one link at a time, with delays, partitions and closes.
 
 use std::fmt;
 use std::sync::Arc;
@@ -15,10 +15,10 @@ use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::disk::Crash;
 
-/// An address that does not answer is given up after so long.
+/// The timeout for probing an address.
 const PATIENCE: u64 = 500 * MILLISECOND;
 
-/// The network between them.
+/// The network between the machines of a pair, and the pair's HA options.
 #[derive(Debug)]
 pub(super) struct Wire {
     /// The backup hands back to the primary when that has returned.
@@ -29,9 +29,9 @@ pub(super) struct Wire {
     pub may_fork: bool,
     link: Option<LinkId>,
     links: u64,
-    /// Nothing gets away from a machine before then.
+    /// For each machine, the time until which its outgoing traffic is held.
     pub held_until: [u64; 2],
-    /// When the last thing from a machine arrives; signs of life overtake what is long.
+    /// For each machine, when its last message and its last heartbeat arrive. Heartbeats overtake long messages.
     last: [[u64; 2]; 2],
 }
 
@@ -49,7 +49,7 @@ impl Default for Wire {
     }
 }
 
-/// What the configuration says of one half of a pair.
+/// The HA settings of one broker of a pair.
 pub(super) fn settings(number: usize, wire: &Wire) -> PairSettings {
     let address = |number: usize| Arc::from(format!("machine{number}:61616"));
     PairSettings {
@@ -67,7 +67,7 @@ pub(super) fn settings(number: usize, wire: &Wire) -> PairSettings {
 }
 
 impl World {
-    /// The brokers of a pair look for each other, again and again, and for others.
+    /// Periodically connects the pair, and offers it other voter sets.
     pub(super) fn look_around(&mut self) -> Result<(), Violation> {
         self.dial();
         self.propose()
@@ -98,7 +98,7 @@ impl World {
         self.wire.held_until.iter().any(|until| *until > self.now)
     }
 
-    /// Something goes from the machine on stage to the other one.
+    /// Sends an event from the current machine to the other one.
     fn tell_other(&mut self, link: LinkId, event: PeerEvent) {
         let Some(other) = &self.other else { return };
         let from = self.machine.number;
@@ -122,7 +122,7 @@ impl World {
         self.at(at, Happening::Peer(incarnation, link, Box::new(event)));
     }
 
-    /// The process on stage wants something of its peer.
+    /// Executes a request of the current process concerning its peer.
     pub(super) fn ask_peer(&mut self, request: PeerRequest) {
         match request {
             PeerRequest::Say(link, message) if self.wire.link == Some(link) => {
@@ -138,7 +138,7 @@ impl World {
         }
     }
 
-    /// Whether anybody listens at the other machine.
+    /// Probes whether a process listens on the other machine.
     fn probe(&mut self, link: LinkId) {
         let Some(other) = &self.other else { return };
         let answers = !self.is_cut() && other.answers_from <= self.now;
@@ -154,7 +154,7 @@ impl World {
         );
     }
 
-    /// The process on stage is gone. The other one hears of it from the system here, if that is still there.
+    /// The current process has ended. Its operating system closes the link, unless it lost power.
     pub(super) fn leave_peer(&mut self, crash: Crash, back_after: u64) {
         if self.other.is_none() {
             return;
@@ -170,7 +170,7 @@ impl World {
         }
     }
 
-    /// Something of the other one arrives.
+    /// Delivers an event from the peer.
     pub(super) fn peer(&mut self, link: LinkId, event: PeerEvent) -> Result<(), Violation> {
         let now = clocks(self);
         match &mut self.machine.process {
@@ -200,7 +200,7 @@ impl World {
         self.counters.hit("pair.cut");
     }
 
-    /// What the process on stage tells its operator.
+    /// Counts, traces and checks an HA event of the current process.
     pub(super) fn turning(&mut self, turning: &HaEvent) -> Result<(), Violation> {
         self.machine.hands_over = match turning {
             HaEvent::HandsOver => true,
@@ -236,7 +236,7 @@ impl World {
     }
 }
 
-/// What goes to the other half, in short.
+/// A summary of a peer event, for the trace.
 fn said(event: &PeerEvent) -> impl fmt::Display + '_ {
     fmt::from_fn(move |f| match event {
         PeerEvent::Said(Message::Records(records)) => {

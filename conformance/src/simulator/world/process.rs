@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the broker's process does to the world, what the world does to it, and how it ends and starts again.
+//! Hosts the broker's process: starts and crashes it, delivers its inputs and executes its actions.
 
 use hind_engine::notice::Notice;
 use hind_engine::storage::request::{Completion, PageCompletion};
@@ -17,12 +17,12 @@ use crate::simulator::network::{Direction, LinkId};
 use crate::simulator::node::{Deed, Process, Speaks};
 use crate::simulator::planted::Planted;
 
-/// A disk with room.
+/// A disk usage within the broker's limit.
 pub(super) const ROOMY: DiskUsage = DiskUsage {
     total: 1_000_000,
     free: 600_000,
 };
-/// A disk the settings call too full.
+/// A disk usage above the broker's limit.
 pub(super) const CROWDED: DiskUsage = DiskUsage {
     total: 1_000_000,
     free: 10_000,
@@ -129,7 +129,7 @@ impl World {
         self.later(after, Happening::Restart(number));
     }
 
-    /// Turns a bit of what recovery has to miss. Not every log has one.
+    /// Flips a bit whose damage recovery must detect. Returns whether the journal has one.
     fn flip(&mut self) -> bool {
         let bit = journal::sensitive_bit(&self.machine.disk, &mut self.random);
         if let Some((segment, byte, bit)) = bit {
@@ -202,7 +202,7 @@ impl World {
         }
     }
 
-    /// The disk has ended an operation on one of its sides; `finish` says what became of it.
+    /// Completes a journal or file operation; `finish` returns its completions.
     pub(super) fn disk_finished(
         &mut self,
         incarnation: u64,
@@ -254,7 +254,7 @@ impl World {
         }
     }
 
-    /// Carries out what the process wants, one deed after the other; it may be killed between any two.
+    /// Executes the actions of the process in order. It may be killed between any two.
     pub(super) fn carry_out(&mut self) -> Result<(), Violation> {
         while let Some(deed) = self
             .machine
@@ -280,7 +280,7 @@ impl World {
         self.look_at_memory()
     }
 
-    /// Every now and then: what is in memory is what may be.
+    /// Runs the memory check at every 16th call.
     fn look_at_memory(&mut self) -> Result<(), Violation> {
         const EVERY: u64 = 16;
         self.looks += 1;
@@ -328,14 +328,14 @@ impl World {
         if self.model.is_live(link.connection) && self.machine.open && !self.machine.sends_away() {
             link.served();
         }
-        // Whoever is away is not told.
+        // A client whose link is cut receives nothing.
         self.model.ended(link.connection, orderly && !link.is_cut());
         self.model.noticed(link.connection);
         let arrival = link.arrival(Direction::Down, self.now, &mut self.random);
         self.at(arrival, Happening::Closed(id, Direction::Down));
     }
 
-    /// The broker serves: what it recovered has to be what the log says, now and read again.
+    /// The broker has become active. Schedules a comparison of its recovered state with the journal.
     fn opened(&mut self) -> Result<(), Violation> {
         if let Some(flipped) = self.machine.flipped {
             let what = format!("it started although {flipped:?} was flipped");
@@ -358,7 +358,7 @@ impl World {
         Ok(())
     }
 
-    /// Clients are served here from now on; those of another one, if it is still there, do not know yet.
+    /// Makes the current machine the serving one. The clients of a previous one have not noticed yet.
     fn take_over(&mut self) {
         let available =
             self.wire.isolation == Some(IsolationPolicy::Available) || self.wire.may_fork;
@@ -378,7 +378,7 @@ impl World {
         }
     }
 
-    /// A machine serves no more. Whoever is just knocking at the other one loses nothing by that.
+    /// A machine has stopped serving. Connections to the other machine are not affected.
     fn has_served(&mut self, machine: usize) {
         let elsewhere = self.links.values().filter(|link| link.machine != machine);
         let elsewhere: Vec<_> = elsewhere.map(|link| link.connection).collect();
@@ -390,7 +390,7 @@ impl World {
         !self.model.forked && self.serving.is_some_and(|it| it != self.machine.number)
     }
 
-    /// Whoever is served elsewhere hears no more than that it is to go.
+    /// Checks that a superseded broker sends its clients nothing but a disconnect.
     fn is_still_to_answer(&self, id: LinkId, bytes: &[u8]) -> Result<(), Violation> {
         match self.links.get(&id) {
             Some(link) if self.is_late() => {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Clients of STOMP in the world. The last of them does not work: it empties every queue in the end.
+//! Connects the STOMP clients to the world's event loop and network. The last one only drains the queues at the end.
 
 use std::fmt;
 
@@ -11,7 +11,7 @@ use crate::simulator::network::{Direction, LinkId};
 use crate::simulator::workload;
 
 impl World {
-    /// A client's turn.
+    /// Runs one step of a client.
     pub(super) fn stomp_act(&mut self, number: usize) -> Result<(), Violation> {
         let idle = self.phase != Phase::Work && self.clients[number].stage == Stage::Away;
         let idle = idle || self.phase == Phase::Listen;
@@ -19,7 +19,7 @@ impl World {
         self.later(pause, Happening::Act(number));
         self.face(self.clients[number].link);
         if self.phase == Phase::Listen && self.clients[number].stage == Stage::Connected {
-            // One that has just lost its replica answers nobody, and reads nobody's next word.
+            // A broker that has just lost its replica neither answers nor reads its clients.
             let may_wait = self.limits.as_ref().is_some_and(Limits::blocks) || self.other.is_some();
             self.clients[number].heart_beat.check(self.now, may_wait)?;
         }
@@ -39,7 +39,7 @@ impl World {
         }
     }
 
-    /// A connected client says its next thing.
+    /// Sends a connected client's next frame.
     fn say(&mut self, number: usize) -> Result<(), Violation> {
         if self.phase == Phase::Work && number < CLIENTS {
             self.operate()?;

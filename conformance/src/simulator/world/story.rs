@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A run, from its seed to its verdict: clients work while things go wrong, then everything comes to rest, every queue is
-//! emptied, and what was promised is compared with what was seen.
+//! The phases of a run: clients work while faults are injected, the faults stop, every queue is drained, and the final
+//! checks run.
 
 use std::fmt;
 
@@ -15,7 +15,7 @@ use crate::simulator::network::Direction;
 use crate::simulator::plan::{FAULTS, Mishap, OPERATIONS};
 use crate::simulator::planted::Planted;
 
-/// Which run, and what is wanted of it.
+/// The seed of a run, its trace options and its planted bug.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct Options {
     /// The seed.
@@ -32,7 +32,7 @@ pub struct Options {
     pub planted: Option<Planted>,
 }
 
-/// A run that broke no promise.
+/// The statistics of a run that passed.
 #[derive(Clone, Debug)]
 pub struct Report {
     /// Client operations.
@@ -47,12 +47,12 @@ pub struct Report {
     pub counters: Counters,
 }
 
-/// A run that did.
+/// A run that violated a guarantee.
 #[derive(Clone, Debug)]
 pub struct Failure {
-    /// The run.
+    /// Its seed.
     pub seed: u64,
-    /// The promise.
+    /// The guarantee that it violated.
     pub violation: Violation,
     /// The last events, oldest first.
     pub trace: Vec<String>,
@@ -70,7 +70,7 @@ impl fmt::Display for Failure {
 
 /// The one command that shows a seed again, event by event.
 pub fn replay_command(seed: u64) -> String {
-    // What an assertion has found shows only where there are any.
+    // A failed debug assertion reproduces only in a debug build.
     let profile = if cfg!(debug_assertions) {
         ""
     } else {
@@ -102,7 +102,7 @@ pub fn run(options: &Options) -> Result<Report, Failure> {
 }
 
 impl World {
-    /// The whole story.
+    /// Runs all phases.
     fn tell(&mut self) -> Result<(), Violation> {
         self.later(0, Happening::Restart(0));
         if self.other.is_some() {
@@ -129,7 +129,7 @@ impl World {
             }
         }
         if self.counters.group("crash") == 0 && self.machine.process.is_some() {
-            // It was to be killed amid its deeds, and had none left to do.
+            // It was to be killed between two actions, but had none left.
             self.crash(Crash::Kill);
         }
         self.come_to_rest()?;
@@ -141,7 +141,8 @@ impl World {
         self.was_a_whole_run()
     }
 
-    /// Nothing goes wrong any more; clients end what is open and leave; the broker forgets those that vanished.
+    /// Stops the faults, lets the clients finish and leave, and waits until the broker has timed out those that
+    /// vanished.
     fn come_to_rest(&mut self) -> Result<(), Violation> {
         self.trace.line(
             self.now,
@@ -188,7 +189,7 @@ impl World {
         Ok(())
     }
 
-    /// Clients that cannot leave, in words.
+    /// Describes the clients that cannot leave.
     fn who_is_left(&self) -> String {
         let stomp = self.clients.iter().map(|it| (it.number, it.stage));
         let stomp: Vec<_> = stomp.filter(|(_, stage)| *stage != Stage::Away).collect();
@@ -198,8 +199,8 @@ impl World {
         )
     }
 
-    /// Producers that wait for room nobody is left to make give up; of those that vanished while they waited the network
-    /// tells the broker, which does not miss whom it does not read.
+    /// Cuts the links of producers that are blocked with no consumer left. The broker also gets a reset for those that
+    /// vanished while blocked, as it does not time out a client that it does not read.
     fn give_up_waiting(&mut self) {
         let waits = self.limits.as_ref().is_some_and(|limits| limits.blocks());
         let links = self.links.keys().filter(|_| waits);
@@ -210,7 +211,7 @@ impl World {
         }
     }
 
-    /// Clients say no more than they have promised, a few not even that, for long enough to be missed.
+    /// Clients send only heart-beats, and a few not even those, for long enough to be timed out.
     fn listen(&mut self) -> Result<(), Violation> {
         self.trace
             .line(self.now, format_args!("world"), format_args!("listens"));
@@ -244,7 +245,7 @@ impl World {
         {
             self.step()?;
             let now_seen = came(self);
-            // Whoever hands over while the arbiter is slow leaves clients without anybody for a while.
+            // A hand-over with a slow arbiter leaves clients without a broker for a while.
             if now_seen != seen || self.clients[CLIENTS].stage == Stage::Away {
                 (seen, quiet_since) = (now_seen, self.now);
             }
@@ -295,7 +296,7 @@ impl World {
         Ok(())
     }
 
-    /// The halves of a pair find together, and have the same.
+    /// Waits until both brokers of a pair have the same durable state.
     fn grow_alike(&mut self) -> Result<(), Violation> {
         let stuck = self.now + 60_000_000_000;
         while let Some(difference) = self.difference() {
@@ -310,7 +311,7 @@ impl World {
         Ok(())
     }
 
-    /// What one half of a pair has and the other has not.
+    /// Describes how the durable states of a pair differ, if they do.
     fn difference(&self) -> Option<String> {
         let other = self.other.as_ref()?;
         let digest = |machine: &Machine| {
@@ -324,7 +325,7 @@ impl World {
         (!alike).then(|| format!("the one that serves has {own:?}, the other one {its:?}"))
     }
 
-    /// What was emptied is empty after a power loss, too: no acknowledgement was only remembered.
+    /// Checks that the drained queues are still empty after a power loss, so every acknowledgement was durable.
     fn restart_empty(&mut self) -> Result<(), Violation> {
         self.crash(Crash::PowerLoss);
         while !self.machine.open {
@@ -340,7 +341,7 @@ impl World {
         self.judge()
     }
 
-    /// A run that does not do what a run is to do proves nothing.
+    /// Checks that the run had enough operations, faults and crashes to prove anything.
     fn was_a_whole_run(&mut self) -> Result<(), Violation> {
         let hits = self.hits();
         let faults = hits.group("fault");

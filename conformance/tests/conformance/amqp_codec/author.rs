@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Thinks up values of every type of AMQP [AMQP 1.3], with lengths where an encoding ends and the next begins.
+//! Generates random values of every AMQP type [AMQP 1.3], with lengths at the boundaries between encodings.
 
 use hind_conformance::simulator::random::Random;
 use serde_amqp::Value;
@@ -9,12 +9,12 @@ use serde_amqp::primitives::{
     Array, Binary, Dec32, Dec64, Dec128, OrderedMap, Symbol, Timestamp, Uuid,
 };
 
-/// Writes what comes to its mind; the same from the same seed.
+/// A seeded generator of values and frames.
 pub struct Author {
     pub random: Random,
-    /// Nothing that the other implementation cannot write (`differences`).
+    /// Generate only what the other implementation can write (`differences`).
     pub is_plain: bool,
-    /// How often something is said that need not be, in a hundred.
+    /// The percentage of optional fields that are set.
     pub talkative: u64,
 }
 
@@ -107,7 +107,7 @@ impl Author {
         Symbol::from(self.ascii())
     }
 
-    /// For a field that may have several values [AMQP 1.4]: none, which says nothing, is not among them.
+    /// A value for a `multiple` field [AMQP 1.4]; never empty, which would mean absent.
     pub fn symbols(&mut self) -> Array<Symbol> {
         let count = 1 + self.random.index(4);
         (0..count).map(|_| self.symbol()).collect()
@@ -128,7 +128,7 @@ impl Author {
         self.map(|it| (it.symbol(), it.value(1)))
     }
 
-    /// One of any type; it stands so `deep` in others.
+    /// A value of any type, nested `deep` levels in others.
     pub fn value(&mut self, deep: usize) -> Value {
         let compound = if deep < DEPTH_MAX { 4 } else { 0 };
         match self.random.below(SIMPLE + compound) {

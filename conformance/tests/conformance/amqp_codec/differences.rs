@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Where the two codecs differ, and what the specification says about it (the numbers are its clauses).
+//! The known differences between the two codecs, each with the clause of the specification that decides it.
 //!
 //! What theirs cannot read or write is left out of the frames that it is asked about (`is_plain`). A row that is no difference
 //! any more fails, and is to be taken out.
@@ -14,7 +14,7 @@ use crate::amqp_codec::spelling::Speller;
 use crate::amqp_codec::theirs::Kind::{self, Message, Performative, Sasl, Value as Any};
 use crate::amqp_codec::{ours, theirs};
 
-/// Who is right, and what ours does.
+/// Which codec is right, and what ours does.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Right {
     OursReads,
@@ -24,7 +24,7 @@ enum Right {
 }
 use Right::{OursReads, OursRefuses, Theirs};
 
-/// Clause and why; who is right; and the bytes.
+/// Clause and reason; which codec is right; the kind of frame; and the bytes.
 type Row = (&'static str, Right, Kind, &'static str);
 
 #[rustfmt::skip] // A row for each difference.

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Thinks up what peers say: every performative, what transactions are asked for, and messages.
+//! Generates random performatives, SASL frames, coordinator requests and messages.
 //!
-//! A flag that is false where nothing is said is left unsaid, as ours reads both alike.
+//! A flag that defaults to false is omitted rather than false, as our codec reads both alike.
 
 use fe2o3_amqp_types::definitions::{
     AmqpError, Error, ErrorCondition, ReceiverSettleMode, Role, SenderSettleMode,

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Our codec of AMQP 1.0 against an independent one, fe2o3-amqp-types: both say the same of 100,000 frames that were thought
-//! up, and of the same frames with bytes changed where both take them. Where they differ, the specification is quoted
-//! (`amqp_codec/differences.rs`).
+//! A differential test of our AMQP 1.0 codec against fe2o3-amqp-types. Both must decode 100,000 generated frames alike,
+//! and also mutated frames that both accept. `amqp_codec/differences.rs` lists the exceptions.
 //!
-//! A frame is written three times: by theirs, by ours, and by a third voice that spells it in any way that is allowed. A
-//! failure names its seed: `HIND_AMQP_SEED=n` runs that frame alone, of each kind; `HIND_AMQP_FRAMES=n` runs so many of each.
+//! Each frame is encoded three times: by their codec, by ours, and by a third encoder that picks any valid encoding. A
+//! failure names its seed. `HIND_AMQP_SEED=n` runs only that frame of each kind; `HIND_AMQP_FRAMES=n` runs that many of
+//! each.
 
 mod author;
 mod differences;
@@ -58,7 +58,7 @@ fn agree(kind: Kind, frames: u64) {
     }
 }
 
-/// Thinks of one frame, has it written by everybody, and read by both.
+/// Generates one frame, encodes it with all three encoders, and decodes it with both codecs.
 fn compare(kind: Kind, seed: u64) {
     let mut author = Author::new(Random::new(seed));
     let (said, written) = match kind {
@@ -98,7 +98,7 @@ fn compare(kind: Kind, seed: u64) {
     damaged(kind, spelled, &mut random, is_plain);
 }
 
-/// What `writer` wrote means what was said, to ours and, if it is asked, to theirs.
+/// Checks that `bytes` decode to `said` with our codec and, if `ask_theirs`, with theirs.
 fn check(writer: &str, kind: Kind, said: &FieldValues, bytes: &[u8], ask_theirs: bool) {
     let read = ours::read(kind, bytes);
     assert!(
@@ -154,7 +154,7 @@ fn framed(kind: Kind, bytes: &[u8], random: &mut Random) {
     }
 }
 
-/// Whatever happens to the bytes, ours lives; and what both still take means the same to them.
+/// Checks that mutated bytes never make our codec panic, and that both codecs agree on what both accept.
 fn damaged(kind: Kind, mut bytes: Vec<u8>, random: &mut Random, ask_theirs: bool) {
     mutation::mutate(&mut bytes, random);
     let again = ours::rewritten(kind, &bytes);

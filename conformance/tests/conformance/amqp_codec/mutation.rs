@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Frames that went wrong on the way, and which of them the other implementation can be asked about.
+//! Mutates frames, and decides which mutations are safe to give to the other implementation.
 
 use hind_conformance::simulator::random::Random;
 
 use crate::amqp_codec::theirs::Kind;
 
-/// What likes to break things: ends of ranges, and constructors.
+/// Bytes that often expose bugs: ends of ranges, and constructors.
 const SPICES: [u8; 20] = [
     0, 1, 2, 0x7f, 0x80, 0xfe, 0xff, 0x40, 0x41, 0x43, 0x45, 0x52, 0x53, 0xa1, 0xa3, 0xb0, 0xc0,
     0xc1, 0xd0, 0xe0,
@@ -44,7 +44,7 @@ pub fn is_sound(kind: Kind, bytes: &[u8]) -> bool {
     false
 }
 
-/// What follows a value that is.
+/// The bytes after the first value, if that value is well-formed.
 fn sound(bytes: &[u8], depth: usize) -> Option<&[u8]> {
     const DEPTH_MAX: usize = 16;
     let (constructor, rest) = bytes.split_first()?;

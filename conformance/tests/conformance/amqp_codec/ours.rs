@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Our codec: what it makes of bytes, told in the types of the other implementation, field by field and by its name.
+//! Decodes with our codec, and converts the result field by field into the other implementation's types.
 
 use bytes::BytesMut;
 use fe2o3_amqp_types::messaging::annotations::OwnedKey;
@@ -19,7 +19,7 @@ use crate::amqp_codec::author::described;
 use crate::amqp_codec::frames::state_of;
 use crate::amqp_codec::theirs::{self, FieldValues, Kind, tree};
 
-/// Ours refuses it, or has read something that the other's types have no room for.
+/// Our codec refused the bytes, or read something that the other implementation's types cannot hold.
 #[derive(Debug)]
 pub struct Refused;
 

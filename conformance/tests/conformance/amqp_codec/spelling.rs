@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Writes a value in any of the ways that the specification leaves open: the third voice, which owes neither codec anything.
+//! A third encoder, independent of both codecs, that picks at random among the encodings that the specification allows.
 //!
 //! Numbers, lengths and counts in more bytes than they need [AMQP 1.6]; types by name instead of number [AMQP 1.2]; fields
 //! that have their default or no value spelled out, and one value of several without an array [AMQP 1.4].
@@ -9,7 +9,7 @@ use serde_amqp::Value;
 use serde_amqp::descriptor::Descriptor;
 use serde_amqp::primitives::Array;
 
-/// What a field is when nothing is said.
+/// The default value of a field.
 #[derive(Clone, Copy)]
 enum Unsaid {
     False,
@@ -70,7 +70,7 @@ const SECTIONS: [(u64, &str); 7] = [
     (0x78, "amqp:footer:map"),
 ];
 
-/// Writes each value differently every time, and always rightly.
+/// Encodes each value in a random valid way.
 pub struct Speller {
     random: Random,
     /// Nothing that the other implementation cannot read (`differences`).
@@ -259,7 +259,7 @@ impl Speller {
         (constructor, data)
     }
 
-    /// Says in some fields what they mean without being there.
+    /// Writes some absent fields explicitly, as null or as their default.
     fn spell_out(&mut self, (_, _, count, defaults): &Composite, fields: &mut Vec<Value>) {
         let said = fields.len();
         fields.resize(said + self.random.index(count - said + 1), Value::Null);

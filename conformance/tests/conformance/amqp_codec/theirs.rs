@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The other implementation, fe2o3-amqp-types: what it makes of bytes, as trees of values that can be compared.
+//! Decodes with the other implementation, fe2o3-amqp-types, into value trees that can be compared.
 
 use fe2o3_amqp_types::messaging::message::__private::Deserializable;
 use fe2o3_amqp_types::messaging::{Body, Message};
@@ -13,7 +13,7 @@ use serde_amqp::{Value, from_slice};
 
 use crate::amqp_codec::author::described;
 
-/// What bytes are meant to be.
+/// The kind of item that some bytes encode.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Kind {
     Performative,
@@ -28,7 +28,7 @@ pub enum Kind {
 /// The sections of a message; of all else, the one value.
 pub type FieldValues = Vec<Value>;
 
-/// As a value, without what is said where nothing has to be.
+/// The item as a value tree, without its default fields.
 pub fn tree(of: &impl Serialize) -> Value {
     Value::try_from_serializable(of).expect("what has a type has a value")
 }
@@ -106,7 +106,7 @@ pub fn brief(kind: Kind, said: &FieldValues) -> FieldValues {
     said
 }
 
-/// A flag without a default that is false says what one says that is not there; ours do not tell them apart.
+/// Replaces false flags that have no default by null, because our codec does not distinguish the two.
 fn leave_unsaid(value: &mut Value) {
     match value {
         Value::Described(inner) => {

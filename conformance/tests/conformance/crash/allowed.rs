@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What may be on the disk, by what the clients knew when the power went.
+//! Checks a recovered broker's messages against what the clients knew at the power loss.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Every prefix of every write of a recorded session recovers to a state that the session's clients allow: what they
-//! were told is done is there, what they never asked for is not, and of a transaction in doubt there is all or nothing.
+//! Crash consistency: every prefix of every write of a recorded session recovers to a state that its clients allow.
+//! Confirmed work is there, work that was never requested is not, and a transaction in doubt is there wholly or not at
+//! all.
 //!
 //! The session is recorded once, on a disk that answers at once; then the machine loses its power at every request, and
 //! inside every request at every boundary of its writes and at bytes in between, and a broker recovers from what is left.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A session of three clients, recorded: every request it made of the disk, with what the clients knew at that moment.
+//! Records a session of three clients: every disk request, with the disk and the model at that moment.
 
 use std::collections::VecDeque;
 
@@ -23,7 +23,7 @@ const CLIENTS: usize = 3;
 /// One request to the disk, before it is carried out.
 #[derive(Debug)]
 pub struct Moment {
-    /// Which one.
+    /// Its index in the recording.
     pub number: usize,
     /// What was asked.
     pub request: Request,
@@ -143,7 +143,7 @@ impl Session {
         act(&mut self.clients[number], &mut scene)
     }
 
-    /// Carries out what the process wants, except that its requests wait for [`Session::settle`].
+    /// Executes the actions of the process, except that disk requests wait for [`Session::settle`].
     fn hear(&mut self) {
         while let Some(deed) = self.process.deeds.pop_front() {
             match deed {

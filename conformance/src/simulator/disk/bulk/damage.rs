@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What is spoiled of files that were on the disk for good, in the part that is about to be read.
+//! Damage to sealed files, applied to the part that is about to be read.
 
 use bytes::Bytes;
 
 use super::{Bulk, Entry, Fault, File, Name, Random, small};
 
-/// What was done to a sealed file, for checks to know what may be missing.
+/// A record of damage to a sealed file, from which the checks know what may be missing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Damage {
     /// The file.
     pub name: Name,
-    /// How.
+    /// The kind of damage.
     pub fault: Fault,
-    /// The byte whose bit was turned, or the length that is left, or where a read failed.
+    /// The offset of the flipped bit, the remaining length, or the offset of the failed read.
     pub at: u64,
 }
 
@@ -79,7 +79,7 @@ impl Bulk {
         length > 0 && entry.is_some_and(|entry| entry.sealed && entry.file.len() > offset)
     }
 
-    /// Damages a sealed file in the part that is about to be read, for good; whether reading it fails this once.
+    /// Permanently damages the part of a sealed file that is about to be read. Returns whether this read fails.
     pub(super) fn damage_file(
         &mut self,
         name: Name,

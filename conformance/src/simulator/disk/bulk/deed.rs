@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a request about pages or large messages does, whichever of the two it is about.
+//! A common form for page requests and large-message requests.
 
 use bytes::Bytes;
 use hind_engine::storage::request::{LargeRequest, PageRequest, Request};
 
 use super::Name;
 
-/// A request that is about one file, or about all of a kind.
+/// An operation on one file, or the listing of a directory.
 pub(super) enum Deed {
     List,
     Append(Name, u64, Vec<Bytes>),

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What only the simulated disk does with pages: what a crash leaves of them, and what it spoils when told to. (The table
-//! that every disk keeps is run in `disk/tests.rs`.)
+//! Tests of the simulated page files: what crashes leave, and injected damage. `disk/tests.rs` runs the contract that
+//! all disks share.
 
 use hind_acceptors::disk::contract::{self, Subject};
 use hind_engine::storage::Position;
