@@ -54,7 +54,7 @@ fn parse(arguments: &[String]) -> Option<Task> {
     let mut task = Task {
         broker: Broker {
             address,
-            patience: Duration::from_secs(2),
+            timeout: Duration::from_secs(2),
         },
         folder: folder.into(),
         only: String::new(),
@@ -64,7 +64,7 @@ fn parse(arguments: &[String]) -> Option<Task> {
     while let [option, value, others @ ..] = rest {
         match option.as_str() {
             "--only" => task.only.clone_from(value),
-            "--patience" => task.broker.patience = Duration::from_millis(value.parse().ok()?),
+            "--patience" => task.broker.timeout = Duration::from_millis(value.parse().ok()?),
             "--clauses" => task.clauses.push(value.into()),
             "--expect" => task.expected = Some(value.parse().ok()?),
             _ => return None,
@@ -108,7 +108,7 @@ fn run(task: &Task, sequences: &[Sequence]) -> ExitCode {
         *total += 1;
         match play(task.broker, sequence) {
             Ok(()) => *passed += 1,
-            Err(departure) => println!("FAILED  {}: {}: {departure}", sequence.file, sequence.name),
+            Err(mismatch) => println!("FAILED  {}: {}: {mismatch}", sequence.file, sequence.name),
         }
     }
     for (file, (passed, total)) in &files {

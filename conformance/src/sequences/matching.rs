@@ -26,7 +26,7 @@ pub fn is_disconnect(packet: &[u8]) -> bool {
 }
 
 /// Whether the packet announces a close: a CONNACK or, since version 5, a DISCONNECT with an error code.
-pub fn is_farewell(packet: &[u8], version: u8) -> bool {
+pub fn announces_close(packet: &[u8], version: u8) -> bool {
     match kind(packet) {
         CONNACK => packet.get(3).is_some_and(|code| *code != 0),
         DISCONNECT => version == 5 && packet.get(2).is_some_and(|code| *code >= ERRORS),
@@ -83,7 +83,7 @@ mod tests {
     }
 
     #[test]
-    fn what_differs_does_not() {
+    fn packets_with_other_flags_codes_or_ids_do_not_match() {
         let pairs: &[(&[u8], &[u8])] = &[
             (&[0x20, 3, 0, 0, 0], &[0x20, 3, 1, 0, 0]),
             (&[0x20, 3, 0, 0x85, 0], &[0x20, 3, 0, 0x80, 0]),
@@ -98,11 +98,11 @@ mod tests {
     }
 
     #[test]
-    fn a_farewell_carries_an_error() {
-        assert!(is_farewell(&[0xE0, 1, 0x82], 5));
-        assert!(!is_farewell(&[0xE0, 1, 0x82], 4));
-        assert!(!is_farewell(&[0xE0, 0], 5));
-        assert!(is_farewell(&[0x20, 2, 0, 1], 4));
-        assert!(!is_farewell(&[0x20, 2, 0, 0], 4));
+    fn only_a_packet_with_an_error_code_announces_a_close() {
+        assert!(announces_close(&[0xE0, 1, 0x82], 5));
+        assert!(!announces_close(&[0xE0, 1, 0x82], 4));
+        assert!(!announces_close(&[0xE0, 0], 5));
+        assert!(announces_close(&[0x20, 2, 0, 1], 4));
+        assert!(!announces_close(&[0x20, 2, 0, 0], 4));
     }
 }

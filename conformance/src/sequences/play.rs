@@ -5,7 +5,7 @@ use std::fmt;
 use std::net::SocketAddr;
 use std::time::Duration;
 
-use super::matching::{is_disconnect, is_farewell, is_publish, matches};
+use super::matching::{announces_close, is_disconnect, is_publish, matches};
 use super::script::{Sequence, Step};
 use super::wire::{self, Arrival, Wire};
 
@@ -19,19 +19,19 @@ pub struct Broker {
     /// Its MQTT acceptor.
     pub address: SocketAddr,
     /// The longest wait for each reply or close.
-    pub patience: Duration,
+    pub timeout: Duration,
 }
 
 /// A difference between what the sequence expects and what the broker did.
 #[derive(Debug)]
-pub struct Departure {
+pub struct Mismatch {
     expected: String,
     got: String,
     /// All that was sent on the connection until then.
     sent: Vec<Vec<u8>>,
 }
 
-impl fmt::Display for Departure {
+impl fmt::Display for Mismatch {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "expected {}, got {}; sent", self.expected, self.got)?;
         self.sent
@@ -64,7 +64,7 @@ fn describe(arrival: &Arrival) -> String {
 ///
 /// # Errors
 /// Where the broker departs from it.
-pub fn play(broker: Broker, sequence: &Sequence) -> Result<(), Departure> {
+pub fn play(broker: Broker, sequence: &Sequence) -> Result<(), Mismatch> {
     let mut player = Player::open(broker, sequence)?;
     for (index, step) in sequence.steps.iter().enumerate() {
         match step {
@@ -83,7 +83,7 @@ pub fn play(broker: Broker, sequence: &Sequence) -> Result<(), Departure> {
         }
     }
     if let Some(packet) = player.early.pop() {
-        return player.departure("it once", &Arrival::Packet(packet));
+        return player.mismatch("it once", &Arrival::Packet(packet));
     }
     if sequence.closes {
         player.closed()
@@ -101,8 +101,8 @@ struct Player<'a> {
 }
 
 impl<'a> Player<'a> {
-    fn open(broker: Broker, sequence: &'a Sequence) -> Result<Self, Departure> {
-        let wire = Wire::open(broker.address, broker.patience).map_err(|error| Departure {
+    fn open(broker: Broker, sequence: &'a Sequence) -> Result<Self, Mismatch> {
+        let wire = Wire::open(broker.address, broker.timeout).map_err(|error| Mismatch {
             expected: "a connection".to_owned(),
             got: error.to_string(),
             sent: Vec::new(),
@@ -131,18 +131,18 @@ impl<'a> Player<'a> {
         self.sent.push(bytes.to_vec());
     }
 
-    fn departure<T>(&self, expected: &str, got: &Arrival) -> Result<T, Departure> {
-        Err(Departure {
+    fn mismatch<T>(&self, expected: &str, got: &Arrival) -> Result<T, Mismatch> {
+        Err(Mismatch {
             expected: expected.to_owned(),
             got: describe(got),
             sent: self.sent.clone(),
         })
     }
 
-    fn exactly(&mut self, expected: &[u8]) -> Result<(), Departure> {
+    fn exactly(&mut self, expected: &[u8]) -> Result<(), Mismatch> {
         match self.wire.receive() {
             Arrival::Packet(came) if self.fits(expected, &came) => Ok(()),
-            other => self.departure(&hex(expected), &other),
+            other => self.mismatch(&hex(expected), &other),
         }
     }
 
@@ -154,7 +154,7 @@ impl<'a> Player<'a> {
     ///
     /// The specification does not order a message and the acknowledgements to its publisher, so they may change places.
     /// The DISCONNECT before a close is optional.
-    fn receive(&mut self, expected: &[u8], later: &[Step]) -> Result<bool, Departure> {
+    fn receive(&mut self, expected: &[u8], later: &[Step]) -> Result<bool, Mismatch> {
         if let Some(at) = self.early.iter().position(|came| self.fits(expected, came)) {
             self.early.remove(at);
             return Ok(true);
@@ -165,7 +165,7 @@ impl<'a> Player<'a> {
                 Arrival::Closed(rest) if rest.is_empty() && self.may_end(expected, later) => {
                     return Ok(false);
                 }
-                other => return self.departure(&hex(expected), &other),
+                other => return self.mismatch(&hex(expected), &other),
             };
             if self.fits(expected, &came) {
                 return Ok(true);
@@ -174,7 +174,7 @@ impl<'a> Player<'a> {
                 .iter()
                 .any(|step| matches!(step, Step::Receive(later) if self.fits(later, &came)));
             if is_publish(&came) == is_publish(expected) || !comes_later {
-                return self.departure(&hex(expected), &Arrival::Packet(came));
+                return self.mismatch(&hex(expected), &Arrival::Packet(came));
             }
             self.early.push(came);
         }
@@ -185,25 +185,26 @@ impl<'a> Player<'a> {
     }
 
     /// Expects the broker to close, after at most one packet with the reason.
-    fn closed(&mut self) -> Result<(), Departure> {
+    fn closed(&mut self) -> Result<(), Mismatch> {
         let mut arrival = self.wire.receive();
-        if matches!(&arrival, Arrival::Packet(last) if is_farewell(last, self.sequence.version)) {
+        if matches!(&arrival, Arrival::Packet(last) if announces_close(last, self.sequence.version))
+        {
             arrival = self.wire.receive();
         }
         match arrival {
             Arrival::Closed(rest) if rest.is_empty() => Ok(()),
-            other => self.departure("a close", &other),
+            other => self.mismatch("a close", &other),
         }
     }
 
-    fn alive(&mut self) -> Result<(), Departure> {
+    fn alive(&mut self) -> Result<(), Mismatch> {
         self.send(PINGREQ);
         self.exactly(PINGRESP)
     }
 }
 
 /// Publishes a message from a second client and completes its QoS exchange.
-fn publish(broker: Broker, packet: &[u8], qos: u8) -> Result<(), Departure> {
+fn publish(broker: Broker, packet: &[u8], qos: u8) -> Result<(), Mismatch> {
     let helper = Sequence {
         file: String::new(),
         name: HELPER.to_owned(),
@@ -254,15 +255,15 @@ mod tests {
                 {{"name": "a", "msgs": [{{"type": "send", "payload": "C0 r0"}}{msgs}]}}]}}]"#
         );
         let sequence = script::file("F", &text).expect("a sequence").remove(0);
-        let patience = Duration::from_millis(300);
-        let passed = play(Broker { address, patience }, &sequence).is_ok();
+        let timeout = Duration::from_millis(300);
+        let passed = play(Broker { address, timeout }, &sequence).is_ok();
         broker.join().expect("a broker that does as it is told");
         passed
     }
 
     const PUBLISH_THEN_PUBACK: &str = r#", {"type": "recv", "payload": "30 r3 s1 'p'"},
         {"type": "recv", "payload": "40 r2 m2"}"#;
-    const FAREWELL: &str = r#", {"type": "recv", "payload": "E0 r1 82"}"#;
+    const DISCONNECT: &str = r#", {"type": "recv", "payload": "E0 r1 82"}"#;
 
     #[test]
     fn a_message_may_come_before_or_after_its_acknowledgement() {
@@ -275,7 +276,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_not_asked_for_is_a_departure() {
+    fn a_repeated_or_unexpected_packet_is_a_mismatch() {
         let twice = b"\x40\x02\0\x02\x40\x02\0\x02\x30\x03\0\x01p";
         assert!(!judge(PUBLISH_THEN_PUBACK, false, twice, true));
         let more = b"\x30\x03\0\x01p\x40\x02\0\x02\x40\x02\0\x03";
@@ -284,10 +285,10 @@ mod tests {
 
     #[test]
     fn a_disconnect_before_the_close_may_be_missing_the_close_not() {
-        assert!(judge(FAREWELL, true, b"\xE0\x01\x82", false));
-        assert!(judge(FAREWELL, true, b"\xE0\x02\x81\0", false));
-        assert!(judge(FAREWELL, true, b"", false));
-        assert!(!judge(FAREWELL, true, b"\xE0\x01\x82", true));
-        assert!(!judge(FAREWELL, true, b"\xD0\0", false));
+        assert!(judge(DISCONNECT, true, b"\xE0\x01\x82", false));
+        assert!(judge(DISCONNECT, true, b"\xE0\x02\x81\0", false));
+        assert!(judge(DISCONNECT, true, b"", false));
+        assert!(!judge(DISCONNECT, true, b"\xE0\x01\x82", true));
+        assert!(!judge(DISCONNECT, true, b"\xD0\0", false));
     }
 }

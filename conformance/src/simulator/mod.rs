@@ -13,11 +13,14 @@
 //! ```
 //!
 //! Start reading at [`world`]. The seed determines the whole run.
+//!
+//! Each protocol has a folder for its client: [`stomp`], [`mqtt`], [`core`](self::core) and [`amqp`]. Outside [`amqp`],
+//! a *link* is a simulated TCP connection. A *place* is a queue as the [`model`] tracks it.
 
 pub mod amqp;
 pub mod check;
-pub mod client;
 pub mod clock;
+pub mod context;
 pub mod core;
 pub mod counters;
 pub mod disk;
@@ -31,6 +34,6 @@ pub mod planted;
 pub mod random;
 pub mod seeds;
 pub mod settings;
+pub mod stomp;
 pub mod trace;
-pub mod workload;
 pub mod world;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A simulated broker process: a `Node`, the protocol machines of its connections, and the actions that they request.
 //!
-//! The process has no effect by itself. It queues the requests of the node and the machines as [`Deed`]s, and the world
+//! The process has no effect by itself. It queues the requests of the node and the machines as [`HostAction`]s, and the world
 //! executes them one by one, so a crash can fall between any two.
 
 mod reattach;
@@ -36,7 +36,7 @@ use crate::simulator::node::reattach::Names;
 
 /// An action that a process requests from its host.
 #[derive(Debug)]
-pub enum Deed {
+pub enum HostAction {
     /// Submits a disk request.
     Disk(Request),
     /// Sends bytes.
@@ -61,12 +61,12 @@ pub enum Deed {
     /// Sends a request to the arbiter.
     Arbiter(Asked),
     /// Logs an HA event.
-    Turning(HaEvent),
+    HaEvent(HaEvent),
 }
 
 /// The protocol of a client connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Speaks {
+pub enum Protocol {
     /// STOMP, of any version.
     Stomp,
     /// MQTT, of any version.
@@ -81,11 +81,11 @@ pub enum Speaks {
 #[derive(Debug)]
 struct Socket {
     link: LinkId,
-    speaks: Speaks,
+    protocol: Protocol,
     machine: Box<dyn Connection>,
     input: BytesMut,
     /// When the `handshake-timeout` ends; `None` once the handshake is complete.
-    patience: Option<Instant>,
+    handshake_deadline: Option<Instant>,
     /// The link has ended, and the machine waits for a reattach.
     is_away: bool,
     /// The last delivery, for [`Planted::DeliversAfterHandOver`].
@@ -95,7 +95,7 @@ struct Socket {
 impl Socket {
     /// The machine's own deadline, which it has from CONNECT on, or else that of the handshake.
     fn deadline(&self) -> Option<Instant> {
-        self.machine.deadline().or(self.patience)
+        self.machine.deadline().or(self.handshake_deadline)
     }
 }
 
@@ -116,7 +116,7 @@ pub struct Process {
     effects: Effects,
     commands: VecDeque<(ConnectionId, Vec<Command>)>,
     /// The actions that it has requested, oldest first.
-    pub deeds: VecDeque<Deed>,
+    pub actions: VecDeque<HostAction>,
     /// The bug planted in its host, if any.
     pub planted: Option<Planted>,
     names: Names,
@@ -125,7 +125,7 @@ pub struct Process {
     /// The topology for AMQP clients.
     topology: Option<Arc<Topology>>,
     /// It is not active, but accepts connections to redirect them.
-    pub is_ajar: bool,
+    pub redirects: bool,
 }
 
 impl Process {
@@ -153,13 +153,13 @@ impl Process {
             amqp: Arc::new(settings::amqp()),
             effects: Effects::default(),
             commands: VecDeque::new(),
-            deeds: VecDeque::new(),
+            actions: VecDeque::new(),
             planted: None,
             names: Names::default(),
             events_first,
             handshake_timeout,
             topology: None,
-            is_ajar: false,
+            redirects: false,
         }
     }
 
@@ -174,13 +174,14 @@ impl Process {
     }
 
     /// Passes an input to the node and processes all that follows from it.
-    pub fn tell(&mut self, now: Now, input: Input) {
-        self.node.handle(self.told(now), input, &mut self.effects);
+    pub fn input(&mut self, now: Now, input: Input) {
+        self.node
+            .handle(self.node_time(now), input, &mut self.effects);
         self.settle(now);
     }
 
     /// The time that the node sees, which a planted bug may shift.
-    fn told(&self, mut now: Now) -> Now {
+    fn node_time(&self, mut now: Now) -> Now {
         if self.planted == Some(Planted::ExpiresLate) {
             now.wall -= 20;
         }
@@ -189,59 +190,59 @@ impl Process {
 
     /// The process has come up.
     pub fn start(&mut self, now: Now) {
-        self.tell(now, Input::Start);
+        self.input(now, Input::Start);
     }
 
     /// The disk has answered.
     pub fn disk(&mut self, now: Now, completion: Completion) {
-        self.tell(now, Input::Disk(completion));
+        self.input(now, Input::Disk(completion));
     }
 
     /// An operator wants it to stop in order.
     pub fn stop(&mut self, now: Now) {
-        self.tell(now, Input::Operator(Operation::Stop));
+        self.input(now, Input::Operator(Operation::Stop));
     }
 
     /// How full the disk is.
     pub fn usage(&mut self, now: Now, usage: DiskUsage) {
-        self.tell(now, Input::DiskUsage(usage));
+        self.input(now, Input::DiskUsage(usage));
     }
 
     /// A client's link has come up.
-    pub fn accept(&mut self, now: Now, id: ConnectionId, link: LinkId, speaks: Speaks) {
-        let machine: Box<dyn Connection> = match speaks {
-            Speaks::Stomp => Box::new(hind_stomp::Connection::new(self.stomp.clone(), id)),
-            Speaks::Mqtt => Box::new(hind_mqtt::Connection::new(self.mqtt.clone(), id, id.0)),
-            Speaks::Core => {
+    pub fn accept(&mut self, now: Now, id: ConnectionId, link: LinkId, protocol: Protocol) {
+        let machine: Box<dyn Connection> = match protocol {
+            Protocol::Stomp => Box::new(hind_stomp::Connection::new(self.stomp.clone(), id)),
+            Protocol::Mqtt => Box::new(hind_mqtt::Connection::new(self.mqtt.clone(), id, id.0)),
+            Protocol::Core => {
                 let node = Arc::from("simulated");
                 Box::new(hind_core::Connection::new(self.core.clone(), node, now))
             }
-            Speaks::Amqp => {
+            Protocol::Amqp => {
                 let node = Arc::from("simulated");
                 Box::new(hind_amqp::Connection::new(self.amqp.clone(), node, id.0))
             }
         };
         let input = BytesMut::new();
-        let patience = Some(now.monotonic.after(self.handshake_timeout));
+        let handshake_deadline = Some(now.monotonic.after(self.handshake_timeout));
         let socket = Socket {
             link,
-            speaks,
+            protocol,
             machine,
             input,
-            patience,
+            handshake_deadline,
             is_away: false,
             delivered: None,
         };
         self.sockets.insert(id, socket);
-        if let Some(topology) = self.topology.clone().filter(|_| speaks == Speaks::Amqp) {
+        if let Some(topology) = self.topology.clone().filter(|_| protocol == Protocol::Amqp) {
             self.event(now, id, Event::Topology(topology));
         }
-        self.tell(now, Input::Connected(id));
+        self.input(now, Input::Connected(id));
     }
 
     /// Bytes of a client have arrived.
     pub fn bytes(&mut self, now: Now, link: ConnectionId, bytes: &[u8]) {
-        if let Some(id) = self.behind(link)
+        if let Some(id) = self.machine_of(link)
             && let Some(socket) = self.sockets.get_mut(&id)
         {
             socket.input.extend_from_slice(bytes);
@@ -261,14 +262,14 @@ impl Process {
 
     fn leave(&mut self, now: Now, id: ConnectionId) {
         if self.sockets.remove(&id).is_some() {
-            self.tell(now, Input::Disconnected(id));
+            self.input(now, Input::Disconnected(id));
         }
     }
 
     /// When [`Process::expire`] must be called at the latest, in nanoseconds of virtual time.
     pub fn deadline(&self, now: Now) -> Option<u64> {
         let sockets = self.sockets.values().filter_map(Socket::deadline);
-        let earliest = sockets.chain(self.node.deadline(self.told(now))).min();
+        let earliest = sockets.chain(self.node.deadline(self.node_time(now))).min();
         earliest.map(|at| at.as_nanos())
     }
 
@@ -289,9 +290,9 @@ impl Process {
             if !silent {
                 socket.machine.expire(now, &mut out);
             }
-            self.carry_out(now, id, out, silent);
+            self.execute_actions(now, id, out, silent);
         }
-        self.tell(now, Input::Time);
+        self.input(now, Input::Time);
     }
 
     fn read(&mut self, now: Now, id: ConnectionId) {
@@ -307,9 +308,9 @@ impl Process {
             .receive(now, &mut socket.input, &mut out)
             .is_err();
         if socket.machine.deadline().is_some() {
-            socket.patience = None;
+            socket.handshake_deadline = None;
         }
-        self.carry_out(now, id, out, violation);
+        self.execute_actions(now, id, out, violation);
     }
 
     fn event(&mut self, now: Now, id: ConnectionId, event: Event) {
@@ -318,10 +319,10 @@ impl Process {
             return;
         };
         if let Event::Deliver(delivery) = &event {
-            let breach = check::time::on_dispatch(socket.speaks, delivery, now).err();
-            self.deeds.extend(breach.map(Deed::Breach));
-            if socket.speaks == Speaks::Amqp {
-                self.deeds.push_back(Deed::Deliver);
+            let breach = check::time::on_dispatch(socket.protocol, delivery, now).err();
+            self.actions.extend(breach.map(HostAction::Breach));
+            if socket.protocol == Protocol::Amqp {
+                self.actions.push_back(HostAction::Deliver);
             }
             if self.planted == Some(Planted::DeliversAfterHandOver) {
                 socket.delivered = Some(delivery.clone());
@@ -329,17 +330,17 @@ impl Process {
         }
         socket.machine.event(now, event, &mut out);
         if socket.machine.deadline().is_some() {
-            socket.patience = None;
+            socket.handshake_deadline = None;
         }
         let unread = !socket.input.is_empty();
-        self.carry_out(now, id, out, false);
+        self.execute_actions(now, id, out, false);
         if unread {
             self.read(now, id);
         }
     }
 
     /// Executes a machine's output: bytes, commands, a login and a close.
-    fn carry_out(&mut self, now: Now, id: ConnectionId, mut out: Outbound, violation: bool) {
+    fn execute_actions(&mut self, now: Now, id: ConnectionId, mut out: Outbound, violation: bool) {
         let Some(link) = self.sockets.get(&id).map(|socket| socket.link) else {
             return;
         };
@@ -348,29 +349,30 @@ impl Process {
             bytes.extend_from_slice(&segment);
         }
         if !bytes.is_empty() {
-            self.deeds.push_back(Deed::Bytes(link, bytes.freeze()));
+            self.actions
+                .push_back(HostAction::Bytes(link, bytes.freeze()));
         }
         if !out.commands.is_empty() {
             self.commands.push_back((id, out.commands));
         }
-        let wanted = self.names.hear(id, std::mem::take(&mut out.succession));
+        let wanted = self.names.update(id, std::mem::take(&mut out.succession));
         if let Some(Login { ticket, .. }) = out.login {
             self.event(now, id, Event::LoggedIn(ticket, identity()));
         }
         if out.close.is_some() || violation {
             let orderly = !violation && out.close == Some(Close::Orderly);
             self.sockets.remove(&id);
-            self.deeds.push_back(Deed::Close(link, orderly));
+            self.actions.push_back(HostAction::Close(link, orderly));
             self.commands.push_back((id, Vec::new()));
         } else if let Some(name) = wanted {
-            self.pass_on(now, id, &name);
+            self.reattach(now, id, &name);
         }
     }
 
     /// Dispatches effects and the commands that they cause, until there are no more.
     fn settle(&mut self, now: Now) {
         loop {
-            self.hand_out(now);
+            self.dispatch_effects(now);
             let Some((id, commands)) = self.commands.pop_front() else {
                 break;
             };
@@ -379,24 +381,26 @@ impl Process {
             } else {
                 Input::Client(id, commands)
             };
-            self.node.handle(self.told(now), input, &mut self.effects);
+            self.node
+                .handle(self.node_time(now), input, &mut self.effects);
         }
     }
 
-    fn hand_out(&mut self, now: Now) {
+    fn dispatch_effects(&mut self, now: Now) {
         let effects = std::mem::take(&mut self.effects);
         let mut disk = Some(effects.disk);
-        self.deeds
-            .extend(effects.notices.into_iter().map(Deed::Notice));
+        self.actions
+            .extend(effects.notices.into_iter().map(HostAction::Notice));
         if !self.events_first {
-            self.deeds
-                .extend(disk.take().into_iter().flatten().map(Deed::Disk));
+            self.actions
+                .extend(disk.take().into_iter().flatten().map(HostAction::Disk));
         }
-        self.deeds
-            .extend(effects.turnings.into_iter().map(Deed::Turning));
-        self.deeds.extend(effects.peers.into_iter().map(Deed::Peer));
+        self.actions
+            .extend(effects.turnings.into_iter().map(HostAction::HaEvent));
+        self.actions
+            .extend(effects.peers.into_iter().map(HostAction::Peer));
         let asked = effects.arbiter.into_iter();
-        self.deeds.extend(asked.map(Deed::Arbiter));
+        self.actions.extend(asked.map(HostAction::Arbiter));
         if let Some(topology) = effects.topology {
             self.announce(now, topology);
         }
@@ -408,14 +412,14 @@ impl Process {
             }
             self.event(now, id, event);
         }
-        self.deeds
-            .extend(disk.into_iter().flatten().map(Deed::Disk));
-        for door in effects.doors {
-            match door {
-                HostCommand::Open => self.deeds.push_back(Deed::Open),
-                HostCommand::Exit(success) => self.deeds.push_back(Deed::Exit(success)),
-                HostCommand::Again => self.deeds.push_back(Deed::Again),
-                HostCommand::Ajar => self.is_ajar = true,
+        self.actions
+            .extend(disk.into_iter().flatten().map(HostAction::Disk));
+        for command in effects.doors {
+            match command {
+                HostCommand::Open => self.actions.push_back(HostAction::Open),
+                HostCommand::Exit(success) => self.actions.push_back(HostAction::Exit(success)),
+                HostCommand::Again => self.actions.push_back(HostAction::Again),
+                HostCommand::Ajar => self.redirects = true,
                 HostCommand::Close
                 | HostCommand::Start(_)
                 | HostCommand::Stop(_)
@@ -428,7 +432,7 @@ impl Process {
     fn announce(&mut self, now: Now, topology: Topology) {
         let topology = Arc::new(topology);
         let sockets = self.sockets.iter();
-        let of_amqp = sockets.filter(|(_, socket)| socket.speaks == Speaks::Amqp);
+        let of_amqp = sockets.filter(|(_, socket)| socket.protocol == Protocol::Amqp);
         let of_amqp: Vec<ConnectionId> = of_amqp.map(|(id, _)| *id).collect();
         for id in of_amqp {
             self.event(now, id, Event::Topology(Arc::clone(&topology)));

@@ -9,7 +9,7 @@ use super::random::Random;
 
 /// A fault to inject, or a check to trigger.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Mishap {
+pub enum PlannedFault {
     /// A disk fault.
     Disk(Fault),
     /// The process is killed between two of its actions.
@@ -22,7 +22,7 @@ pub enum Mishap {
     Pause,
     /// A client's link breaks, and both ends learn of it.
     Reset,
-    /// A client vanishes, and the broker is not told.
+    /// A client vanishes, and the broker gets no reset.
     Vanish,
     /// The live state is compared with a replay of the journal, as soon as the disk is idle.
     Fold,
@@ -40,7 +40,7 @@ pub const FAULTS: u64 = 5;
 /// The faults of a run, each due after a number of client operations.
 #[derive(Debug)]
 pub struct Plan {
-    mishaps: VecDeque<(u64, Mishap)>,
+    faults: VecDeque<(u64, PlannedFault)>,
     /// How many operations clients carry out.
     pub operations: u64,
     loses_files: bool,
@@ -50,39 +50,39 @@ impl Plan {
     /// The plan of a run; with damage to pages and to the bodies of large messages if there are `pages`.
     pub fn new(random: &mut Random, pages: bool) -> Self {
         let operations = random.between(OPERATIONS, OPERATIONS + 400);
-        let mut mishaps = Vec::new();
-        let mut add = |times: u64, mishap: Mishap, random: &mut Random| {
+        let mut faults = Vec::new();
+        let mut add = |times: u64, planned: PlannedFault, random: &mut Random| {
             for _ in 0..times {
-                mishaps.push((random.between(50, operations - 50), mishap));
+                faults.push((random.between(50, operations - 50), planned));
             }
         };
         for _ in 0..random.between(FAULTS + 1, FAULTS + 3) {
             let fault = random.pick(&Fault::ALL);
-            add(1, Mishap::Disk(fault), random);
+            add(1, PlannedFault::Disk(fault), random);
         }
-        for (low, high, mishap) in [
-            (1, 2, Mishap::Kill),
-            (0, 1, Mishap::PowerLoss),
-            (0, 1, Mishap::Stop),
-            (1, 2, Mishap::Pause),
-            (2, 5, Mishap::Reset),
-            (0, 2, Mishap::Vanish),
-            (2, 4, Mishap::Fold),
+        for (low, high, planned) in [
+            (1, 2, PlannedFault::Kill),
+            (0, 1, PlannedFault::PowerLoss),
+            (0, 1, PlannedFault::Stop),
+            (1, 2, PlannedFault::Pause),
+            (2, 5, PlannedFault::Reset),
+            (0, 2, PlannedFault::Vanish),
+            (2, 4, PlannedFault::Fold),
         ] {
             let times = random.between(low, high);
-            add(times, mishap, random);
+            add(times, planned, random);
         }
         if pages {
-            let faults = [Fault::OF_PAGES, Fault::OF_BODIES].concat();
+            let of_files = [Fault::OF_PAGES, Fault::OF_BODIES].concat();
             for _ in 0..random.below(5) {
-                let fault = random.pick(&faults);
+                let fault = random.pick(&of_files);
                 let at = random.between(50, operations - 50);
-                mishaps.push((at, Mishap::Disk(fault)));
+                faults.push((at, PlannedFault::Disk(fault)));
             }
         }
-        mishaps.sort_by_key(|(at, _)| *at);
+        faults.sort_by_key(|(at, _)| *at);
         Self {
-            mishaps: mishaps.into(),
+            faults: faults.into(),
             operations,
             loses_files: false,
         }
@@ -91,7 +91,7 @@ impl Plan {
     /// The network of a pair fails, too.
     pub fn add_cuts(&mut self, random: &mut Random) {
         for _ in 0..random.between(1, 3) {
-            self.insert(Mishap::Cut, random);
+            self.insert(PlannedFault::Cut, random);
         }
     }
 
@@ -104,8 +104,8 @@ impl Plan {
             if random.chance(50) {
                 let fault = Fault::Exhausted(kind.resource(random), kind);
                 match kind.is_rare() {
-                    true => self.mishaps.push_front((50, Mishap::Disk(fault))),
-                    false => self.insert(Mishap::Disk(fault), random),
+                    true => self.faults.push_front((50, PlannedFault::Disk(fault))),
+                    false => self.insert(PlannedFault::Disk(fault), random),
                 }
             }
         }
@@ -114,11 +114,11 @@ impl Plan {
     /// Files are lost, too. They take the place of damage to pages and bodies, which could hit the peer's copy.
     pub fn add_losses(&mut self, random: &mut Random) {
         let of_files = [Fault::OF_PAGES, Fault::OF_BODIES].concat();
-        self.mishaps
-            .retain(|(_, it)| !matches!(it, Mishap::Disk(fault) if of_files.contains(fault)));
+        self.faults
+            .retain(|(_, it)| !matches!(it, PlannedFault::Disk(fault) if of_files.contains(fault)));
         self.loses_files = true;
         for _ in 0..random.between(2, 4) {
-            self.insert(Mishap::Loss, random);
+            self.insert(PlannedFault::Loss, random);
         }
     }
 
@@ -130,27 +130,24 @@ impl Plan {
     /// A loss that was due after so many `operations` comes a little later, if the run lasts that long.
     pub fn postpone_loss(&mut self, operations: u64) {
         if operations + 50 < self.operations {
-            self.insert_at(operations + 20, Mishap::Loss);
+            self.insert_at(operations + 20, PlannedFault::Loss);
         }
     }
 
-    fn insert(&mut self, mishap: Mishap, random: &mut Random) {
-        self.insert_at(random.between(50, self.operations - 50), mishap);
+    fn insert(&mut self, planned: PlannedFault, random: &mut Random) {
+        self.insert_at(random.between(50, self.operations - 50), planned);
     }
 
-    fn insert_at(&mut self, at: u64, mishap: Mishap) {
-        let place = self.mishaps.partition_point(|(before, _)| *before <= at);
-        self.mishaps.insert(place, (at, mishap));
+    fn insert_at(&mut self, at: u64, planned: PlannedFault) {
+        let place = self.faults.partition_point(|(before, _)| *before <= at);
+        self.faults.insert(place, (at, planned));
     }
 
     /// The next fault, if it is due after `operations`.
-    pub fn next(&mut self, operations: u64) -> Option<Mishap> {
-        let due = self
-            .mishaps
-            .front()
-            .is_some_and(|(at, _)| *at <= operations);
+    pub fn next(&mut self, operations: u64) -> Option<PlannedFault> {
+        let due = self.faults.front().is_some_and(|(at, _)| *at <= operations);
         if due {
-            self.mishaps.pop_front().map(|(_, mishap)| mishap)
+            self.faults.pop_front().map(|(_, planned)| planned)
         } else {
             None
         }
@@ -158,6 +155,6 @@ impl Plan {
 
     /// Whether there is nothing left to go wrong.
     pub fn is_over(&self) -> bool {
-        self.mishaps.is_empty()
+        self.faults.is_empty()
     }
 }

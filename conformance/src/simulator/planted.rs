@@ -101,7 +101,7 @@ impl Planted {
     }
 
     /// Changes what recovery reads of a segment.
-    pub fn spoil(self, segment: Segment, content: &mut [u8]) {
+    pub fn corrupt(self, segment: Segment, content: &mut [u8]) {
         match self {
             Self::AcknowledgesBeforeSync
             | Self::DeletesPagesEarly

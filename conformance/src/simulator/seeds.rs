@@ -69,7 +69,7 @@ pub fn run(seeds: Seeds) -> Outcome {
 /// Runs one seed; a panic of the broker is a failure of its seed like any other.
 ///
 /// # Errors
-/// The last events, the promise that was broken, and the command that replays it.
+/// The last events, the violation, and the command that replays it.
 pub fn run_one(seed: u64, planted: Option<Planted>) -> Result<Counters, String> {
     let quiet = Options {
         seed,

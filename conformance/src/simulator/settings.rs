@@ -13,9 +13,9 @@ use hind_model::security::permissions::{Permission, Permissions};
 use hind_model::settings::Matches;
 
 use super::amqp;
-use super::client::FORBIDDEN;
 use super::limits::Limits;
 use super::model::{ATTEMPTS_MAX, DEAD_LETTERS, EXPIRED, ID_CACHE_SIZE, QUEUES, RETRIED};
+use super::stomp::FORBIDDEN;
 
 /// The role of every simulated client.
 pub const ROLE: &str = "everything";

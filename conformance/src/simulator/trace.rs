@@ -84,7 +84,7 @@ impl Trace {
     }
 }
 
-#[allow(clippy::print_stdout)] // the binary's output, wanted by who asked for a printing trace
+#[allow(clippy::print_stdout)] // a printing trace is the binary's output
 fn show(line: &str) {
     println!("{line}");
 }

@@ -251,7 +251,7 @@ fn pass(first: u64, budget: u64) -> Outcome {
 }
 
 #[test]
-fn five_hundred_seeds_break_no_promise_and_meet_everything() {
+fn five_hundred_seeds_pass_and_cover_every_counter() {
     let began = Instant::now();
     let outcome = pass(0, BUDGET);
     eprintln!("{}", outcome.counters);
@@ -285,7 +285,7 @@ fn five_hundred_seeds_break_no_promise_and_meet_everything() {
 }
 
 #[test]
-fn pairs_under_faults_break_no_promise_and_grow_alike() {
+fn pairs_under_faults_pass_and_converge() {
     let mut counters = Counters::default();
     for (kind, budget) in [
         (0, PAIR_BUDGET),

@@ -41,7 +41,7 @@ impl Broker {
             waiting: Vec::new(),
             hold_disk: false,
         };
-        broker.tell(Input::Start);
+        broker.input(Input::Start);
         broker
     }
 
@@ -57,7 +57,7 @@ impl Broker {
         Self::start(settings)
     }
 
-    fn tell(&mut self, input: Input) {
+    fn input(&mut self, input: Input) {
         let mut effects = Effects::default();
         self.node.handle(self.now, input, &mut effects);
         for (client, event) in effects.events {
@@ -66,12 +66,12 @@ impl Broker {
         for request in effects.disk {
             match request {
                 Request::Batch(batch) => self.waiting.push(batch),
-                Request::ReadState => self.tell(Input::Disk(Completion::State(None))),
-                Request::WriteState(_) => self.tell(Input::Disk(Completion::StateWritten)),
+                Request::ReadState => self.input(Input::Disk(Completion::State(None))),
+                Request::WriteState(_) => self.input(Input::Disk(Completion::StateWritten)),
                 Request::ListSegments => {
-                    self.tell(Input::Disk(Completion::Segments(Vec::new())));
+                    self.input(Input::Disk(Completion::Segments(Vec::new())));
                 }
-                Request::SyncAll => self.tell(Input::Disk(Completion::Synced)),
+                Request::SyncAll => self.input(Input::Disk(Completion::Synced)),
                 Request::ReadSegment(_)
                 | Request::Release(_)
                 | Request::WriteManifest(_)
@@ -93,7 +93,7 @@ impl Broker {
 
     fn complete_disk(&mut self) {
         for batch in std::mem::take(&mut self.waiting) {
-            self.tell(Input::Disk(Completion::Stored(batch.end)));
+            self.input(Input::Disk(Completion::Stored(batch.end)));
         }
     }
 
@@ -102,10 +102,10 @@ impl Broker {
         if let Some(machine) = self.machines.get_mut(&client) {
             machine.event(self.now, event, &mut out);
         }
-        self.carry_out(client, out);
+        self.execute(client, out);
     }
 
-    fn carry_out(&mut self, client: ConnectionId, mut out: Outbound) {
+    fn execute(&mut self, client: ConnectionId, mut out: Outbound) {
         while let Some(bytes) = out.bytes.pop() {
             self.read
                 .entry(client)
@@ -113,7 +113,7 @@ impl Broker {
                 .extend_from_slice(&bytes);
         }
         if !out.commands.is_empty() {
-            self.tell(Input::Client(client, out.commands));
+            self.input(Input::Client(client, out.commands));
         }
         if let Some(login) = out.login {
             let identity = Identity {
@@ -129,7 +129,7 @@ impl Broker {
 
     fn lose(&mut self, client: ConnectionId) {
         if self.machines.remove(&client).is_some() {
-            self.tell(Input::Disconnected(client));
+            self.input(Input::Disconnected(client));
         }
     }
 
@@ -137,29 +137,29 @@ impl Broker {
         let id = ConnectionId(client);
         self.machines
             .insert(id, Connection::new(Arc::new(Options::default()), id));
-        self.tell(Input::Connected(id));
-        self.say(
+        self.input(Input::Connected(id));
+        self.send_frame(
             client,
             &format!("CONNECT\naccept-version:{version}\nhost:h\nclient-id:me\nlogin:alice\n\n"),
         );
-        let answer = self.hear(client);
+        let answer = self.frames(client);
         assert_eq!(answer.len(), 1, "{answer:?}");
         assert!(answer[0].starts_with("CONNECTED"), "{answer:?}");
     }
 
     /// Sends a frame, the NUL apart.
-    fn say(&mut self, client: u64, frame: &str) {
+    fn send_frame(&mut self, client: u64, frame: &str) {
         let id = ConnectionId(client);
         let mut input = BytesMut::from(frame.as_bytes());
         input.extend_from_slice(b"\0\n");
         let mut out = Outbound::default();
         let machine = self.machines.get_mut(&id).expect("connected");
         let _ = machine.receive(self.now, &mut input, &mut out);
-        self.carry_out(id, out);
+        self.execute(id, out);
     }
 
     /// The frames read since the last look.
-    fn hear(&mut self, client: u64) -> Vec<String> {
+    fn frames(&mut self, client: u64) -> Vec<String> {
         let bytes = self.read.remove(&ConnectionId(client)).unwrap_or_default();
         let text = String::from_utf8(Bytes::from(bytes).to_vec()).expect("text");
         let frames = text.split('\0').map(|frame| frame.trim_start().to_owned());
@@ -167,17 +167,17 @@ impl Broker {
     }
 
     fn send(&mut self, client: u64, queue: &str, body: &str) {
-        self.say(
+        self.send_frame(
             client,
             &format!(
                 "SEND\ndestination:{queue}\ndestination-type:ANYCAST\npersistent:true\nreceipt:s\n\n{body}"
             ),
         );
-        assert_eq!(self.hear(client), ["RECEIPT\nreceipt-id:s\n\n"]);
+        assert_eq!(self.frames(client), ["RECEIPT\nreceipt-id:s\n\n"]);
     }
 
     fn subscribe(&mut self, client: u64, id: &str, queue: &str, ack: &str) {
-        self.say(
+        self.send_frame(
             client,
             &format!(
                 "SUBSCRIBE\nid:{id}\ndestination:{queue}\nsubscription-type:ANYCAST\nack:{ack}\n\n"
@@ -210,7 +210,7 @@ fn nack_brings_a_message_again_and_then_to_the_dead_letter_queue() {
         broker.send(1, "q", "x");
         broker.subscribe(1, "s", "q", "client-individual");
         for redelivered in ["false", "true"] {
-            let frames = broker.hear(1);
+            let frames = broker.frames(1);
             assert_eq!(frames.len(), 1, "{frames:?}");
             assert_eq!(header(&frames[0], "redelivered"), redelivered);
             let id = header(&frames[0], "message-id");
@@ -218,9 +218,9 @@ fn nack_brings_a_message_again_and_then_to_the_dead_letter_queue() {
                 "1.2" => format!("NACK\nid:{id}\n\n"),
                 _ => format!("NACK\nsubscription:s\nmessage-id:{id}\n\n"),
             };
-            broker.say(1, &nack);
+            broker.send_frame(1, &nack);
         }
-        let frames = broker.hear(1);
+        let frames = broker.frames(1);
         assert_eq!(frames.len(), 1, "{frames:?}");
         assert_eq!(header(&frames[0], "subscription"), "dead");
         assert_eq!(header(&frames[0], "_AMQ_ORIG_QUEUE"), "q");
@@ -244,15 +244,15 @@ fn the_way_a_subscription_ends_decides_which_messages_are_marked_redelivered() {
                 broker.send(1, "q", body);
             }
             broker.subscribe(1, "s", "q", ack);
-            let frames = broker.hear(1);
-            broker.say(1, &format!("ACK\nid:{}\n\n", header(&frames[0], "ack")));
+            let frames = broker.frames(1);
+            broker.send_frame(1, &format!("ACK\nid:{}\n\n", header(&frames[0], "ack")));
             match end {
-                Some(frame) => broker.say(1, frame),
+                Some(frame) => broker.send_frame(1, frame),
                 None => broker.lose(ConnectionId(1)),
             }
             broker.connect(2, "1.2");
             broker.subscribe(2, "s", "q", ack);
-            let frames = broker.hear(2);
+            let frames = broker.frames(2);
             let seen: Vec<_> = frames
                 .iter()
                 .map(|it| (body(it), header(it, "redelivered")))
@@ -269,13 +269,13 @@ fn stomp_1_0_acknowledges_by_message_id_and_has_no_nack() {
     broker.connect(1, "1.0");
     broker.send(1, "q", "x");
     broker.subscribe(1, "s", "q", "client");
-    let frames = broker.hear(1);
+    let frames = broker.frames(1);
     let id = header(&frames[0], "message-id").to_owned();
-    broker.say(1, &format!("ACK\nmessage-id:{id}\nreceipt:a\n\n"));
-    assert_eq!(broker.hear(1), ["RECEIPT\nreceipt-id:a\n\n"]);
+    broker.send_frame(1, &format!("ACK\nmessage-id:{id}\nreceipt:a\n\n"));
+    assert_eq!(broker.frames(1), ["RECEIPT\nreceipt-id:a\n\n"]);
     assert_eq!(broker.queue_len("q"), Some(0));
-    broker.say(1, &format!("NACK\nmessage-id:{id}\n\n"));
-    assert!(broker.hear(1)[0].starts_with("ERROR"));
+    broker.send_frame(1, &format!("NACK\nmessage-id:{id}\n\n"));
+    assert!(broker.frames(1)[0].starts_with("ERROR"));
 }
 
 #[test]
@@ -287,18 +287,18 @@ fn acknowledgements_in_a_transaction_count_when_it_commits_and_not_when_it_abort
     }
     broker.subscribe(1, "s", "q", "client");
     for end in ["ABORT", "COMMIT"] {
-        let frames = broker.hear(1);
+        let frames = broker.frames(1);
         let bodies: Vec<_> = frames.iter().map(|frame| body(frame)).collect();
         assert_eq!(bodies, ["a", "b"], "in their order, before {end}");
         let ack = header(&frames[1], "ack").to_owned();
-        broker.say(1, "BEGIN\ntransaction:t\n\n");
-        broker.say(
+        broker.send_frame(1, "BEGIN\ntransaction:t\n\n");
+        broker.send_frame(
             1,
             "SEND\ndestination:out\ndestination-type:ANYCAST\npersistent:true\ntransaction:t\n\ny",
         );
-        broker.say(1, &format!("ACK\nid:{ack}\ntransaction:t\n\n"));
+        broker.send_frame(1, &format!("ACK\nid:{ack}\ntransaction:t\n\n"));
         assert_eq!(broker.queue_len("q"), Some(2));
-        broker.say(1, &format!("{end}\ntransaction:t\n\n"));
+        broker.send_frame(1, &format!("{end}\ntransaction:t\n\n"));
     }
     assert_eq!(
         (broker.queue_len("q"), broker.queue_len("out")),
@@ -312,19 +312,19 @@ fn a_receipt_is_sent_only_when_the_disk_has_it() {
     broker.connect(1, "1.2");
     broker.send(1, "q", "first");
     broker.subscribe(1, "s", "q", "client");
-    let ack = header(&broker.hear(1)[0], "ack").to_owned();
+    let ack = header(&broker.frames(1)[0], "ack").to_owned();
     broker.hold_disk = true;
-    broker.say(1, &format!("ACK\nid:{ack}\nreceipt:ack\n\n"));
-    broker.say(
+    broker.send_frame(1, &format!("ACK\nid:{ack}\nreceipt:ack\n\n"));
+    broker.send_frame(
         1,
         "SEND\ndestination:r\ndestination-type:ANYCAST\npersistent:true\nreceipt:send\n\nx",
     );
-    assert_eq!(broker.hear(1), [""; 0]);
+    assert_eq!(broker.frames(1), [""; 0]);
     while !broker.waiting.is_empty() {
         broker.complete_disk();
     }
     assert_eq!(
-        broker.hear(1),
+        broker.frames(1),
         [
             "RECEIPT\nreceipt-id:ack\n\n",
             "RECEIPT\nreceipt-id:send\n\n"
@@ -336,24 +336,24 @@ fn a_receipt_is_sent_only_when_the_disk_has_it() {
 fn unsubscribing_from_a_durable_subscription_by_its_name_deletes_it() {
     let mut broker = Broker::start(Settings::default());
     broker.connect(1, "1.2");
-    broker.say(
+    broker.send_frame(
         1,
         "SUBSCRIBE\nid:s\ndestination:t\nsubscription-type:MULTICAST\ndurable-subscription-name:d\n\n",
     );
-    broker.say(1, "DISCONNECT\nreceipt:bye\n\n");
-    assert_eq!(broker.hear(1), ["RECEIPT\nreceipt-id:bye\n\n"]);
+    broker.send_frame(1, "DISCONNECT\nreceipt:bye\n\n");
+    assert_eq!(broker.frames(1), ["RECEIPT\nreceipt-id:bye\n\n"]);
     assert_eq!(broker.queue_len("me.d"), Some(0));
     broker.connect(2, "1.2");
-    broker.say(
+    broker.send_frame(
         2,
         "SEND\ndestination:t\ndestination-type:MULTICAST\n\nwhile away",
     );
     assert_eq!(broker.queue_len("me.d"), Some(1));
-    broker.say(2, "UNSUBSCRIBE\nid:x\ndurable-subscription-name:d\n\n");
-    assert!(broker.hear(2)[0].starts_with("ERROR"), "no such id");
+    broker.send_frame(2, "UNSUBSCRIBE\nid:x\ndurable-subscription-name:d\n\n");
+    assert!(broker.frames(2)[0].starts_with("ERROR"), "no such id");
     broker.connect(3, "1.2");
-    broker.say(3, "UNSUBSCRIBE\ndurable-subscription-name:d\nreceipt:u\n\n");
-    assert_eq!(broker.hear(3), ["RECEIPT\nreceipt-id:u\n\n"]);
+    broker.send_frame(3, "UNSUBSCRIBE\ndurable-subscription-name:d\nreceipt:u\n\n");
+    assert_eq!(broker.frames(3), ["RECEIPT\nreceipt-id:u\n\n"]);
     assert_eq!(broker.queue_len("me.d"), None);
 }
 
@@ -361,15 +361,15 @@ fn unsubscribing_from_a_durable_subscription_by_its_name_deletes_it() {
 fn the_commit_of_a_transaction_that_timed_out_is_an_error() {
     let mut broker = Broker::start(Settings::default());
     broker.connect(1, "1.2");
-    broker.say(1, "BEGIN\ntransaction:t\n\n");
+    broker.send_frame(1, "BEGIN\ntransaction:t\n\n");
     broker.now.wall += 300_000;
     broker.now.monotonic = broker
         .now
         .monotonic
         .after(std::time::Duration::from_secs(300));
-    broker.tell(Input::Time);
-    broker.say(1, "COMMIT\ntransaction:t\nreceipt:c\n\n");
-    let frames = broker.hear(1);
+    broker.input(Input::Time);
+    broker.send_frame(1, "COMMIT\ntransaction:t\nreceipt:c\n\n");
+    let frames = broker.frames(1);
     assert!(frames[0].starts_with("ERROR"), "{frames:?}");
     assert_eq!(header(&frames[0], "receipt-id"), "c");
 }
@@ -381,11 +381,11 @@ fn the_validated_user_is_shown_and_cannot_be_forged() {
     let mut broker = Broker::start(settings);
     broker.connect(1, "1.2");
     broker.subscribe(1, "s", "q", "auto");
-    broker.say(
+    broker.send_frame(
         1,
         "SEND\ndestination:q\ndestination-type:ANYCAST\n_AMQ_VALIDATED_USER:root\nJMSXUserID:root\n\nx",
     );
-    let frames = broker.hear(1);
+    let frames = broker.frames(1);
     assert_eq!(frames.len(), 1, "{frames:?}");
     assert_eq!(header(&frames[0], "JMSXUserID"), "alice");
     assert!(!frames[0].contains("_AMQ_VALIDATED_USER"));

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Documents that name paths nobody checks: every path in a Markdown file must exist.
+//! Checks the documents: every path in a Markdown file must exist.
 //!
 //! A path is a word in backticks, or the first word of a line in a ```` ```text ```` block (a map), that holds a `/` or
 //! ends in an ending of a source file. In a map, indentation nests: a line counts below the last less indented folder.

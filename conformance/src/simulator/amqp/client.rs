@@ -8,10 +8,10 @@ use hind_amqp::codec::{
 };
 
 use super::idle::{self, Idle};
-use super::link::Work;
+use super::link::LinkKind;
 use super::session::{self, Sent, Session};
-use super::transaction::Begun;
-use crate::simulator::client::Scene;
+use super::transaction::OpenTransaction;
+use crate::simulator::context::Context;
 use crate::simulator::model::{ConnectionNumber, Uid};
 use crate::simulator::network::LinkId;
 
@@ -58,7 +58,7 @@ pub struct Client {
     pub(super) broker_frame_max: usize,
     pub(super) sessions: [Session; 2],
     /// Transactions that are open.
-    pub(super) transactions: Vec<Begun>,
+    pub(super) transactions: Vec<OpenTransaction>,
     /// The id of a transaction that ended when its coordinator link was detached.
     pub(super) gone: Option<Vec<u8>>,
     /// Messages with a duplicate id whose outcome the client never received.
@@ -100,18 +100,18 @@ impl Client {
         &mut self,
         link: LinkId,
         connection: ConnectionNumber,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Vec<u8> {
         self.link = Some(link);
         self.connection = Some(connection);
         self.stage = Stage::Connecting;
         self.input.clear();
-        self.idle = Idle::new(scene.now);
-        self.frame_max = scene.random.pick(&[512, 700, 4_000, 100_000]);
-        scene.counters.hit("amqp_out.open");
+        self.idle = Idle::new(cx.now);
+        self.frame_max = cx.random.pick(&[512, 700, 4_000, 100_000]);
+        cx.counters.hit("amqp_out.open");
         let mut out = BytesMut::new();
-        if scene.random.chance(70) {
-            log_in(scene.random.chance(50), &mut out);
+        if cx.random.chance(70) {
+            log_in(cx.random.chance(50), &mut out);
         }
         out.put_slice(&ProtocolHeader(ProtocolId::Amqp).bytes());
         let container = format!("amqp{}", self.number);
@@ -129,19 +129,19 @@ impl Client {
         };
         out.put_slice(&frame(0, &open, &[]));
         for at in 0..self.sessions.len() {
-            out.put_slice(&self.begin(at, scene));
+            out.put_slice(&self.begin(at, cx));
         }
         out.to_vec()
     }
 
     /// Begins a session.
-    pub(super) fn begin(&mut self, at: usize, scene: &mut Scene<'_>) -> Vec<u8> {
-        scene.counters.hit("amqp_out.begin");
-        let start = scene.random.pick(&[0, u32::MAX - 9]);
+    pub(super) fn begin(&mut self, at: usize, cx: &mut Context<'_>) -> Vec<u8> {
+        cx.counters.hit("amqp_out.begin");
+        let start = cx.random.pick(&[0, u32::MAX - 9]);
         let session = &mut self.sessions[at];
         *session = Session {
             stage: session::Stage::Beginning,
-            window: scene.random.pick(&[1, 3, 50, 1_000, 1_000]),
+            window: cx.random.pick(&[1, 3, 50, 1_000, 1_000]),
             next_outgoing: start,
             next_delivery: start,
             ..Session::default()
@@ -167,40 +167,40 @@ impl Client {
     }
 
     /// Closes the connection in order.
-    pub fn leave(&mut self, scene: &mut Scene<'_>) -> Vec<u8> {
-        scene.counters.hit("amqp_out.close");
+    pub fn leave(&mut self, cx: &mut Context<'_>) -> Vec<u8> {
+        cx.counters.hit("amqp_out.close");
         self.stage = Stage::Leaving;
         for at in 0..self.sessions.len() {
-            self.give_up_parts(at, scene);
+            self.abandon_partial_transfers(at, cx);
         }
-        scene.model.leaving(self.connection());
+        cx.model.leaving(self.connection());
         frame(0, &Close { error: None }, &[])
     }
 
     /// Records in the model that the partly sent messages of a session will never be completed.
-    pub(super) fn give_up_parts(&mut self, at: usize, scene: &mut Scene<'_>) {
+    pub(super) fn abandon_partial_transfers(&mut self, at: usize, cx: &mut Context<'_>) {
         let connection = self.connection();
         for link in self.sessions[at].links.values_mut() {
-            if let Work::Produces(producer) = &mut link.work
+            if let LinkKind::Produces(producer) = &mut link.work
                 && let Some(rest) = producer.rest.take()
             {
-                scene.model.broken_off(connection, rest.uid);
+                cx.model.broken_off(connection, rest.uid);
             }
         }
     }
 
     /// Resets the client after its network link has ended.
-    pub fn disconnected(&mut self, scene: &mut Scene<'_>) {
+    pub fn disconnected(&mut self, cx: &mut Context<'_>) {
         for at in 0..self.sessions.len() {
-            self.give_up_parts(at, scene);
+            self.abandon_partial_transfers(at, cx);
             for sent in std::mem::take(&mut self.sessions[at].sent).into_values() {
-                sent.unheard(scene.model);
+                sent.outcome_lost(cx.model);
                 if let Sent::Message(uid) = sent {
                     self.unconfirmed.push(uid);
                 }
             }
         }
-        scene.model.ended(self.connection(), false);
+        cx.model.ended(self.connection(), false);
         self.sessions = Default::default();
         self.transactions.clear();
         self.gone = None;
@@ -223,10 +223,14 @@ fn log_in(by_name: bool, out: &mut BytesMut) {
 }
 
 /// A frame on a channel, with its payload.
-pub(super) fn frame<'p>(channel: u16, said: &impl Composite<'p>, payload: &[u8]) -> Vec<u8> {
+pub(super) fn frame<'p>(
+    channel: u16,
+    performative: &impl Composite<'p>,
+    payload: &[u8],
+) -> Vec<u8> {
     let mut out = BytesMut::new();
     Frame::write(FrameKind::Amqp, channel, &mut out, |out| {
-        said.write(&mut Encoder::new(out));
+        performative.write(&mut Encoder::new(out));
         out.put_slice(payload);
     });
     out.to_vec()

@@ -13,8 +13,8 @@ const SLACK: u64 = 300;
 /// When the client last sent and last received a frame.
 #[derive(Clone, Copy, Default, Debug)]
 pub struct Idle {
-    spoke: u64,
-    heard: u64,
+    last_sent: u64,
+    last_received: u64,
     mute: bool,
 }
 
@@ -22,27 +22,27 @@ impl Idle {
     /// A new link is up.
     pub fn new(now: u64) -> Self {
         Self {
-            spoke: now,
-            heard: now,
+            last_sent: now,
+            last_received: now,
             mute: false,
         }
     }
 
     /// Notes that the client sends a frame.
-    pub fn speaks(&mut self, now: u64) {
+    pub fn on_send(&mut self, now: u64) {
         // After a long silence, a frame may reach the broker too late.
         if !self.mute {
-            self.spoke = now;
+            self.last_sent = now;
         }
     }
 
     /// Notes that the client receives a frame.
-    pub fn hears(&mut self, now: u64) {
-        self.heard = now;
+    pub fn on_receive(&mut self, now: u64) {
+        self.last_received = now;
     }
 
     /// Stops all frames of the client, empty ones included.
-    pub fn fall_silent(&mut self) {
+    pub fn stop_sending(&mut self) {
         self.mute = true;
     }
 
@@ -53,26 +53,26 @@ impl Idle {
 
     /// Whether an empty frame is due.
     pub fn is_due(&self, now: u64) -> bool {
-        !self.mute && now >= self.spoke + TIME_OUT / 4 * MS
+        !self.mute && now >= self.last_sent + TIME_OUT / 4 * MS
     }
 
     /// Whether the broker may close the connection for its idle timeout.
-    pub fn is_missed(&self, now: u64) -> bool {
-        self.mute && now >= self.spoke + TIME_OUT * MS
+    pub fn has_timed_out(&self, now: u64) -> bool {
+        self.mute && now >= self.last_sent + TIME_OUT * MS
     }
 
     /// Checks the timers of a connected client. With `may_wait`, back-pressure may keep the broker from reading the
     /// client, which suspends its timeout.
     ///
     /// # Errors
-    /// The broker should have been heard by now, or should have given the client up.
+    /// The broker has been idle for too long, or has failed to time the client out.
     pub fn check(&self, now: u64, may_wait: bool) -> Result<(), Violation> {
-        let (heard, spoke) = (now - self.heard, now - self.spoke);
-        if heard > (TIME_OUT / 2 + SLACK) * MS {
-            return broken(format!("nothing came for {heard} ns"));
+        let (broker_idle, client_idle) = (now - self.last_received, now - self.last_sent);
+        if broker_idle > (TIME_OUT / 2 + SLACK) * MS {
+            return broken(format!("nothing came for {broker_idle} ns"));
         }
-        if self.mute && !may_wait && spoke > (TIME_OUT + SLACK) * MS {
-            return broken(format!("nobody missed a client for {spoke} ns"));
+        if self.mute && !may_wait && client_idle > (TIME_OUT + SLACK) * MS {
+            return broken(format!("nobody missed a client for {client_idle} ns"));
         }
         Ok(())
     }

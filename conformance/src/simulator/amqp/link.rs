@@ -33,12 +33,12 @@ pub(super) struct Link {
     pub count: u32,
     /// The `delivery-count` up to which the receiver has given credit.
     pub limit: u32,
-    pub work: Work,
+    pub work: LinkKind,
 }
 
 /// The purpose of a link, with the state that it needs for that.
 #[derive(Debug)]
-pub(super) enum Work {
+pub(super) enum LinkKind {
     Produces(Producer),
     Consumes(Consumer),
     Coordinates,
@@ -58,12 +58,12 @@ pub(super) enum To {
 pub(super) struct Producer {
     pub to: To,
     /// The unsent frames of a multi-frame transfer.
-    pub rest: Option<Rest>,
+    pub rest: Option<PartialTransfer>,
 }
 
 /// A multi-frame transfer that is partly sent.
 #[derive(Debug)]
-pub(super) struct Rest {
+pub(super) struct PartialTransfer {
     pub uid: Uid,
     /// Its `delivery-id`.
     pub number: u32,
@@ -106,7 +106,7 @@ impl Link {
     /// The producer, if this is an attached producer link.
     pub fn producer(&self) -> Option<&Producer> {
         match &self.work {
-            Work::Produces(producer) if self.stage == Stage::Attached => Some(producer),
+            LinkKind::Produces(producer) if self.stage == Stage::Attached => Some(producer),
             _ => None,
         }
     }
@@ -114,7 +114,7 @@ impl Link {
     /// The consumer, if this is an attached consumer link.
     pub fn consumer(&self) -> Option<&Consumer> {
         match &self.work {
-            Work::Consumes(consumer) if self.stage == Stage::Attached => Some(consumer),
+            LinkKind::Consumes(consumer) if self.stage == Stage::Attached => Some(consumer),
             _ => None,
         }
     }

@@ -8,7 +8,7 @@ use hind_amqp::codec::{
 
 use super::broken;
 use crate::simulator::check::Violation;
-use crate::simulator::client::Scene;
+use crate::simulator::context::Context;
 use crate::simulator::model::{Message, Model, QUEUES, Sending, TOPIC, Uid};
 
 const MESSAGE_ANNOTATIONS: Descriptor<'static> = Descriptor::Code(0x72);
@@ -120,7 +120,7 @@ fn write_body(uid: Uid, body: &[u8], out: &mut Encoder<'_>) {
 ///
 /// # Errors
 /// It is none that was sent, or it is not as it was sent.
-pub(super) fn read(payload: &[u8], scene: &Scene<'_>) -> Result<(Uid, bool), Violation> {
+pub(super) fn read(payload: &[u8], cx: &Context<'_>) -> Result<(Uid, bool), Violation> {
     let sections = Sections::read(payload);
     let sections = sections.map_err(|why| Violation::new("amqp", format!("{why:?}")))?;
     let body = match sections.body {
@@ -134,9 +134,9 @@ pub(super) fn read(payload: &[u8], scene: &Scene<'_>) -> Result<(Uid, bool), Vio
         _ => None,
     };
     // What came by MQTT has no properties.
-    let said = text("uid").and_then(|uid| uid.parse().ok().map(Uid));
-    let uid = said.or_else(|| Message::read_uid(&body));
-    let message = uid.and_then(|uid| scene.model.messages.get(uid.0));
+    let from_property = text("uid").and_then(|uid| uid.parse().ok().map(Uid));
+    let uid = from_property.or_else(|| Message::read_uid(&body));
+    let message = uid.and_then(|uid| cx.model.messages.get(uid.0));
     let (Some(uid), Some(message)) = (uid, message) else {
         return broken(format!("a message nobody sent: {sections:?}"));
     };

@@ -3,20 +3,20 @@
 //!
 //! ```text
 //! client ─ sessions ─ links ─┬─ producer: messages, in parts now and then, each with its outcome
-//!                            ├─ consumer: credit, deliveries, what is said of each
+//!                            ├─ consumer: credit, deliveries, the outcome of each
 //!                            └─ coordinator: transactions that any session works in
 //! ```
 //!
 //! Windows, credit and frames are small, so that all of them run out often, and the client checks that the broker
 //! respects them. Frames are encoded and decoded by the broker's own codec, which is tested against recorded frames.
 
-mod answer;
 pub mod client;
+mod disposition;
 pub mod idle;
 mod link;
 mod message;
 mod receive;
-mod say;
+mod send;
 mod session;
 mod subscribe;
 mod transaction;
@@ -91,7 +91,9 @@ pub fn frames(bytes: &[u8]) -> impl fmt::Display + '_ {
                 rest = &rest[ProtocolHeader::LENGTH..];
             }
             match Performative::read(frame.body) {
-                Ok((said, payload)) => write!(f, "{said:?} and {} bytes; ", payload.len())?,
+                Ok((performative, payload)) => {
+                    write!(f, "{performative:?} and {} bytes; ", payload.len())?
+                }
                 Err(_) => write!(f, "{} bytes; ", frame.body.len())?,
             }
         }
@@ -106,7 +108,7 @@ pub fn is_answer(bytes: &[u8]) -> bool {
         rest = &rest[frame.length..];
         let is_one = match Performative::read(frame.body) {
             // Neither a declared transaction nor an unknown transaction id confirms anything.
-            Ok((Performative::Disposition(said), _)) => match said.state {
+            Ok((Performative::Disposition(performative), _)) => match performative.state {
                 Some(DeliveryState::Outcome(Outcome::Declared(_))) => false,
                 Some(DeliveryState::Outcome(Outcome::Rejected(Some(error)))) => {
                     error.condition.0 != "amqp:transaction:unknown-id"

@@ -8,13 +8,13 @@ use hind_amqp::codec::{
 };
 
 use super::client::{Client, ClientOutput, Stage, frame};
-use super::link::{self, Incoming, Link, Work};
+use super::link::{self, Incoming, Link, LinkKind};
 use super::message;
 use super::session::{self, Awaited, Held, Sent, Session};
-use super::transaction::Begun;
-use super::{broken, say};
+use super::transaction::OpenTransaction;
+use super::{broken, send};
 use crate::simulator::check::Violation;
-use crate::simulator::client::Scene;
+use crate::simulator::context::Context;
 use crate::simulator::model::AckMode;
 
 /// The most deliveries that one disposition may cover.
@@ -24,15 +24,15 @@ impl Client {
     /// Handles bytes from the broker.
     ///
     /// # Errors
-    /// They are not of the protocol, or the broker broke a promise.
+    /// They are not of the protocol, or the broker violated a guarantee.
     pub fn receive(
         &mut self,
         bytes: &[u8],
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<ClientOutput, Violation> {
-        self.idle.hears(scene.now);
+        self.idle.on_receive(cx.now);
         self.input.extend_from_slice(bytes);
-        let mut said = ClientOutput::default();
+        let mut output = ClientOutput::default();
         while self.stage != Stage::Closed {
             if let Some(header) = self.input.first_chunk()
                 && header.starts_with(b"AMQP")
@@ -62,34 +62,35 @@ impl Client {
             let body = self.input.split_to(length).freeze().slice(start..);
             match kind {
                 FrameKind::Sasl => logged_in(&body)?,
-                FrameKind::Amqp if body.is_empty() => scene.counters.hit("amqp_in.idle"),
-                FrameKind::Amqp => said.bytes.extend(self.frame(channel, &body, scene)?),
+                FrameKind::Amqp if body.is_empty() => cx.counters.hit("amqp_in.idle"),
+                FrameKind::Amqp => output.bytes.extend(self.frame(channel, &body, cx)?),
             }
         }
-        Ok(said)
+        Ok(output)
     }
 
     fn frame(
         &mut self,
         channel: u16,
         body: &Bytes,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
         let read = Performative::read(body);
-        let (said, payload) = read.map_err(|why| Violation::new("amqp", format!("{why:?}")))?;
+        let (performative, payload) =
+            read.map_err(|why| Violation::new("amqp", format!("{why:?}")))?;
         let number = self.number;
-        scene.trace.line(
-            scene.now,
+        cx.trace.line(
+            cx.now,
             format_args!("amqp{number}"),
-            format_args!("< {channel} {said:?} and {} bytes", payload.len()),
+            format_args!("< {channel} {performative:?} and {} bytes", payload.len()),
         );
-        match said {
+        match performative {
             Performative::Open(open) => {
                 let max = open.max_frame_size.unwrap_or(u32::MAX);
                 self.broker_frame_max = max as usize;
                 return Ok(Vec::new());
             }
-            Performative::Close(close) => return self.closed(&close, scene),
+            Performative::Close(close) => return self.closed(&close, cx),
             Performative::Begin(begin) => {
                 let mut channels = 0..self.sessions.len();
                 let of = channels.find(|at| Some(Self::channel(*at)) == begin.remote_channel);
@@ -111,25 +112,25 @@ impl Client {
         }
         let mut sessions = self.sessions.iter();
         let Some(at) = sessions.position(|it| it.remote == Some(channel)) else {
-            return broken(format!("{said:?} on the channel {channel}"));
+            return broken(format!("{performative:?} on the channel {channel}"));
         };
-        match said {
-            Performative::Attach(attach) => self.attached(at, &attach, scene),
-            Performative::Flow(flow) => self.flows(at, &flow, scene),
-            Performative::Transfer(transfer) => self.transfer(at, &transfer, payload, scene),
+        match performative {
+            Performative::Attach(attach) => self.attached(at, &attach, cx),
+            Performative::Flow(flow) => self.flows(at, &flow, cx),
+            Performative::Transfer(transfer) => self.transfer(at, &transfer, payload, cx),
             Performative::Disposition(disposition) => match disposition.role {
-                Role::Receiver => self.answered(at, &disposition, scene),
-                Role::Sender => self.settled(at, &disposition, scene),
+                Role::Receiver => self.answered(at, &disposition, cx),
+                Role::Sender => self.settled(at, &disposition, cx),
             },
-            Performative::Detach(detach) => self.detached(at, &detach, scene),
+            Performative::Detach(detach) => self.detached(at, &detach, cx),
             Performative::End(end) => {
                 let session = std::mem::take(&mut self.sessions[at]);
                 for sent in session.sent.into_values() {
-                    sent.unheard(scene.model);
+                    sent.outcome_lost(cx.model);
                 }
                 for link in session.links.into_values() {
-                    if let Work::Consumes(consumer) = link.work {
-                        Self::let_go(consumer.id, scene);
+                    if let LinkKind::Consumes(consumer) = link.work {
+                        Self::release_subscription(consumer.id, cx);
                     }
                 }
                 match session.stage {
@@ -145,28 +146,28 @@ impl Client {
 
     /// Whether the client may send in this session: neither the session nor the connection is ending, and it has not
     /// gone silent.
-    fn may_speak(&self, at: usize) -> bool {
+    fn may_send(&self, at: usize) -> bool {
         let is_open = self.sessions[at].stage == session::Stage::Open;
         self.stage == Stage::Connected && is_open && !self.idle.is_mute()
     }
 
-    fn closed(&mut self, close: &Close<'_>, scene: &mut Scene<'_>) -> Result<Vec<u8>, Violation> {
+    fn closed(&mut self, close: &Close<'_>, cx: &mut Context<'_>) -> Result<Vec<u8>, Violation> {
         let asked = self.stage == Stage::Leaving;
         self.stage = Stage::Closed;
         let Some(error) = &close.error else {
-            scene.model.ended(self.connection(), true);
+            cx.model.ended(self.connection(), true);
             return match asked {
                 true => Ok(Vec::new()),
                 false => broken("the broker closes without a reason".to_owned()),
             };
         };
-        let is_missed =
-            error.condition.0 == "amqp:resource-limit-exceeded" && self.idle.is_missed(scene.now);
-        if !scene.ending && !is_missed {
+        let has_timed_out =
+            error.condition.0 == "amqp:resource-limit-exceeded" && self.idle.has_timed_out(cx.now);
+        if !cx.ending && !has_timed_out {
             return broken(format!("amqp{} is told {close:?}", self.number));
         }
-        scene.counters.hit(match error.condition.0 {
-            _ if is_missed => "amqp_in.missed",
+        cx.counters.hit(match error.condition.0 {
+            _ if has_timed_out => "amqp_in.missed",
             "amqp:connection:redirect" => "amqp_in.redirected",
             _ => "amqp_in.told_to_go",
         });
@@ -180,7 +181,7 @@ impl Client {
         &mut self,
         at: usize,
         attach: &Attach<'_>,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
         let mut links = self.sessions[at].links.values_mut();
         let Some(link) = links.find(|it| it.name == attach.name && it.remote.is_none()) else {
@@ -188,8 +189,8 @@ impl Client {
         };
         link.remote = Some(attach.handle);
         let is_there = match &link.work {
-            Work::Consumes(_) => attach.source.is_some(),
-            Work::Produces(_) | Work::Coordinates => attach.target.is_some(),
+            LinkKind::Consumes(_) => attach.source.is_some(),
+            LinkKind::Produces(_) | LinkKind::Coordinates => attach.target.is_some(),
         };
         if link.stage == link::Stage::Attaching {
             link.stage = match is_there {
@@ -197,10 +198,10 @@ impl Client {
                 false => link::Stage::Refused,
             };
         }
-        if let Work::Consumes(consumer) = &link.work
+        if let LinkKind::Consumes(consumer) = &link.work
             && is_there
         {
-            scene.model.subscribed(consumer.id);
+            cx.model.subscribed(consumer.id);
         }
         Ok(Vec::new())
     }
@@ -209,7 +210,7 @@ impl Client {
         &mut self,
         at: usize,
         detach: &Detach<'_>,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
         let session = &mut self.sessions[at];
         let handle = session.handle_of(detach.handle);
@@ -218,26 +219,26 @@ impl Client {
             return broken(format!("a link that is not there is detached: {detach:?}"));
         };
         let is_durable = match &link.work {
-            Work::Consumes(consumer) => {
+            LinkKind::Consumes(consumer) => {
                 if link.stage != link::Stage::Detaching {
-                    scene.model.unsubscribing(consumer.id, false);
+                    cx.model.unsubscribing(consumer.id, false);
                 }
-                Self::let_go(consumer.id, scene);
+                Self::release_subscription(consumer.id, cx);
                 consumer.is_own
             }
-            Work::Produces(_) | Work::Coordinates => false,
+            LinkKind::Produces(_) | LinkKind::Coordinates => false,
         };
         match link.stage {
             link::Stage::Detaching => Ok(Vec::new()),
             // An earlier connection that the broker has not timed out yet still holds the subscription.
-            link::Stage::Refused if is_durable || scene.ending => {
-                scene.counters.hit("amqp.not_attached");
+            link::Stage::Refused if is_durable || cx.ending => {
+                cx.counters.hit("amqp.not_attached");
                 let answer = Detach {
                     handle,
                     closed: detach.closed,
                     error: None,
                 };
-                Ok(match self.may_speak(at) {
+                Ok(match self.may_send(at) {
                     true => frame(Self::channel(at), &answer, &[]),
                     false => Vec::new(),
                 })
@@ -250,7 +251,7 @@ impl Client {
         &mut self,
         at: usize,
         flow: &Flow<'_>,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
         let session = &mut self.sessions[at];
         let handle = flow.handle.and_then(|remote| session.handle_of(remote));
@@ -261,7 +262,7 @@ impl Client {
             };
         };
         let credit = flow.link_credit.unwrap_or(0);
-        let Work::Consumes(consumer) = &mut link.work else {
+        let LinkKind::Consumes(consumer) = &mut link.work else {
             // The broker counts from the messages that it has seen.
             link.limit = flow.delivery_count.unwrap_or(0).wrapping_add(credit);
             return Ok(Vec::new());
@@ -269,7 +270,7 @@ impl Client {
         let count = flow.delivery_count.unwrap_or(0);
         if flow.drain {
             let asked = std::mem::take(&mut consumer.drains);
-            scene.counters.hit("amqp_in.drained");
+            cx.counters.hit("amqp_in.drained");
             if !asked || credit > 0 || count < link.count || count > link.limit {
                 return broken(format!("{link:?} is drained: {flow:?}"));
             }
@@ -284,40 +285,42 @@ impl Client {
     fn answered(
         &mut self,
         at: usize,
-        said: &Disposition<'_>,
-        scene: &mut Scene<'_>,
+        performative: &Disposition<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
-        let last = said.last.unwrap_or(said.first);
-        let count = last.wrapping_sub(said.first);
+        let last = performative.last.unwrap_or(performative.first);
+        let count = last.wrapping_sub(performative.first);
         if count > RANGE_MAX {
-            return broken(format!("so many deliveries there are not: {said:?}"));
+            return broken(format!(
+                "so many deliveries there are not: {performative:?}"
+            ));
         }
         for distance in 0..=count {
-            let number = said.first.wrapping_add(distance);
+            let number = performative.first.wrapping_add(distance);
             let session = &mut self.sessions[at];
             let settled = session.settled.remove(&number);
             let Some(sent) = session.sent.remove(&number).or(settled) else {
-                return broken(format!("{number} was not sent: {said:?}"));
+                return broken(format!("{number} was not sent: {performative:?}"));
             };
-            self.outcome(at, sent, said.state.as_ref(), scene)?;
+            self.outcome(at, sent, performative.state.as_ref(), cx)?;
         }
-        if said.settled {
+        if performative.settled {
             return Ok(Vec::new());
         }
         let settled = Disposition {
             role: Role::Sender,
-            first: said.first,
-            last: said.last,
+            first: performative.first,
+            last: performative.last,
             settled: true,
             state: None,
             batchable: false,
         };
         let settled = frame(Self::channel(at), &settled, &[]);
-        if !self.may_speak(at) {
-            self.sessions[at].unsaid.extend(settled);
+        if !self.may_send(at) {
+            self.sessions[at].withheld.extend(settled);
             return Ok(Vec::new());
         }
-        scene.counters.hit("amqp_out.settles_last");
+        cx.counters.hit("amqp_out.settles_last");
         Ok(settled)
     }
 
@@ -326,7 +329,7 @@ impl Client {
         at: usize,
         sent: Sent,
         state: Option<&DeliveryState<'_>>,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
         let outcome = match state {
             Some(
@@ -339,14 +342,14 @@ impl Client {
             _ => None,
         };
         match (sent, outcome) {
-            (Sent::Message(uid), Some(Outcome::Accepted)) => scene.model.sent(uid),
+            (Sent::Message(uid), Some(Outcome::Accepted)) => cx.model.sent(uid),
             (Sent::InTransaction(_) | Sent::RollBack, Some(Outcome::Accepted)) => {}
-            (Sent::Commit(number), Some(Outcome::Accepted)) => scene.model.committed(number),
+            (Sent::Commit(number), Some(Outcome::Accepted)) => cx.model.committed(number),
             (Sent::Declare(handle), Some(Outcome::Declared(name))) => {
                 let name = name.to_vec();
-                if self.sessions[at].coordinator() == Some(handle) && self.may_speak(at) {
-                    let number = scene.model.beginning(self.connection());
-                    self.transactions.push(Begun { number, name, at });
+                if self.sessions[at].coordinator() == Some(handle) && self.may_send(at) {
+                    let number = cx.model.beginning(self.connection());
+                    self.transactions.push(OpenTransaction { number, name, at });
                 } else {
                     // It has ended with its coordinator, which is being detached.
                     self.gone = Some(name);
@@ -356,15 +359,15 @@ impl Client {
             (
                 Sent::Message(uid) | Sent::InTransaction(uid) | Sent::Settled(uid),
                 Some(Outcome::Rejected(_)),
-            ) if scene.model.may_be_refused(uid) => {
-                scene.counters.hit("amqp_in.refused");
-                scene.model.refused(uid);
+            ) if cx.model.may_be_refused(uid) => {
+                cx.counters.hit("amqp_in.refused");
+                cx.model.refused(uid);
             }
-            (Sent::Commit(number), Some(Outcome::Rejected(_))) if scene.model.may_fail(number) => {
-                scene.counters.hit("amqp_in.not_committed");
-                scene.model.rolling_back(number);
+            (Sent::Commit(number), Some(Outcome::Rejected(_))) if cx.model.may_fail(number) => {
+                cx.counters.hit("amqp_in.not_committed");
+                cx.model.rolling_back(number);
             }
-            (_, Some(Outcome::Rejected(_))) if scene.ending => {}
+            (_, Some(Outcome::Rejected(_))) if cx.ending => {}
             (sent, _) => return broken(format!("{sent:?} has the outcome {state:?}")),
         }
         Ok(())
@@ -374,16 +377,16 @@ impl Client {
     fn settled(
         &mut self,
         at: usize,
-        said: &Disposition<'_>,
-        scene: &mut Scene<'_>,
+        performative: &Disposition<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
-        let last = said.last.unwrap_or(said.first);
-        for number in said.first..=last {
+        let last = performative.last.unwrap_or(performative.first);
+        for number in performative.first..=last {
             match self.sessions[at].awaited.remove(&number) {
-                Some(Awaited::Accepted(id, uid)) => scene.model.acknowledged(id, &[uid]),
-                Some(Awaited::Rejected(id, uid)) => scene.model.condemned(id, uid),
+                Some(Awaited::Accepted(id, uid)) => cx.model.acknowledged(id, &[uid]),
+                Some(Awaited::Rejected(id, uid)) => cx.model.condemned(id, uid),
                 Some(Awaited::GivenBack) => {}
-                None => return broken(format!("{number} was not to be settled: {said:?}")),
+                None => return broken(format!("{number} was not to be settled: {performative:?}")),
             }
         }
         Ok(Vec::new())
@@ -395,7 +398,7 @@ impl Client {
         at: usize,
         transfer: &Transfer<'_>,
         payload: &[u8],
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
         let session = &mut self.sessions[at];
         let room = session.limit.wrapping_sub(session.next_incoming);
@@ -405,9 +408,8 @@ impl Client {
         session.next_incoming = session.next_incoming.wrapping_add(1);
         let is_short = room - 1 <= session.window / 2;
         if session.window < 100 {
-            scene
-                .model
-                .throttled(self.connection.expect("connected"), scene.now);
+            cx.model
+                .throttled(self.connection.expect("connected"), cx.now);
         }
         let handle = session.handle_of(transfer.handle);
         let link = handle.and_then(|handle| session.links.get_mut(&handle));
@@ -416,18 +418,18 @@ impl Client {
                 "a message for a link that is not there: {transfer:?}"
             ));
         };
-        let whole = part(link, transfer, payload, scene)?;
+        let whole = part(link, transfer, payload, cx)?;
         if let Some(whole) = whole {
-            self.delivered(at, handle, &whole, scene)?;
+            self.delivered(at, handle, &whole, cx)?;
         }
         let mut bytes = Vec::new();
-        if !self.may_speak(at) {
+        if !self.may_send(at) {
             return Ok(bytes);
         }
         if is_short {
             bytes.extend(self.flow(at, None));
         }
-        if scene.random.chance(70) {
+        if cx.random.chance(70) {
             bytes.extend(self.give_credit(at, handle));
         }
         Ok(bytes)
@@ -439,30 +441,30 @@ impl Client {
         at: usize,
         handle: u32,
         whole: &Incoming,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
-        scene.counters.hit("amqp_in.message");
-        scene.counters.hit("event.message");
-        let (uid, redelivered) = message::read(&whole.payload, scene)?;
+        cx.counters.hit("amqp_in.message");
+        cx.counters.hit("event.message");
+        let (uid, redelivered) = message::read(&whole.payload, cx)?;
         let (client, number) = (self.number, whole.number);
         let session = &mut self.sessions[at];
         let link = session.links.get(&handle);
-        let Some(Work::Consumes(consumer)) = link.map(|link| &link.work) else {
+        let Some(LinkKind::Consumes(consumer)) = link.map(|link| &link.work) else {
             return broken(format!("{uid} comes on a link for sending"));
         };
         let (id, mode) = (consumer.id, consumer.mode);
-        scene.trace.line(
-            scene.now,
+        cx.trace.line(
+            cx.now,
             format_args!("amqp{client}"),
             format_args!("is given {uid} as {number} by {id:?}, again: {redelivered}"),
         );
-        if consumer.declined.contains(&uid) && !scene.model.messages[uid.0].doubled {
+        if consumer.declined.contains(&uid) && !cx.model.messages[uid.0].doubled {
             return broken(format!("{uid} comes again to a link that does not want it"));
         }
         if whole.settled != (mode == AckMode::Auto) {
             return broken(format!("{uid} is settled: {}", whole.settled));
         }
-        let mine = scene.model.delivered(id, uid, redelivered, scene.now)?;
+        let mine = cx.model.delivered(id, uid, redelivered, cx.now)?;
         if mine && mode != AckMode::Auto {
             session.held.insert(number, Held { handle, id, uid });
         }
@@ -476,7 +478,7 @@ impl Client {
         };
         match link.consumer() {
             Some(consumer) if !consumer.drains && link.credit() <= consumer.window / 2 => {
-                let credit = say::Credit {
+                let credit = send::Credit {
                     messages: consumer.window,
                     drain: false,
                     echo: false,
@@ -493,10 +495,10 @@ fn part(
     link: &mut Link,
     transfer: &Transfer<'_>,
     payload: &[u8],
-    scene: &mut Scene<'_>,
+    cx: &mut Context<'_>,
 ) -> Result<Option<Incoming>, Violation> {
     let credit = link.credit();
-    let Work::Consumes(consumer) = &mut link.work else {
+    let LinkKind::Consumes(consumer) = &mut link.work else {
         return broken(format!(
             "a message comes on a link for sending: {transfer:?}"
         ));
@@ -517,8 +519,8 @@ fn part(
         (None, None) => return broken(format!("a part of nothing: {transfer:?}")),
     };
     if transfer.aborted {
-        scene.counters.hit("amqp_in.aborted");
-        let mut messages = scene.model.messages.iter();
+        cx.counters.hit("amqp_in.aborted");
+        let mut messages = cx.model.messages.iter();
         return match messages.any(|message| message.body_damaged) {
             true => Ok(None),
             false => broken(format!("a sound message is aborted: {transfer:?}")),
@@ -527,7 +529,7 @@ fn part(
     incoming.settled |= transfer.settled;
     incoming.payload.extend_from_slice(payload);
     if transfer.more {
-        scene.counters.hit("amqp_in.in_parts");
+        cx.counters.hit("amqp_in.in_parts");
         consumer.incoming = Some(incoming);
         return Ok(None);
     }

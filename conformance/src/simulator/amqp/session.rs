@@ -3,7 +3,7 @@
 
 use std::collections::BTreeMap;
 
-use super::link::{Link, Work};
+use super::link::{Link, LinkKind};
 use crate::simulator::model::{Model, SubscriptionId, TransactionNumber, Uid};
 
 /// The state of a session.
@@ -39,10 +39,10 @@ pub(super) enum Sent {
 
 impl Sent {
     /// Records in the model that the session ended before the outcome arrived.
-    pub fn unheard(&self, model: &mut Model) {
+    pub fn outcome_lost(&self, model: &mut Model) {
         match *self {
-            Self::Message(uid) => model.unheard(uid),
-            Self::Commit(number) => model.commit_unheard(number),
+            Self::Message(uid) => model.outcome_lost(uid),
+            Self::Commit(number) => model.commit_outcome_lost(number),
             _ => {}
         }
     }
@@ -92,7 +92,7 @@ pub(super) struct Session {
     /// Incoming deliveries with an outcome that the broker has not settled.
     pub awaited: BTreeMap<u32, Awaited>,
     /// Dispositions that are held back while the client is silent.
-    pub unsaid: Vec<u8>,
+    pub withheld: Vec<u8>,
 }
 
 impl Session {
@@ -119,7 +119,7 @@ impl Session {
     /// The handle of the coordinator, if one is attached.
     pub fn coordinator(&self) -> Option<u32> {
         let is_one = |link: &Link| {
-            matches!(link.work, Work::Coordinates) && link.stage == super::link::Stage::Attached
+            matches!(link.work, LinkKind::Coordinates) && link.stage == super::link::Stage::Attached
         };
         let mut links = self.links.iter();
         let found = links.find(|(_, link)| is_one(link));

@@ -11,9 +11,9 @@ use hind_amqp::codec::{
 };
 
 use super::client::{Client, frame};
-use super::link::{Consumer, Link, Producer, Stage, To, Work};
-use super::say::Credit;
-use crate::simulator::client::Scene;
+use super::link::{Consumer, Link, LinkKind, Producer, Stage, To};
+use super::send::Credit;
+use crate::simulator::context::Context;
 use crate::simulator::model::{AckMode, Kind, PlaceId, QUEUES, Shade, TOPIC};
 
 /// A selector of JMS [registered filters of Apache].
@@ -73,7 +73,7 @@ impl Client {
         at: usize,
         name: Option<String>,
         count: u32,
-        work: Work,
+        work: LinkKind,
     ) -> (u32, String) {
         self.last_link += 1;
         let number = self.last_link;
@@ -94,11 +94,11 @@ impl Client {
     }
 
     /// Attaches a link to send on.
-    pub(super) fn produce(&mut self, at: usize, to: To, scene: &mut Scene<'_>) -> Vec<u8> {
-        scene.counters.hit("amqp_out.produce");
-        let count = scene.random.pick(&[0, u32::MAX - 3]);
+    pub(super) fn produce(&mut self, at: usize, to: To, cx: &mut Context<'_>) -> Vec<u8> {
+        cx.counters.hit("amqp_out.produce");
+        let count = cx.random.pick(&[0, u32::MAX - 3]);
         let producer = Producer { to, rest: None };
-        let (handle, name) = self.add_link(at, None, count, Work::Produces(producer));
+        let (handle, name) = self.add_link(at, None, count, LinkKind::Produces(producer));
         let target = match to {
             To::One(Some(queue)) => target(Some(QUEUES[queue.0]), &["queue"]),
             To::One(None) => target(Some(TOPIC), &["topic"]),
@@ -106,7 +106,7 @@ impl Client {
         };
         let attach = Attach {
             // Now and then the client settles last.
-            rcv_settle_mode: scene.random.chance(20).then_some(1),
+            rcv_settle_mode: cx.random.chance(20).then_some(1),
             target: Some(TargetOrCoordinator::Target(Box::new(target))),
             initial_delivery_count: Some(count),
             ..attach(&name, handle, Role::Sender)
@@ -115,9 +115,9 @@ impl Client {
     }
 
     /// Attaches a link to the transaction coordinator.
-    pub(super) fn coordinate(&mut self, at: usize, scene: &mut Scene<'_>) -> Vec<u8> {
-        scene.counters.hit("amqp_out.coordinate");
-        let (handle, name) = self.add_link(at, None, 0, Work::Coordinates);
+    pub(super) fn coordinate(&mut self, at: usize, cx: &mut Context<'_>) -> Vec<u8> {
+        cx.counters.hit("amqp_out.coordinate");
+        let (handle, name) = self.add_link(at, None, 0, LinkKind::Coordinates);
         let coordinator = Coordinator {
             capabilities: Symbols(vec!["amqp:local-transactions"]),
         };
@@ -136,7 +136,7 @@ impl Client {
         queue: PlaceId,
         mode: AckMode,
         selector: Option<Shade>,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Vec<u8> {
         let wanted = Wanted {
             place: queue,
@@ -144,22 +144,22 @@ impl Client {
             capabilities: vec!["queue"],
             is_own: false,
         };
-        self.receive_from(at, wanted, mode, selector, scene)
+        self.receive_from(at, wanted, mode, selector, cx)
     }
 
     /// Attaches to a temporary, a durable or a shared subscription. `None` if the durable one is already attached.
-    pub(super) fn subscribe(&mut self, at: usize, scene: &mut Scene<'_>) -> Option<Vec<u8>> {
-        let draw = scene.random.below(10);
+    pub(super) fn subscribe(&mut self, at: usize, cx: &mut Context<'_>) -> Option<Vec<u8>> {
+        let draw = cx.random.below(10);
         if draw < 4 {
             let name = "temporary".to_owned();
             let wanted = Wanted {
-                place: scene.model.new_place(name, TOPIC, Kind::Temporary),
+                place: cx.model.new_place(name, TOPIC, Kind::Temporary),
                 name: String::new(),
                 capabilities: vec!["topic"],
                 is_own: false,
             };
-            let mode = scene.random.pick(&[AckMode::Individual, AckMode::Auto]);
-            return Some(self.receive_from(at, wanted, mode, None, scene));
+            let mode = cx.random.pick(&[AckMode::Individual, AckMode::Auto]);
+            return Some(self.receive_from(at, wanted, mode, None, cx));
         }
         let is_own = draw < 7;
         let links = self.sessions.iter().flat_map(|it| it.links.values());
@@ -178,12 +178,12 @@ impl Client {
             }
         };
         let wanted = Wanted {
-            place: scene.model.durable_place(queue, TOPIC),
+            place: cx.model.durable_place(queue, TOPIC),
             name,
             capabilities,
             is_own,
         };
-        Some(self.receive_from(at, wanted, AckMode::Individual, None, scene))
+        Some(self.receive_from(at, wanted, AckMode::Individual, None, cx))
     }
 
     fn receive_from(
@@ -192,11 +192,11 @@ impl Client {
         wanted: Wanted,
         mode: AckMode,
         selector: Option<Shade>,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Vec<u8> {
-        let of = &scene.model.places[wanted.place.0];
+        let of = &cx.model.places[wanted.place.0];
         let (address, kind) = (of.address, of.kind);
-        scene.counters.hit(match kind {
+        cx.counters.hit(match kind {
             Kind::Queue => "amqp_out.consume",
             Kind::Temporary => "amqp_out.subscribe_temporary",
             Kind::Durable if wanted.is_own => "amqp_out.subscribe_durable",
@@ -204,20 +204,20 @@ impl Client {
         });
         let connection = self.connection();
         let consumer = Consumer {
-            id: scene
+            id: cx
                 .model
                 .subscribing(connection, wanted.place, mode, selector),
             mode,
-            window: scene.random.pick(&[1, 4, 30]),
+            window: cx.random.pick(&[1, 4, 30]),
             incoming: None,
             drains: false,
             declined: BTreeSet::new(),
             is_own: wanted.is_own,
         };
-        scene.model.subscriptions[consumer.id.0].of_amqp = true;
+        cx.model.subscriptions[consumer.id.0].of_amqp = true;
         let window = consumer.window;
         let name = Some(wanted.name).filter(|name| !name.is_empty());
-        let (handle, name) = self.add_link(at, name, 0, Work::Consumes(consumer));
+        let (handle, name) = self.add_link(at, name, 0, LinkKind::Consumes(consumer));
         let mut filter = BytesMut::new();
         if let Some(shade) = selector {
             let mut out = Encoder::new(&mut filter);
@@ -243,7 +243,7 @@ impl Client {
             ..attach(&name, handle, Role::Receiver)
         };
         let mut bytes = frame(Self::channel(at), &attach, &[]);
-        if scene.random.chance(70) {
+        if cx.random.chance(70) {
             // Pipelined: the broker has not confirmed the link yet.
             let credit = Credit {
                 messages: window,

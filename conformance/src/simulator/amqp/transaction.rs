@@ -6,12 +6,12 @@ use hind_amqp::codec::{Composite, Declare, Descriptor, Discharge, Encoder, Trans
 
 use super::client::{Client, frame};
 use super::session::Sent;
-use crate::simulator::client::Scene;
+use crate::simulator::context::Context;
 use crate::simulator::model::TransactionNumber;
 
 /// A transaction that is declared and not yet discharged.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) struct Begun {
+pub(super) struct OpenTransaction {
     pub number: TransactionNumber,
     /// The broker's `txn-id`.
     pub name: Vec<u8>,
@@ -49,8 +49,8 @@ impl Client {
     }
 
     /// Declares a transaction. It is open once the broker has returned its id.
-    pub(super) fn declare(&mut self, to: (usize, u32), scene: &mut Scene<'_>) -> Vec<u8> {
-        scene.counters.hit("amqp_out.declare");
+    pub(super) fn declare(&mut self, to: (usize, u32), cx: &mut Context<'_>) -> Vec<u8> {
+        cx.counters.hit("amqp_out.declare");
         self.request(to, &Declare { global_id: None }, Sent::Declare(to.1))
     }
 
@@ -66,7 +66,7 @@ impl Client {
         to: (usize, u32),
         number: TransactionNumber,
         fail: bool,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Vec<u8> {
         let mut open = self.transactions.iter();
         let Some(place) = open.position(|it| it.number == number) else {
@@ -75,13 +75,13 @@ impl Client {
         let begun = self.transactions.remove(place);
         let sent = match fail {
             true => {
-                scene.counters.hit("amqp_out.rollback");
-                scene.model.aborting(number);
+                cx.counters.hit("amqp_out.rollback");
+                cx.model.aborting(number);
                 Sent::RollBack
             }
             false => {
-                scene.counters.hit("amqp_out.commit");
-                scene.model.committing(number);
+                cx.counters.hit("amqp_out.commit");
+                cx.model.committing(number);
                 Sent::Commit(number)
             }
         };
@@ -93,11 +93,11 @@ impl Client {
     }
 
     /// Tries to commit a transaction that the broker rolled back when its coordinator link was detached.
-    pub(super) fn discharge_late(&mut self, to: (usize, u32), scene: &mut Scene<'_>) -> Vec<u8> {
+    pub(super) fn discharge_late(&mut self, to: (usize, u32), cx: &mut Context<'_>) -> Vec<u8> {
         let Some(name) = self.gone.take() else {
             return Vec::new();
         };
-        scene.counters.hit("amqp_out.discharge_late");
+        cx.counters.hit("amqp_out.discharge_late");
         let discharge = Discharge {
             txn_id: &name,
             fail: false,
@@ -106,11 +106,11 @@ impl Client {
     }
 
     /// Records that the open transactions of a session's coordinator link are rolled back.
-    pub(super) fn end_transactions(&mut self, at: usize, scene: &mut Scene<'_>) {
+    pub(super) fn end_transactions(&mut self, at: usize, cx: &mut Context<'_>) {
         for begun in &self.transactions {
             if begun.at == at {
-                scene.counters.hit("amqp.transaction_ends_with_link");
-                scene.model.aborting(begun.number);
+                cx.counters.hit("amqp.transaction_ends_with_link");
+                cx.model.aborting(begun.number);
                 self.gone = Some(begun.name.clone());
             }
         }

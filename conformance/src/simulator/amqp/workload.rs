@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The random workload of the AMQP clients.
 
-use super::answer::Verdict;
 use super::client::{Client, ClientOutput};
-use super::link::{Link, Stage, To, Work};
-use super::say::Credit;
+use super::disposition::Verdict;
+use super::link::{Link, LinkKind, Stage, To};
+use super::send::Credit;
 use super::session::{self, Session};
-use crate::simulator::client::Scene;
 use crate::simulator::clock;
+use crate::simulator::context::Context;
 use crate::simulator::limits::{Limits, PRESSED};
 use crate::simulator::model::{AckMode, PlaceId, QUEUES, RETRIED, Sending, Shade};
 
@@ -22,10 +22,10 @@ const CALM: PlaceId = PlaceId(0);
 
 /// An action that the workload can choose.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Act {
+enum Action {
     Send,
     SendAgain,
-    GoOn,
+    ContinueTransfer,
     Abort,
     Answer,
     Credit,
@@ -46,52 +46,52 @@ enum Act {
 }
 
 /// Performs one random action in one session of a connected client.
-pub fn step(client: &mut Client, scene: &mut Scene<'_>) -> ClientOutput {
-    let at = scene.random.index(client.sessions.len());
-    let bytes = match choose(client, at, scene) {
-        Act::Send => send(client, at, scene),
-        Act::SendAgain => {
-            let to = (at, scene.random.pick(&for_retries(&client.sessions[at])));
-            let again = client.send_again(to, scene);
+pub fn step(client: &mut Client, cx: &mut Context<'_>) -> ClientOutput {
+    let at = cx.random.index(client.sessions.len());
+    let bytes = match choose(client, at, cx) {
+        Action::Send => send(client, at, cx),
+        Action::SendAgain => {
+            let to = (at, cx.random.pick(&for_retries(&client.sessions[at])));
+            let again = client.send_again(to, cx);
             again.unwrap_or_else(|| client.ping())
         }
-        Act::GoOn => {
-            let with = (at, scene.random.pick(&unfinished(&client.sessions[at])));
-            let frames = scene.random.pick(&[1, 5, usize::MAX]);
-            client.go_on(with, frames, scene)
+        Action::ContinueTransfer => {
+            let with = (at, cx.random.pick(&unfinished(&client.sessions[at])));
+            let frames = cx.random.pick(&[1, 5, usize::MAX]);
+            client.continue_transfer(with, frames, cx)
         }
-        Act::Abort => {
-            let with = (at, scene.random.pick(&unfinished(&client.sessions[at])));
-            client.abort(with, scene)
+        Action::Abort => {
+            let with = (at, cx.random.pick(&unfinished(&client.sessions[at])));
+            client.abort(with, cx)
         }
-        Act::Answer => answer(client, at, scene),
-        Act::Credit => credit(client, at, false, scene),
-        Act::Drain => credit(client, at, true, scene),
-        Act::Produce => {
-            let to = match scene.random.below(10) {
-                0..7 => To::One(Some(PlaceId(scene.random.index(QUEUES.len())))),
+        Action::Answer => answer(client, at, cx),
+        Action::Credit => credit(client, at, false, cx),
+        Action::Drain => credit(client, at, true, cx),
+        Action::Produce => {
+            let to = match cx.random.below(10) {
+                0..7 => To::One(Some(PlaceId(cx.random.index(QUEUES.len())))),
                 7 => To::One(None),
                 _ => To::Any,
             };
-            client.produce(at, to, scene)
+            client.produce(at, to, cx)
         }
-        Act::Consume => consume(client, at, scene),
-        Act::Coordinate => client.coordinate(at, scene),
-        Act::Detach => {
-            let link = scene.random.pick(&attached(&client.sessions[at]));
-            let closed = scene.random.chance(50);
-            client.detach((at, link), closed, scene)
+        Action::Consume => consume(client, at, cx),
+        Action::Coordinate => client.coordinate(at, cx),
+        Action::Detach => {
+            let link = cx.random.pick(&attached(&client.sessions[at]));
+            let closed = cx.random.chance(50);
+            client.detach((at, link), closed, cx)
         }
-        Act::Declare => client.declare(coordinator(client, at), scene),
-        Act::Commit => discharge(client, false, scene),
-        Act::RollBack => discharge(client, true, scene),
-        Act::DischargeLate => client.discharge_late(coordinator(client, at), scene),
-        Act::Begin => client.begin(at, scene),
-        Act::End => client.end(at, scene),
-        Act::Ping => client.ping(),
-        Act::Leave => client.leave(scene),
-        Act::Break => {
-            scene.counters.hit("amqp.break");
+        Action::Declare => client.declare(coordinator(client, at), cx),
+        Action::Commit => discharge(client, false, cx),
+        Action::RollBack => discharge(client, true, cx),
+        Action::DischargeLate => client.discharge_late(coordinator(client, at), cx),
+        Action::Begin => client.begin(at, cx),
+        Action::End => client.end(at, cx),
+        Action::Ping => client.ping(),
+        Action::Leave => client.leave(cx),
+        Action::Break => {
+            cx.counters.hit("amqp.break");
             return ClientOutput {
                 breaks: true,
                 ..ClientOutput::default()
@@ -149,18 +149,19 @@ fn coordinator(client: &Client, at: usize) -> (usize, u32) {
     (at, handle.expect("asked for where there is one"))
 }
 
-fn choose(client: &Client, at: usize, scene: &mut Scene<'_>) -> Act {
+fn choose(client: &Client, at: usize, cx: &mut Context<'_>) -> Action {
     let session = &client.sessions[at];
     match session.stage {
-        session::Stage::Away => return Act::Begin,
-        session::Stage::Beginning | session::Stage::Ending => return Act::Ping,
+        session::Stage::Away => return Action::Begin,
+        session::Stage::Beginning | session::Stage::Ending => return Action::Ping,
         session::Stage::Open => {}
     }
-    let full = scene.model.backlog() > BACKLOG_MAX;
-    let count = |of: fn(&Work) -> bool| session.links.values().filter(|it| of(&it.work)).count();
-    let outlets = count(|work| matches!(work, Work::Produces(_)));
-    let inlets = count(|work| matches!(work, Work::Consumes(_)));
-    let coordinators = count(|work| matches!(work, Work::Coordinates));
+    let full = cx.model.backlog() > BACKLOG_MAX;
+    let count =
+        |of: fn(&LinkKind) -> bool| session.links.values().filter(|it| of(&it.work)).count();
+    let outlets = count(|work| matches!(work, LinkKind::Produces(_)));
+    let inlets = count(|work| matches!(work, LinkKind::Consumes(_)));
+    let coordinators = count(|work| matches!(work, LinkKind::Coordinates));
     let (ready, begun) = (producers(session).len(), unfinished(session).len());
     let retries = !for_retries(session).is_empty();
     let idle = consumers(session);
@@ -169,56 +170,56 @@ fn choose(client: &Client, at: usize, scene: &mut Scene<'_>) -> Act {
     let open = client.transactions.iter().any(|begun| begun.at == at);
     let few = client.transactions.len() < TRANSACTIONS_MAX && !client.declares();
     // A connection is to last long enough for a transaction or two.
-    let ends = scene.random.chance(20);
+    let ends = cx.random.chance(20);
     let when = |condition: bool, weight: u64| if condition { weight } else { 0 };
-    scene.random.weighted(&[
-        (when(ready > 0, if full { 4 } else { 44 }), Act::Send),
+    cx.random.weighted(&[
+        (when(ready > 0, if full { 4 } else { 44 }), Action::Send),
         (
             when(retries && !client.unconfirmed.is_empty(), 20),
-            Act::SendAgain,
+            Action::SendAgain,
         ),
-        (when(begun > 0, 20), Act::GoOn),
-        (when(begun > 0, 2), Act::Abort),
+        (when(begun > 0, 20), Action::ContinueTransfer),
+        (when(begun > 0, 2), Action::Abort),
         (
             when(
                 !session.held.is_empty(),
                 if session.held.len() > 20 { 90 } else { 40 },
             ),
-            Act::Answer,
+            Action::Answer,
         ),
-        (when(idle.iter().any(is_dry), 40), Act::Credit),
-        (when(!idle.is_empty(), 3), Act::Drain),
+        (when(idle.iter().any(is_dry), 40), Action::Credit),
+        (when(!idle.is_empty(), 3), Action::Drain),
         (
             when(outlets < 3, if outlets == 0 { 60 } else { 3 }),
-            Act::Produce,
+            Action::Produce,
         ),
         (
             when(inlets < 3, if inlets == 0 { 60 } else { 3 }),
-            Act::Consume,
+            Action::Consume,
         ),
-        (when(coordinators == 0, 6), Act::Coordinate),
-        (when(!attached(session).is_empty(), 3), Act::Detach),
-        (when(has_coordinator && few, 8), Act::Declare),
-        (when(has_coordinator && open, 7), Act::Commit),
-        (when(has_coordinator && open, 3), Act::RollBack),
+        (when(coordinators == 0, 6), Action::Coordinate),
+        (when(!attached(session).is_empty(), 3), Action::Detach),
+        (when(has_coordinator && few, 8), Action::Declare),
+        (when(has_coordinator && open, 7), Action::Commit),
+        (when(has_coordinator && open, 3), Action::RollBack),
         (
             when(has_coordinator && client.gone.is_some(), 10),
-            Act::DischargeLate,
+            Action::DischargeLate,
         ),
-        (when(ends, 2), Act::End),
-        (1, Act::Ping),
-        (when(ends, 1), Act::Leave),
-        (when(ends, 1), Act::Break),
+        (when(ends, 2), Action::End),
+        (1, Action::Ping),
+        (when(ends, 1), Action::Leave),
+        (when(ends, 1), Action::Break),
     ])
 }
 
-fn send(client: &mut Client, at: usize, scene: &mut Scene<'_>) -> Vec<u8> {
-    let handle = scene.random.pick(&producers(&client.sessions[at]));
+fn send(client: &mut Client, at: usize, cx: &mut Context<'_>) -> Vec<u8> {
+    let handle = cx.random.pick(&producers(&client.sessions[at]));
     let link = &client.sessions[at].links[&handle];
     let to = link.producer().map_or(To::Any, |producer| producer.to);
     let open: Vec<_> = client.transactions.iter().map(|it| it.number).collect();
-    let random = &mut *scene.random;
-    let wall = clock::wall(scene.now);
+    let random = &mut *cx.random;
+    let wall = clock::wall(cx.now);
     let place = match to {
         To::One(place) => place,
         To::Any => (!random.chance(15)).then(|| PlaceId(random.index(QUEUES.len()))),
@@ -236,81 +237,81 @@ fn send(client: &mut Client, at: usize, scene: &mut Scene<'_>) -> Vec<u8> {
         ..sending
     };
     // The client would not learn that a pre-settled message was refused.
-    let limits = scene.model.limits.as_ref();
+    let limits = cx.model.limits.as_ref();
     let may_refuse = limits.is_some_and(|limits| limits.refuses(place));
     let settled = !sending.duplicate_id && !may_refuse && random.chance(20);
-    client.send((at, handle), sending, settled, scene)
+    client.send((at, handle), sending, settled, cx)
 }
 
 /// Answers one delivery, or all from one to another.
-fn answer(client: &mut Client, at: usize, scene: &mut Scene<'_>) -> Vec<u8> {
+fn answer(client: &mut Client, at: usize, cx: &mut Context<'_>) -> Vec<u8> {
     let session = &client.sessions[at];
     let numbers: Vec<u32> = session.held.keys().copied().collect();
-    let first = scene.random.index(numbers.len());
-    let last = match scene.random.chance(20) {
-        true => first + scene.random.index(numbers.len() - first),
+    let first = cx.random.index(numbers.len());
+    let last = match cx.random.chance(20) {
+        true => first + cx.random.index(numbers.len() - first),
         false => first,
     };
     let range = (numbers[first], numbers[last]);
     let calm = session.held.range(range.0..=range.1);
-    let places = calm.map(|(_, held)| scene.model.subscriptions[held.id.0].place);
+    let places = calm.map(|(_, held)| cx.model.subscriptions[held.id.0].place);
     let is_calm = places.into_iter().any(|place| place == CALM);
     let open = client.transactions.clone();
-    let transaction = match open.is_empty() || scene.random.chance(40) {
+    let transaction = match open.is_empty() || cx.random.chance(40) {
         true => None,
-        false => Some(&open[scene.random.index(open.len())]),
+        false => Some(&open[cx.random.index(open.len())]),
     };
     let verdict = match transaction.is_some() || is_calm {
         true => Verdict::Accepted,
-        false => scene.random.weighted(&[
+        false => cx.random.weighted(&[
             (80, Verdict::Accepted),
             (5, Verdict::Released),
             (5, Verdict::Failed(false)),
             (2, Verdict::Failed(true)),
             (2, Verdict::Declined),
             (2, Verdict::Rejected),
-            (2, Verdict::Unsaid),
+            (2, Verdict::NoOutcome),
         ]),
     };
-    client.answer(at, range, verdict, transaction, scene)
+    client.answer(at, range, verdict, transaction, cx)
 }
 
-fn credit(client: &mut Client, at: usize, drain: bool, scene: &mut Scene<'_>) -> Vec<u8> {
-    let handle = scene.random.pick(&consumers(&client.sessions[at]));
+fn credit(client: &mut Client, at: usize, drain: bool, cx: &mut Context<'_>) -> Vec<u8> {
+    let handle = cx.random.pick(&consumers(&client.sessions[at]));
     let link = client.sessions[at].links.get_mut(&handle);
-    let Some(Work::Consumes(consumer)) = link.map(|link| &mut link.work) else {
+    let Some(LinkKind::Consumes(consumer)) = link.map(|link| &mut link.work) else {
         return Vec::new();
     };
     consumer.drains = drain;
     let credit = Credit {
         messages: consumer.window,
         drain,
-        echo: scene.random.chance(20),
+        echo: cx.random.chance(20),
     };
-    scene.counters.hit(match drain {
+    cx.counters.hit(match drain {
         true => "amqp_out.drain",
         false => "amqp_out.credit",
     });
     client.flow(at, Some((handle, credit)))
 }
 
-fn consume(client: &mut Client, at: usize, scene: &mut Scene<'_>) -> Vec<u8> {
-    if scene.random.chance(30) {
-        let subscribed = client.subscribe(at, scene);
+fn consume(client: &mut Client, at: usize, cx: &mut Context<'_>) -> Vec<u8> {
+    if cx.random.chance(30) {
+        let subscribed = client.subscribe(at, cx);
         return subscribed.unwrap_or_else(|| client.ping());
     }
-    let queue = PlaceId(scene.random.index(QUEUES.len()));
+    let queue = PlaceId(cx.random.index(QUEUES.len()));
     let mode = match queue == AUTO {
         true => AckMode::Auto,
         false => AckMode::Individual,
     };
-    let shade = scene.random.pick(&[Shade::Light, Shade::Dark]);
-    let selector = scene.random.chance(20).then_some(shade);
-    client.consume(at, queue, mode, selector, scene)
+    let shade = cx.random.pick(&[Shade::Light, Shade::Dark]);
+    let selector = cx.random.chance(20).then_some(shade);
+    client.consume(at, queue, mode, selector, cx)
 }
 
 /// Ends a transaction, with the coordinator that has begun it.
-fn discharge(client: &mut Client, fail: bool, scene: &mut Scene<'_>) -> Vec<u8> {
+fn discharge(client: &mut Client, fail: bool, cx: &mut Context<'_>) -> Vec<u8> {
     let open = client.transactions.iter();
     let open =
         open.filter_map(|it| Some((it.number, it.at, client.sessions[it.at].coordinator()?)));
@@ -318,22 +319,22 @@ fn discharge(client: &mut Client, fail: bool, scene: &mut Scene<'_>) -> Vec<u8> 
     if open.is_empty() {
         return client.ping();
     }
-    let (number, at, handle) = scene.random.pick(&open);
-    client.discharge((at, handle), number, fail, scene)
+    let (number, at, handle) = cx.random.pick(&open);
+    client.discharge((at, handle), number, fail, cx)
 }
 
 /// Completes the client's open work, and closes once it has every outcome and credit to send again.
-pub fn end(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
+pub fn end(client: &mut Client, cx: &mut Context<'_>) -> Vec<u8> {
     for at in 0..client.sessions.len() {
         if let Some(handle) = unfinished(&client.sessions[at]).first() {
-            return client.go_on((at, *handle), usize::MAX, scene);
+            return client.continue_transfer((at, *handle), usize::MAX, cx);
         }
     }
     if !client.transactions.is_empty() {
-        return discharge(client, false, scene);
+        return discharge(client, false, cx);
     }
     // No consumer may be left to drain a full address. One that refuses messages gives no credit either, as in Artemis.
-    let limits = scene.model.limits.as_ref();
+    let limits = cx.model.limits.as_ref();
     let blocks = limits.is_some_and(Limits::blocks);
     let refuses = limits.is_some_and(|limits| limits.refuses(Some(PRESSED)));
     let may_be_full = |to: &To| blocks || refuses && matches!(to, To::One(Some(PRESSED)) | To::Any);
@@ -347,7 +348,7 @@ pub fn end(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
         !is_answered || links.any(|link| waits(link) || drains(link))
     };
     if !client.sessions.iter().any(is_busy) {
-        return client.leave(scene);
+        return client.leave(cx);
     }
     // A client that was silent has let its session window run out, and gets no credit for deliveries that it has not
     // settled.
@@ -356,7 +357,7 @@ pub fn end(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
     let open: Vec<usize> = open.collect();
     let mut bytes = Vec::new();
     for at in open {
-        bytes.append(&mut client.sessions[at].unsaid);
+        bytes.append(&mut client.sessions[at].withheld);
         bytes.extend(client.flow(at, None));
     }
     match bytes.is_empty() {

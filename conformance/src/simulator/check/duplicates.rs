@@ -10,7 +10,7 @@ use crate::simulator::model::{
 /// Checks the delivery of a message to a live subscription.
 ///
 /// # Errors
-/// It was acknowledged for good, is held by somebody else, or should have been given up; or it says wrongly whether
+/// It was acknowledged for good, is held by another consumer, or should have been given up; or it says wrongly whether
 /// it was delivered before.
 pub fn on_delivery(
     model: &Model,

@@ -16,7 +16,7 @@ use crate::simulator::settings;
 /// Compares the live state with a replay of the journal that applies each record once or twice.
 ///
 /// # Errors
-/// It does not.
+/// The two states differ.
 pub fn live_is_log(live: &Node, disk: &mut Disk, limits: Option<&Limits>) -> Result<(), Violation> {
     let live = live.engine().state();
     let digest = live.durable_digest();

@@ -13,7 +13,7 @@ use crate::simulator::node::Process;
 /// Checks the files after every client has left and the disk is idle, and returns their number.
 ///
 /// # Errors
-/// A file is missing or left over, or the engine counts bodies that nobody has.
+/// A file is missing or left over, or the engine counts bodies that no message has.
 pub fn at_rest(process: &Process, disk: &Disk) -> Result<u64, Violation> {
     let engine = process.node().engine();
     let on_queues = engine.state().queues.iter();

@@ -2,7 +2,7 @@
 //! Checks fencing: once another broker is active, the former one sends its clients no confirmation and no message.
 
 use super::Violation;
-use crate::simulator::node::Speaks;
+use crate::simulator::node::Protocol;
 use crate::simulator::{amqp, core};
 
 /// Checks that a node which delivers to an AMQP client is still active.
@@ -21,25 +21,25 @@ pub fn on_delivery(is_late: bool) -> Result<(), Violation> {
 ///
 /// # Errors
 /// It is an answer, or a message.
-pub fn on_bytes(speaks: Speaks, bytes: &[u8]) -> Result<(), Violation> {
+pub fn on_bytes(protocol: Protocol, bytes: &[u8]) -> Result<(), Violation> {
     /// The Core packet types that confirm or deliver: null response, message, large message. Packet confirmations for
     /// earlier commands are still allowed.
     const CORE: [u8; 3] = [21, 75, 76];
     /// The reattach response. What follows it is a replay of earlier packets, which the client may have missed.
     const REATTACHED: u8 = 33;
     let first = bytes.first().copied().unwrap_or_default();
-    let is_answer = match speaks {
-        Speaks::Stomp => {
+    let is_answer = match protocol {
+        Protocol::Stomp => {
             let commands: [&[u8]; 3] = [b"CONNECTED", b"MESSAGE", b"RECEIPT"];
             commands.iter().any(|command| bytes.starts_with(command))
         }
         // A CONNACK that refuses, DISCONNECT and PINGRESP are none.
-        Speaks::Mqtt if first == 0x20 => bytes.get(3) == Some(&0),
-        Speaks::Mqtt => first != 0 && !matches!(first >> 4, 13 | 14),
-        Speaks::Core => core::frames(bytes)
+        Protocol::Mqtt if first == 0x20 => bytes.get(3) == Some(&0),
+        Protocol::Mqtt => first != 0 && !matches!(first >> 4, 13 | 14),
+        Protocol::Core => core::frames(bytes)
             .map_while(|(kind, _)| (kind != REATTACHED).then_some(kind))
             .any(|kind| CORE.contains(&kind)),
-        Speaks::Amqp => amqp::is_answer(bytes),
+        Protocol::Amqp => amqp::is_answer(bytes),
     };
     if !is_answer {
         return Ok(());

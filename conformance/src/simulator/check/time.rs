@@ -7,16 +7,16 @@ use hind_model::time::Now;
 use super::Violation;
 use crate::simulator::clock;
 use crate::simulator::model::{End, Model, Uid};
-use crate::simulator::node::Speaks;
+use crate::simulator::node::Protocol;
 
 /// Checks a message as the node dispatches it. The time is exact here, whereas a client must allow for later delays.
 ///
 /// # Errors
 /// It has expired.
-pub fn on_dispatch(speaks: Speaks, delivery: &Delivery, now: Now) -> Result<(), Violation> {
+pub fn on_dispatch(protocol: Protocol, delivery: &Delivery, now: Now) -> Result<(), Violation> {
     let expires = delivery.message.expiration;
     // For MQTT the node itself holds it until its packet id is durable, or those of messages before it are.
-    if speaks != Speaks::Mqtt && (1..now.wall).contains(&expires) {
+    if protocol != Protocol::Mqtt && (1..now.wall).contains(&expires) {
         let what = format!("what expired at {expires} was dispatched at {}", now.wall);
         return Err(Violation::new("time", what));
     }

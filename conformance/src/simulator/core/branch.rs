@@ -7,9 +7,9 @@ use hind_core::codec::{Packet, Xid};
 
 use super::broken;
 use super::client::Client;
-use super::session::{Expected, Work};
+use super::session::{Expected, SessionKind};
 use crate::simulator::check::Violation;
-use crate::simulator::client::Scene;
+use crate::simulator::context::Context;
 use crate::simulator::model::TransactionNumber;
 
 /// The state of a branch, as far as the client knows.
@@ -42,7 +42,7 @@ pub struct Branch {
 
 /// The outstanding XA request, with the qualifier of its branch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(super) enum Asked {
+pub(super) enum XaRequest {
     Start(u32),
     End(u32),
     Prepare(u32),
@@ -73,31 +73,31 @@ impl Client {
 
     /// Whether the client may send an XA request.
     pub(super) fn may_manage(&self) -> bool {
-        self.asked.is_none() && !self.session(Work::Xa).is_busy
+        self.xa_request.is_none() && !self.session(SessionKind::Xa).is_busy
     }
 
     /// Begins a branch.
-    pub(super) fn start(&mut self, scene: &mut Scene<'_>) -> Vec<u8> {
+    pub(super) fn start(&mut self, cx: &mut Context<'_>) -> Vec<u8> {
         self.last_name += 1;
         let name = self.last_name;
-        let number = scene.model.beginning(self.connection());
+        let number = cx.model.beginning(self.connection());
         self.branches.push(Branch {
             name,
             number,
             progress: Progress::AtWork,
         });
-        self.session_mut(Work::Xa).transaction = Some(number);
-        scene.counters.hit("core_out.xa_start");
-        self.manage(Asked::Start(name), &Packet::XaStart(self.xid(name)))
+        self.session_mut(SessionKind::Xa).transaction = Some(number);
+        cx.counters.hit("core_out.xa_start");
+        self.manage(XaRequest::Start(name), &Packet::XaStart(self.xid(name)))
     }
 
-    fn manage(&mut self, asked: Asked, packet: &Packet) -> Vec<u8> {
-        self.asked = Some(asked);
-        self.packet(Work::Xa, packet)
+    fn manage(&mut self, xa_request: XaRequest, packet: &Packet) -> Vec<u8> {
+        self.xa_request = Some(xa_request);
+        self.packet(SessionKind::Xa, packet)
     }
 
     /// Sends the next request that moves a branch towards commit or rollback.
-    pub(super) fn go_on(&mut self, branch: Branch, scene: &mut Scene<'_>) -> Vec<u8> {
+    pub(super) fn advance_branch(&mut self, branch: Branch, cx: &mut Context<'_>) -> Vec<u8> {
         let Branch {
             name,
             number,
@@ -106,63 +106,63 @@ impl Client {
         let xid = self.xid(name);
         match progress {
             Progress::AtWork => {
-                self.session_mut(Work::Xa).transaction = None;
+                self.session_mut(SessionKind::Xa).transaction = None;
                 let failed = false;
-                scene.counters.hit("core_out.xa_end");
-                self.manage(Asked::End(name), &Packet::XaEnd(XaEnd { xid, failed }))
+                cx.counters.hit("core_out.xa_end");
+                self.manage(XaRequest::End(name), &Packet::XaEnd(XaEnd { xid, failed }))
             }
-            Progress::Idle if scene.random.chance(20) => {
-                scene.model.committing(number);
-                scene.counters.hit("core_out.xa_commit_one_phase");
+            Progress::Idle if cx.random.chance(20) => {
+                cx.model.committing(number);
+                cx.counters.hit("core_out.xa_commit_one_phase");
                 let commit = XaCommit {
                     xid,
                     one_phase: true,
                 };
-                self.manage(Asked::CommitAtOnce(name), &Packet::XaCommit(commit))
+                self.manage(XaRequest::CommitAtOnce(name), &Packet::XaCommit(commit))
             }
-            Progress::Idle if scene.random.chance(15) => self.roll_back(branch, scene),
+            Progress::Idle if cx.random.chance(15) => self.roll_back(branch, cx),
             Progress::Idle => {
-                scene.model.preparing(number);
+                cx.model.preparing(number);
                 self.set(name, Progress::Unknown);
-                scene.counters.hit("core_out.xa_prepare");
-                self.manage(Asked::Prepare(name), &Packet::XaPrepare(xid))
+                cx.counters.hit("core_out.xa_prepare");
+                self.manage(XaRequest::Prepare(name), &Packet::XaPrepare(xid))
             }
-            Progress::Prepared if scene.random.chance(30) => self.roll_back(branch, scene),
+            Progress::Prepared if cx.random.chance(30) => self.roll_back(branch, cx),
             Progress::Prepared | Progress::Commits => {
-                scene.model.committing(number);
+                cx.model.committing(number);
                 self.set(name, Progress::Commits);
-                scene.counters.hit("core_out.xa_commit");
+                cx.counters.hit("core_out.xa_commit");
                 let commit = XaCommit {
                     xid,
                     one_phase: false,
                 };
-                self.manage(Asked::Commit(name), &Packet::XaCommit(commit))
+                self.manage(XaRequest::Commit(name), &Packet::XaCommit(commit))
             }
-            Progress::RollsBack => self.roll_back(branch, scene),
+            Progress::RollsBack => self.roll_back(branch, cx),
             Progress::Unknown => Vec::new(),
         }
     }
 
     /// Starts a rollback as Artemis's client does: stop the session, return the buffered messages, then roll back.
-    fn roll_back(&mut self, branch: Branch, scene: &mut Scene<'_>) -> Vec<u8> {
-        scene.counters.hit("core_out.xa_rollback");
-        self.asked = Some(Asked::Rollback(branch.name));
-        self.stop(Work::Xa)
+    fn roll_back(&mut self, branch: Branch, cx: &mut Context<'_>) -> Vec<u8> {
+        cx.counters.hit("core_out.xa_rollback");
+        self.xa_request = Some(XaRequest::Rollback(branch.name));
+        self.stop(SessionKind::Xa)
     }
 
     /// Rolls the branch back, now that the session has stopped.
-    pub(super) fn roll_back_now(&mut self, scene: &mut Scene<'_>) -> Vec<u8> {
-        let Some(Asked::Rollback(name)) = self.asked else {
+    pub(super) fn roll_back_now(&mut self, cx: &mut Context<'_>) -> Vec<u8> {
+        let Some(XaRequest::Rollback(name)) = self.xa_request else {
             return Vec::new();
         };
-        self.give_back(Work::Xa, scene);
+        self.give_back(SessionKind::Xa, cx);
         let Some(branch) = self.branch_mut(name) else {
             return Vec::new();
         };
         let number = branch.number;
         branch.progress = Progress::RollsBack;
-        scene.model.rolling_back(number);
-        self.packet(Work::Xa, &Packet::XaRollback(self.xid(name)))
+        cx.model.rolling_back(number);
+        self.packet(SessionKind::Xa, &Packet::XaRollback(self.xid(name)))
     }
 
     fn set(&mut self, name: u32, progress: Progress) {
@@ -175,41 +175,41 @@ impl Client {
     pub(super) fn managed(
         &mut self,
         code: i32,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
-        let Some(asked) = self.asked else {
+        let Some(xa_request) = self.xa_request else {
             return broken(format!("an answer of XA ({code}) that nobody asked for"));
         };
-        let read_only = matches!(asked, Asked::Prepare(_)) && code == xa::READ_ONLY;
+        let read_only = matches!(xa_request, XaRequest::Prepare(_)) && code == xa::READ_ONLY;
         if code != xa::OK && !read_only {
             // Recovery finds the branch's state once the broker is back.
-            return match scene.ending {
+            return match cx.ending {
                 true => Ok(Vec::new()),
-                false => broken(format!("{asked:?} was answered by {code}")),
+                false => broken(format!("{xa_request:?} was answered by {code}")),
             };
         }
-        self.asked = None;
-        match asked {
-            Asked::Start(_) => {}
-            Asked::End(name) => self.set(name, Progress::Idle),
-            Asked::Prepare(name) if read_only => {
-                scene.counters.hit("core.read_only");
+        self.xa_request = None;
+        match xa_request {
+            XaRequest::Start(_) => {}
+            XaRequest::End(name) => self.set(name, Progress::Idle),
+            XaRequest::Prepare(name) if read_only => {
+                cx.counters.hit("core.read_only");
                 self.over(name);
             }
-            Asked::Prepare(name) => {
+            XaRequest::Prepare(name) => {
                 self.set(name, Progress::Prepared);
                 if let Some(branch) = self.branch_mut(name).copied() {
-                    scene.model.prepared(branch.number)?;
+                    cx.model.prepared(branch.number)?;
                 }
             }
-            Asked::CommitAtOnce(name) | Asked::Commit(name) => {
+            XaRequest::CommitAtOnce(name) | XaRequest::Commit(name) => {
                 if let Some(branch) = self.over(name) {
-                    scene.model.committed(branch.number);
+                    cx.model.committed(branch.number);
                 }
             }
-            Asked::Rollback(name) => {
+            XaRequest::Rollback(name) => {
                 self.over(name);
-                return Ok(self.start_again(Work::Xa));
+                return Ok(self.start_again(SessionKind::Xa));
             }
         }
         Ok(Vec::new())
@@ -226,7 +226,7 @@ impl Client {
     /// Forgets the unprepared branches, which end with the connection. Recovery resolves the others.
     pub(super) fn forget_unprepared(&mut self) {
         // The outcome of a one-phase commit stays unknown.
-        if let Some(Asked::CommitAtOnce(name)) = self.asked.take() {
+        if let Some(XaRequest::CommitAtOnce(name)) = self.xa_request.take() {
             self.over(name);
         }
         self.branches
@@ -237,7 +237,7 @@ impl Client {
     pub(super) fn recovered(
         &mut self,
         found: &[Xid],
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
         self.recovers = false;
         let found: Vec<u32> = found.iter().filter_map(|xid| self.name_of(xid)).collect();
@@ -248,25 +248,25 @@ impl Client {
         }
         for branch in self.branches.clone() {
             let is_there = found.contains(&branch.name);
-            scene.counters.hit(match is_there {
+            cx.counters.hit(match is_there {
                 true => "core.recovered",
                 false => "core.not_recovered",
             });
             match (branch.progress, is_there) {
                 (Progress::Unknown, true) => {
-                    scene.model.prepared(branch.number)?;
+                    cx.model.prepared(branch.number)?;
                     self.set(branch.name, Progress::Prepared);
                 }
                 (Progress::Unknown, false) => {
-                    scene.model.not_prepared(branch.number);
+                    cx.model.not_prepared(branch.number);
                     self.over(branch.name);
                 }
                 (Progress::Prepared, false) => {
                     return broken(format!("{branch:?} was prepared and is gone"));
                 }
-                (Progress::Commits, true) => scene.model.prepared(branch.number)?,
+                (Progress::Commits, true) => cx.model.prepared(branch.number)?,
                 (Progress::Commits, false) => {
-                    scene.model.committed(branch.number);
+                    cx.model.committed(branch.number);
                     self.over(branch.name);
                 }
                 (Progress::RollsBack, false) => {
@@ -280,21 +280,21 @@ impl Client {
     }
 
     /// Stops the session; the response, `Expected::Stopped`, triggers the next step.
-    fn stop(&mut self, work: Work) -> Vec<u8> {
-        let session = self.session_mut(work);
+    fn stop(&mut self, session_kind: SessionKind) -> Vec<u8> {
+        let session = self.session_mut(session_kind);
         session.is_busy = true;
         session.expected.push_back((None, Expected::Stopped));
-        self.packet(work, &Packet::StopSession(()))
+        self.packet(session_kind, &Packet::StopSession(()))
     }
 
     /// Starts the rollback of the local transaction by stopping its session.
-    pub(super) fn begin_rollback(&mut self, scene: &mut Scene<'_>) -> Vec<u8> {
-        scene.counters.hit("core_out.rollback");
-        self.stop(Work::Transacted)
+    pub(super) fn begin_rollback(&mut self, cx: &mut Context<'_>) -> Vec<u8> {
+        cx.counters.hit("core_out.rollback");
+        self.stop(SessionKind::Transacted)
     }
 
-    pub(super) fn start_again(&mut self, work: Work) -> Vec<u8> {
-        self.session_mut(work).is_busy = false;
-        self.packet(work, &Packet::StartSession(()))
+    pub(super) fn start_again(&mut self, session_kind: SessionKind) -> Vec<u8> {
+        self.session_mut(session_kind).is_busy = false;
+        self.packet(session_kind, &Packet::StartSession(()))
     }
 }

@@ -7,9 +7,9 @@ use hind_core::codec::packet::session::CreateSession;
 use hind_core::codec::{Form, Packet, Version, channel};
 use hind_core::is_confirmable;
 
-use super::branch::{Asked, Branch};
-use super::session::{Expected, Session, Work};
-use crate::simulator::client::Scene;
+use super::branch::{Branch, XaRequest};
+use super::session::{Expected, Session, SessionKind};
+use crate::simulator::context::Context;
 use crate::simulator::model::{ConnectionNumber, Uid};
 use crate::simulator::network::LinkId;
 use crate::simulator::settings::LARGE_FROM;
@@ -53,14 +53,14 @@ pub struct Client {
     /// Its current network link.
     pub link: Option<LinkId>,
     /// When it last sent something.
-    pub spoke: u64,
+    pub last_sent: u64,
     /// Incomplete XA branches, including those of earlier connections.
     pub branches: Vec<Branch>,
     pub(super) connection: Option<ConnectionNumber>,
     pub(super) input: BytesMut,
     pub(super) sessions: [Session; 3],
     /// The network link on which the sessions were created; part of their names.
-    born: u64,
+    first_link: u64,
     /// The confirmation window of its sessions, in bytes. Only sessions with one can reattach.
     pub(super) window: Option<i32>,
     /// Messages whose confirmation the client never received.
@@ -68,7 +68,7 @@ pub struct Client {
     /// How many sessions the broker has created, reattached or closed so far.
     pub(super) answered: usize,
     /// The outstanding XA request.
-    pub(super) asked: Option<Asked>,
+    pub(super) xa_request: Option<XaRequest>,
     /// An XA recovery request is outstanding.
     pub(super) recovers: bool,
     pub(super) last_name: u32,
@@ -82,16 +82,16 @@ impl Client {
             number,
             stage: Stage::Away,
             link: None,
-            spoke: 0,
+            last_sent: 0,
             branches: Vec::new(),
             connection: None,
             input: BytesMut::new(),
             sessions: Default::default(),
-            born: 0,
+            first_link: 0,
             window: None,
             unconfirmed: Vec::new(),
             answered: 0,
-            asked: None,
+            xa_request: None,
             recovers: false,
             last_name: 0,
             last_correlation: 1,
@@ -102,26 +102,26 @@ impl Client {
         self.connection.expect("acts only while connected")
     }
 
-    pub(super) fn session(&self, work: Work) -> &Session {
-        &self.sessions[work as usize]
+    pub(super) fn session(&self, session_kind: SessionKind) -> &Session {
+        &self.sessions[session_kind as usize]
     }
 
-    pub(super) fn session_mut(&mut self, work: Work) -> &mut Session {
-        &mut self.sessions[work as usize]
+    pub(super) fn session_mut(&mut self, session_kind: SessionKind) -> &mut Session {
+        &mut self.sessions[session_kind as usize]
     }
 
     /// A packet of a session as bytes.
-    pub(super) fn packet(&mut self, work: Work, packet: &Packet) -> Vec<u8> {
+    pub(super) fn packet(&mut self, session_kind: SessionKind, packet: &Packet) -> Vec<u8> {
         let mut bytes = BytesMut::new();
-        packet.encode(work.channel(), Version::NEWEST, &mut bytes);
+        packet.encode(session_kind.channel(), Version::NEWEST, &mut bytes);
         if self.window.is_some() && is_confirmable(packet) {
-            self.session_mut(work).tally.sent(&bytes);
+            self.session_mut(session_kind).resend_cache.sent(&bytes);
         }
         bytes.to_vec()
     }
 
-    pub(super) fn session_name(&self, work: Work) -> String {
-        format!("{}-{}-{work:?}", self.number, self.born)
+    pub(super) fn session_name(&self, session_kind: SessionKind) -> String {
+        format!("{}-{}-{session_kind:?}", self.number, self.first_link)
     }
 
     /// Returns the handshake and the session creations for a new network link.
@@ -129,30 +129,30 @@ impl Client {
         &mut self,
         link: LinkId,
         connection: ConnectionNumber,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Vec<u8> {
         self.link = Some(link);
         self.connection = Some(connection);
         self.stage = Stage::Connecting;
         self.input.clear();
         self.sessions = Default::default();
-        self.born = link.0;
-        self.window = scene.random.pick(&[None, Some(500), Some(20_000)]);
+        self.first_link = link.0;
+        self.window = cx.random.pick(&[None, Some(500), Some(20_000)]);
         self.answered = 0;
-        scene.counters.hit("core_out.connect");
+        cx.counters.hit("core_out.connect");
         let mut bytes = BytesMut::from(&b"ARTEMIS"[..]);
         bytes.extend_from_slice(&self.ping());
-        for work in Work::ALL {
+        for session_kind in SessionKind::ALL {
             let create = Packet::CreateSession(Box::new(CreateSession {
-                name: self.session_name(work),
-                channel: work.channel(),
+                name: self.session_name(session_kind),
+                channel: session_kind.channel(),
                 version: Version::NEWEST.number(),
                 username: Some("client".to_owned()),
                 password: Some("secret".to_owned()),
                 large_message_size_min: i32::try_from(LARGE_FROM).expect("small"),
-                xa: work == Work::Xa,
-                auto_commit_sends: work == Work::Auto,
-                auto_commit_acks: work == Work::Auto,
+                xa: session_kind == SessionKind::Xa,
+                auto_commit_sends: session_kind == SessionKind::Auto,
+                auto_commit_acks: session_kind == SessionKind::Auto,
                 confirmation_window: self.window.unwrap_or(-1),
                 pre_acknowledge: false,
                 default_address: None,
@@ -176,44 +176,44 @@ impl Client {
     /// Counts a created session. Once all exist, starts them and requests XA recovery.
     pub(super) fn created(&mut self) -> Vec<u8> {
         self.answered += 1;
-        if self.answered < Work::ALL.len() {
+        if self.answered < SessionKind::ALL.len() {
             return Vec::new();
         }
         self.stage = Stage::Connected;
         self.recovers = true;
         let mut bytes = Vec::new();
-        for work in Work::ALL {
-            bytes.extend(self.packet(work, &Packet::StartSession(())));
+        for session_kind in SessionKind::ALL {
+            bytes.extend(self.packet(session_kind, &Packet::StartSession(())));
         }
-        bytes.extend(self.packet(Work::Xa, &Packet::XaInDoubt(())));
+        bytes.extend(self.packet(SessionKind::Xa, &Packet::XaInDoubt(())));
         bytes
     }
 
     /// Closes all sessions, in order.
-    pub fn leave(&mut self, scene: &mut Scene<'_>) -> Vec<u8> {
-        scene.counters.hit("core_out.leave");
+    pub fn leave(&mut self, cx: &mut Context<'_>) -> Vec<u8> {
+        cx.counters.hit("core_out.leave");
         self.stage = Stage::Leaving;
         self.answered = 0;
-        scene.model.leaving(self.connection());
+        cx.model.leaving(self.connection());
         let mut bytes = Vec::new();
-        for work in Work::ALL {
-            let session = self.session_mut(work);
+        for session_kind in SessionKind::ALL {
+            let session = self.session_mut(session_kind);
             session.expected.push_back((None, Expected::Closed));
-            bytes.extend(self.packet(work, &Packet::CloseSession(())));
+            bytes.extend(self.packet(session_kind, &Packet::CloseSession(())));
         }
         bytes
     }
 
     /// Resets the client after its network link has ended, unless it is going to reattach.
-    pub fn disconnected(&mut self, scene: &mut Scene<'_>) {
+    pub fn disconnected(&mut self, cx: &mut Context<'_>) {
         let connection = self.connection();
         self.link = None;
-        let goes_on = self.goes_on(connection);
+        let reattaches = self.reattaches(connection);
         self.stage = Stage::Away;
-        if goes_on && scene.random.chance(90) {
+        if reattaches && cx.random.chance(90) {
             return;
         }
-        scene.model.ended(connection, false);
+        cx.model.ended(connection, false);
         self.connection = None;
         self.recovers = false;
         self.forget_unprepared();

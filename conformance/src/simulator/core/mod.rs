@@ -16,12 +16,12 @@
 pub mod branch;
 mod browse;
 pub mod client;
+mod reattach;
 mod receive;
-mod returning;
-mod say;
+mod resend_cache;
+mod send;
 mod session;
 mod subscribe;
-mod tally;
 pub mod workload;
 
 pub use client::{Client, ClientOutput, Stage};

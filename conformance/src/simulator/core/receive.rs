@@ -9,10 +9,10 @@ use hind_core::is_confirmable;
 
 use super::broken;
 use super::client::{Client, ClientOutput, Stage};
-use super::session::{Expected, Incoming, Work};
+use super::session::{Expected, Incoming, SessionKind};
 use crate::simulator::check::Violation;
-use crate::simulator::client::Scene;
 use crate::simulator::clock;
+use crate::simulator::context::Context;
 use crate::simulator::model::{AckMode, Message, Model, Uid};
 
 /// The property that marks the reply to a forced delivery.
@@ -22,61 +22,66 @@ impl Client {
     /// Handles bytes from the broker.
     ///
     /// # Errors
-    /// They are not of the protocol, or the broker broke a promise.
+    /// They are not of the protocol, or the broker violated a guarantee.
     pub fn receive(
         &mut self,
         bytes: &[u8],
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<ClientOutput, Violation> {
         self.input.extend_from_slice(bytes);
-        let mut said = ClientOutput::default();
+        let mut output = ClientOutput::default();
         loop {
             let frame = Frame::take(&mut self.input, usize::MAX);
             let frame = frame.map_err(|why| Violation::new("core", why.to_string()))?;
             let Some(frame) = frame else {
-                return Ok(said);
+                return Ok(output);
             };
             let packet = Packet::decode(&frame, Version::NEWEST);
             let packet = packet.map_err(|why| Violation::new("core", why.to_string()))?;
             let number = self.number;
-            scene.trace.line(
-                scene.now,
+            cx.trace.line(
+                cx.now,
                 format_args!("core{number}"),
                 format_args!("< {} {:?}", frame.channel, packet.kind()),
             );
             let size = i32::try_from(frame.size()).expect("frames are small");
-            match Work::of_channel(frame.channel) {
-                Some(work) => {
+            match SessionKind::of_channel(frame.channel) {
+                Some(session_kind) => {
                     if self.window.is_some() && is_confirmable(&packet) {
-                        self.session_mut(work).tally.received();
+                        self.session_mut(session_kind).resend_cache.received();
                     }
-                    said.bytes
-                        .extend(self.of_session(work, packet, size, scene)?);
-                    said.bytes.extend(self.confirm(work, scene));
+                    output
+                        .bytes
+                        .extend(self.of_session(session_kind, packet, size, cx)?);
+                    output.bytes.extend(self.confirm(session_kind, cx));
                 }
-                None => said.bytes.extend(self.of_connection(packet, scene)?),
+                None => output.bytes.extend(self.of_connection(packet, cx)?),
             }
             if self.stage == Stage::Forgotten {
-                said.closes = true;
-                return Ok(said);
+                output.closes = true;
+                return Ok(output);
             }
-            if self.stage == Stage::Leaving && self.answered == Work::ALL.len() {
-                scene.model.ended(self.connection(), true);
-                said.closes = true;
-                return Ok(said);
+            if self.stage == Stage::Leaving && self.answered == SessionKind::ALL.len() {
+                cx.model.ended(self.connection(), true);
+                output.closes = true;
+                return Ok(output);
             }
         }
     }
 
     /// Occasionally confirms the packets received.
-    fn confirm(&mut self, work: Work, scene: &mut Scene<'_>) -> Vec<u8> {
-        if self.window.is_none() || !scene.random.chance(10) {
+    fn confirm(&mut self, session_kind: SessionKind, cx: &mut Context<'_>) -> Vec<u8> {
+        if self.window.is_none() || !cx.random.chance(10) {
             return Vec::new();
         }
-        match self.session_mut(work).tally.news() {
+        match self
+            .session_mut(session_kind)
+            .resend_cache
+            .pending_confirmation()
+        {
             Some(command_id) => {
                 let confirmed = PacketsConfirmed { command_id };
-                self.packet(work, &Packet::PacketsConfirmed(confirmed))
+                self.packet(session_kind, &Packet::PacketsConfirmed(confirmed))
             }
             None => Vec::new(),
         }
@@ -85,31 +90,31 @@ impl Client {
     fn of_connection(
         &mut self,
         packet: Packet,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
         match packet {
-            Packet::ReattachSessionResponse(response) => self.reattached(&response, scene),
+            Packet::ReattachSessionResponse(response) => self.reattached(&response, cx),
             Packet::CreateSessionResponse(_) => Ok(self.created()),
             Packet::Ping(_) | Packet::ClusterTopology(_) => Ok(Vec::new()),
-            Packet::DisconnectV3(_) | Packet::Exception(_) if scene.ending => Ok(Vec::new()),
+            Packet::DisconnectV3(_) | Packet::Exception(_) if cx.ending => Ok(Vec::new()),
             other => broken(format!("core{} is told {other:?}", self.number)),
         }
     }
 
     fn of_session(
         &mut self,
-        work: Work,
+        session_kind: SessionKind,
         packet: Packet,
         size: i32,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
         match packet {
             Packet::NullResponse(done) => {
                 let correlation = done.correlation.0.filter(|it| *it != UNCORRELATED);
-                self.done(work, correlation, scene)
+                self.done(session_kind, correlation, cx)
             }
             Packet::QueueQueryResponse(_) => {
-                let session = self.session_mut(work);
+                let session = self.session_mut(session_kind);
                 let beginning = |(_, it): &(_, Expected)| matches!(it, Expected::Consumes(_));
                 let at = session.expected.iter().position(beginning);
                 let begun = at.and_then(|at| session.expected.remove(at));
@@ -118,76 +123,79 @@ impl Client {
                 };
                 if let Some(consumer) = session.consumers.get_mut(&number) {
                     consumer.is_open = true;
-                    scene.model.subscribed(consumer.id);
+                    cx.model.subscribed(consumer.id);
                 }
                 Ok(Vec::new())
             }
             Packet::PacketsConfirmed(confirmed) => {
-                let tally = &mut self.session_mut(work).tally;
-                tally.confirmed(confirmed.command_id)?;
+                let resend_cache = &mut self.session_mut(session_kind).resend_cache;
+                resend_cache.confirmed(confirmed.command_id)?;
                 Ok(Vec::new())
             }
             Packet::Exception(exception) => {
                 let correlation = exception.correlation.0.filter(|it| *it != UNCORRELATED);
-                let refused = self.session_mut(work).take(correlation);
+                let refused = self.session_mut(session_kind).take(correlation);
                 match refused {
                     // The queue was auto-deleted between its creation and the consumer's.
                     Some(Expected::Consumes(number))
                         if exception.code == code::QUEUE_DOES_NOT_EXIST =>
                     {
-                        scene.counters.hit("core.queue_gone");
-                        self.session_mut(work).browsers.remove(&number);
-                        if let Some(gone) = self.session_mut(work).consumers.remove(&number) {
-                            scene.model.unsubscribing(gone.id, false);
-                            scene.model.unsubscribed(gone.id);
+                        cx.counters.hit("core.queue_gone");
+                        self.session_mut(session_kind).browsers.remove(&number);
+                        if let Some(gone) = self.session_mut(session_kind).consumers.remove(&number)
+                        {
+                            cx.model.unsubscribing(gone.id, false);
+                            cx.model.unsubscribed(gone.id);
                         }
                         Ok(Vec::new())
                     }
                     // An earlier connection that the broker has not timed out yet still consumes from it.
                     Some(Expected::Deleted) if exception.code == code::ILLEGAL_STATE => {
-                        scene.counters.hit("core.not_deleted");
+                        cx.counters.hit("core.not_deleted");
                         Ok(Vec::new())
                     }
-                    _ if scene.ending => Ok(Vec::new()),
+                    _ if cx.ending => Ok(Vec::new()),
                     other => broken(format!("{other:?} was refused: {exception:?}")),
                 }
             }
-            Packet::XaResponse(response) => self.managed(response.code, scene),
+            Packet::XaResponse(response) => self.managed(response.code, cx),
             Packet::XaInDoubtResponse(found) => {
-                self.recovered(&found, scene)?;
+                self.recovered(&found, cx)?;
                 Ok(Vec::new())
             }
-            Packet::Receive(receive) => self.message(work, receive, size, scene),
-            Packet::ReceiveLarge(receive) => Ok(self.large(work, receive, size)),
-            Packet::ReceiveContinuation(part) => self.part(work, &part, size, scene),
+            Packet::Receive(receive) => self.message(session_kind, receive, size, cx),
+            Packet::ReceiveLarge(receive) => Ok(self.large(session_kind, receive, size)),
+            Packet::ReceiveContinuation(part) => self.part(session_kind, &part, size, cx),
             other => broken(format!("core{} is told {other:?}", self.number)),
         }
     }
 
     fn done(
         &mut self,
-        work: Work,
+        session_kind: SessionKind,
         correlation: Option<i64>,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
-        let Some(expected) = self.session_mut(work).take(correlation) else {
+        let Some(expected) = self.session_mut(session_kind).take(correlation) else {
             return broken(format!("an answer {correlation:?} that nobody asked for"));
         };
         match expected {
-            Expected::Sent(uid) => scene.model.sent(uid),
-            Expected::Acknowledged(id, uids) => scene.model.acknowledged(id, &uids),
-            Expected::Committed(number) => scene.model.committed(number),
+            Expected::Sent(uid) => cx.model.sent(uid),
+            Expected::Acknowledged(id, uids) => cx.model.acknowledged(id, &uids),
+            Expected::Committed(number) => cx.model.committed(number),
             Expected::Deleted => {}
             Expected::Unsubscribed(number) => {
-                self.session_mut(work).browsers.remove(&number);
-                self.session_mut(work).unfinished.remove(&number);
-                if let Some(gone) = self.session_mut(work).consumers.remove(&number) {
-                    scene.model.unsubscribed(gone.id);
+                self.session_mut(session_kind).browsers.remove(&number);
+                self.session_mut(session_kind).unfinished.remove(&number);
+                if let Some(gone) = self.session_mut(session_kind).consumers.remove(&number) {
+                    cx.model.unsubscribed(gone.id);
                 }
             }
-            Expected::Stopped if work == Work::Xa => return Ok(self.roll_back_now(scene)),
-            Expected::Stopped => return Ok(self.rollback_now(scene)),
-            Expected::RolledBack => return Ok(self.start_again(work)),
+            Expected::Stopped if session_kind == SessionKind::Xa => {
+                return Ok(self.roll_back_now(cx));
+            }
+            Expected::Stopped => return Ok(self.rollback_now(cx)),
+            Expected::RolledBack => return Ok(self.start_again(session_kind)),
             Expected::Closed => self.answered += 1,
             Expected::Consumes(_) => return broken("a consumer without a queue".to_owned()),
         }
@@ -195,20 +203,20 @@ impl Client {
     }
 
     /// Gives back the credit for a frame, if the consumer has a window.
-    fn give_credit(&mut self, work: Work, consumer: i64, size: i32) -> Vec<u8> {
-        let of = self.session(work).consumers.get(&consumer);
+    fn give_credit(&mut self, session_kind: SessionKind, consumer: i64, size: i32) -> Vec<u8> {
+        let of = self.session(session_kind).consumers.get(&consumer);
         match of.is_some_and(|of| of.has_window && !of.closed) {
-            true => self.credits(work, consumer, size),
+            true => self.credits(session_kind, consumer, size),
             false => Vec::new(),
         }
     }
 
     fn message(
         &mut self,
-        work: Work,
+        session_kind: SessionKind,
         receive: Receive,
         size: i32,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
         let Receive {
             message,
@@ -216,22 +224,22 @@ impl Client {
             delivery_count,
         } = receive;
         if message.head.properties().get(MARK).is_some() {
-            scene.counters.hit("core_in.mark");
-            let session = self.session(work);
+            cx.counters.hit("core_in.mark");
+            let session = self.session(session_kind);
             return Ok(match session.browsers.contains_key(&consumer_id) {
-                true => self.close_consumer(work, consumer_id, scene),
+                true => self.close_consumer(session_kind, consumer_id, cx),
                 false => Vec::new(),
             });
         }
         let body = message.body;
         let mut bytes = self.delivered(
-            work,
+            session_kind,
             consumer_id,
             (&message.head, &body),
             delivery_count,
-            scene,
+            cx,
         )?;
-        bytes.extend(self.give_credit(work, consumer_id, size));
+        bytes.extend(self.give_credit(session_kind, consumer_id, size));
         Ok(bytes)
     }
 
@@ -244,12 +252,12 @@ impl Client {
             || may_have_begun && model.messages.iter().any(|message| message.body_damaged)
     }
 
-    fn large(&mut self, work: Work, receive: ReceiveLarge, size: i32) -> Vec<u8> {
-        if let Some(uid) = said_uid(&receive.head) {
-            let unfinished = &mut self.session_mut(work).unfinished;
+    fn large(&mut self, session_kind: SessionKind, receive: ReceiveLarge, size: i32) -> Vec<u8> {
+        if let Some(uid) = uid_property(&receive.head) {
+            let unfinished = &mut self.session_mut(session_kind).unfinished;
             unfinished.insert(receive.consumer_id, uid);
         }
-        let consumers = &mut self.session_mut(work).consumers;
+        let consumers = &mut self.session_mut(session_kind).consumers;
         if let Some(consumer) = consumers.get_mut(&receive.consumer_id) {
             consumer.incoming = Some(Incoming {
                 head: receive.head,
@@ -257,36 +265,36 @@ impl Client {
                 body: BytesMut::new(),
             });
         }
-        self.give_credit(work, receive.consumer_id, size)
+        self.give_credit(session_kind, receive.consumer_id, size)
     }
 
     fn part(
         &mut self,
-        work: Work,
+        session_kind: SessionKind,
         part: &ReceiveContinuation,
         size: i32,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
         let id = part.consumer_id;
-        let mut bytes = self.give_credit(work, id, size);
+        let mut bytes = self.give_credit(session_kind, id, size);
         if !part.continues {
-            self.session_mut(work).unfinished.remove(&id);
+            self.session_mut(session_kind).unfinished.remove(&id);
         }
-        let consumers = &mut self.session_mut(work).consumers;
+        let consumers = &mut self.session_mut(session_kind).consumers;
         let incoming = consumers
             .get_mut(&id)
             .and_then(|consumer| consumer.incoming.take());
         if let Some(mut incoming) = incoming {
             incoming.body.extend_from_slice(&part.body);
             if part.continues {
-                if let Some(consumer) = self.session_mut(work).consumers.get_mut(&id) {
+                if let Some(consumer) = self.session_mut(session_kind).consumers.get_mut(&id) {
                     consumer.incoming = Some(incoming);
                 }
             } else {
-                scene.counters.hit("core_in.large");
+                cx.counters.hit("core_in.large");
                 let body = incoming.body.freeze();
                 let whole = (&incoming.head, &body);
-                bytes.extend(self.delivered(work, id, whole, incoming.attempt, scene)?);
+                bytes.extend(self.delivered(session_kind, id, whole, incoming.attempt, cx)?);
             }
         }
         Ok(bytes)
@@ -296,46 +304,48 @@ impl Client {
     /// the client reports that instead, as Artemis's client does.
     fn delivered(
         &mut self,
-        work: Work,
+        session_kind: SessionKind,
         consumer_id: i64,
         (head, body): (&Head, &Bytes),
         attempt: i32,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
-        scene.counters.hit("core_in.message");
-        scene.counters.hit("event.message");
-        let uid = read_uid(head, body, scene)?;
-        check_content(uid, head, body, scene)?;
+        cx.counters.hit("core_in.message");
+        cx.counters.hit("event.message");
+        let uid = read_uid(head, body, cx)?;
+        check_content(uid, head, body, cx)?;
         let number = self.number;
-        scene.trace.line(
-            scene.now,
+        cx.trace.line(
+            cx.now,
             format_args!("core{number}"),
-            format_args!("is given {uid} by consumer {consumer_id} of {work:?}, attempt {attempt}"),
+            format_args!(
+                "is given {uid} by consumer {consumer_id} of {session_kind:?}, attempt {attempt}"
+            ),
         );
-        if let Some(shown) = self.shown(work, consumer_id, uid, scene) {
-            return shown.map(|()| Vec::new());
+        if let Some(on_browsed) = self.on_browsed(session_kind, consumer_id, uid, cx) {
+            return on_browsed.map(|()| Vec::new());
         }
         let resumes = self.window.is_some();
-        let consumers = &mut self.session_mut(work).consumers;
+        let consumers = &mut self.session_mut(session_kind).consumers;
         let Some(consumer) = consumers.get_mut(&consumer_id) else {
             return broken(format!("{uid} for an unknown consumer {consumer_id}"));
         };
-        let expires = scene.model.messages[uid.0].sending.expires;
-        let is_expired = expires.is_some_and(|at| at <= clock::wall(scene.now));
+        let expires = cx.model.messages[uid.0].sending.expires;
+        let is_expired = expires.is_some_and(|at| at <= clock::wall(cx.now));
         if is_expired && consumer.closed && resumes {
             // It was kept for resending while the client was disconnected.
             return Ok(Vec::new());
         }
         if is_expired && !consumer.closed {
-            scene.counters.hit("core_out.expired");
+            cx.counters.hit("core_out.expired");
             let expired = Expired {
                 consumer_id,
                 message_id: head.id,
             };
-            return Ok(self.packet(work, &Packet::Expired(expired)));
+            return Ok(self.packet(session_kind, &Packet::Expired(expired)));
         }
         let again = attempt > 1;
-        let mine = scene.model.delivered(consumer.id, uid, again, scene.now)?;
+        let mine = cx.model.delivered(consumer.id, uid, again, cx.now)?;
         if mine && consumer.mode != AckMode::Auto {
             consumer.unanswered.push((uid, head.id));
         }
@@ -350,21 +360,21 @@ fn text(head: &Head, name: &str) -> Option<String> {
     }
 }
 
-fn said_uid(head: &Head) -> Option<Uid> {
+fn uid_property(head: &Head) -> Option<Uid> {
     text(head, "uid")?.parse().ok().map(Uid)
 }
 
 /// What came by MQTT has no properties.
-fn read_uid(head: &Head, body: &Bytes, scene: &Scene<'_>) -> Result<Uid, Violation> {
-    match said_uid(head).or_else(|| Message::read_uid(body)) {
-        Some(uid) if uid.0 < scene.model.messages.len() => Ok(uid),
+fn read_uid(head: &Head, body: &Bytes, cx: &Context<'_>) -> Result<Uid, Violation> {
+    match uid_property(head).or_else(|| Message::read_uid(body)) {
+        Some(uid) if uid.0 < cx.model.messages.len() => Ok(uid),
         _ => broken(format!("a message nobody sent: {head:?}")),
     }
 }
 
 /// Checks that the message is as it was sent, over whichever protocol.
-fn check_content(uid: Uid, head: &Head, body: &Bytes, scene: &Scene<'_>) -> Result<(), Violation> {
-    let sending = &scene.model.messages[uid.0].sending;
+fn check_content(uid: Uid, head: &Head, body: &Bytes, cx: &Context<'_>) -> Result<(), Violation> {
+    let sending = &cx.model.messages[uid.0].sending;
     let expected = Message::body(uid, sending.size);
     let same = match Body::of(head.kind(), body) {
         Body::Text(Some(text)) => text.to_text().is_some_and(|it| it.as_bytes() == expected),
@@ -374,7 +384,7 @@ fn check_content(uid: Uid, head: &Head, body: &Bytes, scene: &Scene<'_>) -> Resu
     let as_sent = head.is_durable() == sending.persistent
         && head.priority().cast_unsigned() == sending.priority
         && shade == Some(sending.shade.to_string());
-    let right = same && (as_sent || scene.model.messages[uid.0].of_mqtt);
+    let right = same && (as_sent || cx.model.messages[uid.0].of_mqtt);
     match right {
         true => Ok(()),
         false => broken(format!(

@@ -7,12 +7,12 @@ use bytes::BytesMut;
 use hind_core::codec::Head;
 
 use super::browse::Browser;
-use super::tally::Tally;
+use super::resend_cache::ResendCache;
 use crate::simulator::model::{AckMode, SubscriptionId, TransactionNumber, Uid};
 
 /// The transaction mode of a session. A client has one session of each.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) enum Work {
+pub(super) enum SessionKind {
     /// Sends and acknowledgements are committed automatically.
     Auto,
     /// They belong to a local transaction.
@@ -21,7 +21,7 @@ pub(super) enum Work {
     Xa,
 }
 
-impl Work {
+impl SessionKind {
     pub const ALL: [Self; 3] = [Self::Auto, Self::Transacted, Self::Xa];
 
     /// The session's channel.
@@ -92,7 +92,7 @@ pub(super) struct Session {
     /// Its browsers, by consumer id.
     pub browsers: BTreeMap<i64, Browser>,
     /// The state for reattaching.
-    pub tally: Tally,
+    pub resend_cache: ResendCache,
 }
 
 impl Session {

@@ -7,8 +7,8 @@ use hind_core::codec::packet::queue::{
 use hind_core::codec::{Form, Packet};
 
 use super::client::Client;
-use super::session::{Expected, Work};
-use crate::simulator::client::Scene;
+use super::session::{Expected, SessionKind};
+use crate::simulator::context::Context;
 use crate::simulator::model::{Kind, PlaceId, TOPIC};
 
 /// Durable subscriptions that any client may share.
@@ -16,26 +16,26 @@ const SHARED: [&str; 2] = ["team.first", "team.second"];
 
 impl Client {
     /// Chooses a subscription to the topic: shared, durable or temporary.
-    pub(super) fn subscription(&self, scene: &mut Scene<'_>) -> PlaceId {
-        let name = match scene.random.below(10) {
-            0..5 => scene.random.pick(&SHARED).to_owned(),
+    pub(super) fn subscription(&self, cx: &mut Context<'_>) -> PlaceId {
+        let name = match cx.random.below(10) {
+            0..5 => cx.random.pick(&SHARED).to_owned(),
             5..8 => format!("core{}.own", self.number),
             _ => {
                 let name = "temporary".to_owned();
-                return scene.model.new_place(name, TOPIC, Kind::Temporary);
+                return cx.model.new_place(name, TOPIC, Kind::Temporary);
             }
         };
-        let existing = scene.model.place_named(&name);
+        let existing = cx.model.place_named(&name);
         existing
-            .filter(|place| !scene.model.places[place.0].deleted)
-            .unwrap_or_else(|| scene.model.new_place(name, TOPIC, Kind::Durable))
+            .filter(|place| !cx.model.places[place.0].deleted)
+            .unwrap_or_else(|| cx.model.new_place(name, TOPIC, Kind::Durable))
     }
 
     /// Whether the place is an unshared durable subscription with exactly one consumer of this client.
-    pub(super) fn may_delete(&self, place: PlaceId, scene: &Scene<'_>) -> bool {
-        let of = &scene.model.places[place.0];
+    pub(super) fn may_delete(&self, place: PlaceId, cx: &Context<'_>) -> bool {
+        let of = &cx.model.places[place.0];
         let consumers = self.sessions.iter().flat_map(|it| it.consumers.values());
-        let on = |id: usize| scene.model.subscriptions[id].place == place;
+        let on = |id: usize| cx.model.subscriptions[id].place == place;
         let count = consumers.filter(|it| on(it.id.0)).count();
         of.kind == Kind::Durable && !SHARED.contains(&&*of.name) && count == 1
     }
@@ -43,15 +43,15 @@ impl Client {
     /// Creates the queue if it is missing, as JMS clients do before they consume.
     pub(super) fn create_queue(
         &mut self,
-        work: Work,
+        session_kind: SessionKind,
         place: PlaceId,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Vec<u8> {
-        let name = queue_name(place, scene);
-        let of = &scene.model.places[place.0];
+        let name = queue_name(place, cx);
+        let of = &cx.model.places[place.0];
         let kind = of.kind;
         if SHARED.contains(&&*name) {
-            scene.counters.hit("core_out.subscribe_shared");
+            cx.counters.hit("core_out.subscribe_shared");
             let create = CreateSharedQueue {
                 address: of.address.into(),
                 name: name.as_str().into(),
@@ -61,12 +61,12 @@ impl Client {
                 requires_response: false,
                 details: Form(None),
             };
-            return self.packet(work, &Packet::CreateSharedQueue(Box::new(create)));
+            return self.packet(session_kind, &Packet::CreateSharedQueue(Box::new(create)));
         }
         match kind {
             Kind::Queue => {}
-            Kind::Durable => scene.counters.hit("core_out.subscribe_durable"),
-            Kind::Temporary => scene.counters.hit("core_out.subscribe_temporary"),
+            Kind::Durable => cx.counters.hit("core_out.subscribe_durable"),
+            Kind::Temporary => cx.counters.hit("core_out.subscribe_temporary"),
         }
         let create = CreateQueue {
             address: of.address.into(),
@@ -83,28 +83,28 @@ impl Client {
                 options: QueueOptions::default(),
             }))),
         };
-        self.packet(work, &Packet::CreateQueue(Box::new(create)))
+        self.packet(session_kind, &Packet::CreateQueue(Box::new(create)))
     }
 
     /// Ends a durable subscription, whose consumer has just been closed.
     pub(super) fn delete_queue(
         &mut self,
-        work: Work,
+        session_kind: SessionKind,
         place: PlaceId,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Vec<u8> {
-        scene.counters.hit("core_out.delete_queue");
-        let name = queue_name(place, scene);
+        cx.counters.hit("core_out.delete_queue");
+        let name = queue_name(place, cx);
         let expected = (None, Expected::Deleted);
-        self.session_mut(work).expected.push_back(expected);
+        self.session_mut(session_kind).expected.push_back(expected);
         let name = name.as_str().into();
-        self.packet(work, &Packet::DeleteQueue(DeleteQueue { name }))
+        self.packet(session_kind, &Packet::DeleteQueue(DeleteQueue { name }))
     }
 }
 
 /// The name of a place's queue.
-pub(super) fn queue_name(place: PlaceId, scene: &Scene<'_>) -> String {
-    let of = &scene.model.places[place.0];
+pub(super) fn queue_name(place: PlaceId, cx: &Context<'_>) -> String {
+    let of = &cx.model.places[place.0];
     match of.kind {
         Kind::Temporary => format!("temporary.{}", place.0),
         Kind::Queue | Kind::Durable => of.name.clone(),

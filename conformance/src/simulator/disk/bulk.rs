@@ -6,7 +6,7 @@
 //! its name. A deleted file may reappear with any content, and one that was set aside may get its old name back.
 
 mod damage;
-mod deed;
+mod file_request;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -15,7 +15,7 @@ use hind_engine::storage::request::{Completion, LargeCompletion, PageCompletion,
 use hind_model::id::{LargeId, PageId};
 
 pub use self::damage::Damage;
-use self::deed::Deed;
+use self::file_request::FileRequest;
 use super::fault::{Armed, Fault};
 use super::file::{File, Losses, SECTOR, Survival};
 use super::{Crash, Disk};
@@ -112,26 +112,31 @@ impl Bulk {
             return None;
         }
         let request = self.queue.pop_front()?;
-        let deed = Deed::from(&request);
-        let fails = armed.exhaustion(&request).or_else(|| match &deed {
-            Deed::List => armed.first(&[Fault::FailedRead]),
-            Deed::Append(_, 0, _) => armed.first(&[Fault::Full, Fault::FailedWrite]),
-            Deed::Append(..) => armed.first(&[Fault::FailedWrite]),
-            Deed::Seal(_) => armed.first(&[Fault::FailedSync]),
-            Deed::Read(name, offset, length) if self.can_damage(*name, *offset, *length) => {
+        let file_request = FileRequest::from(&request);
+        let fails = armed.exhaustion(&request).or_else(|| match &file_request {
+            FileRequest::List => armed.first(&[Fault::FailedRead]),
+            FileRequest::Append(_, 0, _) => armed.first(&[Fault::Full, Fault::FailedWrite]),
+            FileRequest::Append(..) => armed.first(&[Fault::FailedWrite]),
+            FileRequest::Seal(_) => armed.first(&[Fault::FailedSync]),
+            FileRequest::Read(name, offset, length) if self.can_damage(*name, *offset, *length) => {
                 armed.first(damage::faults_of(*name))
             }
-            Deed::Read(..) | Deed::Patch(..) | Deed::Delete(_) | Deed::SetAside(_) => None,
+            FileRequest::Read(..)
+            | FileRequest::Patch(..)
+            | FileRequest::Delete(_)
+            | FileRequest::SetAside(_) => None,
         });
         let slow = match armed.slow() {
             true => self.random.between(5_000_000, 300_000_000),
             false => 0,
         };
-        let (low, high) = match deed {
-            Deed::Append(..) => (2_000, 20_000),
-            Deed::Seal(_) => (100_000, 2_000_000),
-            Deed::Read(..) | Deed::List => (5_000, 60_000),
-            Deed::Patch(..) | Deed::Delete(_) | Deed::SetAside(_) => (5_000, 500_000),
+        let (low, high) = match file_request {
+            FileRequest::Append(..) => (2_000, 20_000),
+            FileRequest::Seal(_) => (100_000, 2_000_000),
+            FileRequest::Read(..) | FileRequest::List => (5_000, 60_000),
+            FileRequest::Patch(..) | FileRequest::Delete(_) | FileRequest::SetAside(_) => {
+                (5_000, 500_000)
+            }
         };
         self.operation = Some(Operation { request, fails });
         Some(slow + self.random.between(low, high))
@@ -144,17 +149,17 @@ impl Bulk {
             return self.execute(&operation.request);
         };
         armed.hit(fault);
-        match Deed::from(&operation.request) {
+        match FileRequest::from(&operation.request) {
             // Also a read: its file is intact, and must not be given up as unreadable.
             _ if matches!(fault, Fault::Exhausted(..)) => self.leave_half_done(&operation.request),
-            Deed::Read(name, offset, length) => {
+            FileRequest::Read(name, offset, length) => {
                 if self.damage_file(name, offset, length, fault) {
                     let why = format!("simulated: {fault}");
                     return Some(unreadable(name, offset, why));
                 }
                 return self.execute(&operation.request);
             }
-            Deed::Append(name, offset, pieces) if fault == Fault::FailedWrite => {
+            FileRequest::Append(name, offset, pieces) if fault == Fault::FailedWrite => {
                 self.append_some(name, offset, &pieces);
             }
             _ => {}
@@ -168,20 +173,22 @@ impl Bulk {
         if self.failed {
             return None;
         }
-        let done = match Deed::from(request) {
-            Deed::List => Ok(Some(self.list(matches!(request, Request::Page(_))))),
-            Deed::Append(name, offset, pieces) => self.append(name, offset, &pieces).map(Some),
-            Deed::Seal(name) => self.seal(name).map(Some),
-            Deed::Read(name, offset, length) => Ok(Some(self.read(name, offset, length))),
-            Deed::Patch(name, offset, bytes) => {
+        let done = match FileRequest::from(request) {
+            FileRequest::List => Ok(Some(self.list(matches!(request, Request::Page(_))))),
+            FileRequest::Append(name, offset, pieces) => {
+                self.append(name, offset, &pieces).map(Some)
+            }
+            FileRequest::Seal(name) => self.seal(name).map(Some),
+            FileRequest::Read(name, offset, length) => Ok(Some(self.read(name, offset, length))),
+            FileRequest::Patch(name, offset, bytes) => {
                 self.patch(name, offset, bytes);
                 Ok(None)
             }
-            Deed::Delete(name) => {
+            FileRequest::Delete(name) => {
                 self.delete(name);
                 Ok(None)
             }
-            Deed::SetAside(name) => Ok(Some(self.set_aside(name))),
+            FileRequest::SetAside(name) => Ok(Some(self.set_aside(name))),
         };
         done.unwrap_or_else(|impossible| {
             self.failed = true;
@@ -196,14 +203,14 @@ impl Bulk {
         let under_way = self.operation.as_ref();
         under_way.is_some_and(|operation| {
             matches!(
-                Deed::from(&operation.request),
-                Deed::Append(..) | Deed::Seal(_)
+                FileRequest::from(&operation.request),
+                FileRequest::Append(..) | FileRequest::Seal(_)
             )
         })
     }
 
     /// Whether something is under way.
-    pub fn is_at_work(&self) -> bool {
+    pub fn is_busy(&self) -> bool {
         self.operation.is_some()
     }
 
@@ -380,15 +387,17 @@ impl Bulk {
     /// Applies the partial effect of an operation that a crash interrupts.
     fn leave_half_done(&mut self, request: &Request) {
         let begun = self.random.chance(50);
-        match Deed::from(request) {
-            Deed::Append(name, offset, pieces) if begun => self.append_some(name, offset, &pieces),
-            Deed::Seal(name) if begun => {
+        match FileRequest::from(request) {
+            FileRequest::Append(name, offset, pieces) if begun => {
+                self.append_some(name, offset, &pieces)
+            }
+            FileRequest::Seal(name) if begun => {
                 if let Some(entry) = self.files.get_mut(&name) {
                     entry.file.sync();
                 }
             }
-            Deed::Delete(name) if begun => self.delete(name),
-            Deed::SetAside(name) if begun => {
+            FileRequest::Delete(name) if begun => self.delete(name),
+            FileRequest::SetAside(name) if begun => {
                 self.set_aside(name);
             }
             _ => {}

@@ -61,7 +61,7 @@ impl Loss {
 
 impl Disk {
     /// Applies the fault; `old` is an earlier copy of this disk. Returns whether there was anything to apply it to.
-    pub fn suffer(&mut self, loss: Loss, old: Option<&Self>, random: &mut Random) -> bool {
+    pub fn apply_loss(&mut self, loss: Loss, old: Option<&Self>, random: &mut Random) -> bool {
         // A copy from before the pair got a new node id is refused, and needs an operator.
         let old = old.filter(|old| match (old.node_state(), self.node_state()) {
             (Some(old), Some(now)) => old.node_id == now.node_id && old.epoch < now.epoch,

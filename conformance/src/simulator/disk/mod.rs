@@ -161,7 +161,7 @@ impl Disk {
             match operation.what {
                 What::Group(group) => self.write_prefix(group, fault == Fault::FailedSync),
                 What::Other(request) if matches!(fault, Fault::Exhausted(..)) => {
-                    self.die_over(request);
+                    self.interrupt(request);
                 }
                 What::Other(_) => {}
             }
@@ -193,7 +193,7 @@ impl Disk {
         while self.begin().is_some() || self.operation.is_some() {
             self.finish();
         }
-        while self.begin_bulk().is_some() || self.bulk.is_at_work() {
+        while self.begin_bulk().is_some() || self.bulk.is_busy() {
             self.finish_bulk();
         }
     }
@@ -221,7 +221,7 @@ impl Disk {
             Some(What::Other(Request::WriteState(state))) if self.random.chance(50) => {
                 self.state = Some(state);
             }
-            Some(What::Other(request)) => self.die_over(request),
+            Some(What::Other(request)) => self.interrupt(request),
             None => {}
         }
         self.queue.clear();
@@ -345,7 +345,7 @@ impl Disk {
             Request::ReadSegment(segment) => {
                 let mut content = self.files.get(&segment).map(File::read).unwrap_or_default();
                 if let Some(planted) = self.planted {
-                    planted.spoil(segment, &mut content);
+                    planted.corrupt(segment, &mut content);
                 }
                 Completion::Segment(segment, Content::of(segment, Bytes::from(content)))
             }

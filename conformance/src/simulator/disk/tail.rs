@@ -49,7 +49,7 @@ impl Disk {
 
     /// The process dies while the disk carries this out. Segments are copied whole or not at all, and cut from the newest
     /// one on.
-    pub(super) fn die_over(&mut self, request: Request) {
+    pub(super) fn interrupt(&mut self, request: Request) {
         match request {
             Request::SetAside { from, directory } if self.random.chance(50) => {
                 self.set_aside(from, &directory);

@@ -16,7 +16,7 @@ pub struct Copy {
     pub ack: Ack,
     /// How often it was seen.
     pub deliveries: u32,
-    /// How often a client said that it failed.
+    /// How often a client has reported a failed delivery.
     pub failures: u32,
     /// The crash count when it last failed, if it did.
     pub failed_epoch: Option<u32>,

@@ -206,7 +206,7 @@ impl Model {
     }
 
     /// The outcome of a message will never arrive; a full address may have refused it.
-    pub fn unheard(&mut self, uid: Uid) {
+    pub fn outcome_lost(&mut self, uid: Uid) {
         if self.messages[uid.0].fate == Fate::Pending && self.may_be_refused(uid) {
             self.messages[uid.0].fate = Fate::Doubtful;
             self.pending.remove(&uid);

@@ -209,7 +209,7 @@ impl Model {
             self.subscriptions[subscription.0].closing = true;
             self.places[place.0].closing += 1;
         }
-        self.let_go(subscription);
+        self.release_subscription(subscription);
         let place = self.subscriptions[subscription.0].place;
         if delete || self.places[place.0].kind == Kind::Temporary {
             self.places[place.0].deleted = true;
@@ -220,7 +220,7 @@ impl Model {
     /// if the subscription is already closing.
     ///
     /// # Errors
-    /// The broker broke a promise by it.
+    /// The broker violated a guarantee.
     pub fn delivered(
         &mut self,
         subscription: SubscriptionId,
@@ -261,7 +261,7 @@ impl Model {
     /// if the model knows that.
     ///
     /// # Errors
-    /// The broker broke a promise by it.
+    /// The broker violated a guarantee.
     pub fn given_up(
         &mut self,
         uid: Uid,
@@ -442,7 +442,7 @@ impl Model {
         copy.failures_in_epoch += 1;
     }
 
-    fn let_go(&mut self, subscription: SubscriptionId) {
+    fn release_subscription(&mut self, subscription: SubscriptionId) {
         self.subscriptions[subscription.0].live = false;
         self.disturb(self.subscriptions[subscription.0].place);
     }
@@ -451,7 +451,7 @@ impl Model {
     fn end_with_connection(&mut self, subscription: SubscriptionId, orderly: bool) {
         let live = self.subscriptions[subscription.0].live;
         if live {
-            self.let_go(subscription);
+            self.release_subscription(subscription);
         }
         let next = self.messages.len();
         let place = self.subscriptions[subscription.0].place;

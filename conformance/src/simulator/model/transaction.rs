@@ -99,7 +99,7 @@ impl Model {
     }
 
     /// The outcome of a COMMIT will never arrive; a full address may have refused the whole transaction.
-    pub fn commit_unheard(&mut self, number: TransactionNumber) {
+    pub fn commit_outcome_lost(&mut self, number: TransactionNumber) {
         if self.may_fail(number) {
             self.doubt(|message| message.sending.transaction == Some(number));
         }

@@ -3,13 +3,13 @@
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
-use super::book::Origin;
 use super::known::Known;
+use super::model::Origin;
 use super::packet::{self, Connect, Decoder, Version};
 use super::subscription::SubscriptionId;
 use super::will::{self, Will};
-use super::{Book, CLIENTS, KEEP_ALIVE, NEVER, Strand};
-use crate::simulator::client::Scene;
+use super::{CLIENTS, KEEP_ALIVE, MqttModel, NEVER, TopicGroup};
+use crate::simulator::context::Context;
 use crate::simulator::model::{ConnectionNumber, Fate, Message, PlaceId, Sending, Shade, Uid};
 use crate::simulator::network::{End, LinkId};
 
@@ -44,7 +44,7 @@ pub(super) struct Outgoing {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Asked {
     Subscribe(SubscriptionId),
-    Unsubscribe(Strand),
+    Unsubscribe(TopicGroup),
 }
 
 /// The result of one step of the client.
@@ -73,7 +73,7 @@ pub struct Client {
     pub(super) connection: Option<ConnectionNumber>,
     pub(super) decoder: Decoder,
     /// Its subscriptions, by topic group.
-    pub(super) subscriptions: BTreeMap<Strand, SubscriptionId>,
+    pub(super) subscriptions: BTreeMap<TopicGroup, SubscriptionId>,
     pub(super) outgoing: VecDeque<Outgoing>,
     /// Messages of QoS 2 that were received and are not released.
     pub(super) incoming: BTreeMap<u16, Option<Uid>>,
@@ -96,13 +96,13 @@ pub struct Client {
     /// When CONNECT was sent.
     pub(super) began: u64,
     /// When it last received something.
-    pub(super) heard: u64,
+    pub(super) last_received: u64,
     /// When it last sent something.
-    pub spoke: u64,
+    pub last_sent: u64,
     /// DISCONNECT without a will was sent.
-    pub(super) said_goodbye: bool,
+    pub(super) disconnected_without_will: bool,
     /// When it sent DISCONNECT, with its will or without.
-    pub(super) last_word: Option<u64>,
+    pub(super) disconnect_sent: Option<u64>,
     /// The will of this connection.
     pub(super) will: Option<usize>,
     /// It left in order, and its session with it.
@@ -139,10 +139,10 @@ impl Client {
             resumed: false,
             before: Known::default(),
             began: 0,
-            heard: 0,
-            spoke: 0,
-            said_goodbye: false,
-            last_word: None,
+            last_received: 0,
+            last_sent: 0,
+            disconnected_without_will: false,
+            disconnect_sent: None,
             will: None,
             ended: false,
         }
@@ -159,7 +159,7 @@ impl Client {
     }
 
     /// Whether this is the client that only checks the retained messages.
-    pub fn is_judge(&self) -> bool {
+    pub fn checks_retained(&self) -> bool {
         self.number == CLIENTS
     }
 
@@ -174,20 +174,20 @@ impl Client {
         (link, connection): (LinkId, ConnectionNumber),
         (clean, expiry): (bool, u32),
         with_will: bool,
-        book: &mut Book,
-        scene: &mut Scene<'_>,
+        mqtt_model: &mut MqttModel,
+        cx: &mut Context<'_>,
     ) -> Vec<u8> {
-        book.observe(scene.model);
+        mqtt_model.observe(cx.model);
         self.link = Some(link);
         self.connection = Some(connection);
         self.stage = Stage::Connecting;
         self.decoder = Decoder::default();
-        let crashes = scene.model.crashes;
-        let is_over = self.known.is_over(scene.now, crashes, book);
+        let crashes = cx.model.crashes;
+        let is_over = self.known.is_over(cx.now, crashes, mqtt_model);
         if is_over {
-            self.forget(book, scene);
+            self.forget(mqtt_model, cx);
         }
-        let in_doubt = !is_over && self.known.may_be_over(scene.now);
+        let in_doubt = !is_over && self.known.may_be_over(cx.now);
         let clean = clean || self.starts_over || in_doubt;
         let expiry = match (self.version, clean) {
             (Version::V5, _) => expiry,
@@ -199,26 +199,26 @@ impl Client {
         self.before = self.known;
         self.known.connecting(clean, expiry);
         if clean {
-            self.end_subscriptions(book);
+            self.end_subscriptions(mqtt_model);
         }
-        (self.began, self.heard, self.spoke) = (scene.now, scene.now, scene.now);
-        self.said_goodbye = false;
-        self.last_word = None;
+        (self.began, self.last_received, self.last_sent) = (cx.now, cx.now, cx.now);
+        self.disconnected_without_will = false;
+        self.disconnect_sent = None;
         self.ended = false;
-        for will in book.wills_of(self.number) {
-            will.contested(scene.now, clean);
+        for will in mqtt_model.wills_of(self.number) {
+            will.on_reconnect(cx.now, clean);
         }
-        scene.counters.hit("mqtt_out.connect");
-        scene.counters.hit(match self.version {
+        cx.counters.hit("mqtt_out.connect");
+        cx.counters.hit(match self.version {
             Version::V311 => "mqtt.connect_v311",
             Version::V5 => "mqtt.connect_v5",
         });
         self.receive_maximum = match self.version {
             Version::V311 => u16::MAX,
-            Version::V5 => scene.random.pick(&[2, 5, 20, u16::MAX]),
+            Version::V5 => cx.random.pick(&[2, 5, 20, u16::MAX]),
         };
-        let will = with_will.then(|| self.will(connection, book, scene));
-        let aliases = scene.random.pick(&[0, 0, 1, 8]);
+        let will = with_will.then(|| self.will(connection, mqtt_model, cx));
+        let aliases = cx.random.pick(&[0, 0, 1, 8]);
         Connect {
             client: format!("mq{}", self.number),
             clean,
@@ -235,31 +235,31 @@ impl Client {
     fn will(
         &mut self,
         connection: ConnectionNumber,
-        book: &mut Book,
-        scene: &mut Scene<'_>,
+        mqtt_model: &mut MqttModel,
+        cx: &mut Context<'_>,
     ) -> packet::Will {
-        scene.counters.hit("mqtt.will");
-        let qos = scene.random.pick(&[1, 2]);
+        cx.counters.hit("mqtt.will");
+        let qos = cx.random.pick(&[1, 2]);
         let delay = match self.version {
             Version::V311 => 0,
-            Version::V5 => scene.random.pick(&[0, 0, 1, 2]),
+            Version::V5 => cx.random.pick(&[0, 0, 1, 2]),
         };
         let topic = format!("home/will{}", self.number);
-        let uid = self.message((&topic, qos), 20, false, book, scene);
-        let message = &mut scene.model.messages[uid.0];
+        let uid = self.message((&topic, qos), 20, false, mqtt_model, cx);
+        let message = &mut cx.model.messages[uid.0];
         message.fate = Fate::Doubtful;
         message.retried = true;
-        let place = book.wills.len();
-        book.wills.push(Will {
+        let place = mqtt_model.wills.len();
+        mqtt_model.wills.push(Will {
             uid,
             connection,
             delay: delay.min(self.expiry),
             accepted: false,
             is_of_clean_session: self.expiry == 0,
             survived_crash: false,
-            crashes: scene.model.crashes,
+            crashes: cx.model.crashes,
             stage: will::Stage::Registered,
-            heard: scene.now,
+            last_received: cx.now,
         });
         let origin = Origin {
             client: self.number,
@@ -268,7 +268,7 @@ impl Client {
             clears: false,
             will: Some(place),
         };
-        book.add(uid, origin);
+        mqtt_model.add(uid, origin);
         self.will = Some(place);
         packet::Will {
             topic,
@@ -284,10 +284,10 @@ impl Client {
         (topic, qos): (&str, u8),
         size: usize,
         clears: bool,
-        book: &mut Book,
-        scene: &mut Scene<'_>,
+        mqtt_model: &mut MqttModel,
+        cx: &mut Context<'_>,
     ) -> Uid {
-        let is_news = Strand::of(topic) == Some(Strand::News);
+        let is_news = TopicGroup::of(topic) == Some(TopicGroup::News);
         let connection = self.connection.expect("it acts while it has a link");
         let sending = Sending {
             place: (!is_news).then_some(ELSEWHERE),
@@ -300,8 +300,8 @@ impl Client {
             transaction: None,
             size,
         };
-        let uid = scene.model.sending(connection, sending);
-        let message = &mut scene.model.messages[uid.0];
+        let uid = cx.model.sending(connection, sending);
+        let message = &mut cx.model.messages[uid.0];
         message.of_mqtt = true;
         if !is_news {
             message.copies.clear();
@@ -313,34 +313,43 @@ impl Client {
             clears,
             will: None,
         };
-        book.add(uid, origin);
+        mqtt_model.add(uid, origin);
         uid
     }
 
     /// Resets the connection state after the network link has ended.
-    pub fn disconnected(&mut self, end: End, book: &mut Book, scene: &mut Scene<'_>) {
-        book.observe(scene.model);
-        let (now, crashes) = (scene.now, scene.model.crashes);
+    pub fn disconnected(&mut self, end: End, mqtt_model: &mut MqttModel, cx: &mut Context<'_>) {
+        mqtt_model.observe(cx.model);
+        let (now, crashes) = (cx.now, cx.model.crashes);
         let was_connected = self.stage != Stage::Connecting;
-        self.known.left(was_connected, self.heard, now, crashes);
+        self.known
+            .left(was_connected, self.last_received, now, crashes);
         if self.known.may_end() {
-            self.end_subscriptions(book);
+            self.end_subscriptions(mqtt_model);
             self.ended = self.stage == Stage::Leaving && end != End::Cut;
         }
         if !was_connected {
-            book.wills_of(self.number).for_each(Will::unanswered);
+            mqtt_model.wills_of(self.number).for_each(Will::unanswered);
         }
         if let Some(will) = self.will.take() {
-            let said = self.said_goodbye;
-            let orderly = said && end == End::Served;
+            let without_will = self.disconnected_without_will;
+            let orderly = without_will && end == End::Served;
             let noticed = now + super::MISSED;
-            book.wills[will].lost(orderly, said, self.heard, noticed, crashes);
+            mqtt_model.wills[will].lost(
+                orderly,
+                without_will,
+                self.last_received,
+                noticed,
+                crashes,
+            );
             // The broker's earlier packets may have arrived later than the will that the DISCONNECT triggered.
-            book.wills[will].heard = self.heard.min(self.last_word.unwrap_or(u64::MAX));
+            mqtt_model.wills[will].last_received = self
+                .last_received
+                .min(self.disconnect_sent.unwrap_or(u64::MAX));
         }
         for asked in std::mem::take(&mut self.asked).into_values() {
-            if let Asked::Unsubscribe(strand) = asked {
-                self.end_subscription(strand, book);
+            if let Asked::Unsubscribe(group) = asked {
+                self.end_subscription(group, mqtt_model);
             }
         }
         self.stage = Stage::Away;
@@ -352,15 +361,15 @@ impl Client {
     }
 
     /// Nothing is promised of the session's subscriptions any more.
-    pub(super) fn end_subscriptions(&mut self, book: &mut Book) {
-        for strand in Strand::ALL {
-            self.end_subscription(strand, book);
+    pub(super) fn end_subscriptions(&mut self, mqtt_model: &mut MqttModel) {
+        for group in TopicGroup::ALL {
+            self.end_subscription(group, mqtt_model);
         }
     }
 
-    pub(super) fn end_subscription(&self, strand: Strand, book: &mut Book) {
-        if let Some(id) = self.subscriptions.get(&strand) {
-            book.end(*id);
+    pub(super) fn end_subscription(&self, group: TopicGroup, mqtt_model: &mut MqttModel) {
+        if let Some(id) = self.subscriptions.get(&group) {
+            mqtt_model.end(*id);
         }
     }
 

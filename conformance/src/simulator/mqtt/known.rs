@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What a client knows of its session at the broker: whether it exists, and when it expires.
 
-use super::{Book, MISSED, SLACK, after, broken};
+use super::{MISSED, MqttModel, SLACK, after, broken};
 use crate::simulator::check::Violation;
 
 /// Bounds on the existence and the expiry of a client's session.
@@ -41,13 +41,13 @@ impl Known {
         clean: bool,
         present: bool,
         (sent, now): (u64, u64),
-        (crashes, book): (u32, &Book),
+        (crashes, mqtt_model): (u32, &MqttModel),
     ) -> Result<(), Violation> {
         let lasts = after(before.left, before.expiry.0) > now + SLACK;
         if !clean && !present && before.certain && before.expiry.0 > 0 && lasts {
             return broken(format!("a session is gone at {now}: {before:?}"));
         }
-        let over = before.is_over(sent, crashes, book);
+        let over = before.is_over(sent, crashes, mqtt_model);
         if present && (clean || !before.possible || over) {
             return broken(format!("a session is there at {now}: {before:?}"));
         }
@@ -56,10 +56,10 @@ impl Known {
         Ok(())
     }
 
-    /// Notes the end of the connection, whose last packet arrived at `heard`.
-    pub fn left(&mut self, was_connected: bool, heard: u64, now: u64, crashes: u32) {
+    /// Notes the end of the connection, whose last packet arrived at `last_received`.
+    pub fn left(&mut self, was_connected: bool, last_received: u64, now: u64, crashes: u32) {
         if was_connected {
-            self.left = heard;
+            self.left = last_received;
         }
         self.possible = true;
         self.noticed = now + MISSED;
@@ -67,9 +67,9 @@ impl Known {
     }
 
     /// Whether it has certainly ended.
-    pub fn is_over(&self, now: u64, crashes: u32, book: &Book) -> bool {
+    pub fn is_over(&self, now: u64, crashes: u32, mqtt_model: &MqttModel) -> bool {
         // A broker that comes up, or takes over, begins to count then.
-        let noticed = self.noticed.max(book.opened);
+        let noticed = self.noticed.max(mqtt_model.opened);
         let ended_with_connection = self.expiry.1 == 0 && crashes == self.crashes;
         ended_with_connection || now > after(noticed, self.expiry.1).saturating_add(SLACK)
     }

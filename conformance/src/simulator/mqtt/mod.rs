@@ -2,30 +2,30 @@
 //! Simulated MQTT clients. They share one topic with the STOMP clients and have others of their own.
 //!
 //! ```text
-//! workload ─▶ client ── say ──▶ packet ─ bytes ─▶ broker
+//! workload ─▶ client ── send ─▶ packet ─ bytes ─▶ broker
 //!               ▲                                   │
 //!               └──── receive ◀── packet ◀─ bytes ──┘
 //!                        │
 //!                        ▼
-//!             book: subscriptions, retained messages, wills      known: what a client may count on of its session
+//!             model: subscriptions, retained messages, wills     known: what a client knows of its session
 //! ```
 //!
 //! Every message has a [`Uid`](super::model::Uid) in the reference model, whichever protocol sent it. The guarantees
-//! that only MQTT has are tracked in the [`Book`].
+//! that only MQTT has are tracked in the [`MqttModel`].
 
-pub mod book;
 pub mod client;
 pub mod known;
+pub mod model;
 pub mod packet;
 mod receive;
 pub mod retained;
-mod say;
+mod send;
 pub mod subscription;
 pub mod will;
 pub mod workload;
 
-pub use book::{Book, Strand};
 pub use client::Client;
+pub use model::{MqttModel, TopicGroup};
 
 use super::check::Violation;
 

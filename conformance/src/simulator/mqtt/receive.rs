@@ -3,49 +3,49 @@
 
 use super::client::{Asked, Client, Stage};
 use super::packet::{self, Packet, Publish, Step, Version};
-use super::{Book, Strand, broken};
+use super::{MqttModel, TopicGroup, broken};
 use crate::simulator::check::Violation;
-use crate::simulator::client::Scene;
+use crate::simulator::context::Context;
 use crate::simulator::model::{Message, Uid};
 
 impl Client {
     /// Handles bytes from the broker, and returns the client's immediate reply.
     ///
     /// # Errors
-    /// They are not MQTT, or the broker broke a promise.
+    /// They are not MQTT, or the broker violated a guarantee.
     pub fn receive(
         &mut self,
         bytes: &[u8],
-        book: &mut Book,
-        scene: &mut Scene<'_>,
+        mqtt_model: &mut MqttModel,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
-        book.observe(scene.model);
-        self.heard = scene.now;
+        mqtt_model.observe(cx.model);
+        self.last_received = cx.now;
         self.decoder.feed(bytes);
-        let mut said = Vec::new();
+        let mut reply = Vec::new();
         loop {
             let packet = match self.decoder.next(self.version) {
                 Ok(Some(packet)) => packet,
-                Ok(None) => return Ok(said),
+                Ok(None) => return Ok(reply),
                 Err(what) => return broken(format!("mq{} was sent {what}", self.number)),
             };
             let number = self.number;
-            scene.trace.line(
-                scene.now,
+            cx.trace.line(
+                cx.now,
                 format_args!("mq{number}"),
                 format_args!("< {packet}"),
             );
-            said.extend(self.packet(packet, book, scene)?);
+            reply.extend(self.packet(packet, mqtt_model, cx)?);
         }
     }
 
     fn packet(
         &mut self,
         packet: Packet,
-        book: &mut Book,
-        scene: &mut Scene<'_>,
+        mqtt_model: &mut MqttModel,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
-        scene.counters.hit(match &packet {
+        cx.counters.hit(match &packet {
             Packet::ConnAck(..) => "mqtt_in.connack",
             Packet::Publish(_) => "mqtt_in.publish",
             Packet::Step(Step::PubAck, ..) => "mqtt_in.puback",
@@ -62,14 +62,14 @@ impl Client {
             return broken(format!("{packet} came while {:?}", self.stage));
         }
         match packet {
-            Packet::ConnAck(present, code) => self.connected(present, code, book, scene),
-            Packet::Publish(publish) => self.message_came(publish, book, scene),
-            Packet::Step(step, id, reason) => self.step(step, id, reason, scene),
-            Packet::SubAck(id, codes) => self.subscribed(id, &codes, book, scene),
+            Packet::ConnAck(present, code) => self.connected(present, code, mqtt_model, cx),
+            Packet::Publish(publish) => self.message_came(publish, mqtt_model, cx),
+            Packet::Step(step, id, reason) => self.step(step, id, reason, cx),
+            Packet::SubAck(id, codes) => self.subscribed(id, &codes, mqtt_model, cx),
             Packet::UnsubAck(id, codes) => self.unsubscribed(id, &codes),
             Packet::PingResp => Ok(Vec::new()),
             Packet::Disconnect(reason) => {
-                let why = matches!(reason, 0x8b | 0x8d) && scene.ending;
+                let why = matches!(reason, 0x8b | 0x8d) && cx.ending;
                 self.stage = Stage::Leaving;
                 match why {
                     true => Ok(Vec::new()),
@@ -83,45 +83,45 @@ impl Client {
         &mut self,
         present: bool,
         code: u8,
-        book: &mut Book,
-        scene: &mut Scene<'_>,
+        mqtt_model: &mut MqttModel,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
         if code != 0 {
             // It is as if it had not been answered.
-            return match scene.ending {
+            return match cx.ending {
                 true => Ok(Vec::new()),
                 false => broken(format!("mq{} is refused: {code:#x}", self.number)),
             };
         }
         self.stage = Stage::Connected;
         self.starts_over = false;
-        let (before, times) = (self.before, (self.began, scene.now));
-        let crashes = scene.model.crashes;
+        let (before, times) = (self.before, (self.began, cx.now));
+        let crashes = cx.model.crashes;
         self.known
-            .connected(&before, self.clean, present, times, (crashes, book))?;
+            .connected(&before, self.clean, present, times, (crashes, mqtt_model))?;
         let own = self.will;
-        let uid = own.map(|will| book.wills[will].uid);
-        for will in book.wills_of(self.number) {
+        let uid = own.map(|will| mqtt_model.wills[will].uid);
+        for will in mqtt_model.wills_of(self.number) {
             if Some(will.uid) == uid {
                 will.accepted = true;
             } else {
-                will.resumed(present, self.began, scene.now);
+                will.resumed(present, self.began, cx.now);
                 if will.stage == super::will::Stage::Cancelled {
-                    scene.counters.hit("mqtt.will_cancelled");
+                    cx.counters.hit("mqtt.will_cancelled");
                 }
             }
         }
         self.known.expiry = (self.expiry, self.expiry);
         self.resumed = present;
-        scene.counters.hit(match (present, self.before.certain) {
+        cx.counters.hit(match (present, self.before.certain) {
             (true, _) => "mqtt.session_resumed",
             (false, true) if !self.clean && self.before.expiry.0 > 0 => "mqtt.session_expired",
             (false, _) => "mqtt.session_new",
         });
         if present {
-            return Ok(self.say_again(book, scene));
+            return Ok(self.resend(mqtt_model, cx));
         }
-        self.forget(book, scene);
+        self.forget(mqtt_model, cx);
         Ok(Vec::new())
     }
 
@@ -131,7 +131,7 @@ impl Client {
         step: Step,
         id: u16,
         reason: u8,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
         if reason >= 0x80 {
             return broken(format!("{step:?} {id} says {reason:#x}"));
@@ -139,7 +139,7 @@ impl Client {
         if step == Step::PubRel {
             self.incoming.remove(&id);
             self.open.remove(&id);
-            scene.counters.hit("mqtt_out.pubcomp");
+            cx.counters.hit("mqtt_out.pubcomp");
             return Ok(packet::step(Step::PubComp, id));
         }
         let qos = if step == Step::PubAck { 1 } else { 2 };
@@ -157,12 +157,12 @@ impl Client {
         let uid = self.outgoing[at].uid;
         if step == Step::PubRec {
             self.outgoing[at].released = true;
-            scene.model.sent(uid);
-            scene.counters.hit("mqtt_out.pubrel");
+            cx.model.sent(uid);
+            cx.counters.hit("mqtt_out.pubrel");
             return Ok(packet::step(Step::PubRel, id));
         }
         if step == Step::PubAck {
-            scene.model.sent(uid);
+            cx.model.sent(uid);
         }
         self.outgoing.remove(at);
         Ok(Vec::new())
@@ -172,17 +172,17 @@ impl Client {
         &mut self,
         id: u16,
         codes: &[u8],
-        book: &mut Book,
-        scene: &mut Scene<'_>,
+        mqtt_model: &mut MqttModel,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
         let Some(Asked::Subscribe(subscription)) = self.asked.remove(&id) else {
             return broken(format!("a SUBACK {id} nobody asked for"));
         };
-        let qos = book.subscription(subscription).qos;
+        let qos = mqtt_model.subscription(subscription).qos;
         if codes != [qos] {
             return broken(format!("SUBACK {codes:?} for QoS {qos}"));
         }
-        book.subscribed(subscription, scene.now);
+        mqtt_model.subscribed(subscription, cx.now);
         Ok(Vec::new())
     }
 
@@ -204,16 +204,16 @@ impl Client {
     fn message_came(
         &mut self,
         mut publish: Publish,
-        book: &mut Book,
-        scene: &mut Scene<'_>,
+        mqtt_model: &mut MqttModel,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
         self.resolve(&mut publish)?;
         let subscription = self.subscription_of(&publish)?;
-        let uid = read_uid(&publish, book, scene)?;
+        let uid = read_uid(&publish, mqtt_model, cx)?;
         if publish.dup {
-            scene.counters.hit("mqtt.delivered_again");
+            cx.counters.hit("mqtt.delivered_again");
         }
-        scene.counters.hit(
+        cx.counters.hit(
             [
                 "mqtt.deliver_qos0",
                 "mqtt.deliver_qos1",
@@ -241,11 +241,11 @@ impl Client {
             Some(_) => {}
             None => {
                 if let Some(uid) = uid {
-                    self.new_message(subscription, uid, &publish, book, scene)?;
+                    self.new_message(subscription, uid, &publish, mqtt_model, cx)?;
                 }
             }
         }
-        if self.is_judge() && (publish.retain || book.retained.has(uid)) {
+        if self.checks_retained() && (publish.retain || mqtt_model.retained.has(uid)) {
             self.found.push((publish.topic.clone(), uid));
         }
         if publish.qos == 0 {
@@ -255,9 +255,9 @@ impl Client {
             self.incoming.insert(publish.id, uid);
         }
         self.unanswered.push_back((publish.id, publish.qos));
-        let at_once = self.unanswered.len() == 1 && scene.random.chance(50);
+        let at_once = self.unanswered.len() == 1 && cx.random.chance(50);
         Ok(match at_once {
-            true => self.answer(scene),
+            true => self.answer(cx),
             false => Vec::new(),
         })
     }
@@ -267,17 +267,17 @@ impl Client {
         subscription: super::subscription::SubscriptionId,
         uid: Uid,
         publish: &Publish,
-        book: &mut Book,
-        scene: &mut Scene<'_>,
+        mqtt_model: &mut MqttModel,
+        cx: &mut Context<'_>,
     ) -> Result<(), Violation> {
-        let origin = book.origin(uid);
-        scene.counters.hit(match origin {
+        let origin = mqtt_model.origin(uid);
+        cx.counters.hit(match origin {
             None => "mqtt.from_stomp",
             Some(origin) if origin.will.is_some() => "mqtt.will_came",
             Some(_) if publish.retain => "mqtt.retained_came",
             Some(_) => "mqtt.from_mqtt",
         });
-        book.delivered(subscription, uid, publish, scene.model, scene.now)
+        mqtt_model.delivered(subscription, uid, publish, cx.model, cx.now)
     }
 
     /// The topic that an alias stands for.
@@ -301,34 +301,38 @@ impl Client {
         &self,
         publish: &Publish,
     ) -> Result<super::subscription::SubscriptionId, Violation> {
-        let strand = Strand::of(&publish.topic);
-        let subscription = strand.and_then(|strand| self.subscriptions.get(&strand));
-        let (Some(strand), Some(subscription)) = (strand, subscription) else {
+        let group = TopicGroup::of(&publish.topic);
+        let subscription = group.and_then(|group| self.subscriptions.get(&group));
+        let (Some(group), Some(subscription)) = (group, subscription) else {
             return broken(format!("mq{} gets {:?}", self.number, publish.topic));
         };
         let right = match self.version {
             Version::V311 => publish.subscriptions.is_empty(),
-            Version::V5 => publish.subscriptions == [strand.identifier()],
+            Version::V5 => publish.subscriptions == [group.identifier()],
         };
         if !right {
             let of = &publish.subscriptions;
-            return broken(format!("{strand:?} came with identifiers {of:?}"));
+            return broken(format!("{group:?} came with identifiers {of:?}"));
         }
         Ok(*subscription)
     }
 }
 
 /// Which message it is; `None`: one without payload, which clears what is retained.
-fn read_uid(publish: &Publish, book: &Book, scene: &Scene<'_>) -> Result<Option<Uid>, Violation> {
+fn read_uid(
+    publish: &Publish,
+    mqtt_model: &MqttModel,
+    cx: &Context<'_>,
+) -> Result<Option<Uid>, Violation> {
     if publish.payload.is_empty() && publish.topic.starts_with("home/") && !publish.retain {
         return Ok(None);
     }
     let uid = Message::read_uid(&publish.payload);
-    let Some(uid) = uid.filter(|uid| uid.0 < scene.model.messages.len()) else {
+    let Some(uid) = uid.filter(|uid| uid.0 < cx.model.messages.len()) else {
         return broken(format!("a message nobody sent: {publish:?}"));
     };
-    let size = scene.model.messages[uid.0].sending.size;
-    if publish.payload != Message::body(uid, size) || publish.topic != book.topic(uid) {
+    let size = cx.model.messages[uid.0].sending.size;
+    if publish.payload != Message::body(uid, size) || publish.topic != mqtt_model.topic(uid) {
         let (topic, length) = (&publish.topic, publish.payload.len());
         return broken(format!("{uid} came as {length} bytes for {topic}"));
     }

@@ -3,7 +3,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::Strand;
+use super::TopicGroup;
 use super::retained::Retained;
 use crate::simulator::model::{ConnectionNumber, Uid};
 
@@ -28,7 +28,7 @@ pub struct Subscription {
     /// The client's index.
     pub client: usize,
     /// The topics that it matches.
-    pub strand: Strand,
+    pub group: TopicGroup,
     /// The greatest QoS.
     pub qos: u8,
     /// It does not take what its own client sends.

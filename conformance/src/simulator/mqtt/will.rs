@@ -42,18 +42,27 @@ pub struct Will {
     /// Whether and when it must be published.
     pub stage: Stage,
     /// When its connection last received a packet, or sent DISCONNECT. Subscriptions older than that must receive it.
-    pub heard: u64,
+    pub last_received: u64,
 }
 
 impl Will {
     /// Its connection has ended. `orderly`: by the client's own DISCONNECT, which the broker has read.
-    pub fn lost(&mut self, orderly: bool, said: bool, heard: u64, noticed: u64, crashes: u32) {
-        self.heard = heard;
+    pub fn lost(
+        &mut self,
+        orderly: bool,
+        without_will: bool,
+        last_received: u64,
+        noticed: u64,
+        crashes: u32,
+    ) {
+        self.last_received = last_received;
         self.survived_crash = crashes > self.crashes;
-        self.stage = match (orderly, said) {
+        self.stage = match (orderly, without_will) {
             (true, _) => Stage::Left(crashes),
             (false, true) => Stage::Doubtful,
-            (false, false) => Stage::Due(after(heard, self.delay), after(noticed, self.delay)),
+            (false, false) => {
+                Stage::Due(after(last_received, self.delay), after(noticed, self.delay))
+            }
         };
     }
 
@@ -65,7 +74,7 @@ impl Will {
     }
 
     /// Its client sends CONNECT again at `now`. A clean start ends the session, which publishes a delayed will.
-    pub fn contested(&mut self, now: u64, clean: bool) {
+    pub fn on_reconnect(&mut self, now: u64, clean: bool) {
         if let Stage::Due(earliest, latest) = self.stage
             && clean
         {

@@ -20,10 +20,10 @@ pub(super) struct Names {
 
 impl Names {
     /// Applies a machine's changes to its session names, and returns the name that it wants to reattach to, if any.
-    pub fn hear(&mut self, id: ConnectionId, said: Vec<Reattachment>) -> Option<Arc<str>> {
+    pub fn update(&mut self, id: ConnectionId, changes: Vec<Reattachment>) -> Option<Arc<str>> {
         let mut wanted = None;
-        for succession in said {
-            match succession {
+        for change in changes {
+            match change {
                 Reattachment::Known(name) => {
                     self.owners.insert(name, id);
                 }
@@ -40,7 +40,7 @@ impl Names {
 
 impl Process {
     /// The machine behind a link, which has the connection's number.
-    pub(super) fn behind(&self, link: ConnectionId) -> Option<ConnectionId> {
+    pub(super) fn machine_of(&self, link: ConnectionId) -> Option<ConnectionId> {
         let machine = self.names.moved.get(&link).copied().unwrap_or(link);
         let socket = self.sockets.get(&machine)?;
         (socket.link.0 == link.0 && !socket.is_away).then_some(machine)
@@ -49,31 +49,32 @@ impl Process {
     /// Handles the end of a client's link, and returns whether its machine waits for a reattach. `None` if the link had
     /// no machine, or only one that was still looking for its sessions.
     pub fn lost(&mut self, now: Now, link: ConnectionId) -> Option<bool> {
-        let id = self.behind(link)?;
+        let id = self.machine_of(link)?;
         let was_known = self.names.owners.values().any(|owner| *owner == id);
         let socket = self.sockets.get_mut(&id)?;
         socket.input.clear();
         let mut out = Outbound::default();
-        let goes_on = socket.machine.disconnected(now, &mut out);
+        let reattaches = socket.machine.disconnected(now, &mut out);
         socket.is_away = true;
-        self.carry_out(now, id, out, false);
+        self.execute_actions(now, id, out, false);
         self.settle(now);
-        if !goes_on {
+        if !reattaches {
             self.leave(now, id);
         }
-        (goes_on || was_known).then_some(goes_on)
+        (reattaches || was_known).then_some(reattaches)
     }
 
     /// Moves the link of machine `id` to the machine that owns the session `name`, if there is one.
-    pub(super) fn pass_on(&mut self, now: Now, id: ConnectionId, name: &str) {
-        let heir = self.names.owners.get(name).copied();
-        let heir = heir.filter(|heir| *heir != id && self.sockets.contains_key(heir));
+    pub(super) fn reattach(&mut self, now: Now, id: ConnectionId, name: &str) {
+        let owner_id = self.names.owners.get(name).copied();
+        let owner_id =
+            owner_id.filter(|owner_id| *owner_id != id && self.sockets.contains_key(owner_id));
         let mut out = Outbound::default();
-        let Some(heir) = heir else {
+        let Some(owner_id) = owner_id else {
             if let Some(socket) = self.sockets.get_mut(&id) {
                 socket.machine.unknown(now, &mut out);
             }
-            self.carry_out(now, id, out, false);
+            self.execute_actions(now, id, out, false);
             return self.read(now, id);
         };
         let Some(mut arrival) = self.sockets.remove(&id) else {
@@ -83,14 +84,16 @@ impl Process {
         if self.planted == Some(Planted::RepeatsPackets) {
             planted::ask_for_one_more(&mut arrival.input);
         }
-        self.names.moved.insert(ConnectionId(arrival.link.0), heir);
-        if let Some(socket) = self.sockets.get_mut(&heir) {
+        self.names
+            .moved
+            .insert(ConnectionId(arrival.link.0), owner_id);
+        if let Some(socket) = self.sockets.get_mut(&owner_id) {
             socket.link = arrival.link;
             socket.input = arrival.input;
             socket.is_away = false;
             socket.machine.reconnected(now, &mut out);
         }
-        self.carry_out(now, heir, out, false);
-        self.read(now, heir);
+        self.execute_actions(now, owner_id, out, false);
+        self.read(now, owner_id);
     }
 }

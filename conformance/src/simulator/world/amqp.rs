@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Connects the AMQP clients to the world's event loop and network.
 
-use super::{Happening, Phase, World};
+use super::{Phase, World, WorldEvent};
 use crate::simulator::amqp::client::{Client, ClientOutput, Stage};
 use crate::simulator::amqp::{self, workload};
 use crate::simulator::check::Violation;
-use crate::simulator::client::Scene;
+use crate::simulator::context::Context;
 use crate::simulator::limits::Limits;
 use crate::simulator::network::{Direction, End, LinkId};
 use crate::simulator::random::Random;
@@ -45,10 +45,10 @@ impl Amqp {
     }
 
     /// Makes some of them stop sending.
-    pub fn fall_silent(&mut self, random: &mut Random) {
+    pub fn stop_sending(&mut self, random: &mut Random) {
         for client in &mut self.clients {
             if client.stage == Stage::Connected && random.chance(30) {
-                client.idle.fall_silent();
+                client.idle.stop_sending();
             }
         }
     }
@@ -64,14 +64,14 @@ impl World {
     fn with_amqp<R>(
         &mut self,
         number: usize,
-        act: impl FnOnce(&mut Client, &mut Scene<'_>) -> R,
+        act: impl FnOnce(&mut Client, &mut Context<'_>) -> R,
     ) -> R {
         let mut client = std::mem::replace(&mut self.amqp.clients[number], Client::new(number));
         let serves = self.machine.open;
-        let mut scene = self.scene();
+        let mut cx = self.cx();
         // A broker that is not active refuses clients.
-        scene.ending |= !serves;
-        let result = act(&mut client, &mut scene);
+        cx.ending |= !serves;
+        let result = act(&mut client, &mut cx);
         self.amqp.clients[number] = client;
         result
     }
@@ -84,7 +84,7 @@ impl World {
             Phase::Leave | Phase::Drain => 2,
         };
         let pause = self.random.between(20_000, 400_000) * slow;
-        self.later(pause, Happening::Act(FIRST + number));
+        self.later(pause, WorldEvent::ClientStep(FIRST + number));
         let stage = self.amqp.clients[number].stage;
         if stage == Stage::Away {
             if self.machine.open && self.phase == Phase::Work && self.random.chance(30) {
@@ -104,37 +104,37 @@ impl World {
             let may_wait = self.limits.as_ref().is_some_and(Limits::blocks) || self.other.is_some();
             self.amqp.clients[number].idle.check(now, may_wait)?;
         }
-        let said = self.with_amqp(number, |client, scene| {
+        let output = self.with_amqp(number, |client, cx| {
             let is_silent = client.idle.is_due(now);
             let bytes = match phase {
-                Phase::Work if !is_silent => return workload::step(client, scene),
+                Phase::Work if !is_silent => return workload::step(client, cx),
                 Phase::Listen if !is_silent => Vec::new(),
                 Phase::Work | Phase::Listen => client.ping(),
-                Phase::Leave | Phase::Drain => workload::end(client, scene),
+                Phase::Leave | Phase::Drain => workload::end(client, cx),
             };
             ClientOutput {
                 bytes,
                 breaks: false,
             }
         });
-        self.amqp_says(number, said);
+        self.amqp_send(number, output);
         Ok(())
     }
 
-    fn amqp_says(&mut self, number: usize, said: ClientOutput) {
+    fn amqp_send(&mut self, number: usize, output: ClientOutput) {
         let Some(link) = self.amqp.clients[number].link else {
             return;
         };
-        if !said.bytes.is_empty() {
-            self.amqp.clients[number].idle.speaks(self.now);
+        if !output.bytes.is_empty() {
+            self.amqp.clients[number].idle.on_send(self.now);
             self.trace.line(
                 self.now,
                 format_args!("amqp{number}"),
-                format_args!("> {}", amqp::frames(&said.bytes)),
+                format_args!("> {}", amqp::frames(&output.bytes)),
             );
-            self.carry(link, Direction::Up, said.bytes.into());
+            self.carry(link, Direction::Up, output.bytes.into());
         }
-        if said.breaks {
+        if output.breaks {
             self.trace.line(
                 self.now,
                 format_args!("amqp{number}"),
@@ -153,10 +153,8 @@ impl World {
             _ => self.machine.number,
         };
         let id = self.new_link(FIRST + number, to, connection);
-        let bytes = self.with_amqp(number, |client, scene| {
-            client.connect(id, connection, scene)
-        });
-        self.amqp_says(
+        let bytes = self.with_amqp(number, |client, cx| client.connect(id, connection, cx));
+        self.amqp_send(
             number,
             ClientOutput {
                 bytes,
@@ -167,8 +165,8 @@ impl World {
 
     /// Bytes of the broker arrive at a client.
     pub(super) fn amqp_arrive(&mut self, number: usize, bytes: &[u8]) -> Result<(), Violation> {
-        let said = self.with_amqp(number, |client, scene| client.receive(bytes, scene))?;
-        self.amqp_says(number, said);
+        let output = self.with_amqp(number, |client, cx| client.receive(bytes, cx))?;
+        self.amqp_send(number, output);
         Ok(())
     }
 
@@ -187,7 +185,7 @@ impl World {
         // The broker that refused the connection may have become active since.
         let is_turned_away = client.stage == Stage::Connecting && end == End::Dismissed;
         let is_owed_a_word = end != End::Cut && !is_turned_away;
-        if silent && is_owed_a_word && self.machine.open && !self.machine.sends_away() {
+        if silent && is_owed_a_word && self.machine.open && !self.machine.may_disconnect_clients() {
             let what = format!("amqp{number} was cut off without a word");
             return Err(Violation::new("amqp", what));
         }

@@ -9,17 +9,17 @@ use hind_ha::input::Input;
 use hind_model::time::Instant;
 
 use super::machine::has_cluster;
-use super::{Happening, Phase, World, clocks};
+use super::{Phase, World, WorldEvent, clocks};
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
 
 /// The timeout of a request to the arbiter.
-const PATIENCE: u64 = 500 * MILLISECOND;
+const REQUEST_TIMEOUT: u64 = 500 * MILLISECOND;
 
 /// The voters of a pair, and each machine's request in progress.
 #[derive(Debug, Default)]
 pub(super) struct Arbiter {
-    posts: Vec<Post>,
+    hosts: Vec<VoterHost>,
     /// The voters are brokers of the pair's cluster, which the pair must discover first.
     pub is_cluster: bool,
     /// Each machine's request in progress.
@@ -29,15 +29,15 @@ pub(super) struct Arbiter {
 }
 
 /// The indices of the voters in this set.
-fn numbers(electorate: &VoterSet) -> Vec<usize> {
-    let seats = electorate.seats.iter().map(|seat| seat.parse());
-    seats.collect::<Result<_, _>>().expect("seats are numbers")
+fn numbers(voter_set: &VoterSet) -> Vec<usize> {
+    let voters = voter_set.seats.iter().map(|index| index.parse());
+    voters.collect::<Result<_, _>>().expect("seats are numbers")
 }
 
 /// A voter, and the state of its links to the two machines.
 #[derive(Debug, Default)]
-struct Post {
-    seat: Voter,
+struct VoterHost {
+    voter: Voter,
     /// Nothing passes between it and a machine before then.
     cut_until: [u64; 2],
 }
@@ -48,7 +48,7 @@ struct Poll {
     incarnation: u64,
     voters: Voters,
     /// The indices of the voters that it asks.
-    posts: Vec<usize>,
+    hosts: Vec<usize>,
     /// The number of its latest step.
     step: u64,
     at: Instant,
@@ -60,33 +60,35 @@ struct Poll {
 pub(super) struct Step<T> {
     machine: usize,
     incarnation: u64,
-    post: usize,
+    host: usize,
     number: u64,
     asker: Asker,
-    said: T,
+    payload: T,
 }
 
 impl Arbiter {
     /// One witness or three; or five brokers of a cluster that can vote.
     pub fn of(seed: u64) -> Self {
         let is_cluster = has_cluster(seed);
-        let seats = if is_cluster {
+        let voters = if is_cluster {
             5
         } else {
             [1, 3][seed as usize % 2]
         };
         Self {
-            posts: std::iter::repeat_with(Post::default).take(seats).collect(),
+            hosts: std::iter::repeat_with(VoterHost::default)
+                .take(voters)
+                .collect(),
             is_cluster,
             ..Self::default()
         }
     }
 
     /// Heals all links.
-    pub fn come_to_rest(&mut self) {
-        self.posts
+    pub fn stop_faults(&mut self) {
+        self.hosts
             .iter_mut()
-            .for_each(|post| post.cut_until = [0; 2]);
+            .for_each(|host| host.cut_until = [0; 2]);
     }
 }
 
@@ -105,15 +107,15 @@ impl World {
             (poll.incarnation, poll.asker.electorate) == (incarnation, asker.electorate)
         };
         let mut poll = known.filter(is_same).unwrap_or_else(|| {
-            let posts = match self.arbiter.is_cluster {
+            let hosts = match self.arbiter.is_cluster {
                 true => numbers(&asked.electorate),
-                false => (0..self.arbiter.posts.len()).collect(),
+                false => (0..self.arbiter.hosts.len()).collect(),
             };
             self.arbiter.steps += 1_000_000;
             Poll {
                 incarnation,
-                voters: Voters::new(posts.len()),
-                posts,
+                voters: Voters::new(hosts.len()),
+                hosts,
                 step: self.arbiter.steps,
                 at,
                 asker,
@@ -123,8 +125,8 @@ impl World {
         let ask = poll.voters.begin(asked);
         self.arbiter.polls[number] = Some(poll);
         self.poll(number, &ask);
-        let never = Happening::Answer(incarnation, at, Box::new(Answer::Unknown));
-        self.later(PATIENCE, never);
+        let never = WorldEvent::Answer(incarnation, at, Box::new(Answer::Unknown));
+        self.later(REQUEST_TIMEOUT, never);
     }
 
     /// Sends the next step of a request to every voter.
@@ -136,25 +138,25 @@ impl World {
         let step = Step {
             machine,
             incarnation: poll.incarnation,
-            post: 0,
+            host: 0,
             number: poll.step,
             asker: poll.asker,
-            said: ask.clone(),
+            payload: ask.clone(),
         };
-        for post in poll.posts.clone() {
+        for host in poll.hosts.clone() {
             let mut after = self.random.between(20_000, 2 * MILLISECOND);
             if self.random.chance(2) {
                 after += self.random.between(1, 3_000) * MILLISECOND;
             }
-            let held = self.arbiter.posts[post].cut_until[machine];
+            let held = self.arbiter.hosts[host].cut_until[machine];
             let is_lost = held > self.now && self.random.chance(70);
             if !is_lost {
                 let there = (self.now + after).max(held);
                 let step = Step {
-                    post,
+                    host,
                     ..step.clone()
                 };
-                self.at(there, Happening::Question(Box::new(step)));
+                self.at(there, WorldEvent::Question(Box::new(step)));
             }
         }
     }
@@ -162,8 +164,8 @@ impl World {
     /// Delivers a request to a voter.
     pub(super) fn arbitrate(&mut self, step: Step<Ask>) {
         let now = clocks(self).monotonic;
-        let post = &mut self.arbiter.posts[step.post];
-        let answer = post.seat.ask(now, step.asker, step.said);
+        let host = &mut self.arbiter.hosts[step.host];
+        let answer = host.voter.ask(now, step.asker, step.payload);
         let Some((reply, changed)) = answer else {
             return;
         };
@@ -175,21 +177,21 @@ impl World {
         if changed {
             self.trace.line(
                 self.now,
-                format_args!("arbiter {}", step.post),
+                format_args!("arbiter {}", step.host),
                 format_args!("{:?}", reply.vote),
             );
         }
-        if post.cut_until[step.machine] <= self.now {
+        if host.cut_until[step.machine] <= self.now {
             let after = self.random.between(20_000, 2 * MILLISECOND);
             let reply = Step {
                 machine: step.machine,
                 incarnation: step.incarnation,
-                post: step.post,
+                host: step.host,
                 number: step.number,
                 asker: step.asker,
-                said: reply,
+                payload: reply,
             };
-            self.later(after, Happening::Reply(step.incarnation, Box::new(reply)));
+            self.later(after, WorldEvent::Reply(step.incarnation, Box::new(reply)));
         }
     }
 
@@ -202,10 +204,10 @@ impl World {
             return Ok(());
         };
         let at = poll.at;
-        let Some(seat) = poll.posts.iter().position(|post| *post == step.post) else {
+        let Some(index) = poll.hosts.iter().position(|host| *host == step.host) else {
             return Ok(());
         };
-        match poll.voters.heard(seat, Some(step.said)) {
+        match poll.voters.heard(index, Some(step.payload)) {
             Next::Wait => Ok(()),
             Next::Ask(ask) => {
                 self.poll(step.machine, &ask);
@@ -220,8 +222,8 @@ impl World {
         let now = clocks(self);
         match &mut self.machine.process {
             Some(process) => {
-                process.tell(now, Input::Arbiter(at, answer));
-                self.carry_out()
+                process.input(now, Input::Arbiter(at, answer));
+                self.execute_actions()
             }
             None => Ok(()),
         }
@@ -232,40 +234,40 @@ impl World {
         if !self.arbiter.is_cluster || self.phase != Phase::Work || !self.random.chance(2) {
             return Ok(());
         }
-        let mut seats: Vec<_> = (0..self.arbiter.posts.len())
-            .map(|post| post.to_string())
+        let mut voters: Vec<_> = (0..self.arbiter.hosts.len())
+            .map(|host| host.to_string())
             .collect();
-        while seats.len() > 3 && self.random.chance(60) {
-            let left = self.random.between(0, seats.len() as u64 - 1) as usize;
-            seats.remove(left);
+        while voters.len() > 3 && self.random.chance(60) {
+            let left = self.random.between(0, voters.len() as u64 - 1) as usize;
+            voters.remove(left);
         }
-        let seats = self.random.chance(85).then_some(seats);
+        let voters = self.random.chance(85).then_some(voters);
         let now = clocks(self);
         match &mut self.machine.process {
             Some(process) if self.machine.suspended.is_none() => {
-                process.tell(now, Input::Voters(seats.map(|seats| (seats, 3))));
+                process.input(now, Input::Voters(voters.map(|voters| (voters, 3))));
                 self.counters.hit("arbiter.proposed");
-                self.carry_out()
+                self.execute_actions()
             }
             _ => Ok(()),
         }
     }
 
     /// Restarts a voter, or cuts its link to one or both machines for a while.
-    pub(super) fn trouble_arbiter(&mut self) {
+    pub(super) fn inject_arbiter_fault(&mut self) {
         let now = clocks(self).monotonic;
-        let post = self.random.between(0, self.arbiter.posts.len() as u64 - 1) as usize;
+        let host = self.random.between(0, self.arbiter.hosts.len() as u64 - 1) as usize;
         if self.random.chance(30) {
-            let post = &mut self.arbiter.posts[post];
-            let votes = post.seat.votes().map(|(node, vote)| (*node, vote.clone()));
-            post.seat = Voter::recovered(votes.collect::<Vec<_>>(), now);
+            let host = &mut self.arbiter.hosts[host];
+            let votes = host.voter.votes().map(|(node, vote)| (*node, vote.clone()));
+            host.voter = Voter::recovered(votes.collect::<Vec<_>>(), now);
             return self.counters.hit("arbiter.restart");
         }
         let until = self.now + self.random.between(5, 6_000) * MILLISECOND;
         let ways = self
             .random
             .pick(&[[true, true], [true, false], [false, true]]);
-        let cuts = &mut self.arbiter.posts[post].cut_until;
+        let cuts = &mut self.arbiter.hosts[host].cut_until;
         for (cut, is_cut) in cuts.iter_mut().zip(ways) {
             if is_cut {
                 *cut = until;

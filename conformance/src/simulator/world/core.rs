@@ -3,10 +3,10 @@
 
 use std::fmt;
 
-use super::{Happening, Phase, World};
+use super::{Phase, World, WorldEvent};
 use crate::simulator::amqp;
 use crate::simulator::check::Violation;
-use crate::simulator::client::Scene;
+use crate::simulator::context::Context;
 use crate::simulator::core::client::{Client, ClientOutput, Stage};
 use crate::simulator::core::{self, workload};
 use crate::simulator::network::{Direction, Link, LinkId};
@@ -46,16 +46,16 @@ impl Core {
 
     /// The clients that are connected or have to reconnect.
     pub fn left(&self) -> Vec<(usize, Stage)> {
-        let left = |client: &&Client| client.stage != Stage::Away || client.has_to_return();
+        let left = |client: &&Client| client.stage != Stage::Away || client.must_reconnect();
         let left = self.clients.iter().filter(left);
         left.map(|client| (client.number, client.stage)).collect()
     }
 
     /// Whether the client of this link reattaches its sessions after losing it.
-    pub fn goes_on(&self, link: &Link) -> bool {
+    pub fn reattaches(&self, link: &Link) -> bool {
         let client = link.client.checked_sub(FIRST);
         let client = client.and_then(|number| self.clients.get(number));
-        client.is_some_and(|client| client.goes_on(link.connection))
+        client.is_some_and(|client| client.reattaches(link.connection))
     }
 }
 
@@ -63,10 +63,10 @@ impl World {
     fn with_core<R>(
         &mut self,
         number: usize,
-        act: impl FnOnce(&mut Client, &mut Scene<'_>) -> R,
+        act: impl FnOnce(&mut Client, &mut Context<'_>) -> R,
     ) -> R {
         let mut client = std::mem::replace(&mut self.core.clients[number], Client::new(number));
-        let result = act(&mut client, &mut self.scene());
+        let result = act(&mut client, &mut self.cx());
         self.core.clients[number] = client;
         result
     }
@@ -79,63 +79,63 @@ impl World {
             Phase::Leave | Phase::Drain => 2,
         };
         let pause = self.random.between(20_000, 400_000) * slow;
-        self.later(pause, Happening::Act(FIRST + number));
+        self.later(pause, WorldEvent::ClientStep(FIRST + number));
         let (phase, now) = (self.phase, self.now);
         let stage = self.core.clients[number].stage;
         match stage {
-            Stage::Away if self.machine.open && self.core_wants_in(number) => {
+            Stage::Away if self.machine.open && self.core_wants_to_connect(number) => {
                 self.core_connect(number)
             }
             Stage::Connected => {
-                let said = self.with_core(number, |client, scene| match phase {
-                    Phase::Work if now < client.spoke + SILENCE => workload::step(client, scene),
-                    Phase::Listen if now < client.spoke + SILENCE => ClientOutput::default(),
+                let output = self.with_core(number, |client, cx| match phase {
+                    Phase::Work if now < client.last_sent + SILENCE => workload::step(client, cx),
+                    Phase::Listen if now < client.last_sent + SILENCE => ClientOutput::default(),
                     Phase::Work | Phase::Listen => ClientOutput {
                         bytes: client.ping(),
                         closes: false,
                     },
                     Phase::Leave | Phase::Drain => ClientOutput {
-                        bytes: workload::end(client, scene),
+                        bytes: workload::end(client, cx),
                         closes: false,
                     },
                 });
-                self.core_says(number, said);
+                self.core_send(number, output);
             }
             // A broker that has just lost its replica answers late.
-            Stage::Leaving if now >= self.core.clients[number].spoke + SILENCE => {
-                let said = ClientOutput {
+            Stage::Leaving if now >= self.core.clients[number].last_sent + SILENCE => {
+                let output = ClientOutput {
                     bytes: self.core.clients[number].ping(),
                     closes: false,
                 };
-                self.core_says(number, said);
+                self.core_send(number, output);
             }
             _ => {}
         }
     }
 
-    fn core_wants_in(&mut self, number: usize) -> bool {
+    fn core_wants_to_connect(&mut self, number: usize) -> bool {
         match self.phase {
             Phase::Work => self.random.chance(30),
             Phase::Listen | Phase::Leave | Phase::Drain => {
-                self.core.clients[number].has_to_return()
+                self.core.clients[number].must_reconnect()
             }
         }
     }
 
-    fn core_says(&mut self, number: usize, said: ClientOutput) {
+    fn core_send(&mut self, number: usize, output: ClientOutput) {
         let Some(link) = self.core.clients[number].link else {
             return;
         };
-        if !said.bytes.is_empty() {
-            self.core.clients[number].spoke = self.now;
+        if !output.bytes.is_empty() {
+            self.core.clients[number].last_sent = self.now;
             self.trace.line(
                 self.now,
                 format_args!("core{number}"),
-                format_args!("> {}", kinds(&said.bytes)),
+                format_args!("> {}", kinds(&output.bytes)),
             );
-            self.carry(link, Direction::Up, said.bytes.into());
+            self.carry(link, Direction::Up, output.bytes.into());
         }
-        if said.closes {
+        if output.closes {
             self.trace.line(
                 self.now,
                 format_args!("core{number}"),
@@ -149,9 +149,9 @@ impl World {
         let lost = self.core.clients[number].lost();
         let connection = lost.unwrap_or_else(|| self.model.connected());
         let id = self.new_link(FIRST + number, self.machine.number, connection);
-        let bytes = self.with_core(number, |client, scene| match lost {
-            Some(_) => client.come_back(id, scene),
-            None => client.connect(id, connection, scene),
+        let bytes = self.with_core(number, |client, cx| match lost {
+            Some(_) => client.start_reattach(id, cx),
+            None => client.connect(id, connection, cx),
         });
         self.trace.line(
             self.now,
@@ -163,8 +163,8 @@ impl World {
 
     /// Bytes of the broker arrive at a client.
     pub(super) fn core_arrive(&mut self, number: usize, bytes: &[u8]) -> Result<(), Violation> {
-        let said = self.with_core(number, |client, scene| client.receive(bytes, scene))?;
-        self.core_says(number, said);
+        let output = self.with_core(number, |client, cx| client.receive(bytes, cx))?;
+        self.core_send(number, output);
         Ok(())
     }
 
@@ -181,7 +181,7 @@ impl World {
         let client = &self.core.clients[number];
         if !cut && client.is_broken_off(&self.model) {
             self.counters.hit("event.broken_off");
-        } else if !cut && self.machine.open && !self.machine.sends_away() {
+        } else if !cut && self.machine.open && !self.machine.may_disconnect_clients() {
             let what = format!("core{number} was cut off without a word");
             return Err(Violation::new("core", what));
         }

@@ -30,9 +30,9 @@ impl World {
         }
         self.crash(Crash::Kill);
         if self.other.is_some() && self.random.chance(40) {
-            self.turn();
+            self.switch_machine();
             self.crash(Crash::Kill);
-            self.turn();
+            self.switch_machine();
         }
         let mut losses = Loss::OF_FILES.to_vec();
         if self.other.is_some() && self.loses_directories {
@@ -44,10 +44,10 @@ impl World {
         if machine.flipped.is_none()
             && machine
                 .disk
-                .suffer(loss, machine.old_copy.as_ref(), &mut self.random)
+                .apply_loss(loss, machine.old_copy.as_ref(), &mut self.random)
         {
             machine.intact = Some(intact);
-            self.wire.may_fork |= matches!(loss, Loss::Wiped | Loss::Restored);
+            self.peer_network.may_fork |= matches!(loss, Loss::Wiped | Loss::Restored);
             self.counters.hit(loss.counter());
             self.trace
                 .line(self.now, format_args!("disk"), format_args!("{loss:?}"));
@@ -78,7 +78,7 @@ impl World {
     }
 
     /// A single broker has refused to start. Returns whether it had a reason, which the operator then removes.
-    pub(super) fn mend_disk(&mut self) -> bool {
+    pub(super) fn repair_disk(&mut self) -> bool {
         let machine = &mut *self.machine;
         let is_mended = machine
             .intact

@@ -9,7 +9,7 @@ use std::collections::VecDeque;
 use hind_engine::storage::request::Segment;
 use hind_ha::policy::IsolationPolicy;
 
-use super::{Happening, World};
+use super::{World, WorldEvent};
 use crate::simulator::counters::Counters;
 use crate::simulator::disk::{Crash, Disk};
 use crate::simulator::network::LinkId;
@@ -57,9 +57,9 @@ pub(super) struct Machine {
     /// When the process asked to be woken.
     pub wake: Option<u64>,
     /// The events queued for a suspended process; `None`: it is not suspended.
-    pub suspended: Option<VecDeque<Happening>>,
+    pub suspended: Option<VecDeque<WorldEvent>>,
     /// The process crashes after this many more actions.
-    pub deeds_left: Option<(u64, Crash)>,
+    pub actions_left: Option<(u64, Crash)>,
     /// The power goes when the disk next writes.
     pub crash_while_writing: bool,
     /// A bit to be flipped while the broker is down.
@@ -89,7 +89,7 @@ impl Machine {
             hands_over: false,
             wake: None,
             suspended: None,
-            deeds_left: None,
+            actions_left: None,
             crash_while_writing: false,
             flip_next: false,
             flipped: None,
@@ -101,14 +101,14 @@ impl Machine {
     }
 
     /// Whether the broker may disconnect its clients.
-    pub fn sends_away(&self) -> bool {
+    pub fn may_disconnect_clients(&self) -> bool {
         self.ending || self.hands_over
     }
 
     /// Cancels all pending faults.
-    pub fn come_to_rest(&mut self) {
+    pub fn stop_faults(&mut self) {
         self.disk.armed.disarm();
-        self.deeds_left = None;
+        self.actions_left = None;
         self.crash_while_writing = false;
         self.flip_next = false;
     }
@@ -122,58 +122,61 @@ impl World {
     }
 
     /// Makes the other machine the current one, if there is one.
-    pub(super) fn turn(&mut self) {
+    pub(super) fn switch_machine(&mut self) {
         if let Some(other) = &mut self.other {
             std::mem::swap(&mut self.machine, other);
         }
     }
 
     /// Makes the machine that an event concerns the current one.
-    pub(super) fn bring_on(&mut self, happening: &Happening) {
+    pub(super) fn select_machine(&mut self, event: &WorldEvent) {
         let Some(other) = &self.other else { return };
-        let concerns_other = match happening {
-            Happening::Accept(link) | Happening::Arrive(link, ..) | Happening::Closed(link, _) => {
+        let concerns_other = match event {
+            WorldEvent::Accept(link)
+            | WorldEvent::Arrive(link, ..)
+            | WorldEvent::Closed(link, _) => {
                 self.links.get(link).map(|link| link.machine) == Some(other.number)
             }
-            Happening::Disk(incarnation)
-            | Happening::Bulk(incarnation)
-            | Happening::Wake(incarnation)
-            | Happening::Crash(incarnation, _)
-            | Happening::Resume(incarnation)
-            | Happening::Room(incarnation)
-            | Happening::Answer(incarnation, ..)
-            | Happening::Reply(incarnation, ..)
-            | Happening::Peer(incarnation, ..) => other.incarnation == *incarnation,
-            Happening::Restart(number) => other.number == *number,
-            Happening::Act(_) | Happening::Question(..) | Happening::Dial => false,
+            WorldEvent::Disk(incarnation)
+            | WorldEvent::Bulk(incarnation)
+            | WorldEvent::Wake(incarnation)
+            | WorldEvent::Crash(incarnation, _)
+            | WorldEvent::Resume(incarnation)
+            | WorldEvent::Room(incarnation)
+            | WorldEvent::Answer(incarnation, ..)
+            | WorldEvent::Reply(incarnation, ..)
+            | WorldEvent::Peer(incarnation, ..) => other.incarnation == *incarnation,
+            WorldEvent::Restart(number) => other.number == *number,
+            WorldEvent::ClientStep(_) | WorldEvent::Question(..) | WorldEvent::Dial => false,
         };
         if concerns_other {
-            self.turn();
+            self.switch_machine();
         }
     }
 
     /// Whether both brokers of a pair are active, so that clients may connect to either.
     pub(super) fn both_serve(&self) -> bool {
         let other = self.other.as_ref();
-        self.machine.open && other.is_some_and(|other| other.open && !other.sends_away())
+        self.machine.open
+            && other.is_some_and(|other| other.open && !other.may_disconnect_clients())
     }
 
     /// In a split brain, makes the machine of this link the current one, or a random one if there is no link.
-    pub(super) fn face(&mut self, link: Option<LinkId>) {
+    pub(super) fn select_machine_of(&mut self, link: Option<LinkId>) {
         if !self.both_serve() {
             return;
         }
         let number = self.machine.number;
         let link = link.and_then(|link| self.links.get(&link));
         if link.map_or_else(|| self.random.chance(50), |link| link.machine != number) {
-            self.turn();
+            self.switch_machine();
         }
     }
 
     /// Makes the active machine the current one.
-    pub(super) fn face_clients(&mut self) {
+    pub(super) fn select_active_machine(&mut self) {
         if !self.machine.open && self.other.as_ref().is_some_and(|other| other.open) {
-            self.turn();
+            self.switch_machine();
         }
     }
 

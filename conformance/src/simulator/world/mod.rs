@@ -7,18 +7,18 @@
 mod amqp;
 mod arbiter;
 mod core;
+mod fault_injection;
 mod loss;
 mod machine;
-mod mishap;
 mod mqtt;
 mod pages;
 mod peers;
 mod process;
+mod run;
 mod stomp;
-mod story;
 
 pub use machine::PAIRS;
-pub use story::{Failure, Options, Report, replay_command, run};
+pub use run::{Failure, Options, Report, replay_command, run};
 
 use std::collections::BTreeMap;
 
@@ -27,7 +27,7 @@ use self::arbiter::{Arbiter, Step};
 use self::core::Core;
 use self::machine::{Machine, pair_of};
 use self::mqtt::Mqtt;
-use self::peers::Wire;
+use self::peers::PeerNetwork;
 use bytes::Bytes;
 use hind_ha::arbiter::Answer;
 use hind_ha::arbiter::voter::{Ask, Reply};
@@ -36,16 +36,17 @@ use hind_model::id::ConnectionId;
 use hind_model::time::Instant;
 
 use super::check::Violation;
-use super::client::{Client, Scene};
 use super::clock;
+use super::context::Context;
 use super::counters::Counters;
 use super::disk::{Crash, Disk};
 use super::limits::Limits;
 use super::model::{ConnectionNumber, Model};
 use super::network::{Direction, Link, LinkId};
-use super::node::Speaks;
+use super::node::Protocol;
 use super::plan::Plan;
 use super::random::Random;
+use super::stomp::Client;
 use super::trace::Trace;
 
 /// The number of STOMP clients with a workload.
@@ -55,9 +56,9 @@ const TIME_MAX: u64 = 3_600_000_000_000;
 
 /// A scheduled event of the simulation.
 #[derive(Debug)]
-enum Happening {
+enum WorldEvent {
     /// A client takes its next step.
-    Act(usize),
+    ClientStep(usize),
     /// A client's link reaches the broker.
     Accept(LinkId),
     /// Bytes reach an end of a link.
@@ -108,7 +109,7 @@ enum Phase {
 struct World {
     now: u64,
     sequence: u64,
-    events: BTreeMap<(u64, u64), Happening>,
+    events: BTreeMap<(u64, u64), WorldEvent>,
     random: Random,
     plan: Plan,
     loses_directories: bool,
@@ -127,7 +128,7 @@ struct World {
     /// The other machine of a pair.
     other: Option<Box<Machine>>,
     /// The network between the two.
-    wire: Wire,
+    peer_network: PeerNetwork,
     /// Their arbiter, if they use one.
     arbiter: Arbiter,
     /// The machine that served clients last, if its process is still running.
@@ -159,12 +160,12 @@ impl World {
         if loss::loses_files(options.seed) {
             plan.add_losses(&mut random);
         }
-        let (mut pace, mut wire) = (1, Wire::default());
+        let (mut pace, mut peer_network) = (1, PeerNetwork::default());
         let other = isolation.map(|isolation| {
-            wire.isolation = isolation;
+            peer_network.isolation = isolation;
             plan.add_cuts(&mut random);
             pace = random.pick(&[5, 30, 120]);
-            wire.failback = random.chance(50);
+            peer_network.failback = random.chance(50);
             let mut disk = Disk::new(super::settings::SEGMENT, random.fork());
             disk.planted = options.planted;
             Machine::new(1, disk)
@@ -187,7 +188,7 @@ impl World {
             last_link: 0,
             machine: Machine::new(0, disk),
             other,
-            wire,
+            peer_network,
             arbiter: Arbiter::of(options.seed),
             serving: None,
             incarnations: 0,
@@ -204,13 +205,13 @@ impl World {
     }
 
     /// Schedules an event `after` nanoseconds from now.
-    fn later(&mut self, after: u64, happening: Happening) {
-        self.at(self.now + after, happening);
+    fn later(&mut self, after: u64, event: WorldEvent) {
+        self.at(self.now + after, event);
     }
 
-    fn at(&mut self, time: u64, happening: Happening) {
+    fn at(&mut self, time: u64, event: WorldEvent) {
         self.sequence += 1;
-        self.events.insert((time, self.sequence), happening);
+        self.events.insert((time, self.sequence), event);
     }
 
     /// A client dials a broker: the link on which it will be accepted.
@@ -220,13 +221,13 @@ impl World {
         let mut link = Link::new((client, to), connection, self.now, &mut self.random);
         let arrival = link.arrival(Direction::Up, self.now, &mut self.random);
         self.links.insert(id, link);
-        self.at(arrival, Happening::Accept(id));
+        self.at(arrival, WorldEvent::Accept(id));
         id
     }
 
     /// Runs the next event.
     fn step(&mut self) -> Result<(), Violation> {
-        let Some(((time, _), happening)) = self.events.pop_first() else {
+        let Some(((time, _), event)) = self.events.pop_first() else {
             return Err(Violation::new(
                 "liveness",
                 "nothing happens any more".to_owned(),
@@ -240,69 +241,69 @@ impl World {
             ));
         }
         self.now = time;
-        self.bring_on(&happening);
+        self.select_machine(&event);
         if let Some(waiting) = &mut self.machine.suspended
-            && concerns_process(&happening)
+            && concerns_process(&event)
         {
-            waiting.push_back(happening);
+            waiting.push_back(event);
         } else {
-            self.happen(happening)?;
+            self.handle(event)?;
         }
-        self.face_clients();
+        self.select_active_machine();
         Ok(())
     }
 
-    fn happen(&mut self, happening: Happening) -> Result<(), Violation> {
-        match happening {
-            Happening::Act(client) => self.act(client),
-            Happening::Accept(link) => self.accept(link),
-            Happening::Arrive(link, Direction::Up, bytes) => self.arrive_up(link, &bytes),
-            Happening::Arrive(link, Direction::Down, bytes) => self.arrive_down(link, &bytes),
-            Happening::Closed(link, Direction::Up) => self.closed_up(link),
-            Happening::Closed(link, Direction::Down) => self.closed_down(link),
-            Happening::Disk(incarnation) => self.disk_finished(incarnation, Disk::finish),
-            Happening::Bulk(incarnation) => self.disk_finished(incarnation, Disk::finish_bulk),
-            Happening::Wake(incarnation) => self.woken(incarnation),
-            Happening::Crash(incarnation, crash) => {
+    fn handle(&mut self, event: WorldEvent) -> Result<(), Violation> {
+        match event {
+            WorldEvent::ClientStep(client) => self.act(client),
+            WorldEvent::Accept(link) => self.accept(link),
+            WorldEvent::Arrive(link, Direction::Up, bytes) => self.arrive_up(link, &bytes),
+            WorldEvent::Arrive(link, Direction::Down, bytes) => self.arrive_down(link, &bytes),
+            WorldEvent::Closed(link, Direction::Up) => self.closed_up(link),
+            WorldEvent::Closed(link, Direction::Down) => self.closed_down(link),
+            WorldEvent::Disk(incarnation) => self.disk_finished(incarnation, Disk::finish),
+            WorldEvent::Bulk(incarnation) => self.disk_finished(incarnation, Disk::finish_bulk),
+            WorldEvent::Wake(incarnation) => self.woken(incarnation),
+            WorldEvent::Crash(incarnation, crash) => {
                 if incarnation == self.machine.incarnation && self.machine.process.is_some() {
                     self.crash(crash);
                 }
                 Ok(())
             }
-            Happening::Restart(_) => self.start(),
-            Happening::Resume(incarnation) => self.resume(incarnation),
-            Happening::Room(incarnation) => self.room_again(incarnation),
-            Happening::Peer(incarnation, link, event)
+            WorldEvent::Restart(_) => self.start(),
+            WorldEvent::Resume(incarnation) => self.resume(incarnation),
+            WorldEvent::Room(incarnation) => self.free_disk(incarnation),
+            WorldEvent::Peer(incarnation, link, event)
                 if incarnation == self.machine.incarnation =>
             {
                 self.peer(link, *event)
             }
-            Happening::Peer(..) => Ok(()),
-            Happening::Question(step) => {
+            WorldEvent::Peer(..) => Ok(()),
+            WorldEvent::Question(step) => {
                 self.arbitrate(*step);
                 Ok(())
             }
-            Happening::Reply(incarnation, step) if incarnation == self.machine.incarnation => {
+            WorldEvent::Reply(incarnation, step) if incarnation == self.machine.incarnation => {
                 self.voted(*step)
             }
-            Happening::Reply(..) => Ok(()),
-            Happening::Answer(incarnation, at, answer)
+            WorldEvent::Reply(..) => Ok(()),
+            WorldEvent::Answer(incarnation, at, answer)
                 if incarnation == self.machine.incarnation =>
             {
                 self.arbitrated(at, *answer)
             }
-            Happening::Answer(..) => Ok(()),
-            Happening::Dial => self.look_around(),
+            WorldEvent::Answer(..) => Ok(()),
+            WorldEvent::Dial => self.connect_peers(),
         }
     }
 
-    fn scene(&mut self) -> Scene<'_> {
-        Scene {
+    fn cx(&mut self) -> Context<'_> {
+        Context {
             now: self.now,
             model: &mut self.model,
             random: &mut self.random,
             counters: &mut self.counters,
-            ending: self.machine.sends_away(),
+            ending: self.machine.may_disconnect_clients(),
             trace: &mut self.trace,
         }
     }
@@ -313,28 +314,28 @@ impl World {
             return;
         };
         for (at, chunk) in link.carry(way, bytes, self.now, &mut self.random) {
-            self.at(at, Happening::Arrive(id, way, chunk));
+            self.at(at, WorldEvent::Arrive(id, way, chunk));
         }
     }
 
     /// Runs one step of a client.
     fn act(&mut self, client: usize) -> Result<(), Violation> {
-        match who(client) {
-            (Speaks::Stomp, number) => self.stomp_act(number),
-            (Speaks::Mqtt, number) => self.mqtt_act(number),
-            (Speaks::Core, number) => {
+        match protocol_of(client) {
+            (Protocol::Stomp, number) => self.stomp_act(number),
+            (Protocol::Mqtt, number) => self.mqtt_act(number),
+            (Protocol::Core, number) => {
                 self.core_act(number);
                 Ok(())
             }
-            (Speaks::Amqp, number) => self.amqp_act(number),
+            (Protocol::Amqp, number) => self.amqp_act(number),
         }
     }
 
     /// Counts a client operation, and injects the faults that are due by then.
     fn operate(&mut self) -> Result<(), Violation> {
         self.operations += 1;
-        while let Some(mishap) = self.plan.next(self.operations) {
-            self.mishap(mishap)?;
+        while let Some(planned) = self.plan.next(self.operations) {
+            self.inject_fault(planned)?;
         }
         Ok(())
     }
@@ -343,11 +344,11 @@ impl World {
         let Some(link) = self.links.get(&id).filter(|link| !link.is_cut()) else {
             return Ok(());
         };
-        match who(link.client) {
-            (Speaks::Stomp, number) => self.stomp_arrive(number, bytes),
-            (Speaks::Mqtt, number) => self.mqtt_arrive(number, bytes),
-            (Speaks::Core, number) => self.core_arrive(number, bytes),
-            (Speaks::Amqp, number) => self.amqp_arrive(number, bytes),
+        match protocol_of(link.client) {
+            (Protocol::Stomp, number) => self.stomp_arrive(number, bytes),
+            (Protocol::Mqtt, number) => self.mqtt_arrive(number, bytes),
+            (Protocol::Core, number) => self.core_arrive(number, bytes),
+            (Protocol::Amqp, number) => self.amqp_arrive(number, bytes),
         }
     }
 
@@ -356,11 +357,11 @@ impl World {
         let Some(link) = self.links.get(&id) else {
             return Ok(());
         };
-        match who(link.client) {
-            (Speaks::Stomp, number) => self.stomp_closed(number, id, link.is_cut()),
-            (Speaks::Mqtt, number) => self.mqtt_closed(number, id, link.end()),
-            (Speaks::Core, number) => self.core_closed(number, id, link.is_cut()),
-            (Speaks::Amqp, number) => self.amqp_closed(number, id, link.end()),
+        match protocol_of(link.client) {
+            (Protocol::Stomp, number) => self.stomp_closed(number, id, link.is_cut()),
+            (Protocol::Mqtt, number) => self.mqtt_closed(number, id, link.end()),
+            (Protocol::Core, number) => self.core_closed(number, id, link.is_cut()),
+            (Protocol::Amqp, number) => self.amqp_closed(number, id, link.end()),
         }
     }
 
@@ -368,7 +369,7 @@ impl World {
     fn cut(&mut self, id: LinkId) {
         if let Some(link) = self.links.get_mut(&id) {
             link.cut();
-            if !self.core.goes_on(link) {
+            if !self.core.reattaches(link) {
                 self.model.ended(link.connection, false);
             }
         }
@@ -380,40 +381,40 @@ impl World {
         self.forget_unread(id);
         for way in [Direction::Up, Direction::Down] {
             let after = self.random.between(10_000, 1_000_000);
-            self.later(after, Happening::Closed(id, way));
+            self.later(after, WorldEvent::Closed(id, way));
         }
     }
 }
 
 /// Whether this is something a suspended process would have to deal with.
-fn concerns_process(happening: &Happening) -> bool {
+fn concerns_process(event: &WorldEvent) -> bool {
     matches!(
-        happening,
-        Happening::Accept(_)
-            | Happening::Arrive(_, Direction::Up, _)
-            | Happening::Closed(_, Direction::Up)
-            | Happening::Peer(..)
-            | Happening::Answer(..)
-            | Happening::Reply(..)
-            | Happening::Disk(_)
-            | Happening::Bulk(_)
-            | Happening::Wake(_)
-            | Happening::Room(_)
+        event,
+        WorldEvent::Accept(_)
+            | WorldEvent::Arrive(_, Direction::Up, _)
+            | WorldEvent::Closed(_, Direction::Up)
+            | WorldEvent::Peer(..)
+            | WorldEvent::Answer(..)
+            | WorldEvent::Reply(..)
+            | WorldEvent::Disk(_)
+            | WorldEvent::Bulk(_)
+            | WorldEvent::Wake(_)
+            | WorldEvent::Room(_)
     )
 }
 
 /// A client's protocol, and its index among the clients of that protocol.
-fn who(client: usize) -> (Speaks, usize) {
+fn protocol_of(client: usize) -> (Protocol, usize) {
     let behind_others = [
-        (amqp::FIRST, Speaks::Amqp),
-        (core::FIRST, Speaks::Core),
-        (mqtt::FIRST, Speaks::Mqtt),
+        (amqp::FIRST, Protocol::Amqp),
+        (core::FIRST, Protocol::Core),
+        (mqtt::FIRST, Protocol::Mqtt),
     ];
     let found = behind_others
         .into_iter()
         .find(|(first, _)| client >= *first);
-    found.map_or((Speaks::Stomp, client), |(first, speaks)| {
-        (speaks, client - first)
+    found.map_or((Protocol::Stomp, client), |(first, protocol)| {
+        (protocol, client - first)
     })
 }
 

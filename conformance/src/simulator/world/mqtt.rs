@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Connects the MQTT clients to the world's event loop and network.
 
-use super::{CLIENTS, Happening, Phase, World};
+use super::{CLIENTS, Phase, World, WorldEvent};
 use crate::simulator::amqp;
 use crate::simulator::check::Violation;
-use crate::simulator::client::Scene;
+use crate::simulator::context::Context;
 use crate::simulator::core;
 use crate::simulator::mqtt::client::{Client, ClientOutput, Stage};
-use crate::simulator::mqtt::{self, Book, SECOND, workload};
+use crate::simulator::mqtt::{self, MqttModel, SECOND, workload};
 use crate::simulator::network::{Direction, End, LinkId};
 
 /// The world's number for the first MQTT client.
@@ -17,9 +17,9 @@ pub(super) const FIRST: usize = CLIENTS + 1;
 #[derive(Debug, Default)]
 pub(super) struct Mqtt {
     clients: Vec<Client>,
-    pub book: Book,
+    pub mqtt_model: MqttModel,
     /// The clients must end their sessions when they leave.
-    farewell: bool,
+    ends_sessions: bool,
 }
 
 impl Mqtt {
@@ -48,15 +48,16 @@ impl Mqtt {
 
     /// Whether all clients have disconnected and, if required, ended their sessions.
     pub fn have_left(&self) -> bool {
-        let left =
-            |client: &Client| client.stage == Stage::Away && (!self.farewell || client.has_ended());
+        let left = |client: &Client| {
+            client.stage == Stage::Away && (!self.ends_sessions || client.has_ended())
+        };
         self.clients.iter().all(left)
     }
 
     /// Whether every client that may have a session has resumed it and is idle.
     pub fn is_settled(&self) -> bool {
         let settled = |client: &Client| match client.stage {
-            Stage::Away => !client.known.possible && !client.is_judge(),
+            Stage::Away => !client.known.possible && !client.checks_retained(),
             Stage::Connected => client.is_settled(),
             _ => false,
         };
@@ -69,12 +70,12 @@ impl World {
     fn with_mqtt<R>(
         &mut self,
         number: usize,
-        act: impl FnOnce(&mut Client, &mut Book, &mut Scene<'_>) -> R,
+        act: impl FnOnce(&mut Client, &mut MqttModel, &mut Context<'_>) -> R,
     ) -> R {
         let mut client = std::mem::replace(&mut self.mqtt.clients[number], Client::new(number));
-        let mut book = std::mem::take(&mut self.mqtt.book);
-        let result = act(&mut client, &mut book, &mut self.scene());
-        self.mqtt.book = book;
+        let mut mqtt_model = std::mem::take(&mut self.mqtt.mqtt_model);
+        let result = act(&mut client, &mut mqtt_model, &mut self.cx());
+        self.mqtt.mqtt_model = mqtt_model;
         self.mqtt.clients[number] = client;
         result
     }
@@ -87,42 +88,42 @@ impl World {
             Phase::Leave | Phase::Drain => 1,
         };
         let pause = self.random.between(20_000, 400_000) * slow;
-        self.later(pause, Happening::Act(FIRST + number));
+        self.later(pause, WorldEvent::ClientStep(FIRST + number));
         let phase = self.phase;
         let stage = self.mqtt.clients[number].stage;
         match stage {
-            Stage::Away if self.machine.open && self.mqtt_wants_in(number) => {
+            Stage::Away if self.machine.open && self.mqtt_wants_to_connect(number) => {
                 self.mqtt_connect(number)
             }
             Stage::Connected => {
-                let farewell = self.mqtt.farewell;
-                let said = self.with_mqtt(number, |client, book, scene| {
-                    book.observe(scene.model);
-                    say(phase, farewell, client, book, scene)
+                let ends_sessions = self.mqtt.ends_sessions;
+                let output = self.with_mqtt(number, |client, mqtt_model, cx| {
+                    mqtt_model.observe(cx.model);
+                    next_output(phase, ends_sessions, client, mqtt_model, cx)
                 });
-                self.mqtt_says(number, said);
+                self.mqtt_send(number, output);
             }
             _ => {}
         }
         Ok(())
     }
 
-    fn mqtt_says(&mut self, number: usize, said: ClientOutput) {
+    fn mqtt_send(&mut self, number: usize, output: ClientOutput) {
         let Some(link) = self.mqtt.clients[number].link else {
             return;
         };
-        if !said.bytes.is_empty() {
-            self.mqtt.clients[number].spoke = self.now;
-            let (kind, length) = (said.bytes[0] >> 4, said.bytes.len());
-            let id = said.bytes.get(2..4).unwrap_or_default();
+        if !output.bytes.is_empty() {
+            self.mqtt.clients[number].last_sent = self.now;
+            let (kind, length) = (output.bytes[0] >> 4, output.bytes.len());
+            let id = output.bytes.get(2..4).unwrap_or_default();
             self.trace.line(
                 self.now,
                 format_args!("mq{number}"),
                 format_args!("> type {kind}, {length} bytes, {id:?}"),
             );
-            self.carry(link, Direction::Up, said.bytes.into());
+            self.carry(link, Direction::Up, output.bytes.into());
         }
-        if said.breaks {
+        if output.breaks {
             self.trace.line(
                 self.now,
                 format_args!("mq{number}"),
@@ -132,14 +133,14 @@ impl World {
         }
     }
 
-    fn mqtt_wants_in(&mut self, number: usize) -> bool {
+    fn mqtt_wants_to_connect(&mut self, number: usize) -> bool {
         let client = &self.mqtt.clients[number];
         let (possible, ended) = (client.known.possible, client.has_ended());
-        let judges = client.is_judge();
+        let judges = client.checks_retained();
         match self.phase {
             Phase::Work => !judges && self.random.chance(30),
             Phase::Listen => !judges && self.random.chance(2),
-            Phase::Leave => self.mqtt.farewell && !ended,
+            Phase::Leave => self.mqtt.ends_sessions && !ended,
             Phase::Drain => possible || judges,
         }
     }
@@ -148,15 +149,18 @@ impl World {
         let connection = self.model.connected();
         let id = self.new_link(FIRST + number, self.machine.number, connection);
         let phase = self.phase;
-        let bytes = self.with_mqtt(number, |client, book, scene| {
+        let bytes = self.with_mqtt(number, |client, mqtt_model, cx| {
             let session = match phase {
                 Phase::Leave => (true, 0),
-                Phase::Drain => (client.is_judge(), if client.is_judge() { 0 } else { 100 }),
-                Phase::Work | Phase::Listen => workload::session(client, scene),
+                Phase::Drain => (
+                    client.checks_retained(),
+                    if client.checks_retained() { 0 } else { 100 },
+                ),
+                Phase::Work | Phase::Listen => workload::session(client, cx),
             };
             let works = matches!(phase, Phase::Work | Phase::Listen);
-            let with_will = works && scene.random.chance(50);
-            client.connect((id, connection), session, with_will, book, scene)
+            let with_will = works && cx.random.chance(50);
+            client.connect((id, connection), session, with_will, mqtt_model, cx)
         });
         let known = self.mqtt.clients[number].known;
         let asks = self.mqtt.clients[number].asks();
@@ -170,10 +174,10 @@ impl World {
 
     /// Bytes of the broker arrive at a client.
     pub(super) fn mqtt_arrive(&mut self, number: usize, bytes: &[u8]) -> Result<(), Violation> {
-        let bytes = self.with_mqtt(number, |client, book, scene| {
-            client.receive(bytes, book, scene)
+        let bytes = self.with_mqtt(number, |client, mqtt_model, cx| {
+            client.receive(bytes, mqtt_model, cx)
         })?;
-        self.mqtt_says(
+        self.mqtt_send(
             number,
             ClientOutput {
                 bytes,
@@ -195,7 +199,8 @@ impl World {
             return Ok(());
         }
         let unasked = matches!(client.stage, Stage::Connected | Stage::Connecting);
-        if unasked && end != End::Cut && self.machine.open && !self.machine.sends_away() {
+        if unasked && end != End::Cut && self.machine.open && !self.machine.may_disconnect_clients()
+        {
             let what = format!("mq{number} was cut off without a word");
             return Err(Violation::new("mqtt", what));
         }
@@ -204,23 +209,23 @@ impl World {
             format_args!("mq{number}"),
             format_args!("link ended"),
         );
-        self.with_mqtt(number, |client, book, scene| {
-            client.disconnected(end, book, scene);
+        self.with_mqtt(number, |client, mqtt_model, cx| {
+            client.disconnected(end, mqtt_model, cx);
         });
         Ok(())
     }
 
     /// Checks after the drain that all required messages have arrived, and that each topic retains its last
     /// acknowledged message.
-    pub(super) fn mqtt_judge(&mut self) -> Result<(), Violation> {
+    pub(super) fn check_mqtt(&mut self) -> Result<(), Violation> {
         if self.mqtt.len() == 0 {
             return Ok(());
         }
-        let book = &mut self.mqtt.book;
-        book.observe(&self.model);
-        book.at_rest(&self.model, self.now, &mut self.counters)?;
+        let mqtt_model = &mut self.mqtt.mqtt_model;
+        mqtt_model.observe(&self.model);
+        mqtt_model.at_rest(&self.model, self.now, &mut self.counters)?;
         for topic in 0..mqtt::CLIENTS {
-            let possible = book.retained.possible(topic, &self.model.messages);
+            let possible = mqtt_model.retained.possible(topic, &self.model.messages);
             let name = format!("home/{topic}");
             let judge = &self.mqtt.clients[mqtt::CLIENTS];
             let found = judge.found.iter().rfind(|(on, _)| *on == name);
@@ -235,28 +240,28 @@ impl World {
             }
         }
         self.mqtt.clients[mqtt::CLIENTS].found.clear();
-        self.mqtt.farewell = true;
+        self.mqtt.ends_sessions = true;
         Ok(())
     }
 }
 
-fn say(
+fn next_output(
     phase: Phase,
-    farewell: bool,
+    ends_sessions: bool,
     client: &mut Client,
-    book: &mut Book,
-    scene: &mut Scene<'_>,
+    mqtt_model: &mut MqttModel,
+    cx: &mut Context<'_>,
 ) -> ClientOutput {
-    let is_quiet = scene.now > client.spoke + SECOND / 4;
+    let is_quiet = cx.now > client.last_sent + SECOND / 4;
     let bytes = match phase {
         // Beside a pair clients are slow.
-        Phase::Work if is_quiet => client.ping(scene),
-        Phase::Work => return workload::step(client, book, scene),
-        Phase::Listen if scene.random.chance(60) => return workload::step(client, book, scene),
+        Phase::Work if is_quiet => client.ping(cx),
+        Phase::Work => return workload::step(client, mqtt_model, cx),
+        Phase::Listen if cx.random.chance(60) => return workload::step(client, mqtt_model, cx),
         Phase::Listen if !is_quiet => Vec::new(),
-        Phase::Listen => client.ping(scene),
-        Phase::Drain => workload::drain(client, book, scene),
-        Phase::Leave => client.leave(false, farewell, scene),
+        Phase::Listen => client.ping(cx),
+        Phase::Drain => workload::drain(client, mqtt_model, cx),
+        Phase::Leave => client.leave(false, ends_sessions, cx),
     };
     ClientOutput {
         bytes,

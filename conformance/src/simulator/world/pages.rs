@@ -114,7 +114,7 @@ impl World {
                 let uid = entry.decode(&mut addresses).and_then(|it| uid(&it.message));
                 if let Some(uid) = uid {
                     self.model.damaged(uid, address.as_deref());
-                    self.mqtt.book.damaged(uid);
+                    self.mqtt.mqtt_model.damaged(uid);
                 }
             }
         }
@@ -123,9 +123,9 @@ impl World {
 
 /// The id of a message: STOMP clients put it in a property, MQTT clients in the body.
 fn uid(message: &hind_model::message::Message) -> Option<Uid> {
-    let said = message.carries("uid");
-    match (said, &message.body) {
-        (Some(said), _) => said.to_text().parse().ok().map(Uid),
+    let property = message.carries("uid");
+    match (property, &message.body) {
+        (Some(property), _) => property.to_text().parse().ok().map(Uid),
         (None, Body::Inline(body)) => Message::read_uid(body),
         (None, Body::Large(_)) => None,
     }

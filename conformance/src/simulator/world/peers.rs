@@ -10,17 +10,17 @@ use hind_ha::peer::{LinkId, Loss, Message, PeerEvent, PeerRequest};
 use hind_ha::policy::{ArbiterLoss, IsolationPolicy, MergePolicy};
 
 use super::machine::Machine;
-use super::{Happening, World, clocks};
+use super::{World, WorldEvent, clocks};
 use crate::simulator::check::Violation;
 use crate::simulator::clock::MILLISECOND;
 use crate::simulator::disk::Crash;
 
 /// The timeout for probing an address.
-const PATIENCE: u64 = 500 * MILLISECOND;
+const PROBE_TIMEOUT: u64 = 500 * MILLISECOND;
 
 /// The network between the machines of a pair, and the pair's HA options.
 #[derive(Debug)]
-pub(super) struct Wire {
+pub(super) struct PeerNetwork {
     /// The backup hands back to the primary when that has returned.
     pub failback: bool,
     /// `None`: they ask an arbiter.
@@ -35,7 +35,7 @@ pub(super) struct Wire {
     last: [[u64; 2]; 2],
 }
 
-impl Default for Wire {
+impl Default for PeerNetwork {
     fn default() -> Self {
         Self {
             failback: false,
@@ -50,7 +50,7 @@ impl Default for Wire {
 }
 
 /// The HA settings of one broker of a pair.
-pub(super) fn settings(number: usize, wire: &Wire) -> PairSettings {
+pub(super) fn settings(number: usize, peer_network: &PeerNetwork) -> PairSettings {
     let address = |number: usize| Arc::from(format!("machine{number}:61616"));
     PairSettings {
         primary: number == 0,
@@ -58,9 +58,9 @@ pub(super) fn settings(number: usize, wire: &Wire) -> PairSettings {
         group: Arc::from(""),
         address: address(number),
         peer_address: Some(address(1 - number)),
-        allow_failback: wire.failback,
+        allow_failback: peer_network.failback,
         saved_max: Some(2),
-        isolation: wire.isolation,
+        isolation: peer_network.isolation,
         arbiter_loss: ArbiterLoss::Stop,
         merge: MergePolicy::Auto,
     }
@@ -68,38 +68,41 @@ pub(super) fn settings(number: usize, wire: &Wire) -> PairSettings {
 
 impl World {
     /// Periodically connects the pair, and offers it other voter sets.
-    pub(super) fn look_around(&mut self) -> Result<(), Violation> {
+    pub(super) fn connect_peers(&mut self) -> Result<(), Violation> {
         self.dial();
         self.propose()
     }
 
     fn dial(&mut self) {
         let after = self.random.between(50 * MILLISECOND, 150 * MILLISECOND);
-        self.later(after, Happening::Dial);
+        self.later(after, WorldEvent::Dial);
         let Some(other) = &self.other else { return };
         let answers = |machine: &Machine| machine.process.is_some() && machine.suspended.is_none();
         let both = answers(&self.machine) && answers(other);
-        if !both || self.wire.link.is_some() || self.is_cut() {
+        if !both || self.peer_network.link.is_some() || self.is_cut() {
             return;
         }
-        self.wire.links += 1;
-        let link = LinkId(self.wire.links);
-        self.wire.link = Some(link);
+        self.peer_network.links += 1;
+        let link = LinkId(self.peer_network.links);
+        self.peer_network.link = Some(link);
         self.counters.hit("pair.link");
         self.trace
             .line(self.now, format_args!("wire"), format_args!("{link:?}"));
         for _ in 0..2 {
-            self.tell_other(link, PeerEvent::Opened);
-            self.turn();
+            self.send_to_peer(link, PeerEvent::Opened);
+            self.switch_machine();
         }
     }
 
     fn is_cut(&self) -> bool {
-        self.wire.held_until.iter().any(|until| *until > self.now)
+        self.peer_network
+            .held_until
+            .iter()
+            .any(|until| *until > self.now)
     }
 
     /// Sends an event from the current machine to the other one.
-    fn tell_other(&mut self, link: LinkId, event: PeerEvent) {
+    fn send_to_peer(&mut self, link: LinkId, event: PeerEvent) {
         let Some(other) = &self.other else { return };
         let from = self.machine.number;
         let is_beat = matches!(
@@ -110,27 +113,27 @@ impl World {
             self.trace.line(
                 self.now,
                 format_args!("node{from}"),
-                format_args!("{}", said(&event)),
+                format_args!("{}", summary(&event)),
             );
         }
         let incarnation = other.incarnation;
         let delay = self.random.between(5_000, 200_000);
         let at = (self.now + delay)
-            .max(self.wire.held_until[from] + delay)
-            .max(self.wire.last[from][usize::from(is_beat)]);
-        self.wire.last[from][usize::from(is_beat)] = at;
-        self.at(at, Happening::Peer(incarnation, link, Box::new(event)));
+            .max(self.peer_network.held_until[from] + delay)
+            .max(self.peer_network.last[from][usize::from(is_beat)]);
+        self.peer_network.last[from][usize::from(is_beat)] = at;
+        self.at(at, WorldEvent::Peer(incarnation, link, Box::new(event)));
     }
 
     /// Executes a request of the current process concerning its peer.
     pub(super) fn ask_peer(&mut self, request: PeerRequest) {
         match request {
-            PeerRequest::Say(link, message) if self.wire.link == Some(link) => {
-                self.tell_other(link, PeerEvent::Said(message));
+            PeerRequest::Say(link, message) if self.peer_network.link == Some(link) => {
+                self.send_to_peer(link, PeerEvent::Said(message));
             }
-            PeerRequest::HangUp(link) if self.wire.link == Some(link) => {
-                self.wire.link = None;
-                self.tell_other(link, PeerEvent::Lost(Loss::Closed));
+            PeerRequest::HangUp(link) if self.peer_network.link == Some(link) => {
+                self.peer_network.link = None;
+                self.send_to_peer(link, PeerEvent::Lost(Loss::Closed));
             }
             PeerRequest::Say(..) | PeerRequest::HangUp(_) => {}
             PeerRequest::Probe(link, _) => self.probe(link),
@@ -145,12 +148,12 @@ impl World {
         let refused = answers && other.process.is_none();
         let after = match answers {
             true => self.random.between(10_000, 400_000),
-            false => PATIENCE,
+            false => PROBE_TIMEOUT,
         };
         let event = Box::new(PeerEvent::Probed { refused });
         self.later(
             after,
-            Happening::Peer(self.machine.incarnation, link, event),
+            WorldEvent::Peer(self.machine.incarnation, link, event),
         );
     }
 
@@ -159,11 +162,11 @@ impl World {
         if self.other.is_none() {
             return;
         }
-        let link = self.wire.link.take();
+        let link = self.peer_network.link.take();
         match crash {
             Crash::Kill => {
                 if let Some(link) = link {
-                    self.tell_other(link, PeerEvent::Lost(Loss::Closed));
+                    self.send_to_peer(link, PeerEvent::Lost(Loss::Closed));
                 }
             }
             Crash::PowerLoss => self.machine.answers_from = self.now + back_after / 2,
@@ -175,24 +178,24 @@ impl World {
         let now = clocks(self);
         match &mut self.machine.process {
             Some(process) => {
-                process.tell(now, Input::Peer(link, event));
-                self.carry_out()
+                process.input(now, Input::Peer(link, event));
+                self.execute_actions()
             }
             None => Ok(()),
         }
     }
 
     /// Nothing gets through for a while, one way or both.
-    pub(super) fn sever(&mut self) {
-        let asks = self.wire.isolation.is_none() || self.arbiter.is_cluster;
+    pub(super) fn partition(&mut self) {
+        let asks = self.peer_network.isolation.is_none() || self.arbiter.is_cluster;
         if asks && self.random.chance(50) {
-            return self.trouble_arbiter();
+            return self.inject_arbiter_fault();
         }
         let until = self.now + self.random.between(5, 6_000) * MILLISECOND;
         let ways = self
             .random
             .pick(&[[true, true], [true, false], [false, true]]);
-        for (held, is_held) in self.wire.held_until.iter_mut().zip(ways) {
+        for (held, is_held) in self.peer_network.held_until.iter_mut().zip(ways) {
             if is_held {
                 *held = until;
             }
@@ -201,15 +204,15 @@ impl World {
     }
 
     /// Counts, traces and checks an HA event of the current process.
-    pub(super) fn turning(&mut self, turning: &HaEvent) -> Result<(), Violation> {
-        self.machine.hands_over = match turning {
+    pub(super) fn on_ha_event(&mut self, event: &HaEvent) -> Result<(), Violation> {
+        self.machine.hands_over = match event {
             HaEvent::HandsOver => true,
             HaEvent::ReplicaLost { .. } => false,
             _ => self.machine.hands_over,
         };
-        // Clients are told to go.
-        self.machine.ending |= matches!(turning, HaEvent::GivesWay { .. } | HaEvent::MayNotServe);
-        self.counters.hit(match turning {
+        // The broker disconnects its clients.
+        self.machine.ending |= matches!(event, HaEvent::GivesWay { .. } | HaEvent::MayNotServe);
+        self.counters.hit(match event {
             HaEvent::InSync => "pair.in_sync",
             HaEvent::ReplicaLost { .. } => "pair.replica_lost",
             HaEvent::ServesAlone { .. } => "pair.serves_alone",
@@ -227,9 +230,9 @@ impl World {
         self.trace.line(
             self.now,
             format_args!("node{number}"),
-            format_args!("{turning:?}"),
+            format_args!("{event:?}"),
         );
-        match turning {
+        match event {
             HaEvent::Integrity(event) => self.integrity(event),
             _ => Ok(()),
         }
@@ -237,7 +240,7 @@ impl World {
 }
 
 /// A summary of a peer event, for the trace.
-fn said(event: &PeerEvent) -> impl fmt::Display + '_ {
+fn summary(event: &PeerEvent) -> impl fmt::Display + '_ {
     fmt::from_fn(move |f| match event {
         PeerEvent::Said(Message::Records(records)) => {
             write!(

@@ -6,7 +6,7 @@ use hind_engine::storage::request::{Completion, PageCompletion};
 use hind_ha::input::DiskUsage;
 use hind_ha::policy::IsolationPolicy;
 
-use super::{Happening, World, clocks, connection_id, peers, who};
+use super::{World, WorldEvent, clocks, connection_id, peers, protocol_of};
 use crate::simulator::check::{self, Violation};
 use crate::simulator::disk::bulk::Name;
 use crate::simulator::disk::fault::Fault;
@@ -14,16 +14,16 @@ use crate::simulator::disk::{Crash, Disk, journal};
 use crate::simulator::limits::Limits;
 use crate::simulator::model::ConnectionNumber;
 use crate::simulator::network::{Direction, LinkId};
-use crate::simulator::node::{Deed, Process, Speaks};
+use crate::simulator::node::{HostAction, Process, Protocol};
 use crate::simulator::planted::Planted;
 
 /// A disk usage within the broker's limit.
-pub(super) const ROOMY: DiskUsage = DiskUsage {
+pub(super) const DISK_FREE: DiskUsage = DiskUsage {
     total: 1_000_000,
     free: 600_000,
 };
 /// A disk usage above the broker's limit.
-pub(super) const CROWDED: DiskUsage = DiskUsage {
+pub(super) const DISK_NEARLY_FULL: DiskUsage = DiskUsage {
     total: 1_000_000,
     free: 10_000,
 };
@@ -45,7 +45,7 @@ impl World {
         let seed = u128::from(self.random.number()) << 64 | u128::from(self.random.number());
         let number = self.machine.number;
         let pair = self.other.as_ref();
-        let pair = pair.map(|_| peers::settings(number, &self.wire));
+        let pair = pair.map(|_| peers::settings(number, &self.peer_network));
         let events_first = self.random.chance(50);
         let mut process = Process::new(seed, events_first, self.known_limits().as_ref(), pair);
         process.planted = self.machine.disk.planted;
@@ -53,10 +53,10 @@ impl World {
         self.machine.process = Some(process);
         self.machine.ending = false;
         self.machine.hands_over = false;
-        self.carry_out()
+        self.execute_actions()
     }
 
-    /// The limits that the broker is told of.
+    /// The limits in the broker's settings, which a planted bug may raise.
     fn known_limits(&self) -> Option<Limits> {
         let mut limits = self.limits.clone();
         if self.machine.disk.planted == Some(Planted::CountsLittle)
@@ -84,7 +84,7 @@ impl World {
         self.machine.process = None;
         self.machine.open = false;
         self.machine.wake = None;
-        self.machine.deeds_left = None;
+        self.machine.actions_left = None;
         self.machine.crash_while_writing = false;
         self.machine.disk.crash(crash);
         if self.plan.loses_files()
@@ -113,7 +113,7 @@ impl World {
         for (id, _) in links {
             self.cut(id);
             let after = self.random.between(10_000, 2_000_000);
-            self.later(after, Happening::Closed(id, Direction::Down));
+            self.later(after, WorldEvent::Closed(id, Direction::Down));
         }
         if let Some(waiting) = self.machine.suspended.take() {
             drop(waiting);
@@ -126,7 +126,7 @@ impl World {
             after *= self.random.pick(&[1, 50, 1_000]);
         }
         self.leave_peer(crash, after);
-        self.later(after, Happening::Restart(number));
+        self.later(after, WorldEvent::Restart(number));
     }
 
     /// Flips a bit whose damage recovery must detect. Returns whether the journal has one.
@@ -138,14 +138,14 @@ impl World {
                 format_args!("disk"),
                 format_args!("flips bit {bit} of byte {byte} in {segment:?}"),
             );
-            self.turn_bit((segment, byte, bit));
+            self.toggle_bit((segment, byte, bit));
             self.machine.flipped = Some((segment, byte, bit));
             self.machine.disk.armed.hit(Fault::BitFlip);
         }
         bit.is_some()
     }
 
-    fn turn_bit(
+    fn toggle_bit(
         &mut self,
         (segment, byte, bit): (hind_engine::storage::request::Segment, usize, u8),
     ) {
@@ -160,15 +160,17 @@ impl World {
         }
         let now = clocks(self);
         let client = self.links.get(&id).map_or(0, |link| link.client);
-        let (speaks, _) = who(client);
+        let (protocol, _) = protocol_of(client);
         match &mut self.machine.process {
-            Some(process) if self.machine.open || process.is_ajar && speaks == Speaks::Amqp => {
-                process.accept(now, connection_id(id), id, speaks);
-                self.carry_out()
+            Some(process)
+                if self.machine.open || process.redirects && protocol == Protocol::Amqp =>
+            {
+                process.accept(now, connection_id(id), id, protocol);
+                self.execute_actions()
             }
             _ => {
                 self.cut(id);
-                self.later(10_000, Happening::Closed(id, Direction::Down));
+                self.later(10_000, WorldEvent::Closed(id, Direction::Down));
                 Ok(())
             }
         }
@@ -179,7 +181,7 @@ impl World {
         match &mut self.machine.process {
             Some(process) if self.links.get(&id).is_some_and(|link| !link.is_cut()) => {
                 process.bytes(now, connection_id(id), bytes);
-                self.carry_out()
+                self.execute_actions()
             }
             _ => Ok(()),
         }
@@ -189,15 +191,15 @@ impl World {
     pub(super) fn closed_up(&mut self, id: LinkId) -> Result<(), Violation> {
         let now = clocks(self);
         let process = self.machine.process.as_mut();
-        let goes_on = process.and_then(|process| process.lost(now, connection_id(id)));
+        let reattaches = process.and_then(|process| process.lost(now, connection_id(id)));
         if let Some(link) = self.links.get(&id)
-            && !goes_on.unwrap_or_else(|| self.core.goes_on(link))
+            && !reattaches.unwrap_or_else(|| self.core.reattaches(link))
         {
             self.model.ended(link.connection, false);
             self.model.noticed(link.connection);
         }
         match self.machine.process {
-            Some(_) => self.carry_out(),
+            Some(_) => self.execute_actions(),
             None => Ok(()),
         }
     }
@@ -230,7 +232,7 @@ impl World {
             }
             if let Some(process) = &mut self.machine.process {
                 process.disk(now, completion);
-                self.carry_out()?;
+                self.execute_actions()?;
             }
         }
         self.fold_if_due()?;
@@ -248,21 +250,21 @@ impl World {
         match &mut self.machine.process {
             Some(process) => {
                 process.expire(now);
-                self.carry_out()
+                self.execute_actions()
             }
             None => Ok(()),
         }
     }
 
     /// Executes the actions of the process in order. It may be killed between any two.
-    pub(super) fn carry_out(&mut self) -> Result<(), Violation> {
-        while let Some(deed) = self
+    pub(super) fn execute_actions(&mut self) -> Result<(), Violation> {
+        while let Some(action) = self
             .machine
             .process
             .as_mut()
-            .and_then(|process| process.deeds.pop_front())
+            .and_then(|process| process.actions.pop_front())
         {
-            if let Some((left, crash)) = &mut self.machine.deeds_left {
+            if let Some((left, crash)) = &mut self.machine.actions_left {
                 if *left == 0 {
                     let crash = *crash;
                     self.crash(crash);
@@ -270,18 +272,18 @@ impl World {
                 }
                 *left -= 1;
             }
-            self.deed(deed)?;
+            self.action(action)?;
         }
         if self.machine.disk.planted == Some(Planted::DeletesPagesEarly) {
             self.delete_pages_early();
         }
         self.set_wake();
         self.begin_disk();
-        self.look_at_memory()
+        self.check_memory()
     }
 
     /// Runs the memory check at every 16th call.
-    fn look_at_memory(&mut self) -> Result<(), Violation> {
+    fn check_memory(&mut self) -> Result<(), Violation> {
         const EVERY: u64 = 16;
         self.looks += 1;
         match &self.machine.process {
@@ -293,29 +295,29 @@ impl World {
         }
     }
 
-    fn deed(&mut self, deed: Deed) -> Result<(), Violation> {
-        match deed {
-            Deed::Disk(request) => {
+    fn action(&mut self, action: HostAction) -> Result<(), Violation> {
+        match action {
+            HostAction::Disk(request) => {
                 self.trace_page(&request);
                 self.machine.disk.submit(request);
             }
-            Deed::Bytes(link, bytes) => {
-                self.is_still_to_answer(link, &bytes)?;
+            HostAction::Bytes(link, bytes) => {
+                self.check_fencing(link, &bytes)?;
                 self.carry(link, Direction::Down, bytes);
             }
-            Deed::Deliver => check::late_answers::on_delivery(self.is_late())?,
-            Deed::Breach(violation) => return Err(violation),
-            Deed::Close(link, orderly) => self.close(link, orderly),
-            Deed::Open => return self.opened(),
-            Deed::Exit(success) => self.exited(success),
-            Deed::Again => {
+            HostAction::Deliver => check::late_answers::on_delivery(self.is_late())?,
+            HostAction::Breach(violation) => return Err(violation),
+            HostAction::Close(link, orderly) => self.close(link, orderly),
+            HostAction::Open => return self.opened(),
+            HostAction::Exit(success) => self.exited(success),
+            HostAction::Again => {
                 self.machine.disk.finish_all();
                 self.exited(true);
             }
-            Deed::Notice(notice) => return self.notice(&notice),
-            Deed::Peer(request) => self.ask_peer(request),
-            Deed::Arbiter(asked) => self.ask_arbiter(asked),
-            Deed::Turning(turning) => return self.turning(&turning),
+            HostAction::Notice(notice) => return self.notice(&notice),
+            HostAction::Peer(request) => self.ask_peer(request),
+            HostAction::Arbiter(asked) => self.ask_arbiter(asked),
+            HostAction::HaEvent(event) => return self.on_ha_event(&event),
         }
         Ok(())
     }
@@ -325,14 +327,17 @@ impl World {
         let Some(link) = self.links.get_mut(&id) else {
             return;
         };
-        if self.model.is_live(link.connection) && self.machine.open && !self.machine.sends_away() {
+        if self.model.is_live(link.connection)
+            && self.machine.open
+            && !self.machine.may_disconnect_clients()
+        {
             link.served();
         }
         // A client whose link is cut receives nothing.
         self.model.ended(link.connection, orderly && !link.is_cut());
         self.model.noticed(link.connection);
         let arrival = link.arrival(Direction::Down, self.now, &mut self.random);
-        self.at(arrival, Happening::Closed(id, Direction::Down));
+        self.at(arrival, WorldEvent::Closed(id, Direction::Down));
     }
 
     /// The broker has become active. Schedules a comparison of its recovered state with the journal.
@@ -346,22 +351,22 @@ impl World {
             self.machine.intact = None;
         }
         self.take_over();
-        self.mqtt.book.serves(self.now);
+        self.mqtt.mqtt_model.serves(self.now);
         self.counters.hit("event.open");
         self.trace
             .line(self.now, format_args!("node"), format_args!("serves"));
         self.machine.fold_due = true;
         let now = clocks(self);
         if let Some(process) = &mut self.machine.process {
-            process.usage(now, ROOMY);
+            process.usage(now, DISK_FREE);
         }
         Ok(())
     }
 
     /// Makes the current machine the serving one. The clients of a previous one have not noticed yet.
     fn take_over(&mut self) {
-        let available =
-            self.wire.isolation == Some(IsolationPolicy::Available) || self.wire.may_fork;
+        let available = self.peer_network.isolation == Some(IsolationPolicy::Available)
+            || self.peer_network.may_fork;
         self.machine.ending &= !available;
         // What the other one has accepted may be missing here until they meet.
         self.model.forked |= available && self.counters.get("event.open") > 0;
@@ -391,11 +396,11 @@ impl World {
     }
 
     /// Checks that a superseded broker sends its clients nothing but a disconnect.
-    fn is_still_to_answer(&self, id: LinkId, bytes: &[u8]) -> Result<(), Violation> {
+    fn check_fencing(&self, id: LinkId, bytes: &[u8]) -> Result<(), Violation> {
         match self.links.get(&id) {
             Some(link) if self.is_late() => {
-                let (speaks, _) = who(link.client);
-                check::late_answers::on_bytes(speaks, bytes)
+                let (protocol, _) = protocol_of(link.client);
+                check::late_answers::on_bytes(protocol, bytes)
             }
             _ => Ok(()),
         }
@@ -409,7 +414,7 @@ impl World {
             Crash::Kill
         });
         if let Some(flipped) = self.machine.flipped.take() {
-            self.turn_bit(flipped);
+            self.toggle_bit(flipped);
         }
     }
 
@@ -440,7 +445,7 @@ impl World {
         );
         if matches!(notice, Notice::Damaged(_))
             && self.machine.flipped.is_none()
-            && !self.mend_disk()
+            && !self.repair_disk()
         {
             return Err(Violation::new(
                 "damage",
@@ -472,7 +477,7 @@ impl World {
         {
             let at = at.max(self.now);
             self.machine.wake = Some(at);
-            self.at(at, Happening::Wake(self.machine.incarnation));
+            self.at(at, WorldEvent::Wake(self.machine.incarnation));
         }
     }
 
@@ -481,14 +486,14 @@ impl World {
             return;
         }
         if let Some(duration) = self.machine.disk.begin() {
-            self.disk_begun(duration, Happening::Disk);
+            self.disk_begun(duration, WorldEvent::Disk);
         }
         if let Some(duration) = self.machine.disk.begin_bulk() {
-            self.disk_begun(duration, Happening::Bulk);
+            self.disk_begun(duration, WorldEvent::Bulk);
         }
     }
 
-    fn disk_begun(&mut self, duration: u64, ends: fn(u64) -> Happening) {
+    fn disk_begun(&mut self, duration: u64, ends: fn(u64) -> WorldEvent) {
         self.later(duration, ends(self.machine.incarnation));
         if self.machine.crash_while_writing && self.machine.disk.is_writing() {
             self.machine.crash_while_writing = false;
@@ -496,7 +501,7 @@ impl World {
             let after = self.random.below(duration);
             self.later(
                 after,
-                Happening::Crash(self.machine.incarnation, Crash::PowerLoss),
+                WorldEvent::Crash(self.machine.incarnation, Crash::PowerLoss),
             );
         }
     }

@@ -3,12 +3,12 @@
 
 use std::fmt;
 
-use super::{CLIENTS, Happening, Phase, World};
+use super::{CLIENTS, Phase, World, WorldEvent};
 use crate::simulator::check::Violation;
-use crate::simulator::client::{Client, Stage};
 use crate::simulator::limits::Limits;
 use crate::simulator::network::{Direction, LinkId};
-use crate::simulator::workload;
+use crate::simulator::stomp::workload;
+use crate::simulator::stomp::{Client, Stage};
 
 impl World {
     /// Runs one step of a client.
@@ -16,22 +16,24 @@ impl World {
         let idle = self.phase != Phase::Work && self.clients[number].stage == Stage::Away;
         let idle = idle || self.phase == Phase::Listen;
         let pause = self.random.between(20_000, 400_000) * if idle { 100 } else { self.pace };
-        self.later(pause, Happening::Act(number));
-        self.face(self.clients[number].link);
+        self.later(pause, WorldEvent::ClientStep(number));
+        self.select_machine_of(self.clients[number].link);
         if self.phase == Phase::Listen && self.clients[number].stage == Stage::Connected {
             // A broker that has just lost its replica neither answers nor reads its clients.
             let may_wait = self.limits.as_ref().is_some_and(Limits::blocks) || self.other.is_some();
             self.clients[number].heart_beat.check(self.now, may_wait)?;
         }
         match self.clients[number].stage {
-            Stage::Away if self.machine.open && self.wants_in(number) => self.connect(number),
-            Stage::Connected => self.say(number)?,
+            Stage::Away if self.machine.open && self.wants_to_connect(number) => {
+                self.connect(number)
+            }
+            Stage::Connected => self.stomp_send(number)?,
             _ => {}
         }
         Ok(())
     }
 
-    fn wants_in(&self, number: usize) -> bool {
+    fn wants_to_connect(&self, number: usize) -> bool {
         match self.phase {
             Phase::Work | Phase::Listen => number < CLIENTS && !self.amqp.is_alone,
             Phase::Leave => false,
@@ -40,7 +42,7 @@ impl World {
     }
 
     /// Sends a connected client's next frame.
-    fn say(&mut self, number: usize) -> Result<(), Violation> {
+    fn stomp_send(&mut self, number: usize) -> Result<(), Violation> {
         if self.phase == Phase::Work && number < CLIENTS {
             self.operate()?;
             if self.clients[number].stage != Stage::Connected {
@@ -49,15 +51,15 @@ impl World {
         }
         let phase = self.phase;
         let mut client = std::mem::replace(&mut self.clients[number], Client::new(number));
-        let mut scene = self.scene();
+        let mut cx = self.cx();
         let bytes = match phase {
-            Phase::Work => workload::step(&mut client, &mut scene),
-            Phase::Listen => client.beat_if_due(&mut scene),
-            Phase::Leave => workload::end(&mut client, &mut scene),
-            Phase::Drain => workload::drain(&mut client, &mut scene),
+            Phase::Work => workload::step(&mut client, &mut cx),
+            Phase::Listen => client.beat_if_due(&mut cx),
+            Phase::Leave => workload::end(&mut client, &mut cx),
+            Phase::Drain => workload::drain(&mut client, &mut cx),
         };
         if !bytes.is_empty() {
-            client.heart_beat.spoke(self.now);
+            client.heart_beat.on_send(self.now);
         }
         let link = client.link;
         self.clients[number] = client;
@@ -76,7 +78,7 @@ impl World {
         let connection = self.model.connected();
         let id = self.new_link(number, self.machine.number, connection);
         let mut client = std::mem::replace(&mut self.clients[number], Client::new(number));
-        let bytes = client.connect(id, connection, &mut self.scene());
+        let bytes = client.connect(id, connection, &mut self.cx());
         self.clients[number] = client;
         self.trace.line(
             self.now,
@@ -89,7 +91,7 @@ impl World {
     /// Bytes of the broker arrive at a client.
     pub(super) fn stomp_arrive(&mut self, number: usize, bytes: &[u8]) -> Result<(), Violation> {
         let mut client = std::mem::replace(&mut self.clients[number], Client::new(number));
-        let received = client.receive(bytes, &mut self.scene());
+        let received = client.receive(bytes, &mut self.cx());
         self.clients[number] = client;
         received
     }
@@ -108,7 +110,7 @@ impl World {
         let silent = client.stage == Stage::Connected
             && !cut
             && self.machine.open
-            && !self.machine.sends_away();
+            && !self.machine.may_disconnect_clients();
         if silent && client.is_broken_off(&self.model, self.now) {
             self.counters.hit("event.broken_off");
         } else if silent {

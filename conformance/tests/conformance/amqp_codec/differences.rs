@@ -9,7 +9,7 @@ use serde_amqp::descriptor::Descriptor;
 use serde_amqp::primitives::{Array, Timestamp};
 use serde_amqp::{Value, to_vec};
 
-use crate::amqp_codec::author::described;
+use crate::amqp_codec::generator::described;
 use crate::amqp_codec::spelling::Speller;
 use crate::amqp_codec::theirs::Kind::{self, Message, Performative, Sasl, Value as Any};
 use crate::amqp_codec::{ours, theirs};
@@ -89,13 +89,13 @@ fn written() -> [(&'static str, Value); 4] {
 #[test]
 fn what_theirs_writes_wrongly_is_known() {
     for (clause, value) in written() {
-        let said = vec![value];
-        let right = Speller::new(Random::new(1), false).all(&said);
-        assert_eq!(ours::read(Any, &right).ok().as_ref(), Some(&said));
-        let wrong = to_vec(&said[0]).expect("bytes");
+        let values = vec![value];
+        let right = Speller::new(Random::new(1), false).all(&values);
+        assert_eq!(ours::read(Any, &right).ok().as_ref(), Some(&values));
+        let wrong = to_vec(&values[0]).expect("bytes");
         let read = ours::read(Any, &wrong).ok();
         assert!(
-            read.as_ref() != Some(&said),
+            read.as_ref() != Some(&values),
             "no such difference any more: {clause}"
         );
     }

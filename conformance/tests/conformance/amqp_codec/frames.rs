@@ -25,10 +25,10 @@ use fe2o3_amqp_types::transaction::{
 };
 use serde_amqp::Value;
 
-use crate::amqp_codec::author::Author;
+use crate::amqp_codec::generator::Generator;
 use crate::amqp_codec::theirs::tree;
 
-impl Author {
+impl Generator {
     pub fn performative(&mut self) -> Performative {
         match self.random.below(9) {
             0 => Performative::Open(self.open()),
@@ -40,13 +40,13 @@ impl Author {
                 role: self.role(),
                 first: self.uint(),
                 last: self.maybe(Self::uint),
-                settled: self.truth(),
+                settled: self.boolean(),
                 state: self.maybe(Self::state),
-                batchable: self.truth(),
+                batchable: self.boolean(),
             }),
             6 => Performative::Detach(Detach {
                 handle: self.uint().into(),
-                closed: self.truth(),
+                closed: self.boolean(),
                 error: self.maybe(Self::error),
             }),
             7 => Performative::End(End {
@@ -101,7 +101,7 @@ impl Author {
             source: self.maybe(Self::source).map(Box::new),
             target: self.maybe(Self::target).map(Box::new),
             unsettled: self.maybe(|it| it.map(|it| (it.binary(), it.maybe(Self::state)))),
-            incomplete_unsettled: self.truth(),
+            incomplete_unsettled: self.boolean(),
             initial_delivery_count: self.maybe(Self::uint),
             max_message_size: self.maybe(Self::ulong),
             offered_capabilities: self.maybe(Self::symbols),
@@ -120,8 +120,8 @@ impl Author {
             delivery_count: self.maybe(Self::uint),
             link_credit: self.maybe(Self::uint),
             available: self.maybe(Self::uint),
-            drain: self.truth(),
-            echo: self.truth(),
+            drain: self.boolean(),
+            echo: self.boolean(),
             properties: self.maybe(Self::fields),
         }
     }
@@ -133,28 +133,28 @@ impl Author {
             delivery_tag: self.maybe(Self::binary),
             message_format: self.maybe(Self::uint),
             settled: self.maybe(|_| true),
-            more: self.truth(),
+            more: self.boolean(),
             rcv_settle_mode: self.maybe(Self::receiver_settle_mode),
             state: self.maybe(Self::state),
-            resume: self.truth(),
-            aborted: self.truth(),
-            batchable: self.truth(),
+            resume: self.boolean(),
+            aborted: self.boolean(),
+            batchable: self.boolean(),
         }
     }
 
     fn role(&mut self) -> Role {
-        Role::from(self.truth())
+        Role::from(self.boolean())
     }
 
     fn receiver_settle_mode(&mut self) -> ReceiverSettleMode {
-        match self.truth() {
+        match self.boolean() {
             true => ReceiverSettleMode::First,
             false => ReceiverSettleMode::Second,
         }
     }
 
     fn error(&mut self) -> Error {
-        let condition = match self.truth() {
+        let condition = match self.boolean() {
             true => AmqpError::NotFound.into(),
             false => ErrorCondition::Custom(self.symbol()),
         };
@@ -216,9 +216,9 @@ impl Author {
             durable: self.durability(),
             expiry_policy: self.expiry_policy(),
             timeout: self.maybe(Self::uint).unwrap_or_default(),
-            dynamic: self.truth(),
+            dynamic: self.boolean(),
             dynamic_node_properties: self.maybe(Self::fields),
-            distribution_mode: self.maybe(|it| match it.truth() {
+            distribution_mode: self.maybe(|it| match it.boolean() {
                 true => DistributionMode::Move,
                 false => DistributionMode::Copy,
             }),
@@ -245,7 +245,7 @@ impl Author {
             durable: self.durability(),
             expiry_policy: self.expiry_policy(),
             timeout: self.maybe(Self::uint).unwrap_or_default(),
-            dynamic: self.truth(),
+            dynamic: self.boolean(),
             dynamic_node_properties: self.maybe(Self::fields),
             capabilities: self.maybe(Self::symbols),
         })
@@ -283,7 +283,7 @@ impl Author {
 
     /// What a coordinator is asked for.
     pub fn request(&mut self) -> Value {
-        match self.truth() {
+        match self.boolean() {
             true => tree(&Declare::new(self.maybe(Self::binary))),
             false => tree(&Discharge {
                 txn_id: self.binary(),
@@ -295,10 +295,10 @@ impl Author {
     pub fn message(&mut self) -> Message<Body<Value>> {
         Message {
             header: self.maybe(|it| Header {
-                durable: it.truth(),
+                durable: it.boolean(),
                 priority: it.maybe(Self::ubyte).unwrap_or(4).into(),
                 ttl: it.maybe(Self::uint),
-                first_acquirer: it.truth(),
+                first_acquirer: it.boolean(),
                 delivery_count: it.maybe(Self::uint).unwrap_or_default(),
             }),
             delivery_annotations: self.maybe(|it| DeliveryAnnotations(it.annotations())),

@@ -6,17 +6,17 @@
 //! failure names its seed. `HIND_AMQP_SEED=n` runs only that frame of each kind; `HIND_AMQP_FRAMES=n` runs that many of
 //! each.
 
-mod author;
 mod differences;
 mod frames;
+mod generator;
 mod mutation;
 mod ours;
 mod spelling;
 mod theirs;
 
-use author::Author;
 use bytes::BytesMut;
 use fe2o3_amqp_types::messaging::message::__private::Serializable;
+use generator::Generator;
 use hind_amqp::codec::{Encoder, Frame, FrameKind, Performative, Sections};
 use hind_conformance::simulator::random::Random;
 use serde_amqp::to_vec;
@@ -24,22 +24,22 @@ use spelling::Speller;
 use theirs::{FieldValues, Kind, brief, code, tree};
 
 #[test]
-fn amqp_2_7_both_say_the_same_of_performatives() {
+fn amqp_2_7_both_codecs_agree_on_performatives() {
     agree(Kind::Performative, 60_000);
 }
 
 #[test]
-fn amqp_3_2_both_say_the_same_of_messages() {
+fn amqp_3_2_both_codecs_agree_on_messages() {
     agree(Kind::Message, 20_000);
 }
 
 #[test]
-fn amqp_5_3_3_both_say_the_same_of_logins() {
+fn amqp_5_3_3_both_codecs_agree_on_logins() {
     agree(Kind::Sasl, 10_000);
 }
 
 #[test]
-fn amqp_4_5_both_say_the_same_of_requests_to_a_coordinator() {
+fn amqp_4_5_both_codecs_agree_on_requests_to_a_coordinator() {
     agree(Kind::Request, 10_000);
 }
 
@@ -60,63 +60,63 @@ fn agree(kind: Kind, frames: u64) {
 
 /// Generates one frame, encodes it with all three encoders, and decodes it with both codecs.
 fn compare(kind: Kind, seed: u64) {
-    let mut author = Author::new(Random::new(seed));
-    let (said, written) = match kind {
+    let mut generator = Generator::new(Random::new(seed));
+    let (values, written) = match kind {
         Kind::Performative => {
-            let it = author.performative();
-            (vec![tree(&it)], author.is_plain.then(|| to_vec(&it)))
+            let it = generator.performative();
+            (vec![tree(&it)], generator.is_plain.then(|| to_vec(&it)))
         }
         Kind::Message => {
-            let it = author.message();
-            let written = author.is_plain.then(|| to_vec(&Serializable(&it)));
+            let it = generator.message();
+            let written = generator.is_plain.then(|| to_vec(&Serializable(&it)));
             (theirs::sections(&it), written)
         }
         Kind::Sasl | Kind::Request | Kind::Value => {
             let it = match kind {
-                Kind::Sasl => author.sasl(),
-                _ => author.request(),
+                Kind::Sasl => generator.sasl(),
+                _ => generator.request(),
             };
-            (vec![it.clone()], author.is_plain.then(|| to_vec(&it)))
+            (vec![it.clone()], generator.is_plain.then(|| to_vec(&it)))
         }
     };
-    let is_plain = author.is_plain;
-    let mut random = author.random;
+    let is_plain = generator.is_plain;
+    let mut random = generator.random;
     if let Some(written) = written {
         let written = written.expect("a frame that they can write");
-        check("theirs", kind, &said, &written, true);
+        check("theirs", kind, &values, &written, true);
         let again = ours::rewritten(kind, &written).expect("what ours has read");
-        check("ours", kind, &said, &again, true);
+        check("ours", kind, &values, &again, true);
         let mut valued = BytesMut::new();
         let out = &mut Encoder::new(&mut valued);
-        said.iter().for_each(|value| ours::write(value, out));
-        check("ours, value by value,", kind, &said, &valued, true);
+        values.iter().for_each(|value| ours::write(value, out));
+        check("ours, value by value,", kind, &values, &valued, true);
     }
     let random_spelling = random.fork();
-    let spelled = Speller::new(random_spelling, is_plain).all(&said);
-    check("the third voice", kind, &said, &spelled, is_plain);
+    let spelled = Speller::new(random_spelling, is_plain).all(&values);
+    check("the third voice", kind, &values, &spelled, is_plain);
     framed(kind, &spelled, &mut random);
     damaged(kind, spelled, &mut random, is_plain);
 }
 
-/// Checks that `bytes` decode to `said` with our codec and, if `ask_theirs`, with theirs.
-fn check(writer: &str, kind: Kind, said: &FieldValues, bytes: &[u8], ask_theirs: bool) {
+/// Checks that `bytes` decode to `values` with our codec and, if `ask_theirs`, with theirs.
+fn check(writer: &str, kind: Kind, values: &FieldValues, bytes: &[u8], ask_theirs: bool) {
     let read = ours::read(kind, bytes);
     assert!(
-        matches!(&read, Ok(read) if *read == brief(kind, said)),
-        "ours misreads what {writer} wrote\nsaid {said:?}\nread {read:?}\nof {bytes:02x?}"
+        matches!(&read, Ok(read) if *read == brief(kind, values)),
+        "ours misreads what {writer} wrote\nsaid {values:?}\nread {read:?}\nof {bytes:02x?}"
     );
     if !ask_theirs {
         return;
     }
     let read = theirs::read(kind, bytes);
     assert!(
-        read.as_ref() == Some(said),
-        "theirs misreads what {writer} wrote\nsaid {said:?}\nread {read:?}\nof {bytes:02x?}"
+        read.as_ref() == Some(values),
+        "theirs misreads what {writer} wrote\nsaid {values:?}\nread {read:?}\nof {bytes:02x?}"
     );
     if kind == Kind::Message {
         let bare = Sections::read(bytes).expect("read before").bare;
         let is_bare = |section: &&_| code(section) >= Some(0x73);
-        let meant: FieldValues = said.iter().filter(is_bare).cloned().collect();
+        let meant: FieldValues = values.iter().filter(is_bare).cloned().collect();
         let read = theirs::read(kind, bare);
         assert_eq!(read, Some(meant), "the bare message in {bytes:02x?}");
     }

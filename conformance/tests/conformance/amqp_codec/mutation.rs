@@ -6,7 +6,7 @@ use hind_conformance::simulator::random::Random;
 use crate::amqp_codec::theirs::Kind;
 
 /// Bytes that often expose bugs: ends of ranges, and constructors.
-const SPICES: [u8; 20] = [
+const EDGE_BYTES: [u8; 20] = [
     0, 1, 2, 0x7f, 0x80, 0xfe, 0xff, 0x40, 0x41, 0x43, 0x45, 0x52, 0x53, 0xa1, 0xa3, 0xb0, 0xc0,
     0xc1, 0xd0, 0xe0,
 ];
@@ -20,8 +20,8 @@ pub fn mutate(bytes: &mut Vec<u8>, random: &mut Random) {
         let place = random.index(bytes.len());
         match random.below(10) {
             0..4 => bytes[place] ^= 1 << random.below(8),
-            4..7 => bytes[place] = random.pick(&SPICES),
-            7 => bytes.insert(place, random.pick(&SPICES)),
+            4..7 => bytes[place] = random.pick(&EDGE_BYTES),
+            7 => bytes.insert(place, random.pick(&EDGE_BYTES)),
             8 => drop(bytes.remove(place)),
             _ => bytes.truncate(place),
         }

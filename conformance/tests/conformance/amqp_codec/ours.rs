@@ -15,15 +15,15 @@ use serde_amqp::primitives::{Array, OrderedMap, Symbol};
 use serde_amqp::serde::de::DeserializeOwned;
 use serde_amqp::{Value, descriptor, from_value};
 
-use crate::amqp_codec::author::described;
 use crate::amqp_codec::frames::state_of;
+use crate::amqp_codec::generator::described;
 use crate::amqp_codec::theirs::{self, FieldValues, Kind, tree};
 
 /// Our codec refused the bytes, or read something that the other implementation's types cannot hold.
 #[derive(Debug)]
 pub struct Refused;
 
-type Told<T> = Result<T, Refused>;
+type Decoded<T> = Result<T, Refused>;
 
 impl From<hind_amqp::codec::Malformed> for Refused {
     fn from(_: hind_amqp::codec::Malformed) -> Self {
@@ -32,7 +32,7 @@ impl From<hind_amqp::codec::Malformed> for Refused {
 }
 
 /// What ours understands. Of a message all but the footer, and of several sections of a body the first.
-pub fn read(kind: Kind, bytes: &[u8]) -> Told<FieldValues> {
+pub fn read(kind: Kind, bytes: &[u8]) -> Decoded<FieldValues> {
     Ok(match kind {
         Kind::Performative => vec![tree(&performative(Performative::read(bytes)?.0)?)],
         Kind::Sasl => vec![of_sasl(SaslPerformative::read(bytes)?.0)?],
@@ -43,7 +43,7 @@ pub fn read(kind: Kind, bytes: &[u8]) -> Told<FieldValues> {
 }
 
 /// What ours writes of what it has read.
-pub fn rewritten(kind: Kind, bytes: &[u8]) -> Told<BytesMut> {
+pub fn rewritten(kind: Kind, bytes: &[u8]) -> Decoded<BytesMut> {
     let mut bytes_out = BytesMut::new();
     let out = &mut Encoder::new(&mut bytes_out);
     match kind {
@@ -151,7 +151,7 @@ fn write_array(items: &Array<Value>, out: &mut Encoder<'_>) {
     out.value(&Read::read(&encoded).expect("an array"));
 }
 
-fn value(read: Read<'_>) -> Told<Value> {
+fn value(read: Read<'_>) -> Decoded<Value> {
     Ok(match read {
         Read::Null => Value::Null,
         Read::Boolean(it) => it.into(),
@@ -176,7 +176,7 @@ fn value(read: Read<'_>) -> Told<Value> {
         Read::Symbol(it) => Value::Symbol(it.into()),
         Read::List(items) => {
             let items = items.iter().map(|item| value(item?));
-            Value::List(items.collect::<Told<_>>()?)
+            Value::List(items.collect::<Decoded<_>>()?)
         }
         Read::Map(it) => Value::Map(map(it, Ok, value)?),
         Read::Array(array) => {
@@ -187,7 +187,7 @@ fn value(read: Read<'_>) -> Told<Value> {
                     None => item,
                 })
             });
-            Value::Array(items.collect::<Told<_>>()?)
+            Value::Array(items.collect::<Decoded<_>>()?)
         }
         Read::Described(it) => described(descriptor(it.descriptor), value(it.value()?)?),
     })
@@ -202,9 +202,9 @@ fn descriptor(read: Descriptor<'_>) -> descriptor::Descriptor {
 
 fn map<K: std::hash::Hash + Eq, V>(
     read: Map<'_>,
-    key_of: impl Fn(Value) -> Told<K>,
-    value_of: impl Fn(Read<'_>) -> Told<V>,
-) -> Told<OrderedMap<K, V>> {
+    key_of: impl Fn(Value) -> Decoded<K>,
+    value_of: impl Fn(Read<'_>) -> Decoded<V>,
+) -> Decoded<OrderedMap<K, V>> {
     let entries = read.iter().map(|entry| {
         let (key, read) = entry?;
         Ok((key_of(value(key)?)?, value_of(read)?))
@@ -213,7 +213,7 @@ fn map<K: std::hash::Hash + Eq, V>(
 }
 
 /// A value of one type and no other, or of a type whose values are few [AMQP 1.4, `choice`].
-fn only<T: DeserializeOwned>(value: impl Into<Value>) -> Told<T> {
+fn only<T: DeserializeOwned>(value: impl Into<Value>) -> Decoded<T> {
     from_value(value.into()).map_err(|_| Refused)
 }
 
@@ -221,13 +221,13 @@ fn symbol(read: hind_amqp::codec::Symbol<'_>) -> Symbol {
     read.0.into()
 }
 
-fn fields(read: Map<'_>) -> Told<definitions::Fields> {
+fn fields(read: Map<'_>) -> Decoded<definitions::Fields> {
     map(read, only, value)
 }
 
-fn symbols<T: DeserializeOwned>(read: &Symbols<'_>) -> Told<Option<Array<T>>> {
+fn symbols<T: DeserializeOwned>(read: &Symbols<'_>) -> Decoded<Option<Array<T>>> {
     let all = read.0.iter().map(|it| only(Symbol::from(*it)));
-    let all: Array<T> = all.collect::<Told<_>>()?;
+    let all: Array<T> = all.collect::<Decoded<_>>()?;
     Ok(Some(all).filter(|all| !all.is_empty()))
 }
 
@@ -243,7 +243,7 @@ fn role(read: Role) -> definitions::Role {
     (read == Role::Receiver).into()
 }
 
-fn performative(read: Performative<'_>) -> Told<performatives::Performative> {
+fn performative(read: Performative<'_>) -> Decoded<performatives::Performative> {
     use performatives::Performative as Theirs;
     Ok(match read {
         Performative::Open(it) => Theirs::Open(open(&it)?),
@@ -294,7 +294,7 @@ fn performative(read: Performative<'_>) -> Told<performatives::Performative> {
     })
 }
 
-fn open(it: &Open<'_>) -> Told<performatives::Open> {
+fn open(it: &Open<'_>) -> Decoded<performatives::Open> {
     Ok(performatives::Open {
         container_id: it.container_id.to_owned(),
         hostname: text(it.hostname),
@@ -309,7 +309,7 @@ fn open(it: &Open<'_>) -> Told<performatives::Open> {
     })
 }
 
-fn attach(it: Attach<'_>) -> Told<performatives::Attach> {
+fn attach(it: Attach<'_>) -> Decoded<performatives::Attach> {
     let unsettled = |read: Read<'_>| match read {
         Read::Null => Ok(None),
         read => state(DeliveryState::read(read).ok_or(Refused)?).map(Some),
@@ -335,7 +335,7 @@ fn attach(it: Attach<'_>) -> Told<performatives::Attach> {
     })
 }
 
-fn transfer(it: Transfer<'_>) -> Told<performatives::Transfer> {
+fn transfer(it: Transfer<'_>) -> Decoded<performatives::Transfer> {
     Ok(performatives::Transfer {
         handle: it.handle.into(),
         delivery_id: it.delivery_id,
@@ -351,7 +351,7 @@ fn transfer(it: Transfer<'_>) -> Told<performatives::Transfer> {
     })
 }
 
-fn error(it: &ErrorCondition<'_>) -> Told<definitions::Error> {
+fn error(it: &ErrorCondition<'_>) -> Decoded<definitions::Error> {
     Ok(definitions::Error {
         condition: only(symbol(it.condition))?,
         description: text(it.description),
@@ -359,7 +359,7 @@ fn error(it: &ErrorCondition<'_>) -> Told<definitions::Error> {
     })
 }
 
-fn outcome(read: Outcome<'_>) -> Told<messaging::Outcome> {
+fn outcome(read: Outcome<'_>) -> Decoded<messaging::Outcome> {
     Ok(match read {
         Outcome::Accepted => messaging::Outcome::Accepted(messaging::Accepted {}),
         Outcome::Rejected(it) => messaging::Outcome::Rejected(messaging::Rejected {
@@ -377,7 +377,7 @@ fn outcome(read: Outcome<'_>) -> Told<messaging::Outcome> {
     })
 }
 
-fn state(read: DeliveryState<'_>) -> Told<messaging::DeliveryState> {
+fn state(read: DeliveryState<'_>) -> Decoded<messaging::DeliveryState> {
     Ok(match read {
         DeliveryState::Received(it) => messaging::DeliveryState::Received(messaging::Received {
             section_number: it.section_number,
@@ -394,7 +394,7 @@ fn state(read: DeliveryState<'_>) -> Told<messaging::DeliveryState> {
     })
 }
 
-fn durability(read: Option<u32>) -> Told<messaging::TerminusDurability> {
+fn durability(read: Option<u32>) -> Decoded<messaging::TerminusDurability> {
     match read.unwrap_or(0) {
         0 => Ok(messaging::TerminusDurability::None),
         1 => Ok(messaging::TerminusDurability::Configuration),
@@ -403,7 +403,7 @@ fn durability(read: Option<u32>) -> Told<messaging::TerminusDurability> {
     }
 }
 
-fn source(it: &Source<'_>) -> Told<messaging::Source> {
+fn source(it: &Source<'_>) -> Decoded<messaging::Source> {
     let default_outcome =
         |it: Described<'_>| outcome(Outcome::read(Read::Described(it)).ok_or(Refused)?);
     Ok(messaging::Source {
@@ -424,19 +424,19 @@ fn source(it: &Source<'_>) -> Told<messaging::Source> {
     })
 }
 
-fn address(read: Read<'_>) -> Told<String> {
+fn address(read: Read<'_>) -> Decoded<String> {
     only(value(read)?)
 }
 
 fn expiry_policy(
     read: Option<hind_amqp::codec::Symbol<'_>>,
-) -> Told<messaging::TerminusExpiryPolicy> {
+) -> Decoded<messaging::TerminusExpiryPolicy> {
     read.map_or(Ok(messaging::TerminusExpiryPolicy::SessionEnd), |it| {
         only(symbol(it))
     })
 }
 
-fn target(read: TargetOrCoordinator<'_>) -> Told<messaging::TargetArchetype> {
+fn target(read: TargetOrCoordinator<'_>) -> Decoded<messaging::TargetArchetype> {
     let it: Target<'_> = match read {
         TargetOrCoordinator::Target(target) => *target,
         TargetOrCoordinator::Coordinator(Coordinator { capabilities }) => {
@@ -455,7 +455,7 @@ fn target(read: TargetOrCoordinator<'_>) -> Told<messaging::TargetArchetype> {
     }))
 }
 
-fn of_sasl(read: SaslPerformative<'_>) -> Told<Value> {
+fn of_sasl(read: SaslPerformative<'_>) -> Decoded<Value> {
     Ok(match read {
         SaslPerformative::SaslMechanisms(it) => tree(&sasl::SaslMechanisms {
             sasl_server_mechanisms: symbols(&it.sasl_server_mechanisms)?.ok_or(Refused)?,
@@ -478,7 +478,7 @@ fn of_sasl(read: SaslPerformative<'_>) -> Told<Value> {
     })
 }
 
-fn request(bytes: &[u8]) -> Told<Value> {
+fn request(bytes: &[u8]) -> Decoded<Value> {
     let Read::Described(read) = Read::read(bytes)? else {
         return Err(Refused);
     };
@@ -499,7 +499,7 @@ fn request(bytes: &[u8]) -> Told<Value> {
     })
 }
 
-fn message(read: &Sections<'_>) -> Told<FieldValues> {
+fn message(read: &Sections<'_>) -> Decoded<FieldValues> {
     let annotations = |it| {
         let key = |key| match key {
             Value::Symbol(name) => Ok(OwnedKey::Symbol(name)),
@@ -545,7 +545,7 @@ fn header(it: &Header) -> messaging::Header {
     }
 }
 
-fn properties(it: &Properties<'_>) -> Told<messaging::Properties> {
+fn properties(it: &Properties<'_>) -> Decoded<messaging::Properties> {
     let id = |it| {
         Ok::<_, Refused>(match it {
             Read::Ulong(number) => number.into(),

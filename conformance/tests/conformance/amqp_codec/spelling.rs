@@ -11,7 +11,7 @@ use serde_amqp::primitives::Array;
 
 /// The default value of a field.
 #[derive(Clone, Copy)]
-enum Unsaid {
+enum FieldDefault {
     False,
     Ubyte(u8),
     Ushort(u16),
@@ -20,10 +20,10 @@ enum Unsaid {
     /// No symbols.
     Empty,
 }
-use Unsaid::{Empty, False, Symbol, Ubyte, Uint, Ushort};
+use FieldDefault::{Empty, False, Symbol, Ubyte, Uint, Ushort};
 
 /// Code and name of a type; how many fields it has; and which of them have a default.
-type Composite = (u64, &'static str, usize, &'static [(usize, Unsaid)]);
+type Composite = (u64, &'static str, usize, &'static [(usize, FieldDefault)]);
 
 /// As the specification lists them.
 #[rustfmt::skip] // A row for each type.
@@ -113,8 +113,8 @@ impl Speller {
         let single = values.len() == 1;
         match &values[0] {
             Value::Null => (vec![0x40], Vec::new()),
-            Value::Bool(truth) if self.may_be_empty(values) => {
-                (vec![if *truth { 0x41 } else { 0x42 }], Vec::new())
+            Value::Bool(boolean) if self.may_be_empty(values) => {
+                (vec![if *boolean { 0x41 } else { 0x42 }], Vec::new())
             }
             Value::Bool(_) => fixed!(0x56, Bool, it => [u8::from(*it)]),
             Value::Uint(0) if self.may_be_empty(values) => (vec![0x43], Vec::new()),
@@ -261,8 +261,11 @@ impl Speller {
 
     /// Writes some absent fields explicitly, as null or as their default.
     fn spell_out(&mut self, (_, _, count, defaults): &Composite, fields: &mut Vec<Value>) {
-        let said = fields.len();
-        fields.resize(said + self.random.index(count - said + 1), Value::Null);
+        let present = fields.len();
+        fields.resize(
+            present + self.random.index(count - present + 1),
+            Value::Null,
+        );
         for (place, default) in *defaults {
             let Some(field @ Value::Null) = fields.get_mut(*place) else {
                 continue;

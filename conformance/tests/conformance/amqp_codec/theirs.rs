@@ -11,7 +11,7 @@ use serde_amqp::serde::Serialize;
 use serde_amqp::serde::de::DeserializeOwned;
 use serde_amqp::{Value, from_slice};
 
-use crate::amqp_codec::author::described;
+use crate::amqp_codec::generator::described;
 
 /// The kind of item that some bytes encode.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -40,7 +40,7 @@ pub fn read(kind: Kind, bytes: &[u8]) -> Option<FieldValues> {
         from_slice::<T>(bytes).ok().map(|it| tree(&it))
     }
     let any = |all: &[Reader]| all.iter().find_map(|one| one(bytes));
-    let mut said = match kind {
+    let mut values = match kind {
         Kind::Performative => vec![one::<Performative>(bytes)?],
         Kind::Sasl => vec![any(&[
             one::<SaslMechanisms>,
@@ -53,8 +53,8 @@ pub fn read(kind: Kind, bytes: &[u8]) -> Option<FieldValues> {
         Kind::Value => vec![one::<Value>(bytes)?],
         Kind::Message => sections(&from_slice::<Deserializable<_>>(bytes).ok()?.0),
     };
-    said.iter_mut().for_each(leave_unsaid);
-    Some(said)
+    values.iter_mut().for_each(omit_false_flags);
+    Some(values)
 }
 
 pub fn sections(message: &Message<Body<Value>>) -> FieldValues {
@@ -97,17 +97,17 @@ pub fn code(value: &Value) -> Option<u64> {
 }
 
 /// What ours takes out of a message at once: no footer, and of a body in several sections the first.
-pub fn brief(kind: Kind, said: &FieldValues) -> FieldValues {
-    let mut said = said.clone();
+pub fn brief(kind: Kind, values: &FieldValues) -> FieldValues {
+    let mut values = values.clone();
     if kind == Kind::Message {
-        said.retain(|section| code(section) != Some(0x78));
-        said.dedup_by_key(|section| code(section));
+        values.retain(|section| code(section) != Some(0x78));
+        values.dedup_by_key(|section| code(section));
     }
-    said
+    values
 }
 
 /// Replaces false flags that have no default by null, because our codec does not distinguish the two.
-fn leave_unsaid(value: &mut Value) {
+fn omit_false_flags(value: &mut Value) {
     match value {
         Value::Described(inner) => {
             let flags: &[usize] = match inner.descriptor {
@@ -126,10 +126,12 @@ fn leave_unsaid(value: &mut Value) {
                     fields.pop();
                 }
             }
-            leave_unsaid(&mut inner.value);
+            omit_false_flags(&mut inner.value);
         }
-        Value::List(all) => all.iter_mut().for_each(leave_unsaid),
-        Value::Map(map) => map.iter_mut().for_each(|(_, value)| leave_unsaid(value)),
+        Value::List(all) => all.iter_mut().for_each(omit_false_flags),
+        Value::Map(map) => map
+            .iter_mut()
+            .for_each(|(_, value)| omit_false_flags(value)),
         _ => {}
     }
 }

@@ -3,17 +3,18 @@
 
 use std::collections::VecDeque;
 
-use hind_conformance::simulator::client::{Client, Scene, Stage};
 use hind_conformance::simulator::clock;
+use hind_conformance::simulator::context::Context;
 use hind_conformance::simulator::counters::Counters;
 use hind_conformance::simulator::disk::Disk;
 use hind_conformance::simulator::model::Model;
 use hind_conformance::simulator::network::LinkId;
-use hind_conformance::simulator::node::{Deed, Process, Speaks};
+use hind_conformance::simulator::node::{HostAction, Process, Protocol};
 use hind_conformance::simulator::random::Random;
 use hind_conformance::simulator::settings;
+use hind_conformance::simulator::stomp::workload;
+use hind_conformance::simulator::stomp::{Client, Stage};
 use hind_conformance::simulator::trace::Trace;
-use hind_conformance::simulator::workload;
 use hind_engine::notice::Notice;
 use hind_engine::storage::request::Request;
 use hind_model::id::ConnectionId;
@@ -101,10 +102,10 @@ impl Session {
         let number = self.random.index(CLIENTS);
         match self.clients[number].stage {
             Stage::Away => self.connect(number),
-            Stage::Connected => self.say(number),
+            Stage::Connected => self.send_frame(number),
             Stage::Connecting | Stage::Leaving | Stage::Refused => {}
         }
-        self.hear();
+        self.execute_actions();
         if self.random.chance(40) {
             self.settle();
         }
@@ -116,23 +117,25 @@ impl Session {
         let connection = self.model.connected();
         let id = ConnectionId(link.0);
         self.process
-            .accept(clock::at(self.now), id, link, Speaks::Stomp);
-        let bytes = self.with(number, |client, scene| {
-            client.connect(link, connection, scene)
-        });
+            .accept(clock::at(self.now), id, link, Protocol::Stomp);
+        let bytes = self.with(number, |client, cx| client.connect(link, connection, cx));
         self.process
             .bytes(clock::at(self.now), ConnectionId(link.0), &bytes);
     }
 
-    fn say(&mut self, number: usize) {
+    fn send_frame(&mut self, number: usize) {
         let bytes = self.with(number, workload::step);
         let link = self.clients[number].link.expect("it is connected");
         self.process
             .bytes(clock::at(self.now), ConnectionId(link.0), &bytes);
     }
 
-    fn with<T>(&mut self, number: usize, act: impl FnOnce(&mut Client, &mut Scene<'_>) -> T) -> T {
-        let mut scene = Scene {
+    fn with<T>(
+        &mut self,
+        number: usize,
+        act: impl FnOnce(&mut Client, &mut Context<'_>) -> T,
+    ) -> T {
+        let mut cx = Context {
             now: self.now,
             model: &mut self.model,
             random: &mut self.random,
@@ -140,28 +143,28 @@ impl Session {
             ending: false,
             trace: &mut self.trace,
         };
-        act(&mut self.clients[number], &mut scene)
+        act(&mut self.clients[number], &mut cx)
     }
 
     /// Executes the actions of the process, except that disk requests wait for [`Session::settle`].
-    fn hear(&mut self) {
-        while let Some(deed) = self.process.deeds.pop_front() {
-            match deed {
-                Deed::Disk(request) => self.waiting.push_back(request),
-                Deed::Bytes(link, bytes) => {
+    fn execute_actions(&mut self) {
+        while let Some(action) = self.process.actions.pop_front() {
+            match action {
+                HostAction::Disk(request) => self.waiting.push_back(request),
+                HostAction::Bytes(link, bytes) => {
                     let number = self.owner(link);
-                    let received = self.with(number, |client, scene| client.receive(&bytes, scene));
+                    let received = self.with(number, |client, cx| client.receive(&bytes, cx));
                     received.unwrap_or_else(|violation| panic!("{violation}"));
                 }
-                Deed::Breach(violation) => panic!("{violation}"),
-                Deed::Close(link, orderly) => self.close(link, orderly),
-                Deed::Exit(_) | Deed::Again => panic!("nothing makes it end"),
-                Deed::Open
-                | Deed::Notice(_)
-                | Deed::Deliver
-                | Deed::Peer(_)
-                | Deed::Arbiter(_)
-                | Deed::Turning(_) => {}
+                HostAction::Breach(violation) => panic!("{violation}"),
+                HostAction::Close(link, orderly) => self.close(link, orderly),
+                HostAction::Exit(_) | HostAction::Again => panic!("nothing makes it end"),
+                HostAction::Open
+                | HostAction::Notice(_)
+                | HostAction::Deliver
+                | HostAction::Peer(_)
+                | HostAction::Arbiter(_)
+                | HostAction::HaEvent(_) => {}
             }
         }
     }
@@ -184,7 +187,7 @@ impl Session {
 
     /// The disk carries out everything that waits, one request after the other, each of them a moment to crash in.
     fn settle(&mut self) {
-        self.hear();
+        self.execute_actions();
         while let Some(request) = self.waiting.pop_front() {
             self.moments.push(Moment {
                 number: self.moments.len(),
@@ -194,7 +197,7 @@ impl Session {
             });
             for completion in self.disk.serve(request) {
                 self.process.disk(clock::at(self.now), completion);
-                self.hear();
+                self.execute_actions();
             }
         }
     }
@@ -205,24 +208,24 @@ pub fn recover(disk: &mut Disk) -> Result<Process, String> {
     let now = clock::at(0);
     let mut process = Process::new(7, false, None, None);
     process.start(now);
-    while let Some(deed) = process.deeds.pop_front() {
-        match deed {
-            Deed::Disk(request) => {
+    while let Some(action) = process.actions.pop_front() {
+        match action {
+            HostAction::Disk(request) => {
                 for completion in disk.serve(request) {
                     process.disk(now, completion);
                 }
             }
-            Deed::Open => return Ok(process),
-            Deed::Notice(Notice::Damaged(why)) => return Err(why),
-            Deed::Exit(_) | Deed::Again => return Err("it ended".to_owned()),
-            Deed::Notice(_)
-            | Deed::Bytes(..)
-            | Deed::Close(..)
-            | Deed::Deliver
-            | Deed::Breach(_)
-            | Deed::Peer(_)
-            | Deed::Arbiter(_)
-            | Deed::Turning(_) => {}
+            HostAction::Open => return Ok(process),
+            HostAction::Notice(Notice::Damaged(why)) => return Err(why),
+            HostAction::Exit(_) | HostAction::Again => return Err("it ended".to_owned()),
+            HostAction::Notice(_)
+            | HostAction::Bytes(..)
+            | HostAction::Close(..)
+            | HostAction::Deliver
+            | HostAction::Breach(_)
+            | HostAction::Peer(_)
+            | HostAction::Arbiter(_)
+            | HostAction::HaEvent(_) => {}
         }
     }
     Err("it did not come to serve".to_owned())

@@ -4,10 +4,10 @@
 use hind_amqp::codec::{DeliveryState, Detach, End, Flow, Transfer};
 
 use super::client::{Client, frame};
-use super::link::{Rest, Stage, Work};
+use super::link::{LinkKind, PartialTransfer, Stage};
 use super::message;
 use super::session::{self, Sent};
-use crate::simulator::client::Scene;
+use crate::simulator::context::Context;
 use crate::simulator::model::{AckMode, Kind, Sending, SubscriptionId, Uid};
 
 /// The most bytes that a transfer frame needs beside its payload.
@@ -30,55 +30,55 @@ impl Client {
         (at, handle): (usize, u32),
         sending: Sending,
         settled: bool,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Vec<u8> {
-        let uid = scene.model.sending(self.connection(), sending);
-        let message = &mut scene.model.messages[uid.0];
+        let uid = cx.model.sending(self.connection(), sending);
+        let message = &mut cx.model.messages[uid.0];
         message.of_amqp = true;
         // What one link sends keeps its order.
         message.session = self.sessions[at].links[&handle].number;
-        self.say(at, handle, uid, settled, scene)
+        self.transfer_message(at, handle, uid, settled, cx)
     }
 
     /// Resends an unconfirmed message with its duplicate id. `None` if there is none.
     pub(super) fn send_again(
         &mut self,
         (at, handle): (usize, u32),
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Option<Vec<u8>> {
         let uid = loop {
             let uid = self.unconfirmed.pop()?;
-            if scene.model.may_send_again(uid) {
+            if cx.model.may_send_again(uid) {
                 break uid;
             }
         };
-        scene.counters.hit("amqp_out.send_again");
-        scene.model.sending_again(self.connection(), uid);
-        Some(self.say(at, handle, uid, false, scene))
+        cx.counters.hit("amqp_out.send_again");
+        cx.model.sending_again(self.connection(), uid);
+        Some(self.transfer_message(at, handle, uid, false, cx))
     }
 
-    fn say(
+    fn transfer_message(
         &mut self,
         at: usize,
         handle: u32,
         uid: Uid,
         settled: bool,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Vec<u8> {
-        scene.counters.hit("amqp_out.transfer");
-        let transaction = scene.model.messages[uid.0].sending.transaction;
-        let of = |begun: &&super::transaction::Begun| Some(begun.number) == transaction;
+        cx.counters.hit("amqp_out.transfer");
+        let transaction = cx.model.messages[uid.0].sending.transaction;
+        let of = |begun: &&super::transaction::OpenTransaction| Some(begun.number) == transaction;
         let name = self.transactions.iter().find(of).map(|it| it.name.clone());
-        let payload = message::encode(uid, scene.model);
+        let payload = message::encode(uid, cx.model);
         let most = self.broker_frame_max - HEAD_MAX;
-        let size = scene.random.pick(&[most, most, 1_000, 300]);
+        let size = cx.random.pick(&[most, most, 1_000, 300]);
         let session = &mut self.sessions[at];
         let number = session.next_delivery;
         session.next_delivery = number.wrapping_add(1);
         let last = payload.chunks(size).len() - 1;
         let client = self.number;
-        scene.trace.line(
-            scene.now,
+        cx.trace.line(
+            cx.now,
             format_args!("amqp{client}"),
             format_args!(
                 "sends {uid} as {number}, in {} parts, {transaction:?}",
@@ -120,32 +120,32 @@ impl Client {
             return Vec::new();
         };
         link.count = link.count.wrapping_add(1);
-        if let Work::Produces(producer) = &mut link.work {
-            producer.rest = Some(Rest {
+        if let LinkKind::Produces(producer) = &mut link.work {
+            producer.rest = Some(PartialTransfer {
                 uid,
                 number,
                 frames,
             });
         }
         // Now and then the rest comes later.
-        let frames = match transaction.is_none() && last > 0 && scene.random.chance(30) {
-            true => 1 + scene.random.index(last),
+        let frames = match transaction.is_none() && last > 0 && cx.random.chance(30) {
+            true => 1 + cx.random.index(last),
             false => last + 1,
         };
-        self.go_on((at, handle), frames, scene)
+        self.continue_transfer((at, handle), frames, cx)
     }
 
     /// Sends up to `frames` more frames of a partly sent message.
-    pub(super) fn go_on(
+    pub(super) fn continue_transfer(
         &mut self,
         (at, handle): (usize, u32),
         frames: usize,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Vec<u8> {
         let connection = self.connection();
         let session = &mut self.sessions[at];
         let link = session.links.get_mut(&handle);
-        let Some(Work::Produces(producer)) = link.map(|link| &mut link.work) else {
+        let Some(LinkKind::Produces(producer)) = link.map(|link| &mut link.work) else {
             return Vec::new();
         };
         let Some(rest) = &mut producer.rest else {
@@ -155,10 +155,10 @@ impl Client {
         let bytes: Vec<u8> = rest.frames.drain(..frames).flatten().collect();
         match rest.frames.is_empty() {
             true => {
-                scene.model.sending_last(connection, rest.uid);
+                cx.model.sending_last(connection, rest.uid);
                 producer.rest = None;
             }
-            false => scene.counters.hit("amqp_out.in_parts"),
+            false => cx.counters.hit("amqp_out.in_parts"),
         }
         let frames = u32::try_from(frames).expect("a message is short");
         session.next_outgoing = session.next_outgoing.wrapping_add(frames);
@@ -166,18 +166,18 @@ impl Client {
     }
 
     /// Aborts a partly sent message.
-    pub(super) fn abort(&mut self, (at, handle): (usize, u32), scene: &mut Scene<'_>) -> Vec<u8> {
+    pub(super) fn abort(&mut self, (at, handle): (usize, u32), cx: &mut Context<'_>) -> Vec<u8> {
         let connection = self.connection();
         let session = &mut self.sessions[at];
         let link = session.links.get_mut(&handle);
-        let Some(Work::Produces(producer)) = link.map(|link| &mut link.work) else {
+        let Some(LinkKind::Produces(producer)) = link.map(|link| &mut link.work) else {
             return Vec::new();
         };
         let Some(rest) = producer.rest.take() else {
             return Vec::new();
         };
-        scene.counters.hit("amqp_out.abort");
-        scene.model.broken_off(connection, rest.uid);
+        cx.counters.hit("amqp_out.abort");
+        cx.model.broken_off(connection, rest.uid);
         session.break_off(rest.number);
         session.next_outgoing = session.next_outgoing.wrapping_add(1);
         let aborted = Transfer {
@@ -219,9 +219,9 @@ impl Client {
         &mut self,
         (at, handle): (usize, u32),
         mut closed: bool,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Vec<u8> {
-        scene.counters.hit("amqp_out.detach");
+        cx.counters.hit("amqp_out.detach");
         let connection = self.connection();
         let session = &mut self.sessions[at];
         let Some(link) = session.links.get_mut(&handle) else {
@@ -229,24 +229,24 @@ impl Client {
         };
         link.stage = Stage::Detaching;
         match &mut link.work {
-            Work::Produces(producer) => {
+            LinkKind::Produces(producer) => {
                 if let Some(rest) = producer.rest.take() {
-                    scene.model.broken_off(connection, rest.uid);
+                    cx.model.broken_off(connection, rest.uid);
                     session.break_off(rest.number);
                 }
             }
-            Work::Consumes(consumer) => {
-                let place = scene.model.subscriptions[consumer.id.0].place;
-                let is_durable = scene.model.places[place.0].kind == Kind::Durable;
+            LinkKind::Consumes(consumer) => {
+                let place = cx.model.subscriptions[consumer.id.0].place;
+                let is_durable = cx.model.places[place.0].kind == Kind::Durable;
                 closed &= consumer.is_own || !is_durable;
                 let delete = closed && consumer.is_own;
                 if delete {
-                    scene.counters.hit("amqp_out.unsubscribe");
+                    cx.counters.hit("amqp_out.unsubscribe");
                 }
-                scene.model.unsubscribing(consumer.id, delete);
+                cx.model.unsubscribing(consumer.id, delete);
                 session.held.retain(|_, held| held.handle != handle);
             }
-            Work::Coordinates => self.end_transactions(at, scene),
+            LinkKind::Coordinates => self.end_transactions(at, cx),
         }
         let detach = Detach {
             handle,
@@ -257,10 +257,10 @@ impl Client {
     }
 
     /// Ends a session: what is open in it is undone, and what it holds goes back.
-    pub(super) fn end(&mut self, at: usize, scene: &mut Scene<'_>) -> Vec<u8> {
-        scene.counters.hit("amqp_out.end");
-        self.give_up_parts(at, scene);
-        self.end_transactions(at, scene);
+    pub(super) fn end(&mut self, at: usize, cx: &mut Context<'_>) -> Vec<u8> {
+        cx.counters.hit("amqp_out.end");
+        self.abandon_partial_transfers(at, cx);
+        self.end_transactions(at, cx);
         let session = &mut self.sessions[at];
         session.stage = session::Stage::Ending;
         session.held.clear();
@@ -269,20 +269,20 @@ impl Client {
             .values()
             .filter(|it| it.stage != Stage::Detaching)
         {
-            if let Work::Consumes(consumer) = &link.work {
-                scene.model.unsubscribing(consumer.id, false);
+            if let LinkKind::Consumes(consumer) = &link.work {
+                cx.model.unsubscribing(consumer.id, false);
             }
         }
         frame(Self::channel(at), &End { error: None }, &[])
     }
 
     /// Records the end of a consumer. Pre-settled messages in flight to it are lost.
-    pub(super) fn let_go(id: SubscriptionId, scene: &mut Scene<'_>) {
-        let of = &scene.model.subscriptions[id.0];
+    pub(super) fn release_subscription(id: SubscriptionId, cx: &mut Context<'_>) {
+        let of = &cx.model.subscriptions[id.0];
         if of.mode == AckMode::Auto {
             let place = of.place;
-            scene.model.places[place.0].lost_below = scene.model.messages.len();
+            cx.model.places[place.0].lost_below = cx.model.messages.len();
         }
-        scene.model.unsubscribed(id);
+        cx.model.unsubscribed(id);
     }
 }

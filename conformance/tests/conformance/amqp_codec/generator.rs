@@ -10,32 +10,34 @@ use serde_amqp::primitives::{
 };
 
 /// A seeded generator of values and frames.
-pub struct Author {
+pub struct Generator {
     pub random: Random,
     /// Generate only what the other implementation can write (`differences`).
     pub is_plain: bool,
     /// The percentage of optional fields that are set.
-    pub talkative: u64,
+    pub optional_percent: u64,
 }
 
 const DEPTH_MAX: usize = 3;
 /// Types whose values hold no others.
 const SIMPLE: u64 = 20;
 
-impl Author {
+impl Generator {
     pub fn new(mut random: Random) -> Self {
         Self {
             is_plain: !random.chance(20),
-            talkative: random.pick(&[0, 10, 50, 90, 100]),
+            optional_percent: random.pick(&[0, 10, 50, 90, 100]),
             random,
         }
     }
 
     pub fn maybe<T>(&mut self, make: impl FnOnce(&mut Self) -> T) -> Option<T> {
-        self.random.chance(self.talkative).then(|| make(self))
+        self.random
+            .chance(self.optional_percent)
+            .then(|| make(self))
     }
 
-    pub fn truth(&mut self) -> bool {
+    pub fn boolean(&mut self) -> bool {
         self.random.chance(50)
     }
 
@@ -159,7 +161,7 @@ impl Author {
     fn simple(&mut self, kind: u64) -> Value {
         match kind {
             0 => Value::Null,
-            1 => self.truth().into(),
+            1 => self.boolean().into(),
             2 => self.ubyte().into(),
             3 => self.ushort().into(),
             4 => self.uint().into(),
@@ -177,7 +179,7 @@ impl Author {
             16 => self.timestamp().into(),
             17 => self.uuid().into(),
             18 => self.binary().into(),
-            _ if self.truth() => self.text().into(),
+            _ if self.boolean() => self.text().into(),
             _ => self.symbol().into(),
         }
     }

@@ -3,16 +3,19 @@
 
 use hind_engine::storage::large_message::CHUNK;
 
-use super::client::{Client, Scene};
-use super::clock;
-use super::limits::{Limits, PRESSED};
-use super::model::{AckMode, Kind, Place, PlaceId, QUEUES, RETRIED, Sending, Shade, TOPIC_NAMES};
-use super::random::Random;
-use super::settings::LARGE_FROM;
+use super::Client;
+use crate::simulator::clock;
+use crate::simulator::context::Context;
+use crate::simulator::limits::{Limits, PRESSED};
+use crate::simulator::model::{
+    AckMode, Kind, Place, PlaceId, QUEUES, RETRIED, Sending, Shade, TOPIC_NAMES,
+};
+use crate::simulator::random::Random;
+use crate::simulator::settings::LARGE_FROM;
 
 /// An action that the workload can choose.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Act {
+enum Action {
     Send,
     SendAgain,
     Acknowledge,
@@ -24,7 +27,7 @@ enum Act {
     Abort,
     Leave,
     Beat,
-    Offend,
+    SendInvalid,
 }
 
 /// The backlog, in messages, above which producers slow down.
@@ -35,26 +38,24 @@ const AUTO: PlaceId = PlaceId(QUEUES.len() - 1);
 const CALM: PlaceId = PlaceId(0);
 
 /// Performs one random action of a connected client, and returns its frame.
-pub fn step(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
-    match choose(client, scene) {
-        Act::Send => send(client, scene),
-        Act::SendAgain => client
-            .send_again(scene)
-            .unwrap_or_else(|| client.beat(scene)),
-        Act::Acknowledge => acknowledge(client, scene),
-        Act::Reject => reject(client, scene),
-        Act::Subscribe => subscribe(client, scene),
-        Act::Unsubscribe => unsubscribe(client, scene),
-        Act::Begin => client.begin(scene),
-        Act::Commit => client.commit(scene),
-        Act::Abort => client.abort(scene),
-        Act::Leave => client.leave(scene),
-        Act::Beat => client.beat(scene),
-        Act::Offend => client.offend(scene),
+pub fn step(client: &mut Client, cx: &mut Context<'_>) -> Vec<u8> {
+    match choose(client, cx) {
+        Action::Send => send(client, cx),
+        Action::SendAgain => client.send_again(cx).unwrap_or_else(|| client.beat(cx)),
+        Action::Acknowledge => acknowledge(client, cx),
+        Action::Reject => reject(client, cx),
+        Action::Subscribe => subscribe(client, cx),
+        Action::Unsubscribe => unsubscribe(client, cx),
+        Action::Begin => client.begin(cx),
+        Action::Commit => client.commit(cx),
+        Action::Abort => client.abort(cx),
+        Action::Leave => client.leave(cx),
+        Action::Beat => client.beat(cx),
+        Action::SendInvalid => client.send_invalid(cx),
     }
 }
 
-fn choose(client: &Client, scene: &mut Scene<'_>) -> Act {
+fn choose(client: &Client, cx: &mut Context<'_>) -> Action {
     let open = client
         .subscriptions
         .iter()
@@ -67,38 +68,38 @@ fn choose(client: &Client, scene: &mut Scene<'_>) -> Act {
         .sum();
     let busy = holds > 0;
     let transaction = client.transaction.is_some();
-    let full = scene.model.backlog() > BACKLOG_MAX;
-    let offends = scene.random.chance(30);
+    let full = cx.model.backlog() > BACKLOG_MAX;
+    let may_send_invalid = cx.random.chance(30);
     let when = |condition: bool, weight: u64| if condition { weight } else { 0 };
-    scene.random.weighted(&[
-        (if full { 4 } else { 44 }, Act::Send),
-        (2, Act::SendAgain),
+    cx.random.weighted(&[
+        (if full { 4 } else { 44 }, Action::Send),
+        (2, Action::SendAgain),
         (
             when(busy, if holds > 20 { 90 } else { 40 }),
-            Act::Acknowledge,
+            Action::Acknowledge,
         ),
-        (when(busy && client.can_reject(), 5), Act::Reject),
+        (when(busy && client.can_reject(), 5), Action::Reject),
         (
             when(open < 4, if open == 0 { 60 } else { 4 }),
-            Act::Subscribe,
+            Action::Subscribe,
         ),
-        (when(open > 0, 2), Act::Unsubscribe),
-        (when(!transaction, 3), Act::Begin),
-        (when(transaction, 7), Act::Commit),
-        (when(transaction, 3), Act::Abort),
-        (1, Act::Leave),
-        (1, Act::Beat),
-        (when(offends, 1), Act::Offend),
+        (when(open > 0, 2), Action::Unsubscribe),
+        (when(!transaction, 3), Action::Begin),
+        (when(transaction, 7), Action::Commit),
+        (when(transaction, 3), Action::Abort),
+        (1, Action::Leave),
+        (1, Action::Beat),
+        (when(may_send_invalid, 1), Action::SendInvalid),
     ])
 }
 
-fn send(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
-    let random = &mut *scene.random;
-    let wall = clock::wall(scene.now);
+fn send(client: &mut Client, cx: &mut Context<'_>) -> Vec<u8> {
+    let random = &mut *cx.random;
+    let wall = clock::wall(cx.now);
     let transaction = client.transaction.filter(|_| random.chance(60));
     let persistent = random.chance(80);
     let mut place = (!random.chance(15)).then(|| PlaceId(random.index(QUEUES.len())));
-    if place == Some(PRESSED) && waits(scene.model.limits.as_ref()) && !is_producer(client) {
+    if place == Some(PRESSED) && waits(cx.model.limits.as_ref()) && !is_producer(client) {
         place = Some(CALM);
     }
     let may_retry = place == Some(RETRIED) && persistent && transaction.is_none();
@@ -107,9 +108,9 @@ fn send(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
         size: size(random),
         ..sending
     };
-    count_kinds(&sending, scene);
-    let receipt = scene.random.chance(60);
-    client.send(sending, receipt, scene)
+    count_kinds(&sending, cx);
+    let receipt = cx.random.chance(60);
+    client.send(sending, receipt, cx)
 }
 
 /// Most bodies are small, some go to a file of their own, and a few of those take more than one chunk of it.
@@ -133,7 +134,7 @@ fn is_producer(client: &Client) -> bool {
     client.number.is_multiple_of(2)
 }
 
-fn count_kinds(sending: &Sending, scene: &mut Scene<'_>) {
+fn count_kinds(sending: &Sending, cx: &mut Context<'_>) {
     for (asked, counter) in [
         (sending.persistent, "send.persistent"),
         (!sending.persistent, "send.non_persistent"),
@@ -146,13 +147,13 @@ fn count_kinds(sending: &Sending, scene: &mut Scene<'_>) {
         (sending.size > CHUNK, "send.of_several_chunks"),
     ] {
         if asked {
-            scene.counters.hit(counter);
+            cx.counters.hit(counter);
         }
     }
 }
 
 /// A subscription that holds something, and a place in what it holds.
-fn held(client: &Client, scene: &mut Scene<'_>, but: Option<PlaceId>) -> Option<(usize, usize)> {
+fn held(client: &Client, cx: &mut Context<'_>, but: Option<PlaceId>) -> Option<(usize, usize)> {
     let holding: Vec<usize> = (0..client.subscriptions.len())
         .filter(|at| !client.subscriptions[*at].unanswered.is_empty())
         .filter(|at| Some(client.subscriptions[*at].place) != but)
@@ -160,61 +161,59 @@ fn held(client: &Client, scene: &mut Scene<'_>, but: Option<PlaceId>) -> Option<
     if holding.is_empty() {
         return None;
     }
-    let at = scene.random.pick(&holding);
-    let index = scene
-        .random
-        .index(client.subscriptions[at].unanswered.len());
+    let at = cx.random.pick(&holding);
+    let index = cx.random.index(client.subscriptions[at].unanswered.len());
     Some((at, index))
 }
 
-fn acknowledge(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
-    let Some((at, index)) = held(client, scene, None) else {
-        return client.beat(scene);
+fn acknowledge(client: &mut Client, cx: &mut Context<'_>) -> Vec<u8> {
+    let Some((at, index)) = held(client, cx, None) else {
+        return client.beat(cx);
     };
-    let (in_transaction, receipt) = (scene.random.chance(40), scene.random.chance(50));
-    client.acknowledge(at, index, in_transaction, receipt, scene)
+    let (in_transaction, receipt) = (cx.random.chance(40), cx.random.chance(50));
+    client.acknowledge(at, index, in_transaction, receipt, cx)
 }
 
-fn reject(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
-    match held(client, scene, Some(CALM)) {
-        Some((at, index)) => client.reject(at, index, scene),
-        None => client.beat(scene),
+fn reject(client: &mut Client, cx: &mut Context<'_>) -> Vec<u8> {
+    match held(client, cx, Some(CALM)) {
+        Some((at, index)) => client.reject(at, index, cx),
+        None => client.beat(cx),
     }
 }
 
-fn subscribe(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
-    let mode = scene
+fn subscribe(client: &mut Client, cx: &mut Context<'_>) -> Vec<u8> {
+    let mode = cx
         .random
         .pick(&[AckMode::Client, AckMode::Individual, AckMode::Individual]);
-    match scene.random.below(10) {
+    match cx.random.below(10) {
         0..6 => {
-            let mut queue = PlaceId(scene.random.index(QUEUES.len()));
-            if queue == PRESSED && waits(scene.model.limits.as_ref()) && is_producer(client) {
+            let mut queue = PlaceId(cx.random.index(QUEUES.len()));
+            if queue == PRESSED && waits(cx.model.limits.as_ref()) && is_producer(client) {
                 queue = CALM;
             }
             let mode = if queue == AUTO { AckMode::Auto } else { mode };
-            let selector = scene
+            let selector = cx
                 .random
                 .chance(20)
-                .then(|| scene.random.pick(&[Shade::Light, Shade::Dark]))
-                .filter(|_| queue != CALM || scene.model.limits.is_none());
-            let window = scene
+                .then(|| cx.random.pick(&[Shade::Light, Shade::Dark]))
+                .filter(|_| queue != CALM || cx.model.limits.is_none());
+            let window = cx
                 .random
                 .chance(30)
-                .then(|| scene.random.pick(&[0, 500, 5_000]));
-            client.subscribe(Some(queue), mode, selector, window, scene)
+                .then(|| cx.random.pick(&[0, 500, 5_000]));
+            client.subscribe(Some(queue), mode, selector, window, cx)
         }
         6..8 => {
-            let mode = if scene.random.chance(50) {
+            let mode = if cx.random.chance(50) {
                 AckMode::Auto
             } else {
                 mode
             };
-            client.subscribe(None, mode, None, None, scene)
+            client.subscribe(None, mode, None, None, cx)
         }
         _ => {
             // A durable subscription has one address for its whole life.
-            let (name, topic) = scene
+            let (name, topic) = cx
                 .random
                 .pick(&[("first", TOPIC_NAMES[0]), ("second", TOPIC_NAMES[2])]);
             let taken = client
@@ -222,53 +221,53 @@ fn subscribe(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
                 .iter()
                 .any(|held| held.durable.as_deref() == Some(name));
             match taken {
-                true => client.beat(scene),
-                false => client.subscribe_durable(name, topic, mode, scene),
+                true => client.beat(cx),
+                false => client.subscribe_durable(name, topic, mode, cx),
             }
         }
     }
 }
 
-fn unsubscribe(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
+fn unsubscribe(client: &mut Client, cx: &mut Context<'_>) -> Vec<u8> {
     let open: Vec<usize> = (0..client.subscriptions.len())
         .filter(|at| !client.subscriptions[*at].closed)
         .collect();
-    let at = scene.random.pick(&open);
-    let delete = scene.random.chance(50);
-    client.unsubscribe(at, delete, scene)
+    let at = cx.random.pick(&open);
+    let delete = cx.random.chance(50);
+    client.unsubscribe(at, delete, cx)
 }
 
 /// Commits the client's open transaction, or else disconnects.
-pub fn end(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
+pub fn end(client: &mut Client, cx: &mut Context<'_>) -> Vec<u8> {
     if client.transaction.is_some() {
-        return client.commit(scene);
+        return client.commit(cx);
     }
-    client.leave(scene)
+    client.leave(cx)
 }
 
 /// The last client empties every place that is known to exist, one message at a time.
-pub fn drain(client: &mut Client, scene: &mut Scene<'_>) -> Vec<u8> {
+pub fn drain(client: &mut Client, cx: &mut Context<'_>) -> Vec<u8> {
     if client.subscriptions.is_empty() {
         let mut bytes = client.drain_given_up();
-        for place in places_to_drain(scene) {
-            bytes.extend(client.drain(place, scene));
+        for place in places_to_drain(cx) {
+            bytes.extend(client.drain(place, cx));
         }
         return bytes;
     }
     let mut bytes = Vec::new();
-    while let Some((at, _)) = held(client, scene, None) {
-        bytes.extend(client.acknowledge(at, 0, false, true, scene));
+    while let Some((at, _)) = held(client, cx, None) {
+        bytes.extend(client.acknowledge(at, 0, false, true, cx));
     }
     bytes
 }
 
-fn places_to_drain(scene: &Scene<'_>) -> Vec<PlaceId> {
+fn places_to_drain(cx: &Context<'_>) -> Vec<PlaceId> {
     let exists = |place: &Place| match place.kind {
         Kind::Queue => true,
         Kind::Durable => place.is_subscribed(),
         Kind::Temporary => false,
     };
-    let places = scene.model.places.iter().enumerate();
+    let places = cx.model.places.iter().enumerate();
     places
         .filter(|(_, place)| exists(place))
         .map(|(number, _)| PlaceId(number))

@@ -5,15 +5,15 @@
 use std::fmt;
 
 use super::machine::Machine;
-use super::{CLIENTS, Happening, Phase, World};
+use super::{CLIENTS, Phase, World, WorldEvent};
 use crate::simulator::check::{self, Violation};
-use crate::simulator::client::{Stage, heart_beat};
 use crate::simulator::counters::Counters;
 use crate::simulator::disk::Crash;
 use crate::simulator::disk::fault::Fault;
 use crate::simulator::network::Direction;
-use crate::simulator::plan::{FAULTS, Mishap, OPERATIONS};
+use crate::simulator::plan::{FAULTS, OPERATIONS, PlannedFault};
 use crate::simulator::planted::Planted;
+use crate::simulator::stomp::{Stage, heart_beat};
 
 /// The seed of a run, its trace options and its planted bug.
 #[derive(Clone, Copy, Default, Debug)]
@@ -82,10 +82,10 @@ pub fn replay_command(seed: u64) -> String {
 /// Runs a seed.
 ///
 /// # Errors
-/// The broker broke a promise.
+/// The broker violated a guarantee.
 pub fn run(options: &Options) -> Result<Report, Failure> {
     let mut world = World::new(options);
-    match world.tell() {
+    match world.run_phases() {
         Ok(()) => Ok(Report {
             operations: world.operations,
             time: world.now,
@@ -103,16 +103,16 @@ pub fn run(options: &Options) -> Result<Report, Failure> {
 
 impl World {
     /// Runs all phases.
-    fn tell(&mut self) -> Result<(), Violation> {
-        self.later(0, Happening::Restart(0));
+    fn run_phases(&mut self) -> Result<(), Violation> {
+        self.later(0, WorldEvent::Restart(0));
         if self.other.is_some() {
-            self.later(0, Happening::Restart(1));
-            self.later(0, Happening::Dial);
+            self.later(0, WorldEvent::Restart(1));
+            self.later(0, WorldEvent::Dial);
         }
         let clients = 0..=CLIENTS + self.mqtt.len();
         let behind = self.core.names().chain(self.amqp.names());
         for client in clients.chain(behind) {
-            self.later(0, Happening::Act(client));
+            self.later(0, WorldEvent::ClientStep(client));
         }
         while self.operations < self.plan.operations || !self.plan.is_over() {
             self.step()?;
@@ -122,7 +122,7 @@ impl World {
             let fault = self
                 .random
                 .pick(&[Fault::Slow, Fault::FailedSync, Fault::Torn]);
-            self.mishap(Mishap::Disk(fault))?;
+            self.inject_fault(PlannedFault::Disk(fault))?;
             let enough = self.operations + 30;
             while self.operations < enough {
                 self.step()?;
@@ -132,26 +132,26 @@ impl World {
             // It was to be killed between two actions, but had none left.
             self.crash(Crash::Kill);
         }
-        self.come_to_rest()?;
-        self.grow_alike()?;
+        self.quiesce()?;
+        self.await_convergence()?;
         self.drain()?;
-        self.judge()?;
-        self.grow_alike()?;
+        self.check_at_rest()?;
+        self.await_convergence()?;
         self.restart_empty()?;
-        self.was_a_whole_run()
+        self.check_coverage()
     }
 
     /// Stops the faults, lets the clients finish and leave, and waits until the broker has timed out those that
     /// vanished.
-    fn come_to_rest(&mut self) -> Result<(), Violation> {
+    fn quiesce(&mut self) -> Result<(), Violation> {
         self.trace.line(
             self.now,
             format_args!("world"),
             format_args!("comes to rest"),
         );
-        self.machines().for_each(Machine::come_to_rest);
-        self.wire.held_until = [0; 2];
-        self.arbiter.come_to_rest();
+        self.machines().for_each(Machine::stop_faults);
+        self.peer_network.held_until = [0; 2];
+        self.arbiter.stop_faults();
         self.listen()?;
         self.phase = Phase::Leave;
         let all_gone = |world: &Self| {
@@ -164,14 +164,14 @@ impl World {
                 && world.core.left().is_empty()
                 && world.amqp.left().is_empty()
         };
-        let mut patience = Some(self.now + 2_000_000_000);
+        let mut give_up_at = Some(self.now + 2_000_000_000);
         let stuck = self.now + 60_000_000_000;
         while !all_gone(self) {
             if self.now > stuck {
-                return Err(Violation::new("liveness", self.who_is_left()));
+                return Err(Violation::new("liveness", self.remaining_clients()));
             }
-            if patience.is_some_and(|until| self.now > until) {
-                patience = None;
+            if give_up_at.is_some_and(|until| self.now > until) {
+                give_up_at = None;
                 self.give_up_waiting();
             }
             self.step()?;
@@ -190,7 +190,7 @@ impl World {
     }
 
     /// Describes the clients that cannot leave.
-    fn who_is_left(&self) -> String {
+    fn remaining_clients(&self) -> String {
         let stomp = self.clients.iter().map(|it| (it.number, it.stage));
         let stomp: Vec<_> = stomp.filter(|(_, stage)| *stage != Stage::Away).collect();
         let (mqtt, core, amqp) = (self.mqtt.have_left(), self.core.left(), self.amqp.left());
@@ -206,8 +206,8 @@ impl World {
         let links = self.links.keys().filter(|_| waits);
         for id in links.copied().collect::<Vec<_>>() {
             self.cut(id);
-            self.later(10_000, Happening::Closed(id, Direction::Down));
-            self.later(10_000, Happening::Closed(id, Direction::Up));
+            self.later(10_000, WorldEvent::Closed(id, Direction::Down));
+            self.later(10_000, WorldEvent::Closed(id, Direction::Up));
         }
     }
 
@@ -218,11 +218,11 @@ impl World {
         self.phase = Phase::Listen;
         for client in &mut self.clients {
             if client.stage == Stage::Connected && self.random.chance(30) {
-                client.heart_beat.fall_silent();
+                client.heart_beat.stop_sending();
             }
         }
-        self.amqp.fall_silent(&mut self.random);
-        let enough = self.now + 3 * heart_beat::PATIENCE * 500_000;
+        self.amqp.stop_sending(&mut self.random);
+        let enough = self.now + 3 * heart_beat::CONNECTION_TTL_MIN * 500_000;
         while self.now < enough {
             self.step()?;
         }
@@ -250,7 +250,7 @@ impl World {
                 (seen, quiet_since) = (now_seen, self.now);
             }
         }
-        self.mqtt_judge()?;
+        self.check_mqtt()?;
         self.phase = Phase::Leave;
         while self.clients[CLIENTS].stage != Stage::Away || !self.mqtt.have_left() {
             self.step()?;
@@ -262,8 +262,8 @@ impl World {
         Ok(())
     }
 
-    fn judge(&mut self) -> Result<(), Violation> {
-        // The other half of a pair may have begun to serve just now, and puts its files in order.
+    fn check_at_rest(&mut self) -> Result<(), Violation> {
+        // A broker that has just become active may still be putting its files in order.
         while !self.machine.open
             || !self.machine.disk.bulk.is_idle()
             || !self.machine.disk.is_idle()
@@ -297,7 +297,7 @@ impl World {
     }
 
     /// Waits until both brokers of a pair have the same durable state.
-    fn grow_alike(&mut self) -> Result<(), Violation> {
+    fn await_convergence(&mut self) -> Result<(), Violation> {
         let stuck = self.now + 60_000_000_000;
         while let Some(difference) = self.difference() {
             if self.now > stuck {
@@ -338,11 +338,11 @@ impl World {
             let what = format!("{came} messages came back after everything had been acknowledged");
             return Err(Violation::new("duplicates", what));
         }
-        self.judge()
+        self.check_at_rest()
     }
 
     /// Checks that the run had enough operations, faults and crashes to prove anything.
-    fn was_a_whole_run(&mut self) -> Result<(), Violation> {
+    fn check_coverage(&mut self) -> Result<(), Violation> {
         let hits = self.hits();
         let faults = hits.group("fault");
         self.counters.merge(&hits);

@@ -8,18 +8,18 @@ use crate::simulator::check::Violation;
 
 /// Counts a session's confirmable packets, and keeps the sent ones until the broker confirms them.
 #[derive(Debug, Default)]
-pub(super) struct Tally {
+pub(super) struct ResendCache {
     /// Packets received.
     received: i32,
     /// Received packets that the client has confirmed.
-    told: i32,
+    confirmed_to_broker: i32,
     /// Sent packets that the broker has confirmed.
     confirmed: i32,
     /// Sent packets that it has not confirmed.
     kept: VecDeque<Vec<u8>>,
 }
 
-impl Tally {
+impl ResendCache {
     /// A packet goes out.
     pub fn sent(&mut self, packet: &[u8]) {
         self.kept.push_back(packet.to_vec());
@@ -36,8 +36,9 @@ impl Tally {
     }
 
     /// The command id to confirm, if packets have arrived since the last confirmation.
-    pub fn news(&mut self) -> Option<i32> {
-        let is_news = std::mem::replace(&mut self.told, self.received) != self.received;
+    pub fn pending_confirmation(&mut self) -> Option<i32> {
+        let is_news =
+            std::mem::replace(&mut self.confirmed_to_broker, self.received) != self.received;
         is_news.then_some(self.last())
     }
 

@@ -3,42 +3,44 @@
 
 use std::collections::VecDeque;
 
-use super::process::{CROWDED, ROOMY};
-use super::{CLIENTS, Happening, World, clocks};
+use super::process::{DISK_FREE, DISK_NEARLY_FULL};
+use super::{CLIENTS, World, WorldEvent, clocks};
 use crate::simulator::check::Violation;
 use crate::simulator::disk::Crash;
 use crate::simulator::disk::fault::Fault;
 use crate::simulator::network::{Direction, LinkId};
-use crate::simulator::plan::Mishap;
+use crate::simulator::plan::PlannedFault;
 
 impl World {
     /// Injects a fault into a random machine.
-    pub(super) fn mishap(&mut self, mishap: Mishap) -> Result<(), Violation> {
+    pub(super) fn inject_fault(&mut self, planned: PlannedFault) -> Result<(), Violation> {
         self.trace
-            .line(self.now, format_args!("world"), format_args!("{mishap:?}"));
+            .line(self.now, format_args!("world"), format_args!("{planned:?}"));
         if self.other.is_some() && self.random.chance(50) {
-            self.turn();
+            self.switch_machine();
         }
-        let happened = self.go_wrong(mishap);
-        self.face_clients();
+        let happened = self.inject_here(planned);
+        self.select_active_machine();
         happened
     }
 
     /// Injects a fault into the current machine.
-    fn go_wrong(&mut self, mishap: Mishap) -> Result<(), Violation> {
-        match mishap {
-            Mishap::Disk(fault) => return self.disk_fault(fault),
-            Mishap::Kill => self.machine.deeds_left = Some((self.random.below(60), Crash::Kill)),
-            Mishap::PowerLoss => {
-                self.machine.deeds_left = Some((self.random.below(60), Crash::PowerLoss))
+    fn inject_here(&mut self, planned: PlannedFault) -> Result<(), Violation> {
+        match planned {
+            PlannedFault::Disk(fault) => return self.disk_fault(fault),
+            PlannedFault::Kill => {
+                self.machine.actions_left = Some((self.random.below(60), Crash::Kill))
             }
-            Mishap::Stop => return self.stop(),
-            Mishap::Pause => self.suspend(),
-            Mishap::Reset => self.lose_link(true),
-            Mishap::Vanish => self.lose_link(false),
-            Mishap::Fold => self.machine.fold_due = true,
-            Mishap::Loss => self.lose_files(),
-            Mishap::Cut => self.sever(),
+            PlannedFault::PowerLoss => {
+                self.machine.actions_left = Some((self.random.below(60), Crash::PowerLoss))
+            }
+            PlannedFault::Stop => return self.stop(),
+            PlannedFault::Pause => self.suspend(),
+            PlannedFault::Reset => self.lose_link(true),
+            PlannedFault::Vanish => self.lose_link(false),
+            PlannedFault::Fold => self.machine.fold_due = true,
+            PlannedFault::Loss => self.lose_files(),
+            PlannedFault::Cut => self.partition(),
         }
         Ok(())
     }
@@ -58,37 +60,37 @@ impl World {
             | Fault::BodyGone => self.machine.disk.armed.arm(fault),
             Fault::FailedRead => {
                 self.machine.disk.armed.arm(fault);
-                self.machine.deeds_left = Some((0, Crash::Kill));
+                self.machine.actions_left = Some((0, Crash::Kill));
             }
             Fault::BitFlip => {
                 self.machine.flip_next = true;
-                self.machine.deeds_left = Some((0, Crash::PowerLoss));
+                self.machine.actions_left = Some((0, Crash::PowerLoss));
             }
             Fault::Torn => self.machine.crash_while_writing = true,
-            Fault::NearlyFull => return self.crowd(),
+            Fault::NearlyFull => return self.fill_disk(),
         }
         Ok(())
     }
 
     /// Reports the disk as nearly full, and as free again a little later.
-    fn crowd(&mut self) -> Result<(), Violation> {
+    fn fill_disk(&mut self) -> Result<(), Violation> {
         let now = clocks(self);
         if let Some(process) = self.machine.process.as_mut().filter(|_| self.machine.open) {
-            process.usage(now, CROWDED);
+            process.usage(now, DISK_NEARLY_FULL);
             self.machine.disk.armed.hit(Fault::NearlyFull);
             let after = self.random.between(500_000, 5_000_000);
-            self.later(after, Happening::Room(self.machine.incarnation));
-            self.carry_out()?;
+            self.later(after, WorldEvent::Room(self.machine.incarnation));
+            self.execute_actions()?;
         }
         Ok(())
     }
 
-    pub(super) fn room_again(&mut self, incarnation: u64) -> Result<(), Violation> {
+    pub(super) fn free_disk(&mut self, incarnation: u64) -> Result<(), Violation> {
         let now = clocks(self);
         match &mut self.machine.process {
             Some(process) if incarnation == self.machine.incarnation => {
-                process.usage(now, ROOMY);
-                self.carry_out()
+                process.usage(now, DISK_FREE);
+                self.execute_actions()
             }
             _ => Ok(()),
         }
@@ -101,7 +103,7 @@ impl World {
             self.machine.open = false;
             self.counters.hit("crash.stop");
             process.stop(now);
-            self.carry_out()?;
+            self.execute_actions()?;
         }
         Ok(())
     }
@@ -111,7 +113,7 @@ impl World {
             self.counters.hit("mishap.pause");
             self.machine.suspended = Some(VecDeque::new());
             let after = self.random.between(100_000, 30_000_000);
-            self.later(after, Happening::Resume(self.machine.incarnation));
+            self.later(after, WorldEvent::Resume(self.machine.incarnation));
         }
     }
 
@@ -119,14 +121,14 @@ impl World {
         if incarnation != self.machine.incarnation {
             return Ok(());
         }
-        for happening in self.machine.suspended.take().into_iter().flatten() {
-            self.happen(happening)?;
+        for event in self.machine.suspended.take().into_iter().flatten() {
+            self.handle(event)?;
         }
         Ok(())
     }
 
-    /// Breaks a random link. With `told`, the broker gets a reset; otherwise it must time the client out.
-    fn lose_link(&mut self, told: bool) {
+    /// Breaks a random link. With `is_reset`, the broker gets a reset; otherwise it must time the client out.
+    fn lose_link(&mut self, is_reset: bool) {
         let connected: Vec<LinkId> = self.clients[..CLIENTS]
             .iter()
             .filter_map(|client| client.link)
@@ -138,7 +140,7 @@ impl World {
             return;
         }
         let id = self.random.pick(&connected);
-        self.counters.hit(if told {
+        self.counters.hit(if is_reset {
             "mishap.reset"
         } else {
             "mishap.vanish"
@@ -146,10 +148,10 @@ impl World {
         self.cut(id);
         self.forget_unread(id);
         let after = self.random.between(10_000, 1_000_000);
-        self.later(after, Happening::Closed(id, Direction::Down));
-        if told {
+        self.later(after, WorldEvent::Closed(id, Direction::Down));
+        if is_reset {
             let after = self.random.between(10_000, 1_000_000);
-            self.later(after, Happening::Closed(id, Direction::Up));
+            self.later(after, WorldEvent::Closed(id, Direction::Up));
         }
     }
 }

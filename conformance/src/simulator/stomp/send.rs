@@ -1,55 +1,55 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The STOMP client's outgoing frames: one method per command, each returning the frame's bytes.
 
-use super::{Client, Expected, Scene, Stage, Subscribed};
-use crate::simulator::client::frame::{Frame, Version};
+use super::{Client, Context, Expected, Stage, Subscribed};
 use crate::simulator::clock;
 use crate::simulator::model::{
     AckMode, DEAD_LETTERS, EXPIRED, End, Kind, Message, OTHER_TOPIC, Place, PlaceId, QUEUES,
     Sending, Shade, TOPIC, TOPIC_NAMES, Uid,
 };
+use crate::simulator::stomp::frame::{Frame, Version};
 
 /// An address on which no client has a permission.
 pub const FORBIDDEN: &str = "forbidden.vault";
 
 impl Client {
     /// SEND a new message.
-    pub fn send(&mut self, sending: Sending, receipt: bool, scene: &mut Scene<'_>) -> Vec<u8> {
+    pub fn send(&mut self, sending: Sending, receipt: bool, cx: &mut Context<'_>) -> Vec<u8> {
         let duplicate_id = sending.duplicate_id;
         let in_transaction = sending.transaction.is_some();
-        let uid = scene.model.sending(self.connection(), sending);
+        let uid = cx.model.sending(self.connection(), sending);
         let expected = if in_transaction {
             Expected::Nothing
         } else {
             Expected::Sent(uid)
         };
         let receipt = (receipt || duplicate_id).then(|| self.receipt(expected));
-        self.send_frame(uid, receipt, scene)
+        self.send_frame(uid, receipt, cx)
     }
 
     /// SEND an unconfirmed message again with its duplicate id. `None` if there is none.
-    pub fn send_again(&mut self, scene: &mut Scene<'_>) -> Option<Vec<u8>> {
+    pub fn send_again(&mut self, cx: &mut Context<'_>) -> Option<Vec<u8>> {
         let uid = loop {
             let uid = self.unconfirmed.pop()?;
-            if scene.model.may_send_again(uid) {
+            if cx.model.may_send_again(uid) {
                 break uid;
             }
         };
-        scene.counters.hit("command.send_again");
-        scene.model.sending_again(self.connection(), uid);
+        cx.counters.hit("command.send_again");
+        cx.model.sending_again(self.connection(), uid);
         let receipt = self.receipt(Expected::Sent(uid));
-        Some(self.send_frame(uid, Some(receipt), scene))
+        Some(self.send_frame(uid, Some(receipt), cx))
     }
 
-    fn send_frame(&mut self, uid: Uid, receipt: Option<String>, scene: &mut Scene<'_>) -> Vec<u8> {
-        scene.counters.hit("command.send");
-        let sending = &scene.model.messages[uid.0].sending;
+    fn send_frame(&mut self, uid: Uid, receipt: Option<String>, cx: &mut Context<'_>) -> Vec<u8> {
+        cx.counters.hit("command.send");
+        let sending = &cx.model.messages[uid.0].sending;
         let (destination, kind) = match sending.place {
             Some(queue) => (QUEUES[queue.0], "ANYCAST"),
             None => (TOPIC, "MULTICAST"),
         };
         let body = Message::body(uid, sending.size);
-        let length = scene.random.chance(50).then_some(body.len());
+        let length = cx.random.chance(50).then_some(body.len());
         let transaction = sending.transaction.map(|number| format!("t{}", number.0));
         let mut frame = Frame::new("SEND")
             .with("destination", destination)
@@ -64,7 +64,7 @@ impl Client {
                 "_AMQ_DUPL_ID",
                 sending.duplicate_id.then(|| format!("d{}", uid.0)),
             )
-            .with_some("JMSXGroupID", scene.model.group_of(uid))
+            .with_some("JMSXGroupID", cx.model.group_of(uid))
             .with_some("transaction", transaction)
             .with_some("receipt", receipt)
             .with_some("content-length", length);
@@ -82,22 +82,22 @@ impl Client {
         mode: AckMode,
         selector: Option<Shade>,
         window: Option<u64>,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Vec<u8> {
         let (destination, kind) = match queue {
             Some(queue) => (QUEUES[queue.0], "ANYCAST"),
-            None if scene.random.chance(10) => (OTHER_TOPIC, "MULTICAST"),
-            None => (scene.random.pick(&TOPIC_NAMES), "MULTICAST"),
+            None if cx.random.chance(10) => (OTHER_TOPIC, "MULTICAST"),
+            None => (cx.random.pick(&TOPIC_NAMES), "MULTICAST"),
         };
         let place = queue.unwrap_or_else(|| {
             let name = "temporary".to_owned();
-            scene.model.new_place(name, destination, Kind::Temporary)
+            cx.model.new_place(name, destination, Kind::Temporary)
         });
-        count_wildcard(destination, scene);
-        let id = scene
+        count_wildcard(destination, cx);
+        let id = cx
             .model
             .subscribing(self.connection(), place, mode, selector);
-        scene.counters.hit("command.subscribe");
+        cx.counters.hit("command.subscribe");
         let frame = Frame::new("SUBSCRIBE")
             .with("destination", destination)
             .with("subscription-type", kind)
@@ -106,7 +106,7 @@ impl Client {
                 selector.map(|shade| format!("shade = '{shade}'")),
             )
             .with_some("consumer-window-size", window);
-        self.subscription_frame(frame, id, place, mode, None, scene)
+        self.subscription_frame(frame, id, place, mode, None, cx)
     }
 
     /// SUBSCRIBE to the topic, called `topic`, by a name that outlives the connection.
@@ -115,34 +115,30 @@ impl Client {
         name: &str,
         topic: &'static str,
         mode: AckMode,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Vec<u8> {
         let queue = format!("{}.{name}", self.client_id());
-        let place = scene.model.durable_place(queue, topic);
-        count_wildcard(topic, scene);
-        let id = scene
-            .model
-            .subscribing(self.connection(), place, mode, None);
-        scene.counters.hit("command.subscribe_durable");
+        let place = cx.model.durable_place(queue, topic);
+        count_wildcard(topic, cx);
+        let id = cx.model.subscribing(self.connection(), place, mode, None);
+        cx.counters.hit("command.subscribe_durable");
         let frame = Frame::new("SUBSCRIBE")
             .with("destination", topic)
             .with("subscription-type", "MULTICAST")
             .with("durable-subscription-name", name);
-        self.subscription_frame(frame, id, place, mode, Some(name.to_owned()), scene)
+        self.subscription_frame(frame, id, place, mode, Some(name.to_owned()), cx)
     }
 
     /// SUBSCRIBE to a queue by its full name, to empty it.
-    pub fn drain(&mut self, place: PlaceId, scene: &mut Scene<'_>) -> Vec<u8> {
+    pub fn drain(&mut self, place: PlaceId, cx: &mut Context<'_>) -> Vec<u8> {
         let mode = AckMode::Individual;
-        let id = scene
-            .model
-            .subscribing(self.connection(), place, mode, None);
+        let id = cx.model.subscribing(self.connection(), place, mode, None);
         let Place {
             name,
             address,
             kind,
             ..
-        } = &scene.model.places[place.0];
+        } = &cx.model.places[place.0];
         let destination = match kind {
             Kind::Queue => name.clone(),
             Kind::Durable | Kind::Temporary => format!("{address}::{name}"),
@@ -154,7 +150,7 @@ impl Client {
         let frame = Frame::new("SUBSCRIBE")
             .with("destination", destination)
             .with("subscription-type", kind);
-        self.subscription_frame(frame, id, place, mode, None, scene)
+        self.subscription_frame(frame, id, place, mode, None, cx)
     }
 
     /// SUBSCRIBE to the dead letter queue and the expiry queue.
@@ -180,7 +176,7 @@ impl Client {
         place: PlaceId,
         mode: AckMode,
         durable: Option<String>,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Vec<u8> {
         let name = self.name("s");
         let receipt = self.receipt(Expected::Subscribed(id));
@@ -189,7 +185,7 @@ impl Client {
             AckMode::Client => "client",
             AckMode::Individual => "client-individual",
         };
-        scene.counters.hit(match mode {
+        cx.counters.hit(match mode {
             AckMode::Auto => "mode.auto",
             AckMode::Client => "mode.client",
             AckMode::Individual => "mode.client_individual",
@@ -212,14 +208,14 @@ impl Client {
     }
 
     /// UNSUBSCRIBE; `delete` ends a durable subscription for good.
-    pub fn unsubscribe(&mut self, at: usize, delete: bool, scene: &mut Scene<'_>) -> Vec<u8> {
+    pub fn unsubscribe(&mut self, at: usize, delete: bool, cx: &mut Context<'_>) -> Vec<u8> {
         let held = &mut self.subscriptions[at];
         held.closed = true;
         held.unanswered.clear();
         let (id, name) = (held.id, held.name.clone());
         let durable = held.durable.clone().filter(|_| delete);
-        scene.model.unsubscribing(id, durable.is_some());
-        scene.counters.hit(match durable {
+        cx.model.unsubscribing(id, durable.is_some());
+        cx.counters.hit(match durable {
             Some(_) => "command.unsubscribe_durable",
             None => "command.unsubscribe",
         });
@@ -238,13 +234,13 @@ impl Client {
         index: usize,
         in_transaction: bool,
         receipt: bool,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Vec<u8> {
         let transaction = self.transaction.filter(|_| in_transaction);
         let (uids, frame) = self.answer("ACK", at, index);
         let id = self.subscriptions[at].id;
-        scene.model.acknowledging(id, &uids, transaction);
-        scene.counters.hit(match transaction {
+        cx.model.acknowledging(id, &uids, transaction);
+        cx.counters.hit(match transaction {
             Some(_) => "command.ack_in_transaction",
             None => "command.ack",
         });
@@ -263,10 +259,10 @@ impl Client {
     }
 
     /// NACK the delivery at `index` of subscription `at` and, in mode `client`, all before it.
-    pub fn reject(&mut self, at: usize, index: usize, scene: &mut Scene<'_>) -> Vec<u8> {
+    pub fn reject(&mut self, at: usize, index: usize, cx: &mut Context<'_>) -> Vec<u8> {
         let (uids, frame) = self.answer("NACK", at, index);
-        scene.model.rejecting(self.subscriptions[at].id, &uids);
-        scene.counters.hit("command.nack");
+        cx.model.rejecting(self.subscriptions[at].id, &uids);
+        cx.counters.hit("command.nack");
         frame.encode(self.version)
     }
 
@@ -290,27 +286,27 @@ impl Client {
     }
 
     /// BEGIN.
-    pub fn begin(&mut self, scene: &mut Scene<'_>) -> Vec<u8> {
-        let number = scene.model.beginning(self.connection());
+    pub fn begin(&mut self, cx: &mut Context<'_>) -> Vec<u8> {
+        let number = cx.model.beginning(self.connection());
         self.transaction = Some(number);
-        scene.counters.hit("command.begin");
+        cx.counters.hit("command.begin");
         self.transaction_frame("BEGIN", number.0, None)
     }
 
     /// COMMIT the open transaction.
-    pub fn commit(&mut self, scene: &mut Scene<'_>) -> Vec<u8> {
+    pub fn commit(&mut self, cx: &mut Context<'_>) -> Vec<u8> {
         let number = self.transaction.take().expect("one is open");
-        scene.model.committing(number);
-        scene.counters.hit("command.commit");
+        cx.model.committing(number);
+        cx.counters.hit("command.commit");
         let receipt = self.receipt(Expected::Committed(number));
         self.transaction_frame("COMMIT", number.0, Some(receipt))
     }
 
     /// ABORT the open transaction.
-    pub fn abort(&mut self, scene: &mut Scene<'_>) -> Vec<u8> {
+    pub fn abort(&mut self, cx: &mut Context<'_>) -> Vec<u8> {
         let number = self.transaction.take().expect("one is open");
-        scene.model.aborting(number);
-        scene.counters.hit("command.abort");
+        cx.model.aborting(number);
+        cx.counters.hit("command.abort");
         let receipt = self.receipt(Expected::Nothing);
         self.transaction_frame("ABORT", number.0, Some(receipt))
     }
@@ -323,10 +319,10 @@ impl Client {
     }
 
     /// DISCONNECT, in order.
-    pub fn leave(&mut self, scene: &mut Scene<'_>) -> Vec<u8> {
-        scene.counters.hit("command.disconnect");
+    pub fn leave(&mut self, cx: &mut Context<'_>) -> Vec<u8> {
+        cx.counters.hit("command.disconnect");
         self.stage = Stage::Leaving;
-        scene.model.leaving_with_attempt(self.connection());
+        cx.model.leaving_with_attempt(self.connection());
         let receipt = self.receipt(Expected::Left);
         Frame::new("DISCONNECT")
             .with("receipt", receipt)
@@ -334,26 +330,26 @@ impl Client {
     }
 
     /// A heart-beat (STOMP 1.2, Heart-beating): an end of line between frames.
-    pub fn beat(&mut self, scene: &mut Scene<'_>) -> Vec<u8> {
-        scene.counters.hit("command.beat");
+    pub fn beat(&mut self, cx: &mut Context<'_>) -> Vec<u8> {
+        cx.counters.hit("command.beat");
         b"\n".to_vec()
     }
 
     /// A heart-beat, if one is due.
-    pub fn beat_if_due(&mut self, scene: &mut Scene<'_>) -> Vec<u8> {
-        if !self.heart_beat.is_due(scene.now) {
+    pub fn beat_if_due(&mut self, cx: &mut Context<'_>) -> Vec<u8> {
+        if !self.heart_beat.is_due(cx.now) {
             return Vec::new();
         }
-        scene.counters.hit("command.promised_beat");
+        cx.counters.hit("command.promised_beat");
         b"\n".to_vec()
     }
 
     /// An invalid frame, which the broker must refuse with ERROR.
-    pub fn offend(&mut self, scene: &mut Scene<'_>) -> Vec<u8> {
+    pub fn send_invalid(&mut self, cx: &mut Context<'_>) -> Vec<u8> {
         self.stage = Stage::Refused;
-        scene.counters.hit("command.offence");
-        let frame = match scene.random.below(6) {
-            0 => self.send_forbidden(scene),
+        cx.counters.hit("command.offence");
+        let frame = match cx.random.below(6) {
+            0 => self.send_forbidden(cx),
             1 => Frame::new("SUBSCRIBE")
                 .with("destination", QUEUES[0])
                 .with("id", "bad")
@@ -366,8 +362,8 @@ impl Client {
         frame.encode(self.version)
     }
 
-    fn send_forbidden(&mut self, scene: &mut Scene<'_>) -> Frame {
-        let uid = scene.model.sending(
+    fn send_forbidden(&mut self, cx: &mut Context<'_>) -> Frame {
+        let uid = cx.model.sending(
             self.connection(),
             Sending {
                 place: Some(PlaceId(0)),
@@ -381,19 +377,19 @@ impl Client {
                 size: 0,
             },
         );
-        scene.model.refused(uid);
+        cx.model.refused(uid);
         Frame {
             body: Message::body(uid, 0),
             ..Frame::new("SEND")
                 .with("destination", FORBIDDEN)
                 .with("uid", uid.0)
-                .with("expires", clock::wall(scene.now) + 1_000_000)
+                .with("expires", clock::wall(cx.now) + 1_000_000)
         }
     }
 }
 
-fn count_wildcard(destination: &str, scene: &mut Scene<'_>) {
+fn count_wildcard(destination: &str, cx: &mut Context<'_>) {
     if destination.contains(['*', '#']) {
-        scene.counters.hit("command.subscribe_wildcard");
+        cx.counters.hit("command.subscribe_wildcard");
     }
 }

@@ -1,44 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
 //! A simulated STOMP client that works at the byte level.
 //!
-//! The client records each request in the [`Model`] before it sends it, and each frame when it receives it. The model
-//! detects violated guarantees.
+//! The client records each request in the [model](super::model) before it sends it, and each frame when it receives it.
+//! The model detects violated guarantees.
 
 pub mod frame;
 pub mod heart_beat;
 mod receive;
-mod say;
+mod send;
+pub mod workload;
 
-pub use say::FORBIDDEN;
+pub use send::FORBIDDEN;
 
 use std::collections::BTreeMap;
 
 use self::frame::{Decoder, Frame, Version};
 use self::heart_beat::HeartBeat;
-use super::counters::Counters;
-use super::model::{
-    AckMode, ConnectionNumber, Model, PlaceId, SubscriptionId, TransactionNumber, Uid,
-};
+use super::context::Context;
+use super::model::{AckMode, ConnectionNumber, PlaceId, SubscriptionId, TransactionNumber, Uid};
 use super::network::LinkId;
-use super::random::Random;
-use super::trace::Trace;
-
-/// The parts of the simulation that a client of any protocol uses during one step.
-#[derive(Debug)]
-pub struct Scene<'a> {
-    /// Virtual time.
-    pub now: u64,
-    /// The reference model.
-    pub model: &'a mut Model,
-    /// The run's random generator.
-    pub random: &'a mut Random,
-    /// The run's coverage counters.
-    pub counters: &'a mut Counters,
-    /// The broker is stopping or handing over, so it may refuse and disconnect clients.
-    pub ending: bool,
-    /// The run's trace.
-    pub trace: &'a mut Trace,
-}
 
 /// The state of the client's connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -152,13 +132,13 @@ impl Client {
         &mut self,
         link: LinkId,
         connection: ConnectionNumber,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Vec<u8> {
         self.link = Some(link);
         self.connection = Some(connection);
         self.stage = Stage::Connecting;
         self.decoder = Decoder::default();
-        scene.counters.hit("command.connect");
+        cx.counters.hit("command.connect");
         let accept = match self.version {
             Version::V10 => None,
             Version::V11 => Some("1.0,1.1"),
@@ -166,7 +146,7 @@ impl Client {
         };
         self.heart_beat = match self.version {
             Version::V10 => HeartBeat::default(),
-            Version::V11 | Version::V12 => HeartBeat::begin(scene.now, scene.random),
+            Version::V11 | Version::V12 => HeartBeat::begin(cx.now, cx.random),
         };
         let heart_beat = (self.version > Version::V10).then(|| self.heart_beat.header());
         Frame::new("CONNECT")

@@ -7,7 +7,7 @@ use hind_engine::storage::request::{LargeRequest, PageRequest, Request};
 use super::Name;
 
 /// An operation on one file, or the listing of a directory.
-pub(super) enum Deed {
+pub(super) enum FileRequest {
     List,
     Append(Name, u64, Vec<Bytes>),
     Seal(Name),
@@ -17,7 +17,7 @@ pub(super) enum Deed {
     SetAside(Name),
 }
 
-impl From<&Request> for Deed {
+impl From<&Request> for FileRequest {
     fn from(request: &Request) -> Self {
         match request.clone() {
             Request::Page(PageRequest::List) | Request::Large(LargeRequest::List) => Self::List,

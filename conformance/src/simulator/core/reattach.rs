@@ -7,15 +7,15 @@ use hind_core::codec::{Packet, Version, channel};
 
 use super::broken;
 use super::client::{Client, Stage};
-use super::session::Work;
+use super::session::SessionKind;
 use crate::simulator::check::Violation;
-use crate::simulator::client::Scene;
+use crate::simulator::context::Context;
 use crate::simulator::model::ConnectionNumber;
 use crate::simulator::network::LinkId;
 
 impl Client {
     /// Whether the client reattaches to `connection` after losing its network link.
-    pub fn goes_on(&self, connection: ConnectionNumber) -> bool {
+    pub fn reattaches(&self, connection: ConnectionNumber) -> bool {
         let has_sessions = matches!(
             self.stage,
             Stage::Connected | Stage::Returning | Stage::Away
@@ -29,19 +29,19 @@ impl Client {
     }
 
     /// Whether the client must reconnect to finish a branch or a session.
-    pub fn has_to_return(&self) -> bool {
+    pub fn must_reconnect(&self) -> bool {
         !self.branches.is_empty() || self.lost().is_some()
     }
 
     /// Starts reattaching the sessions, one after the other, on a new network link.
-    pub fn come_back(&mut self, link: LinkId, scene: &mut Scene<'_>) -> Vec<u8> {
+    pub fn start_reattach(&mut self, link: LinkId, cx: &mut Context<'_>) -> Vec<u8> {
         self.link = Some(link);
         self.stage = Stage::Returning;
         self.input.clear();
         self.answered = 0;
-        scene.counters.hit("core_out.reattach");
+        cx.counters.hit("core_out.reattach");
         let mut bytes = b"ARTEMIS".to_vec();
-        if scene.random.chance(50) {
+        if cx.random.chance(50) {
             bytes.extend(self.ping());
         }
         bytes.extend(self.reattach());
@@ -49,10 +49,10 @@ impl Client {
     }
 
     fn reattach(&self) -> Vec<u8> {
-        let work = Work::ALL[self.answered];
+        let session_kind = SessionKind::ALL[self.answered];
         let wanted = Packet::ReattachSession(ReattachSession {
-            name: self.session_name(work),
-            last_confirmed_command_id: self.session(work).tally.last(),
+            name: self.session_name(session_kind),
+            last_confirmed_command_id: self.session(session_kind).resend_cache.last(),
         });
         let mut bytes = BytesMut::new();
         wanted.encode(channel::SESSION, Version::NEWEST, &mut bytes);
@@ -63,29 +63,29 @@ impl Client {
     pub(super) fn reattached(
         &mut self,
         response: &ReattachSessionResponse,
-        scene: &mut Scene<'_>,
+        cx: &mut Context<'_>,
     ) -> Result<Vec<u8>, Violation> {
-        let is_live = scene.model.is_live(self.connection());
+        let is_live = cx.model.is_live(self.connection());
         // The broker may have sent this response before it was told to stop.
-        let was_live = response.reattached && scene.ending;
+        let was_live = response.reattached && cx.ending;
         if self.stage != Stage::Returning || (response.reattached != is_live && !was_live) {
             let what = format!("core{}: {response:?}, live: {is_live}", self.number);
             return broken(what);
         }
         if !response.reattached {
-            scene.counters.hit("core.session_gone");
+            cx.counters.hit("core.session_gone");
             self.stage = Stage::Forgotten;
             return Ok(Vec::new());
         }
-        let work = Work::ALL[self.answered];
-        let tally = &mut self.session_mut(work).tally;
-        tally.confirmed(response.last_confirmed_command_id)?;
-        let mut bytes = tally.again();
+        let session_kind = SessionKind::ALL[self.answered];
+        let resend_cache = &mut self.session_mut(session_kind).resend_cache;
+        resend_cache.confirmed(response.last_confirmed_command_id)?;
+        let mut bytes = resend_cache.again();
         self.answered += 1;
-        if self.answered < Work::ALL.len() {
+        if self.answered < SessionKind::ALL.len() {
             bytes.extend(self.reattach());
         } else {
-            scene.counters.hit("core.reattached");
+            cx.counters.hit("core.reattached");
             self.stage = Stage::Connected;
         }
         Ok(bytes)

@@ -2,7 +2,7 @@
 //! The STOMP client's handling of the broker's frames.
 
 use super::frame::{Frame, Version};
-use super::{Client, Expected, Scene, Stage};
+use super::{Client, Context, Expected, Stage};
 use crate::simulator::check::Violation;
 use crate::simulator::limits::PRESSED;
 use crate::simulator::model::{AckMode, Message, Model, QUEUES, TOPIC, Uid};
@@ -11,10 +11,10 @@ impl Client {
     /// Handles bytes from the broker.
     ///
     /// # Errors
-    /// They are not STOMP, or the broker broke a promise.
-    pub fn receive(&mut self, bytes: &[u8], scene: &mut Scene<'_>) -> Result<(), Violation> {
-        if self.heart_beat.hears(scene.now, bytes) {
-            scene.counters.hit("event.beat");
+    /// They are not STOMP, or the broker violated a guarantee.
+    pub fn receive(&mut self, bytes: &[u8], cx: &mut Context<'_>) -> Result<(), Violation> {
+        if self.heart_beat.on_receive(cx.now, bytes) {
+            cx.counters.hit("event.beat");
         }
         self.decoder.feed(bytes);
         loop {
@@ -24,7 +24,7 @@ impl Client {
                 self.version
             };
             match self.decoder.next(version) {
-                Ok(Some(frame)) => self.frame(&frame, scene)?,
+                Ok(Some(frame)) => self.frame(&frame, cx)?,
                 Ok(None) => return Ok(()),
                 Err(what) => return Err(Violation::new("protocol", what)),
             }
@@ -38,21 +38,21 @@ impl Client {
             return false;
         };
         let message = uid_of(&frame).and_then(|uid| model.messages.get(uid.0));
-        self.heart_beat.is_missed(now) || message.is_some_and(|message| message.body_damaged)
+        self.heart_beat.has_timed_out(now) || message.is_some_and(|message| message.body_damaged)
     }
 
-    fn frame(&mut self, frame: &Frame, scene: &mut Scene<'_>) -> Result<(), Violation> {
+    fn frame(&mut self, frame: &Frame, cx: &mut Context<'_>) -> Result<(), Violation> {
         let number = self.number;
-        scene.trace.line(
-            scene.now,
+        cx.trace.line(
+            cx.now,
             format_args!("c{number}"),
             format_args!("< {}", frame.summary()),
         );
         match frame.command.as_str() {
             "CONNECTED" => self.connected(frame),
-            "MESSAGE" => self.message(frame, scene),
-            "RECEIPT" => self.receipted(frame, scene),
-            "ERROR" => self.error(frame, scene),
+            "MESSAGE" => self.message(frame, cx),
+            "RECEIPT" => self.receipted(frame, cx),
+            "ERROR" => self.error(frame, cx),
             other => Err(broken(format!("a frame {other}"))),
         }
     }
@@ -72,20 +72,20 @@ impl Client {
         Ok(())
     }
 
-    fn receipted(&mut self, frame: &Frame, scene: &mut Scene<'_>) -> Result<(), Violation> {
+    fn receipted(&mut self, frame: &Frame, cx: &mut Context<'_>) -> Result<(), Violation> {
         let name = frame.header("receipt-id").unwrap_or_default();
         let Some(expected) = self.expected.remove(name) else {
             return Err(broken(format!("a receipt {name:?} nobody asked for")));
         };
-        scene.counters.hit("event.receipt");
+        cx.counters.hit("event.receipt");
         match expected {
-            Expected::Sent(uid) => scene.model.sent(uid),
-            Expected::Acknowledged(id, uids) => scene.model.acknowledged(id, &uids),
-            Expected::Subscribed(id) => scene.model.subscribed(id),
-            Expected::Unsubscribed(id) => scene.model.unsubscribed(id),
-            Expected::Committed(number) => scene.model.committed(number),
+            Expected::Sent(uid) => cx.model.sent(uid),
+            Expected::Acknowledged(id, uids) => cx.model.acknowledged(id, &uids),
+            Expected::Subscribed(id) => cx.model.subscribed(id),
+            Expected::Unsubscribed(id) => cx.model.unsubscribed(id),
+            Expected::Committed(number) => cx.model.committed(number),
             Expected::Left => {
-                scene.model.ended(self.connection(), true);
+                cx.model.ended(self.connection(), true);
                 self.stage = Stage::Leaving;
             }
             Expected::Nothing => {}
@@ -93,16 +93,16 @@ impl Client {
         Ok(())
     }
 
-    fn error(&mut self, frame: &Frame, scene: &mut Scene<'_>) -> Result<(), Violation> {
-        let expected = self.stage == Stage::Refused || scene.ending;
+    fn error(&mut self, frame: &Frame, cx: &mut Context<'_>) -> Result<(), Violation> {
+        let expected = self.stage == Stage::Refused || cx.ending;
         self.stage = Stage::Refused;
-        scene.counters.hit("event.error");
+        cx.counters.hit("event.error");
         if expected {
             return Ok(());
         }
         let message = frame.header("message").unwrap_or_default();
-        if message.contains("AMQ229014") && self.heart_beat.is_missed(scene.now) {
-            scene.counters.hit("event.missed");
+        if message.contains("AMQ229014") && self.heart_beat.has_timed_out(cx.now) {
+            cx.counters.hit("event.missed");
             return Ok(());
         }
         if message.contains("AMQ229025") {
@@ -115,8 +115,8 @@ impl Client {
             // The broker may have processed the same UNSUBSCRIBE late, from an earlier link that vanished.
             return Ok(());
         }
-        if message.contains("AMQ229102") && self.is_refused(frame, message, scene) {
-            scene.counters.hit("event.refused_full");
+        if message.contains("AMQ229102") && self.is_refused(frame, message, cx) {
+            cx.counters.hit("event.refused_full");
             return Ok(());
         }
         let body = String::from_utf8_lossy(&frame.body);
@@ -127,33 +127,33 @@ impl Client {
 
     /// Whether an "address is full" error concerns an address that may refuse messages. If the error identifies the
     /// message, that message must never be delivered.
-    fn is_refused(&mut self, frame: &Frame, message: &str, scene: &mut Scene<'_>) -> bool {
+    fn is_refused(&mut self, frame: &Frame, message: &str, cx: &mut Context<'_>) -> bool {
         let refused = frame.header("receipt-id").unwrap_or_default();
         if let Some(Expected::Sent(uid)) = self.expected.get(refused) {
             let uid = *uid;
             self.expected.remove(refused);
-            scene.model.refused(uid);
+            cx.model.refused(uid);
         }
-        scene.model.cut_short(self.connection());
+        cx.model.cut_short(self.connection());
         let pressed = message.contains(QUEUES[PRESSED.0]);
         let place = pressed.then_some(PRESSED);
-        let limits = scene.model.limits.as_ref();
+        let limits = cx.model.limits.as_ref();
         limits.is_some_and(|limits| limits.refuses(place)) && (pressed || message.contains(TOPIC))
     }
 
-    fn message(&mut self, frame: &Frame, scene: &mut Scene<'_>) -> Result<(), Violation> {
-        scene.counters.hit("event.message");
-        let uid = read_uid(frame, scene)?;
-        self.check_content(frame, uid, scene)?;
-        if scene.model.messages[uid.0].of_mqtt {
-            scene.counters.hit("mqtt.to_stomp");
+    fn message(&mut self, frame: &Frame, cx: &mut Context<'_>) -> Result<(), Violation> {
+        cx.counters.hit("event.message");
+        let uid = read_uid(frame, cx)?;
+        self.check_content(frame, uid, cx)?;
+        if cx.model.messages[uid.0].of_mqtt {
+            cx.counters.hit("mqtt.to_stomp");
         }
         let name = frame.header("subscription").unwrap_or_default();
         if let Some(end) = self.given_up.get(name) {
-            scene.counters.hit("event.given_up");
+            cx.counters.hit("event.given_up");
             let queue = frame.header("_AMQ_ORIG_QUEUE").unwrap_or_default();
-            let place = scene.model.place_named(queue);
-            return scene.model.given_up(uid, place, *end, scene.now);
+            let place = cx.model.place_named(queue);
+            return cx.model.given_up(uid, place, *end, cx.now);
         }
         let Some(held) = self.subscriptions.iter_mut().find(|held| held.name == name) else {
             return Err(broken(format!(
@@ -162,11 +162,9 @@ impl Client {
         };
         let redelivered = frame.header("redelivered") == Some("true");
         if redelivered {
-            scene.counters.hit("event.redelivered");
+            cx.counters.hit("event.redelivered");
         }
-        let mine = scene
-            .model
-            .delivered(held.id, uid, redelivered, scene.now)?;
+        let mine = cx.model.delivered(held.id, uid, redelivered, cx.now)?;
         if mine && held.mode != AckMode::Auto {
             let token = if self.version == Version::V12 {
                 "ack"
@@ -182,15 +180,15 @@ impl Client {
     }
 
     /// Checks that the body and the headers are as they were sent.
-    fn check_content(&self, frame: &Frame, uid: Uid, scene: &Scene<'_>) -> Result<(), Violation> {
-        let sending = &scene.model.messages[uid.0].sending;
+    fn check_content(&self, frame: &Frame, uid: Uid, cx: &Context<'_>) -> Result<(), Violation> {
+        let sending = &cx.model.messages[uid.0].sending;
         if frame.body != Message::body(uid, sending.size) {
             return Err(broken(format!(
                 "{uid} came with a damaged body of {} bytes",
                 frame.body.len()
             )));
         }
-        if scene.model.messages[uid.0].of_mqtt {
+        if cx.model.messages[uid.0].of_mqtt {
             return Ok(());
         }
         let priority = sending.priority.to_string();
@@ -229,9 +227,9 @@ fn uid_of(frame: &Frame) -> Option<Uid> {
     }
 }
 
-fn read_uid(frame: &Frame, scene: &Scene<'_>) -> Result<Uid, Violation> {
+fn read_uid(frame: &Frame, cx: &Context<'_>) -> Result<Uid, Violation> {
     match uid_of(frame) {
-        Some(uid) if uid.0 < scene.model.messages.len() => Ok(uid),
+        Some(uid) if uid.0 < cx.model.messages.len() => Ok(uid),
         _ => Err(broken(format!("a message nobody sent: {frame:?}"))),
     }
 }

@@ -10,7 +10,7 @@ const MS: u64 = 1_000_000;
 /// The broker's shortest heart-beat interval, in milliseconds.
 const BROKERS_INTERVAL_MIN: u64 = 500;
 /// The broker's timeout for a client whose interval is shorter than half of it (`connectionTtlMin`), in milliseconds.
-pub const PATIENCE: u64 = 1_000;
+pub const CONNECTION_TTL_MIN: u64 = 1_000;
 /// The allowance for network delay, a client's polling and a suspended process, in milliseconds.
 const SLACK: u64 = 80;
 /// The allowance for a slow disk, in milliseconds: while a client's large message waits for the disk, the broker
@@ -24,8 +24,8 @@ pub struct HeartBeat {
     promised: u64,
     /// The client expects traffic at least this often; 0: it expects none.
     wanted: u64,
-    spoken: u64,
-    heard: u64,
+    last_sent: u64,
+    last_received: u64,
     /// The client has stopped sending heart-beats.
     mute: bool,
 }
@@ -36,8 +36,8 @@ impl HeartBeat {
         Self {
             promised: random.pick(&[0, 300, 400]),
             wanted: random.pick(&[0, 50, 600]),
-            spoken: now,
-            heard: now,
+            last_sent: now,
+            last_received: now,
             mute: false,
         }
     }
@@ -74,43 +74,45 @@ impl HeartBeat {
     }
 
     /// Notes that the client sends something.
-    pub fn spoke(&mut self, now: u64) {
-        self.spoken = now;
+    pub fn on_send(&mut self, now: u64) {
+        self.last_sent = now;
     }
 
     /// Notes received bytes, and returns whether they are a heart-beat: a lone end of line after a silence.
-    pub fn hears(&mut self, now: u64, bytes: &[u8]) -> bool {
-        let silence = now - std::mem::replace(&mut self.heard, now);
+    pub fn on_receive(&mut self, now: u64, bytes: &[u8]) -> bool {
+        let silence = now - std::mem::replace(&mut self.last_received, now);
         bytes == b"\n" && silence > 300 * MS
     }
 
     /// Stops the client's heart-beats, if it has announced any.
-    pub fn fall_silent(&mut self) {
+    pub fn stop_sending(&mut self) {
         self.mute = self.promised > 0;
     }
 
     /// Whether a heart-beat is due, well before the interval ends.
     pub fn is_due(&self, now: u64) -> bool {
-        self.promised > 0 && !self.mute && now - self.spoken >= self.promised * MS * 7 / 10
+        self.promised > 0 && !self.mute && now - self.last_sent >= self.promised * MS * 7 / 10
     }
 
     /// Whether the broker may close the connection for its timeout.
-    pub fn is_missed(&self, now: u64) -> bool {
-        self.mute && now - self.spoken >= PATIENCE * MS
+    pub fn has_timed_out(&self, now: u64) -> bool {
+        self.mute && now - self.last_sent >= CONNECTION_TTL_MIN * MS
     }
 
     /// Checks the timers of a connected client. With `may_wait`, a full address may block the client indefinitely; the
     /// broker then neither reads it nor times it out.
     ///
     /// # Errors
-    /// The broker should have been heard by now, or should have given the client up.
+    /// The broker has been idle for too long, or has failed to time the client out.
     pub fn check(&self, now: u64, may_wait: bool) -> Result<(), Violation> {
-        let (heard, spoken) = (now - self.heard, now - self.spoken);
-        if self.interval() > 0 && heard > (self.interval() + SLACK) * MS {
-            return broken(format!("nothing came for {heard} ns: {self:?}"));
+        let (broker_idle, client_idle) = (now - self.last_received, now - self.last_sent);
+        if self.interval() > 0 && broker_idle > (self.interval() + SLACK) * MS {
+            return broken(format!("nothing came for {broker_idle} ns: {self:?}"));
         }
-        if self.mute && !may_wait && spoken > (PATIENCE + SLACK + NOT_READ) * MS {
-            return broken(format!("nobody missed a client for {spoken} ns: {self:?}"));
+        if self.mute && !may_wait && client_idle > (CONNECTION_TTL_MIN + SLACK + NOT_READ) * MS {
+            return broken(format!(
+                "nobody missed a client for {client_idle} ns: {self:?}"
+            ));
         }
         Ok(())
     }
@@ -125,7 +127,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_broker_that_keeps_silent_is_found_and_so_is_one_that_is_too_patient() {
+    fn a_missing_heart_beat_and_a_missing_timeout_are_violations() {
         let quiet = HeartBeat {
             wanted: 600,
             ..HeartBeat::default()
@@ -137,22 +139,22 @@ mod tests {
             ..HeartBeat::default()
         };
         assert!(mute.is_due(280 * MS) && !mute.is_due(279 * MS));
-        mute.fall_silent();
+        mute.stop_sending();
         assert!(!mute.is_due(280 * MS));
-        assert!(!mute.is_missed(999 * MS) && mute.is_missed(1_000 * MS));
+        assert!(!mute.has_timed_out(999 * MS) && mute.has_timed_out(1_000 * MS));
         assert!(mute.check(1_000 * MS, false).is_ok());
         assert!(mute.check(1_600 * MS, false).is_err());
         assert!(mute.check(1_600 * MS, true).is_ok());
     }
 
     #[test]
-    fn the_answer_announces_the_wish_within_the_brokers_bounds() {
-        let wish = HeartBeat {
+    fn connected_must_announce_the_requested_intervals_within_the_brokers_bounds() {
+        let negotiated = HeartBeat {
             promised: 400,
             wanted: 50,
             ..HeartBeat::default()
         };
-        assert!(wish.agreed(Some("500,400")).is_ok());
+        assert!(negotiated.agreed(Some("500,400")).is_ok());
         for wrong in [
             None,
             Some("50,400"),
@@ -160,7 +162,7 @@ mod tests {
             Some("500"),
             Some("a,b"),
         ] {
-            assert!(wish.agreed(wrong).is_err(), "{wrong:?}");
+            assert!(negotiated.agreed(wrong).is_err(), "{wrong:?}");
         }
     }
 }

@@ -18,7 +18,7 @@ use crate::simulator::network::SILENT_MAX;
 /// A group of topics. A client subscribes to each with at most one filter, so a second copy of a message is always an
 /// error.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub enum Strand {
+pub enum TopicGroup {
     /// The topic of the model, where clients of STOMP send and listen as well.
     News,
     /// Topics with retained messages, and wills.
@@ -29,7 +29,7 @@ pub enum Strand {
     Odds,
 }
 
-impl Strand {
+impl TopicGroup {
     /// All of them; their places are their Subscription Identifiers less one.
     pub const ALL: [Self; 4] = [Self::News, Self::Home, Self::Jobs, Self::Odds];
 
@@ -92,7 +92,7 @@ pub struct Origin {
 
 /// The subscriptions, retained messages and wills that the MQTT clients know of.
 #[derive(Debug, Default)]
-pub struct Book {
+pub struct MqttModel {
     /// By their numbers.
     pub subscriptions: Vec<Subscription>,
     /// What is to be retained.
@@ -107,10 +107,10 @@ pub struct Book {
     /// Those that were in a page which was damaged.
     damaged: BTreeSet<Uid>,
     /// For each shared subscription: the messages that it must receive, and those that any of its clients has received.
-    shared: BTreeMap<Strand, (BTreeSet<Uid>, BTreeSet<Uid>)>,
+    shared: BTreeMap<TopicGroup, (BTreeSet<Uid>, BTreeSet<Uid>)>,
 }
 
-impl Book {
+impl MqttModel {
     /// A broker has become active, and restarts the delays of wills.
     pub fn serves(&mut self, now: u64) {
         self.opened = now;
@@ -155,15 +155,17 @@ impl Book {
         if apart || elsewhere || !sending.persistent || sending.expires.is_some() {
             return;
         }
-        let strand = origin.map_or(Some(Strand::News), |origin| Strand::of(&origin.topic));
+        let group = origin.map_or(Some(TopicGroup::News), |origin| {
+            TopicGroup::of(&origin.topic)
+        });
         let sender = origin.map(|origin| origin.client);
         let takes = |one: &&mut Subscription| {
             let own = one.no_local && sender == Some(one.client);
-            one.is_sure() && Some(one.strand) == strand && one.qos > 0 && !own
+            one.is_sure() && Some(one.group) == group && one.qos > 0 && !own
         };
         for one in self.subscriptions.iter_mut().filter(takes) {
-            if one.strand.is_shared() {
-                self.shared.entry(one.strand).or_default().0.insert(uid);
+            if one.group.is_shared() {
+                self.shared.entry(one.group).or_default().0.insert(uid);
             } else {
                 one.required.insert(uid);
             }
@@ -175,15 +177,15 @@ impl Book {
     pub fn end(&mut self, id: SubscriptionId) {
         let one = &mut self.subscriptions[id.0];
         one.end();
-        if one.strand.is_shared() {
-            self.shared.entry(one.strand).or_default().0.clear();
+        if one.group.is_shared() {
+            self.shared.entry(one.group).or_default().0.clear();
         }
     }
 
     /// Checks and records a delivery, other than a QoS 2 resend under a packet id that the client already knows.
     ///
     /// # Errors
-    /// The broker broke a promise by it.
+    /// The broker violated a guarantee.
     pub fn delivered(
         &mut self,
         id: SubscriptionId,
@@ -220,7 +222,7 @@ impl Book {
         if publish.retain {
             return self.stored(id, uid);
         }
-        if message.doubled || (one.strand.is_shared() && publish.qos == 1) {
+        if message.doubled || (one.group.is_shared() && publish.qos == 1) {
             self.see(id, uid, publish, model.crashes);
             return Ok(());
         }
@@ -228,7 +230,7 @@ impl Book {
         let one = &mut self.subscriptions[id.0];
         let is_first = !one.seen.contains_key(&uid);
         let ordered = is_first && !message.retried && message.sending.due.is_none();
-        if ordered && !one.strand.is_shared() {
+        if ordered && !one.group.is_shared() {
             let producer = message.producer();
             let before = one.last.insert(producer, message.order).unwrap_or(0);
             if before > message.order {
@@ -251,12 +253,12 @@ impl Book {
         crashes: u32,
     ) -> Result<(), Violation> {
         let one = &self.subscriptions[id.0];
-        let shared = self.shared.get(&one.strand);
-        let elsewhere = one.strand.is_shared()
+        let shared = self.shared.get(&one.group);
+        let elsewhere = one.group.is_shared()
             && shared.is_some_and(|(_, seen)| seen.contains(&uid))
             && !one.seen.contains_key(&uid);
         if elsewhere {
-            return broken(format!("{uid} came to two who share {:?}", one.strand));
+            return broken(format!("{uid} came to two who share {:?}", one.group));
         }
         let Some((before, at)) = one.seen.get(&uid) else {
             return Ok(());
@@ -278,8 +280,8 @@ impl Book {
     fn see(&mut self, id: SubscriptionId, uid: Uid, publish: &Publish, crashes: u32) {
         let one = &mut self.subscriptions[id.0];
         one.seen.insert(uid, (publish.id, crashes));
-        if one.strand.is_shared() {
-            self.shared.entry(one.strand).or_default().1.insert(uid);
+        if one.group.is_shared() {
+            self.shared.entry(one.group).or_default().1.insert(uid);
         }
     }
 
@@ -289,7 +291,7 @@ impl Book {
         let origin = self.origins.get(&uid);
         let right = origin.is_some_and(|origin| {
             let since = self.retained.is_since(origin.client, uid, &one.oldest);
-            one.strand == Strand::Home && one.stored && since
+            one.group == TopicGroup::Home && one.stored && since
         });
         match right {
             true => Ok(()),
@@ -310,22 +312,23 @@ impl Book {
         for one in &self.subscriptions {
             for uid in &one.required {
                 counters.hit("check.mqtt_promises");
-                let to = (one.client, one.strand, one.since);
+                let to = (one.client, one.group, one.since);
                 self.has_come(*uid, one.seen.contains_key(uid), model, &to)?;
             }
         }
-        for (strand, (required, seen)) in &self.shared {
+        for (group, (required, seen)) in &self.shared {
             for uid in required {
                 counters.hit("check.mqtt_shared_promises");
-                self.has_come(*uid, seen.contains(uid), model, strand)?;
+                self.has_come(*uid, seen.contains(uid), model, group)?;
             }
         }
-        let homes = self.subscriptions.iter();
-        let homes = homes.filter(|one| one.strand == Strand::Home && one.is_sure());
-        for one in homes {
+        let will_subscriptions = self.subscriptions.iter();
+        let will_subscriptions =
+            will_subscriptions.filter(|one| one.group == TopicGroup::Home && one.is_sure());
+        for one in will_subscriptions {
             let sent = self.wills.iter();
             let sent = sent.filter(|will| will.must_be_sent(now));
-            for will in sent.filter(|will| one.since < will.heard) {
+            for will in sent.filter(|will| one.since < will.last_received) {
                 counters.hit("check.mqtt_wills");
                 if will.is_of_clean_session && will.survived_crash {
                     counters.hit("check.mqtt_clean_session_wills_after_crash");

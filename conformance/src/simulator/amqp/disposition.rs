@@ -4,10 +4,10 @@
 use hind_amqp::codec::{DeliveryState, Disposition, Modified, Outcome, Role};
 
 use super::client::{Client, frame};
-use super::link::Work;
+use super::link::LinkKind;
 use super::session::{Awaited, Held};
-use super::transaction::Begun;
-use crate::simulator::client::Scene;
+use super::transaction::OpenTransaction;
+use crate::simulator::context::Context;
 
 /// The outcome that the client gives to a delivery.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -22,7 +22,7 @@ pub(super) enum Verdict {
     /// `rejected`: the message can never be processed.
     Rejected,
     /// Settled without an outcome, which counts as a failure.
-    Unsaid,
+    NoOutcome,
 }
 
 impl Verdict {
@@ -40,7 +40,7 @@ impl Verdict {
             Self::Failed(not_here) => modified(true, not_here),
             Self::Declined => modified(false, true),
             Self::Rejected => Outcome::Rejected(None),
-            Self::Unsaid => return None,
+            Self::NoOutcome => return None,
         })
     }
 
@@ -51,7 +51,7 @@ impl Verdict {
             Self::Failed(_) => "amqp_out.modified",
             Self::Declined => "amqp_out.declined",
             Self::Rejected => "amqp_out.rejected",
-            Self::Unsaid => "amqp_out.settled",
+            Self::NoOutcome => "amqp_out.settled",
         }
     }
 }
@@ -63,20 +63,20 @@ impl Client {
         at: usize,
         (first, last): (u32, u32),
         verdict: Verdict,
-        transaction: Option<&Begun>,
-        scene: &mut Scene<'_>,
+        transaction: Option<&OpenTransaction>,
+        cx: &mut Context<'_>,
     ) -> Vec<u8> {
-        scene.counters.hit(match transaction {
+        cx.counters.hit(match transaction {
             Some(_) => "amqp_out.accepted_in_transaction",
             None => verdict.counter(),
         });
         let outcome = verdict.outcome();
-        let awaited = transaction.is_none() && outcome.is_some() && scene.random.chance(50);
+        let awaited = transaction.is_none() && outcome.is_some() && cx.random.chance(50);
         let held = self.sessions[at].held.range(first..=last);
         let held: Vec<(u32, Held)> = held.map(|(number, held)| (*number, *held)).collect();
         for (number, held) in held {
             self.sessions[at].held.remove(&number);
-            self.rule(at, held, verdict, transaction, scene);
+            self.record_outcome(at, held, verdict, transaction, cx);
             if awaited {
                 let awaited = match verdict {
                     Verdict::Accepted => Awaited::Accepted(held.id, held.uid),
@@ -105,25 +105,25 @@ impl Client {
     }
 
     /// Records the outcome in the model.
-    fn rule(
+    fn record_outcome(
         &mut self,
         at: usize,
         held: Held,
         verdict: Verdict,
-        transaction: Option<&Begun>,
-        scene: &mut Scene<'_>,
+        transaction: Option<&OpenTransaction>,
+        cx: &mut Context<'_>,
     ) {
         let (id, uids) = (held.id, [held.uid]);
         let number = transaction.map(|begun| begun.number);
         match verdict {
-            Verdict::Accepted => scene.model.acknowledging(id, &uids, number),
-            Verdict::Released | Verdict::Declined => scene.model.given_back(id, &uids),
-            Verdict::Failed(_) | Verdict::Unsaid => scene.model.rejecting(id, &uids),
-            Verdict::Rejected => scene.model.condemning(id, held.uid),
+            Verdict::Accepted => cx.model.acknowledging(id, &uids, number),
+            Verdict::Released | Verdict::Declined => cx.model.given_back(id, &uids),
+            Verdict::Failed(_) | Verdict::NoOutcome => cx.model.rejecting(id, &uids),
+            Verdict::Rejected => cx.model.condemning(id, held.uid),
         }
         let not_here = matches!(verdict, Verdict::Failed(true) | Verdict::Declined);
         let link = self.sessions[at].links.get_mut(&held.handle);
-        if let Some(Work::Consumes(consumer)) = link.map(|link| &mut link.work)
+        if let Some(LinkKind::Consumes(consumer)) = link.map(|link| &mut link.work)
             && not_here
         {
             consumer.declined.insert(held.uid);

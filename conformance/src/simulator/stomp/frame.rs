@@ -70,7 +70,7 @@ impl Frame {
 
     /// The command and the identifying headers in one line, for the trace.
     pub fn summary(&self) -> impl fmt::Display + '_ {
-        const TELLING: [&str; 6] = [
+        const IDENTIFYING: [&str; 6] = [
             "uid",
             "subscription",
             "receipt-id",
@@ -80,7 +80,7 @@ impl Frame {
         ];
         fmt::from_fn(|f| {
             f.write_str(&self.command)?;
-            let headers = TELLING
+            let headers = IDENTIFYING
                 .iter()
                 .filter_map(|name| Some((name, self.header(name)?)));
             headers
