@@ -155,7 +155,7 @@ fn delete_body(mut bulk: Bulk, over: &AtomicBool) -> String {
     let now = Instant::now();
     bulk.execute(Request::Large(LargeRequest::Delete(LargeId(1))));
     let took = now.elapsed();
-    while bulk.doomed().is_some() {
+    while bulk.pending_deletion().is_some() {
         bulk.free_some();
         thread::sleep(Duration::from_millis(250));
     }

@@ -7,10 +7,15 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
+use hind_engine::storage::request::Completion;
 use hind_ha::input::Input;
 use hind_ha::peer::PeerRequest;
+use hind_model::topology::Topology;
+use tokio::sync::watch;
 
 use crate::acceptor::registry::Acceptors;
+use crate::disk::bulk::Bulk;
+use crate::disk::group_commit::DiskQueue;
 use crate::disk::store_lock::StoreLock;
 use crate::logging::line::Line;
 use crate::peer::Peers;
@@ -167,6 +172,11 @@ pub(crate) mod deferred {
     pub use crate::supervisor::deferred::DeferredEffects as Chores;
 }
 
+pub(crate) mod group_commit {
+    #[deprecated(note = "use FollowUp")]
+    pub use crate::disk::group_commit::FollowUp as Left;
+}
+
 pub(crate) mod parking {
     #[deprecated(note = "use Parking")]
     pub use crate::disk::parking::Parking as Reserve;
@@ -177,6 +187,8 @@ pub(crate) mod arbiter {
     pub use crate::arbiter::ArbiterClient as Desk;
     #[deprecated(note = "use VoterSearch")]
     pub use crate::arbiter::VoterSearch as Electors;
+    #[deprecated(note = "use read_register")]
+    pub use crate::arbiter::read_register as look;
 }
 
 pub(crate) mod login {
@@ -201,6 +213,11 @@ pub(crate) mod pattern {
 
 #[doc(hidden)]
 impl Turn {
+    #[deprecated(note = "use watch_topology")]
+    pub fn topology_news(&self) -> watch::Receiver<Option<Arc<Topology>>> {
+        self.watch_topology()
+    }
+
     #[deprecated(note = "use with_queues")]
     pub fn new(
         node: Box<dyn NodeInterface>,
@@ -218,6 +235,11 @@ impl Turn {
 
 #[doc(hidden)]
 impl Peers {
+    #[deprecated(note = "use is_configured")]
+    pub fn may_come(&self) -> bool {
+        self.is_configured()
+    }
+
     #[deprecated(note = "use queue().push")]
     pub fn carry_out(self: &Arc<Self>, requests: &mut Vec<PeerRequest>) {
         self.queue().push(requests);
@@ -263,9 +285,30 @@ impl DeferredEffects {
 
 #[doc(hidden)]
 impl StoreLock {
+    #[deprecated(note = "use release")]
+    pub fn let_go(&self) {
+        self.release();
+    }
+
     #[deprecated(note = "use monitor")]
     pub fn watch(self: &Arc<Self>, turn: &Arc<Turn>, clock: Clock) -> io::Result<()> {
         let turn = Arc::clone(turn);
         self.monitor(clock, move |event| turn.submit(Input::Store(event)))
+    }
+}
+
+#[doc(hidden)]
+impl Bulk {
+    #[deprecated(note = "use pending_deletion")]
+    pub fn doomed(&self) -> Option<u64> {
+        self.pending_deletion()
+    }
+}
+
+#[doc(hidden)]
+impl DiskQueue {
+    #[deprecated(note = "use flush_idle")]
+    pub fn serve_in_lull(&self, answer: impl FnMut(Vec<Completion>)) {
+        self.flush_idle(answer);
     }
 }

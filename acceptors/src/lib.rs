@@ -30,7 +30,7 @@ pub mod startup;
 pub mod supervisor;
 pub mod system;
 
-/// What a broker writes down of itself.
+/// The durable identity of a broker: the content of `node.state`.
 pub use hind_ha::identity;
 
 #[doc(hidden)]

@@ -29,18 +29,18 @@ pub use crate::connection::Protocol;
 pub use crate::disk::options::{Directories, JournalOptions};
 pub use crate::peer::options::{Dials, PeerOptions};
 
-/// Everything the host needs to know about a broker. The node has been told its own part already.
+/// The host's options for one broker. The node gets its own settings separately.
 #[derive(Clone, Debug)]
 pub struct BrokerOptions {
     /// The broker's name, for the log.
     pub name: String,
     /// The version the log shows.
     pub version: String,
-    /// The doors.
+    /// The acceptors.
     pub acceptors: Vec<AcceptorOptions>,
     /// Protocols to announce at start (AMQ221043): module and key, for example `hind-stomp` and `STOMP`.
     pub modules: Vec<(String, String)>,
-    /// What else the log says at start.
+    /// Further lines to log at start.
     pub start_lines: Vec<Line>,
     /// Where durable state lives.
     pub directories: Directories,
@@ -48,52 +48,52 @@ pub struct BrokerOptions {
     pub journal: Option<JournalOptions>,
     /// How long to wait for a data directory that another process has locked.
     pub lock_patience: Duration,
-    /// The other brokers of its cluster, if it has any.
+    /// The replication link, if the broker belongs to a replicated pair.
     pub peers: Option<PeerOptions>,
-    /// How it reaches the other brokers.
+    /// Opens connections to other brokers.
     pub dialer: Dialer,
-    /// How it finds the other nodes of its cluster, if it is in one.
+    /// The cluster connection, if the broker is in a cluster.
     pub cluster: Option<ClusterOptions>,
-    /// Who decides which half of a pair serves, if a third party does.
+    /// The arbiter of the pair, if it has one.
     pub arbiter: Option<ArbiterOptions>,
-    /// Who may ask it to vote on other pairs; `None`: nobody.
+    /// The credentials with which other pairs may ask this broker to vote; `None`: it does not vote.
     pub voted_for: Option<Greeting>,
     /// The locks that decide whether some acceptors are open.
     pub coordinators: Vec<CoordinatorOptions>,
-    /// Which half of a pair over one disk it is, if it is one.
+    /// The broker's role in a shared-store pair, if it belongs to one.
     pub store: Option<StoreSettings>,
-    /// What tells that it is cut off from the network, and has to stop serving until it is not.
+    /// The network check. The broker stops serving while it fails.
     pub network_check: Option<NetworkCheck>,
-    /// What is done about a part of it that is stuck; `None`: nothing.
+    /// The critical analyzer, which acts on a stuck turn or disk; `None` disables it.
     pub critical_analyzer: Option<CriticalAnalyzer>,
-    /// It is the backup of a pair, of either kind.
+    /// The broker is configured as the backup of a replicated or shared-store pair.
     pub backup: bool,
     /// Where `STOP_ME` and `KILL_ME` may appear.
     pub marker_directory: Option<PathBuf>,
     /// Whether `KILL_ME` is obeyed (`run --allow-kill`).
     pub kill_allowed: bool,
-    /// `configuration-file-refresh-period`: how often files are looked at that may have changed; `None` for never.
+    /// `configuration-file-refresh-period`: how often key stores are checked for changes; `None` for never.
     pub refresh_period: Option<Duration>,
-    /// What else is looked at again and again.
+    /// Further resources to poll for changes.
     pub watches: Vec<Arc<dyn Watch>>,
     /// How often the disk is measured; `None` for never.
     pub disk_scan_period: Option<Duration>,
-    /// Which of the file systems under its folders counts then.
+    /// Which file system counts if the data directories are on several.
     pub fullest_disk: Fullest,
     /// The node's limit on disk usage. Near it, the host deletes idle files instead of keeping them for reuse.
     pub free_space_limit: Option<FreeSpaceLimit>,
-    /// Whether the process is the broker's own: SIGTERM, SIGINT and SIGHUP stop it, SIGQUIT logs its state, and it takes
-    /// all the file descriptors it may have.
+    /// Whether the broker owns the process: SIGTERM, SIGINT and SIGHUP stop it, SIGQUIT logs its state, and it raises the
+    /// limit on open files.
     pub signals: bool,
-    /// Who checks logins, and how.
+    /// The login modules and the login cache.
     pub login: LoginOptions,
     /// Threads that serve sockets; at least 1. By default one per processor, from 2 to 16.
     pub workers: usize,
     /// Bytes the node may hold unwritten before sockets are no longer read.
     pub backlog_limit: u64,
-    /// Whether there is little memory: it is given back to the system rather than kept for the next need.
+    /// Memory is scarce, so freed memory is returned to the system instead of being kept for reuse.
     pub frugal: bool,
-    /// Whether the broker waits for its clients to leave by themselves before it stops, and how long; without a time, for ever.
+    /// Graceful shutdown: how long a stop waits for clients to disconnect. `None` does not wait; `Some(None)` has no limit.
     pub patience: Option<Option<Duration>>,
     /// How long clients may take to leave once the broker stops, before they are cut off.
     pub stop_grace: Duration,
@@ -102,7 +102,7 @@ pub struct BrokerOptions {
 }
 
 impl BrokerOptions {
-    /// A broker without doors that keeps nothing, to be filled in.
+    /// Options without acceptors or persistence, to be filled in.
     pub fn new(name: &str, authenticator: Arc<dyn Authenticator>) -> Self {
         Self {
             name: name.to_owned(),
@@ -142,23 +142,23 @@ impl BrokerOptions {
     }
 }
 
-/// Something outside of the broker that may change while it runs.
+/// An external resource, such as a configuration file, that the broker polls for changes.
 pub trait Watch: Send + Sync + fmt::Debug {
-    /// How often it is looked at.
+    /// The polling period.
     fn period(&self) -> Duration;
 
-    /// Looks at it, in a thread of its own; what follows from a change.
+    /// Polls the resource, on a thread that may block. `None` if it has not changed.
     fn look(&self) -> Option<News>;
 }
 
-/// What is to be done about a change outside.
+/// The effects of a change that a [`Watch`] has found.
 #[derive(Debug)]
 pub struct News {
-    /// What the node is to hear.
+    /// The input for the node.
     pub input: Input,
-    /// Acceptors that are to close for good.
+    /// The names of the acceptors to remove.
     pub gone: Vec<String>,
-    /// Those that are to open, some of them in the place of one that is gone.
+    /// The acceptors to add. One may replace a removed acceptor of the same name.
     pub come: Vec<AcceptorOptions>,
 }
 

@@ -374,7 +374,7 @@ impl Supervisor {
                     self.context.turn.submit(Input::Operator(Operation::Stop));
                 }
             }
-            StoreRequest::LetGo => store.let_go(),
+            StoreRequest::LetGo => store.release(),
             StoreRequest::Sign(signature) => {
                 let event = match store.sign(&signature) {
                     Ok(()) => StoreEvent::Signed(signature.legacy),
@@ -394,7 +394,7 @@ impl Supervisor {
         }
         *stop_deadline = Some(tokio::time::Instant::now() + self.options.stop_timeout);
         // Disconnected clients reconnect at once, and must not be reset in the middle of a request.
-        if self.context.peers.may_come() || self.store.is_some() {
+        if self.context.peers.is_configured() || self.store.is_some() {
             // The peer takes a closed port for a dead process, so the acceptors stay open. New clients are held until the peer
             // serves and are then redirected, or are refused when the acceptors close.
             self.context.serves.send_replace(false);
@@ -410,7 +410,7 @@ impl Supervisor {
         let Some(timeout) = self.options.patience.take() else {
             return false;
         };
-        if self.context.peers.may_come() || self.store.is_some() {
+        if self.context.peers.is_configured() || self.store.is_some() {
             return false;
         }
         self.acceptors.close().await;

@@ -187,7 +187,7 @@ impl Acceptors {
         closing.disconnect_after(grace);
         // A peer takes a refused connection for a dead broker, so in a pair the socket stays open and only clients are
         // refused.
-        if !acceptor.context.peers.may_come() {
+        if !acceptor.context.peers.is_configured() {
             self.close_listeners(name).await;
         }
         Some(lines::acceptor_stopped(name))

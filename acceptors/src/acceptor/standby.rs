@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::{Acceptor, ProtocolMachine};
 use crate::connection::SharedContext;
-use crate::connection::farewell;
+use crate::connection::close_gracefully;
 use crate::connection::wire::Wire;
 use crate::socket::outbox::Outbox;
 
@@ -84,7 +84,7 @@ async fn answer(
         let received = machine.receive(context.clock.now(), &mut read, &mut out);
         outbox.take(&mut out.bytes);
         if received.is_err() || out.close.is_some() {
-            return farewell(wire, outbox).await;
+            return close_gracefully(wire, outbox).await;
         }
         poll_fn(|cx| wire.poll_write(cx, &mut outbox)).await?;
         read.reserve(4096);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Lock coordinators: of several brokers that ask for a lock the one that holds it opens the acceptors that are bound to it.
+//! Lock coordinators: the acceptors that are bound to a lock are open only on the broker that holds it.
 //!
-//! The lock is trusted no longer than its keeper promises, and let go only when the acceptors are closed.
+//! A lock is trusted no longer than its lock manager promises, and is released only after the acceptors have closed.
 
 use std::ops::ControlFlow;
 use std::sync::Arc;
@@ -19,27 +19,27 @@ use crate::runtime::deferred::DeferredQueue;
 use crate::system::clock::Clock;
 use crate::system::entropy;
 
-/// So long before it ends a lock is given up: acceptors take some time to close.
+/// A lock is given up this long before it expires, because acceptors take time to close.
 const MARGIN: Duration = Duration::from_millis(300);
-/// The pause after a question that was not answered.
+/// The pause after a failed renewal.
 const AGAIN: Duration = Duration::from_millis(250);
 
-/// What a lock coordinator is told.
+/// The options of one lock coordinator.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct CoordinatorOptions {
     /// Its name in the configuration.
     pub name: Arc<str>,
-    /// The lock's.
+    /// The name of the lock.
     pub lock_id: String,
-    /// Who keeps it.
+    /// The lock manager.
     pub lock: LockOptions,
-    /// How often it is asked for.
+    /// How often the lock is tried or renewed.
     pub check_period: Duration,
-    /// Whether it is asked for as soon as the broker serves.
+    /// Whether the coordinator starts as soon as the broker is active.
     pub auto_start: bool,
 }
 
-/// All of a broker.
+/// The lock coordinators of a broker.
 #[derive(Debug, Default)]
 pub struct Coordinators(Vec<Coordinator>);
 
@@ -47,109 +47,117 @@ pub struct Coordinators(Vec<Coordinator>);
 struct Coordinator {
     name: Arc<str>,
     auto_start: bool,
-    wish: watch::Sender<LockRequest>,
+    target: watch::Sender<LockRequest>,
 }
 
-/// What is to become of a lock.
+/// The state that a coordinator's task is asked to reach.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum LockRequest {
-    /// Nobody asks for it.
-    Rest,
-    /// It is to be held.
+    /// Do not hold or try the lock.
+    Release,
+    /// Take the lock and keep it.
     Hold,
-    /// The broker ends, and its acceptors are closed.
+    /// Release the lock and end: the broker has closed its acceptors.
     End,
 }
 
 impl Coordinators {
-    /// None of them asks yet. Must be called inside a runtime.
+    /// Starts a task for each coordinator; none tries its lock yet. Must be called inside a runtime.
     pub fn new(options: Vec<CoordinatorOptions>, deferred: &Arc<impl DeferredQueue>) -> Self {
         let all = options.into_iter().map(|options| {
-            let (wish, news) = watch::channel(LockRequest::Rest);
+            let (target, receiver) = watch::channel(LockRequest::Release);
             let (name, auto_start) = (Arc::clone(&options.name), options.auto_start);
             // A broker without randomness does not start at all.
             let me = entropy::node_seed().unwrap_or_default();
-            let keeper = Keeper {
+            let task = LockTask {
                 manager: Manager::new(&options.lock),
                 options,
                 clock: Clock::start(),
                 me: BrokerId(me.to_be_bytes()),
                 deferred: deferred.clone(),
-                wish: news,
+                target: receiver,
             };
-            tokio::spawn(keeper.run());
+            tokio::spawn(task.run());
             Coordinator {
                 name,
                 auto_start,
-                wish,
+                target,
             }
         });
         Self(all.collect())
     }
 
-    /// The broker serves.
+    /// Starts the coordinators with `auto_start`, once the broker is active.
     pub fn begin(&self) {
         for one in self.0.iter().filter(|one| one.auto_start) {
-            one.wish.send_replace(LockRequest::Hold);
+            one.target.send_replace(LockRequest::Hold);
         }
     }
 
-    /// An operator wants this one to ask for its lock, or to let go of it.
+    /// Starts or stops the named coordinator, at an operator's request.
     pub fn want(&self, name: &str, wanted: bool) {
-        let wish = if wanted {
+        let target = if wanted {
             LockRequest::Hold
         } else {
-            LockRequest::Rest
+            LockRequest::Release
         };
         for one in self.0.iter().filter(|one| &*one.name == name) {
-            one.wish.send_replace(wish);
+            one.target.send_replace(target);
         }
     }
 
-    /// The broker ends, and its acceptors are closed: others may have their locks.
+    /// Releases all locks, after the acceptors have closed.
     pub async fn end(&mut self) {
         for one in self.0.drain(..) {
-            one.wish.send_replace(LockRequest::End);
-            // The other end goes when the lock is free, or cannot be let go of.
-            let _ = timeout(AGAIN * 4, one.wish.closed()).await;
+            one.target.send_replace(LockRequest::End);
+            // The task drops its receiver once the release has succeeded or failed.
+            let _ = timeout(AGAIN * 4, one.target.closed()).await;
         }
     }
 }
 
-/// Who keeps one lock.
-struct Keeper {
+/// The task that takes, renews and releases one lock.
+struct LockTask {
     manager: Manager,
     options: CoordinatorOptions,
     clock: Clock,
     me: BrokerId,
     deferred: Arc<dyn DeferredQueue>,
-    wish: watch::Receiver<LockRequest>,
+    target: watch::Receiver<LockRequest>,
 }
 
-impl Keeper {
+impl LockTask {
     async fn run(mut self) {
-        while self.becomes(|wish| wish != LockRequest::Rest).await == LockRequest::Hold {
-            self.tell(LockState::Unlocked).await;
-            while *self.wish.borrow() == LockRequest::Hold {
+        while self
+            .wait_for_request(|target| target != LockRequest::Release)
+            .await
+            == LockRequest::Hold
+        {
+            self.report(LockState::Unlocked).await;
+            while *self.target.borrow() == LockRequest::Hold {
                 if let Some((register, until)) = self.claim().await {
-                    self.tell(LockState::Locked).await;
+                    self.report(LockState::Locked).await;
                     let lost = self.hold(&register, until).await;
-                    self.tell(LockState::Unlocked).await;
+                    self.report(LockState::Unlocked).await;
                     if !lost {
-                        self.let_go(register).await;
+                        self.release(register).await;
                     }
                 }
                 let period = self.options.check_period;
-                let _ = timeout(period, self.becomes(|wish| wish != LockRequest::Hold)).await;
+                let _ = timeout(
+                    period,
+                    self.wait_for_request(|target| target != LockRequest::Hold),
+                )
+                .await;
             }
-            self.tell(LockState::Stopped).await;
+            self.report(LockState::Stopped).await;
         }
     }
 
-    /// The wish as soon as it is such a one.
-    async fn becomes(&mut self, is: impl Fn(LockRequest) -> bool) -> LockRequest {
-        let wish = self.wish.wait_for(|wish| is(*wish)).await;
-        wish.map_or(LockRequest::End, |wish| *wish)
+    /// Waits for a request that satisfies `is`, and returns it.
+    async fn wait_for_request(&mut self, is: impl Fn(LockRequest) -> bool) -> LockRequest {
+        let target = self.target.wait_for(|target| is(*target)).await;
+        target.map_or(LockRequest::End, |target| *target)
     }
 
     async fn ask(&mut self, question: Question) -> Option<Answer> {
@@ -197,7 +205,7 @@ impl Keeper {
                 .check_period
                 .min(until.since(clock.monotonic()) / 3);
             let renewal = async {
-                let changes = self.becomes(|wish| wish != LockRequest::Hold);
+                let changes = self.wait_for_request(|target| target != LockRequest::Hold);
                 if timeout(pause, changes).await.is_ok() {
                     return ControlFlow::Break(false);
                 }
@@ -229,7 +237,7 @@ impl Keeper {
         }
     }
 
-    async fn let_go(&mut self, register: Register) {
+    async fn release(&mut self, register: Register) {
         let value = Register {
             epoch: register.epoch + 1,
             holder: BrokerId([0; 16]),
@@ -237,19 +245,19 @@ impl Keeper {
         };
         let expected = Some(register);
         let question = Question::Set { expected, value };
-        // If nobody answers it ends by itself.
+        // If this fails, the lock expires by itself.
         let _ = timeout(AGAIN * 2, self.ask(question)).await;
     }
 
-    /// Has the acceptors opened or closed, and returns when that is done.
-    async fn tell(&self, state: LockState) {
-        if *self.wish.borrow() == LockRequest::End {
+    /// Reports the state, and waits until the acceptors have opened or closed.
+    async fn report(&self, state: LockState) {
+        if *self.target.borrow() == LockRequest::End {
             return;
         }
-        let (done, told) = oneshot::channel();
+        let (done, applied) = oneshot::channel();
         let name = Arc::clone(&self.options.name);
         self.deferred.lock_changed(name, state, done);
         // A broker that ends closes them by itself.
-        let _ = told.await;
+        let _ = applied.await;
     }
 }

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Locks and registers as files in a folder that both brokers see.
 //!
-//! For a node id: the file of that name is locked by whoever serves, for as long as its process lives; `ML:` and the name holds
-//! the epoch, eight bytes, most significant first, as Artemis writes its activation sequence; `.register` behind the name who
-//! serves and who could. A lock has no time to run out by itself, and so whoever finds it taken comes again.
+//! The active broker locks the file `<node id>` for as long as its process lives. `ML:<node id>` holds the epoch as eight
+//! big-endian bytes, as Artemis writes its activation sequence, and `<node id>.register` the holder and the in-sync set. A
+//! lock has no expiry time, so a broker that finds it taken polls.
 
 use std::fs::{self, File};
 use std::io::{self, Write};
@@ -21,17 +21,17 @@ use super::lock::Request;
 
 /// How long the file system may take. A request that is given up may still take effect.
 const TIMEOUT: Duration = Duration::from_millis(500);
-/// When to try a lock again that somebody holds.
+/// When to retry a lock that another broker holds.
 const AGAIN: Duration = Duration::from_millis(250);
-/// How long its holder goes on without having seen it: a file system that hangs is noticed by then.
+/// How long the holder trusts the lock without checking it. A hung file system is noticed by then.
 const TRUSTED: Duration = Duration::from_secs(3);
 
-/// The locks of this process.
+/// The client of one lock in a folder.
 pub(super) struct Manager {
     folder: PathBuf,
-    /// What is held, if anything.
+    /// The lock, while this process holds it.
     lock: Arc<Mutex<Option<FileLock>>>,
-    /// The last question: a file system that hangs may hold it for as long as it likes.
+    /// The last request, which a hung file system may block indefinitely.
     asked: Option<AbortHandle>,
 }
 
@@ -118,7 +118,7 @@ fn read(path: &Path) -> io::Result<Option<Register>> {
     }
 }
 
-/// Replaces a file as a whole, for good.
+/// Replaces a file atomically, and syncs it.
 pub(crate) fn replace(path: &Path, content: &[u8]) -> io::Result<()> {
     let mut fresh = path.as_os_str().to_owned();
     fresh.push(".new");

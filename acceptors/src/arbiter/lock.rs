@@ -15,7 +15,7 @@ use crate::logging::catalogue::arbiters;
 /// How long the answer to a holder is delayed if an Artemis broker has taken its lock.
 const TAKEN_PAUSE: Duration = Duration::from_millis(250);
 
-/// Which one, and where.
+/// The kind and location of a lock manager.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum LockOptions {
     /// Files in this folder, which must exist.
@@ -54,12 +54,12 @@ impl LockOptions {
     }
 }
 
-/// What it is asked.
+/// A request to a lock manager.
 #[derive(Clone, Debug)]
 pub(super) struct Request {
-    /// About which lock.
+    /// The name of the lock.
     pub name: String,
-    /// In whose name.
+    /// The broker that asks.
     pub broker: BrokerId,
     pub question: Question,
 }

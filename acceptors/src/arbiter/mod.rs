@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The ways to whoever decides which broker of a pair serves: a witness, those who vote, or a lock manager.
+//! Clients of the arbiters that decide which broker of a pair is active, and the servers that vote.
 
 mod coordinator;
 mod etcd;
@@ -36,20 +36,20 @@ use lock::Manager;
 #[doc(hidden)]
 pub use crate::compat::arbiter::*;
 
-/// How long those who vote may take. What is given up may still be done.
-const PATIENCE: Duration = Duration::from_millis(500);
+/// The time limit for a request to the voters. A request that times out may still take effect.
+const VOTE_TIMEOUT: Duration = Duration::from_millis(500);
 
-/// Where the arbiter is.
+/// The kind and location of a pair's arbiter.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ArbiterOptions {
-    /// A witness, or those who vote, which let those in who have this name and password.
+    /// A fixed set of witnesses or voters.
     Voters {
-        /// Where they are (`host:port`).
+        /// Their addresses (`host:port`).
         seats: Vec<String>,
         /// `cluster-user` and `cluster-password`.
         member: Greeting,
     },
-    /// The brokers of the cluster, as soon as there are enough; nobody before that.
+    /// The brokers of the cluster. Until there are enough of them, the pair has no arbiter.
     Cluster(VoterSearch),
     /// A lock manager.
     Lock(LockOptions),
@@ -71,26 +71,26 @@ pub struct ArbiterClient {
     questions: mpsc::UnboundedSender<Asked>,
 }
 
-enum Way {
+enum Backend {
     Voters(Box<voters::Client>),
     Lock(Box<Manager>),
 }
 
-impl Way {
+impl Backend {
     fn to(options: &ArbiterOptions, dialer: &Dialer) -> Self {
         let voters = |client| Self::Voters(Box::new(client));
         match options {
             ArbiterOptions::Voters { seats, member } => {
                 voters(voters::Client::new(member, Some(seats), dialer))
             }
-            ArbiterOptions::Cluster(electors) => {
-                voters(voters::Client::new(&electors.member, None, dialer))
+            ArbiterOptions::Cluster(search) => {
+                voters(voters::Client::new(&search.member, None, dialer))
             }
             ArbiterOptions::Lock(options) => Self::Lock(Box::new(Manager::new(options))),
         }
     }
 
-    /// `None`: nobody knows what has become of the question.
+    /// `None`: the request failed, and may or may not have taken effect.
     async fn ask(&mut self, asked: Asked) -> Option<Answer> {
         match self {
             Self::Voters(client) => client.ask(&asked).await,
@@ -99,55 +99,59 @@ impl Way {
     }
 }
 
-/// What a third party knows of this node id, asked from outside of any broker; `None`: it does not answer.
+/// Reads the arbiter's register for `node` from outside a broker; `None` if the arbiter does not answer.
 ///
 /// # Errors
-/// The system refuses what that takes.
-pub fn look(
+/// The system provides no entropy or runtime.
+pub fn read_register(
     options: &ArbiterOptions,
     dialer: &Dialer,
     node: NodeId,
-    electorate: VoterSet,
+    voters: VoterSet,
 ) -> io::Result<Option<Answer>> {
-    // In nobody's name: a broker that runs may be asking at the same time.
+    // Under a random id, because the running broker may be asking at the same time.
     let asked = Asked {
         at: Instant::default(),
         node,
         broker: BrokerId(entropy::node_seed()?.to_be_bytes()),
-        electorate,
+        electorate: voters,
         question: Question::Read,
     };
     let runtime = Builder::new_current_thread().enable_all().build()?;
-    let answer = runtime.block_on(async { Way::to(options, dialer).ask(asked).await });
-    // Whatever was given up may still hang.
+    let answer = runtime.block_on(async { Backend::to(options, dialer).ask(asked).await });
+    // A request that timed out may still block a thread.
     runtime.shutdown_background();
     Ok(answer.filter(|answer| *answer != Answer::Unknown))
 }
 
 impl ArbiterClient {
-    /// One for this arbiter; `turn` hears of every answer. Must be called inside a runtime.
+    /// Starts the client. Every answer goes to `turn`. Must be called inside a runtime.
     pub fn open(options: &ArbiterOptions, dialer: &Dialer, turn: &Arc<Turn>) -> Self {
-        if let ArbiterOptions::Cluster(electors) = options {
-            voter_set::look(electors.clone(), dialer.clone(), turn);
+        if let ArbiterOptions::Cluster(search) = options {
+            voter_set::start(search.clone(), dialer.clone(), turn);
         }
-        let way = Way::to(options, dialer);
-        // Bounded by the node: it asks when it has been answered.
+        let backend = Backend::to(options, dialer);
+        // Bounded by the node, which sends a request only after the last was answered.
         let (questions, asked) = mpsc::unbounded_channel();
-        tokio::spawn(carry(way, asked, Arc::downgrade(turn)));
+        tokio::spawn(run_requests(backend, asked, Arc::downgrade(turn)));
         Self { questions }
     }
 
-    /// Passes a question on.
+    /// Queues a request.
     pub fn ask(&self, asked: Asked) {
-        // The other end is there for as long as the broker.
+        // The receiver ends only with the broker.
         let _ = self.questions.send(asked);
     }
 }
 
-async fn carry(mut way: Way, mut questions: mpsc::UnboundedReceiver<Asked>, turn: Weak<Turn>) {
+async fn run_requests(
+    mut backend: Backend,
+    mut questions: mpsc::UnboundedReceiver<Asked>,
+    turn: Weak<Turn>,
+) {
     while let Some(asked) = questions.recv().await {
         let at = asked.at;
-        let answer = way.ask(asked).await.unwrap_or(Answer::Unknown);
+        let answer = backend.ask(asked).await.unwrap_or(Answer::Unknown);
         let Some(turn) = turn.upgrade() else { return };
         turn.submit(Input::Arbiter(at, answer));
     }
@@ -160,12 +164,14 @@ mod tests {
     use super::*;
 
     #[test]
-    fn who_looks_from_outside_sees_what_stands_there_and_takes_nothing() {
+    fn a_read_from_outside_returns_the_register_without_taking_the_lock() {
         let folder = tempfile::tempdir().expect("a folder");
         let options = ArbiterOptions::Lock(LockOptions::Files(folder.path().to_owned()));
         let node = NodeId([9; 16]);
-        let look =
-            || look(&options, &Dialer::default(), node, VoterSet::default()).expect("a runtime");
+        let look = || {
+            read_register(&options, &Dialer::default(), node, VoterSet::default())
+                .expect("a runtime")
+        };
         let stands = |register| {
             let leased = None;
             Some(Answer::Stands { register, leased })

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The vote server of a broker or witness: its [`Voter`], the file with its state, and its connections.
 //!
-//! Nothing is answered before it is on the disk.
+//! A vote is synced to disk before it is answered.
 
 use std::fs;
 use std::io;
@@ -25,18 +25,18 @@ use crate::logging::catalogue::arbiters;
 use crate::socket::Socket;
 use crate::system::clock::Clock;
 
-/// A broker that serves asks twice a second, one that waits once.
+/// The idle timeout of a connection. An active broker asks twice a second, a passive one once.
 const IDLE: Duration = Duration::from_secs(60);
-/// Whoever does not say by then who it is takes a place from others.
+/// The time limit for the greeting, so that silent clients cannot use up [`CONNECTIONS_MAX`].
 const GREETING: Duration = Duration::from_secs(2);
 const CONNECTIONS_MAX: usize = 1_000;
 
-/// What a process needs to vote.
+/// The options of a [`VoteServer`].
 #[derive(Clone, Debug)]
 pub struct VoteServerOptions {
-    /// The file in which it remembers; its folder exists.
+    /// The file of the vote state. Its folder must exist.
     pub path: PathBuf,
-    /// The `cluster-user` and `cluster-password` of those who may ask; `None`: anybody.
+    /// The `cluster-user` and `cluster-password` that clients must send; `None` admits all.
     pub member: Option<Greeting>,
 }
 
@@ -46,32 +46,32 @@ pub struct VoteServer {
     options: VoteServerOptions,
     clock: Clock,
     /// `None`: the disk has failed, and what is on it is not known any more.
-    seat: Mutex<Option<Voter>>,
-    places: Arc<Semaphore>,
+    voter: Mutex<Option<Voter>>,
+    connection_permits: Arc<Semaphore>,
 }
 
 impl VoteServer {
-    /// Opens it with what was written down.
+    /// Loads the vote state.
     ///
     /// # Errors
-    /// That cannot be read, or is damaged.
+    /// The file cannot be read, or is damaged.
     pub fn open(options: VoteServerOptions, clock: Clock) -> io::Result<Self> {
-        let seat = Voter::recovered(read(&options.path)?, clock.monotonic());
+        let voter = Voter::recovered(read(&options.path)?, clock.monotonic());
         Ok(Self {
             options,
             clock,
-            seat: Mutex::new(Some(seat)),
-            places: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
+            voter: Mutex::new(Some(voter)),
+            connection_permits: Arc::new(Semaphore::new(CONNECTIONS_MAX)),
         })
     }
 
-    /// Somebody asks; `read` is what he has said so far. Runs until the connection ends, which it must be allowed to: what is
-    /// being written would be written by two.
+    /// Serves one connection until it ends; `read` holds the bytes received so far. Must not be cancelled, or two tasks
+    /// could write the file at once.
     ///
     /// # Errors
-    /// The disk has failed: nobody gets an answer any more.
+    /// The state cannot be written. No request is answered from then on.
     pub async fn admit(&self, mut socket: Socket, mut read: BytesMut) -> io::Result<()> {
-        let Ok(_place) = self.places.try_acquire() else {
+        let Ok(_permit) = self.connection_permits.try_acquire() else {
             return Ok(());
         };
         if !self.is_welcome(&mut socket, &mut read).await {
@@ -105,7 +105,7 @@ impl VoteServer {
 
     async fn is_welcome(&self, socket: &mut Socket, read: &mut BytesMut) -> bool {
         let greeting = async {
-            // A socket that is gone already says so at the first read.
+            // A broken socket fails at the first read.
             let _ = socket.tcp().set_nodelay(true);
             loop {
                 if let Some(member) = take_greeting(read).ok()? {
@@ -136,18 +136,18 @@ impl VoteServer {
         let Some((number, asker, ask)) = decode_question(fields) else {
             return Ok(None);
         };
-        let mut place = self.seat.lock().await;
-        let Some(seat) = place.as_mut() else {
+        let mut guard = self.voter.lock().await;
+        let Some(voter) = guard.as_mut() else {
             return Ok(None);
         };
-        let Some((reply, changed)) = seat.ask(self.clock.monotonic(), asker, ask) else {
+        let Some((reply, changed)) = voter.ask(self.clock.monotonic(), asker, ask) else {
             return Ok(None);
         };
         if changed {
-            let (path, content) = (self.options.path.clone(), encode_file(seat.votes()));
+            let (path, content) = (self.options.path.clone(), encode_file(voter.votes()));
             let written = spawn_blocking(move || replace(&path, &content)).await;
             if let Err(error) = written.unwrap_or_else(|error| Err(io::Error::other(error))) {
-                *place = None;
+                *guard = None;
                 return Err(about(&self.options.path)(error));
             }
         }

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Finds out which brokers of the cluster would vote on this pair, and tells its node.
+//! Finds the brokers of the cluster that can vote on this pair, and reports them to the node.
 //!
-//! Whoever is in the topology is asked something that changes nothing. A broker of Artemis does not answer that: it votes on
-//! nothing that could be relied on.
+//! Each broker in the topology gets a read-only request. Artemis does not answer it, and so is never a voter.
 
 use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
@@ -18,37 +17,32 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
-use super::PATIENCE;
-use super::voters::Way;
+use super::VOTE_TIMEOUT;
+use super::voters::VoterLink;
 use crate::connector::dialer::Dialer;
 use crate::runtime::turn::Turn;
 
-/// A cluster that is being started is not asked before nobody new has come for so long.
+/// The topology must be unchanged for this long, so that a cluster that is starting is not polled too early.
 const SETTLED: Duration = Duration::from_secs(3);
-/// When they are asked again: one may have gone, or come back as a broker that votes.
+/// How often the brokers are polled again: one may have left, or been replaced by one that votes.
 const AGAIN: Duration = Duration::from_secs(10);
 
-/// Finds the brokers of the cluster that can vote on this pair.
+/// The options for finding voters among the brokers of the cluster.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct VoterSearch {
     /// `cluster-user` and `cluster-password`.
     pub member: Greeting,
-    /// So many have to answer, or nobody votes; `None`: nobody is to.
+    /// The least number of voters that the pair needs to use them; `None` disables voting.
     pub enough: Option<usize>,
 }
 
-/// Looks for them from now on, whenever this broker serves.
-pub(super) fn look(options: VoterSearch, dialer: Dialer, turn: &Arc<Turn>) {
-    let topology = turn.topology_news();
-    tokio::spawn(keep_looking(
-        options,
-        dialer,
-        topology,
-        Arc::downgrade(turn),
-    ));
+/// Starts the search, which runs whenever this broker is active.
+pub(super) fn start(options: VoterSearch, dialer: Dialer, turn: &Arc<Turn>) {
+    let topology = turn.watch_topology();
+    tokio::spawn(search(options, dialer, topology, Arc::downgrade(turn)));
 }
 
-async fn keep_looking(
+async fn search(
     options: VoterSearch,
     dialer: Dialer,
     mut topology: watch::Receiver<Option<Arc<Topology>>>,
@@ -60,19 +54,19 @@ async fn keep_looking(
             return;
         };
         let Some(enough) = options.enough else {
-            return tell(&turn, None);
+            return report(&turn, None);
         };
         let is_new = |it: &Option<Arc<Topology>>| self::brokers(it) != brokers;
         if timeout(SETTLED, topology.wait_for(is_new)).await.is_ok() {
             continue;
         }
         let voters = ask(&brokers, &options.member, &dialer).await;
-        tell(&turn, Some((voters, enough)));
+        report(&turn, Some((voters, enough)));
         let _ = timeout(AGAIN, topology.wait_for(is_new)).await;
     }
 }
 
-/// Where the brokers of the cluster are, those of this pair included.
+/// The addresses of the cluster's brokers, including this pair's.
 fn brokers(topology: &Option<Arc<Topology>>) -> BTreeSet<String> {
     let Some(topology) = topology else {
         return BTreeSet::new();
@@ -83,24 +77,24 @@ fn brokers(topology: &Option<Arc<Topology>>) -> BTreeSet<String> {
     all.flatten().map(|address| address.to_string()).collect()
 }
 
-/// Who answers, in order.
+/// The addresses that answer, sorted.
 async fn ask(brokers: &BTreeSet<String>, member: &Greeting, dialer: &Dialer) -> Vec<String> {
-    let nobody = Asker {
+    let anonymous = Asker {
         node: NodeId([0; 16]),
         broker: BrokerId([0; 16]),
         electorate: 0,
     };
-    let question = encode_question(1, nobody, &Ask::Look);
+    let question = encode_question(1, anonymous, &Ask::Look);
     let mut asked = JoinSet::new();
     for address in brokers {
         let (address, question) = (address.clone(), question.clone());
-        let mut way = Way::new(0, &address, member, dialer);
+        let mut link = VoterLink::new(0, &address, member, dialer);
         let resolver = dialer.resolver().clone();
         asked.spawn(async move {
             resolver
                 .resolve_some(std::slice::from_ref(&address), 1)
                 .await;
-            let reply = timeout(PATIENCE, way.ask(1, &question)).await;
+            let reply = timeout(VOTE_TIMEOUT, link.ask(1, &question)).await;
             reply.ok().flatten().map(|_| address)
         });
     }
@@ -109,7 +103,7 @@ async fn ask(brokers: &BTreeSet<String>, member: &Greeting, dialer: &Dialer) -> 
     voters
 }
 
-fn tell(turn: &Weak<Turn>, voters: Option<(Vec<String>, usize)>) {
+fn report(turn: &Weak<Turn>, voters: Option<(Vec<String>, usize)>) {
     if let Some(turn) = turn.upgrade() {
         turn.submit(Input::Voters(voters));
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Asks one witness, or those who vote, over connections that are kept.
+//! The client of a witness or a set of voters, with a persistent connection to each.
 
 use std::io;
 use std::pin::Pin;
@@ -16,83 +16,85 @@ use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, ReadBuf};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
 
-use super::PATIENCE;
+use super::VOTE_TIMEOUT;
 use crate::connector::dialer::Dialer;
 use crate::socket::Socket;
 
-/// How long the last of them may take where it would do to have most.
+/// How long a hand-over waits for the remaining voters after a majority has answered.
 const LINGER: Duration = Duration::from_millis(100);
 
-/// Whoever votes.
+/// Sends a request to all voters, and combines their replies into one answer.
 pub(super) struct Client {
     member: Greeting,
     dialer: Dialer,
-    /// They do, whatever the question says.
+    /// The configured voters, which override those of the request.
     fixed: Option<Vec<String>>,
-    /// Those of the last question, by the version of their list.
-    polled: Option<(u64, Poll)>,
+    /// The connections for the last request, with the version of their voter set.
+    last_session: Option<(u64, Session)>,
 }
 
-/// The ways to some seats.
-struct Poll {
+/// The connections to one voter set.
+struct Session {
     voters: Voters,
-    seats: usize,
-    /// The latest step, for everybody.
+    size: usize,
+    /// The latest step, which every connection sends.
     question: watch::Sender<Step>,
-    /// What each of them makes of it.
-    replies: mpsc::UnboundedReceiver<Heard>,
+    replies: mpsc::UnboundedReceiver<VoterReply>,
 }
 
-/// The other one is to serve, and this one may end as soon as that is known.
+/// Whether the request makes the peer active, after which this broker may exit at once.
 fn hands_over(asked: &Asked) -> bool {
     matches!(&asked.question, Question::Set { value, .. } if value.holder != asked.broker)
 }
 
-/// Its number, and what to send.
+/// The number of a step, and its encoded request.
 type Step = (u64, Bytes);
-/// The seat, the number of the step, and its answer if there is one.
-type Heard = (usize, u64, Option<Reply>);
+/// The index of the voter, the number of the step, and the reply if one came.
+type VoterReply = (usize, u64, Option<Reply>);
 
 impl Client {
-    /// Asks these seats; `None`: those that the question names.
-    pub fn new(member: &Greeting, seats: Option<&Vec<String>>, dialer: &Dialer) -> Self {
+    /// A client of these voters; with `None`, of those that each request names.
+    pub fn new(member: &Greeting, addresses: Option<&Vec<String>>, dialer: &Dialer) -> Self {
         // A backup may ask for the first time at a failover, which should not depend on the resolver.
-        for address in seats.into_iter().flatten() {
+        for address in addresses.into_iter().flatten() {
             dialer.resolver().prefetch(address);
         }
         Self {
             member: member.clone(),
             dialer: dialer.clone(),
-            fixed: seats.cloned(),
-            polled: None,
+            fixed: addresses.cloned(),
+            last_session: None,
         }
     }
 
-    /// `None`: nobody knows what has become of the question. Must be called inside a runtime.
+    /// `None`: the request failed, and may or may not have taken effect. Must be called inside a runtime.
     pub async fn ask(&mut self, asked: &Asked) -> Option<Answer> {
         let version = asked.electorate.version;
-        self.polled.take_if(|(polled, _)| *polled != version);
-        let seats = self.fixed.as_ref().unwrap_or(&asked.electorate.seats);
-        let majority = seats.len() / 2 + 1;
-        self.dialer.resolver().resolve_some(seats, majority).await;
-        let begin = || (version, Poll::new(seats, &self.member, &self.dialer));
-        let (_, poll) = self.polled.get_or_insert_with(begin);
-        timeout(PATIENCE, poll.ask(asked)).await.ok()?
+        self.last_session.take_if(|(known, _)| *known != version);
+        let addresses = self.fixed.as_ref().unwrap_or(&asked.electorate.seats);
+        let majority = addresses.len() / 2 + 1;
+        self.dialer
+            .resolver()
+            .resolve_some(addresses, majority)
+            .await;
+        let begin = || (version, Session::new(addresses, &self.member, &self.dialer));
+        let (_, session) = self.last_session.get_or_insert_with(begin);
+        timeout(VOTE_TIMEOUT, session.ask(asked)).await.ok()?
     }
 }
 
-impl Poll {
-    fn new(seats: &[String], member: &Greeting, dialer: &Dialer) -> Self {
+impl Session {
+    fn new(addresses: &[String], member: &Greeting, dialer: &Dialer) -> Self {
         let question = watch::Sender::new((0, Bytes::new()));
-        // Bounded by the steps: each is answered once by each.
-        let (heard, replies) = mpsc::unbounded_channel();
-        for (number, address) in seats.iter().enumerate() {
-            let way = Way::new(number, address, member, dialer);
-            tokio::spawn(way.keep(question.subscribe(), heard.clone()));
+        // Bounded by the steps: each voter replies once to each.
+        let (sender, replies) = mpsc::unbounded_channel();
+        for (number, address) in addresses.iter().enumerate() {
+            let link = VoterLink::new(number, address, member, dialer);
+            tokio::spawn(link.run(question.subscribe(), sender.clone()));
         }
         Self {
-            voters: Voters::new(seats.len()),
-            seats: seats.len(),
+            voters: Voters::new(addresses.len()),
+            size: addresses.len(),
             question,
             replies,
         }
@@ -109,21 +111,21 @@ impl Poll {
             let step = self.question.borrow().0 + 1;
             let question = encode_question(step, asker, &ask);
             self.question.send_replace((step, question));
-            let mut missing = self.seats;
+            let mut missing = self.size;
             ask = loop {
-                let (seat, of, reply) = self.replies.recv().await?;
+                let (voter, of, reply) = self.replies.recv().await?;
                 if of != step {
-                    // Others had been enough for that one.
+                    // A late reply to an earlier step.
                     continue;
                 }
                 missing -= 1;
-                match self.voters.heard(seat, reply) {
+                match self.voters.heard(voter, reply) {
                     Next::Wait => {}
                     Next::Ask(next) => break next,
                     Next::Answer(answer) => {
                         if hands_over(asked) {
-                            // Whoever has not heard of it keeps the other one waiting for the end of this one's lease.
-                            let _ = timeout(LINGER, self.hear_out(step, missing)).await;
+                            // A voter that misses the hand-over makes the peer wait until this broker's lease expires.
+                            let _ = timeout(LINGER, self.await_remaining(step, missing)).await;
                         }
                         return Some(answer);
                     }
@@ -132,8 +134,8 @@ impl Poll {
         }
     }
 
-    /// The rest answers, too.
-    async fn hear_out(&mut self, step: u64, mut missing: usize) {
+    /// Waits for the `missing` replies to `step`.
+    async fn await_remaining(&mut self, step: u64, mut missing: usize) {
         while missing > 0
             && let Some((_, of, _)) = self.replies.recv().await
         {
@@ -142,17 +144,17 @@ impl Poll {
     }
 }
 
-/// The way to one seat.
-pub(super) struct Way {
+/// The connection to one voter.
+pub(super) struct VoterLink {
     number: usize,
     address: String,
     greeting: Bytes,
     dialer: Dialer,
-    /// Not there while a question is on its way that nobody waits for any more.
+    /// Taken during a request, so that a cancelled request closes the connection.
     socket: Option<Socket>,
 }
 
-impl Way {
+impl VoterLink {
     pub fn new(number: usize, address: &str, member: &Greeting, dialer: &Dialer) -> Self {
         Self {
             number,
@@ -163,16 +165,16 @@ impl Way {
         }
     }
 
-    /// Puts one step after the other, the latest first, for as long as somebody may ask.
-    async fn keep(
+    /// Sends the latest step whenever it changes, until the session is dropped.
+    async fn run(
         mut self,
         mut question: watch::Receiver<Step>,
-        heard: mpsc::UnboundedSender<Heard>,
+        sender: mpsc::UnboundedSender<VoterReply>,
     ) {
         while question.changed().await.is_ok() {
             let (step, question) = question.borrow_and_update().clone();
-            let reply = timeout(PATIENCE, self.ask(step, &question)).await;
-            if heard
+            let reply = timeout(VOTE_TIMEOUT, self.ask(step, &question)).await;
+            if sender
                 .send((self.number, step, reply.ok().flatten()))
                 .is_err()
             {
@@ -209,7 +211,7 @@ impl Way {
     }
 }
 
-/// The connection if it still is one: nothing comes from a seat that was not asked for, but the end.
+/// The connection, if it is still open. A voter sends nothing unasked, so any input means that it has closed.
 fn open(mut socket: Socket) -> Option<Socket> {
     let mut byte = [0; 1];
     let cx = &mut Context::from_waker(Waker::noop());

@@ -24,16 +24,16 @@ use crate::socket::{Socket, tls};
 use crate::system::clock::Clock;
 use crate::system::signals::Signals;
 
-/// What a witness is told.
+/// The options of a witness.
 #[derive(Clone, Debug)]
 pub struct WitnessOptions {
     /// Where it listens (`host:port`).
     pub listen: String,
-    /// Where it remembers; created if it is missing.
+    /// The directory of its vote state; created if it is missing.
     pub data: PathBuf,
-    /// The `cluster-user` and `cluster-password` of those who may ask; `None`: anybody.
+    /// The `cluster-user` and `cluster-password` that clients must send; `None` admits all.
     pub member: Option<Greeting>,
-    /// How it speaks TLS; `None`: in the clear.
+    /// The TLS configuration; `None` for plain TCP.
     pub tls: Option<Arc<Server>>,
 }
 
@@ -46,7 +46,7 @@ pub fn run(options: WitnessOptions) -> io::Result<()> {
     let _lock = LockFile::lock_at(&options.data.join("witness.lock"))?;
     let path = options.data.join("witness.state");
     let member = options.member;
-    let booth = VoteServer::open(VoteServerOptions { path, member }, Clock::start())?;
+    let server = VoteServer::open(VoteServerOptions { path, member }, Clock::start())?;
     let runtime = runtime::Builder::new_current_thread()
         .max_blocking_threads(1)
         .enable_all()
@@ -67,16 +67,16 @@ pub fn run(options: WitnessOptions) -> io::Result<()> {
         ))
         .log();
         tokio::select! {
-            error = accept(&listener, Arc::new(booth), options.tls) => Err(error),
+            error = accept(&listener, Arc::new(server), options.tls) => Err(error),
             () = Signals::next(&mut signals) => Ok(()),
         }
     })
 }
 
-/// Lets everybody in until the disk fails.
+/// Accepts connections until the disk fails.
 async fn accept(
     listener: &TcpListener,
-    booth: Arc<VoteServer>,
+    server: Arc<VoteServer>,
     tls: Option<Arc<Server>>,
 ) -> io::Error {
     let (failed, mut failure) = mpsc::unbounded_channel();
@@ -88,7 +88,7 @@ async fn accept(
         };
         match accepted {
             Ok((socket, peer)) => {
-                let (booth, failed, tls) = (Arc::clone(&booth), failed.clone(), tls.clone());
+                let (server, failed, tls) = (Arc::clone(&server), failed.clone(), tls.clone());
                 tokio::spawn(async move {
                     let socket = match &tls {
                         Some(tls) => match tls::accept(tls, socket, peer).await {
@@ -97,13 +97,13 @@ async fn accept(
                         },
                         None => Socket::Plain(socket),
                     };
-                    if let Err(error) = booth.admit(socket, BytesMut::new()).await {
-                        // Whoever is told ends the process.
+                    if let Err(error) = server.admit(socket, BytesMut::new()).await {
+                        // The receiver ends the process.
                         let _ = failed.send(error);
                     }
                 });
             }
-            // No descriptors: some connection will end.
+            // Usually a lack of descriptors, which ends when a connection closes.
             Err(error) => {
                 if quota.admits("", "accept", 1).is_some() {
                     arbiters::WITNESS_ACCEPT_FAILED.log(format!(
@@ -116,7 +116,7 @@ async fn accept(
     }
 }
 
-/// Whoever only looks whether somebody listens is not worth a line.
+/// Logs a failed handshake, unless the client only closed the connection.
 fn refused(peer: SocketAddr, why: Option<String>) {
     if let Some(why) = why {
         arbiters::WITNESS_HANDSHAKE_FAILED.log(format!(

@@ -29,8 +29,11 @@ impl Connection {
         if self.admission == Admission::AwaitingCredentials {
             self.admission = Admission::AwaitingVerdict;
         }
-        let mailbox = Arc::clone(&self.member.mailbox);
-        let (turn, id) = (Arc::clone(&self.member.context.turn), self.member.id);
+        let mailbox = Arc::clone(&self.registration.mailbox);
+        let (turn, id) = (
+            Arc::clone(&self.registration.context.turn),
+            self.registration.id,
+        );
         // Queued credentials can outlive the connection. They stay charged until the check ends.
         let account = self.wire.account().cloned();
         let rejected = move |user| {
@@ -42,12 +45,12 @@ impl Connection {
         desk.check(login, certificate, mailbox, rejected);
     }
 
-    /// Looks for the verdict among the events that the machine is about to get.
-    pub(super) fn notice_verdict(&mut self) {
+    /// Looks for the result of the login among the events that the machine is about to get.
+    pub(super) fn detect_login_result(&mut self) {
         if self.admission != Admission::AwaitingVerdict {
             return;
         }
-        for event in &self.heard {
+        for event in &self.events {
             match event {
                 Event::LoggedIn(..) => {
                     self.admission = Admission::Admitted;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A timer that is only disturbed when it would ring too late.
+//! A connection's timer, which is reset only for an earlier deadline.
 
 use std::pin::Pin;
 use std::task::{Context, Poll};
@@ -14,9 +14,9 @@ use crate::system::clock::Clock;
 #[derive(Debug, Default)]
 pub struct Alarm {
     sleep: Option<Pin<Box<Sleep>>>,
-    /// What it sleeps towards.
+    /// The deadline of `sleep`.
     set: Option<Instant>,
-    /// Before this it does not ring again, whatever it is asked.
+    /// The timer does not fire again before this time.
     quiet_until: Instant,
 }
 

@@ -17,37 +17,37 @@ use crate::runtime::turn::Turn;
 use crate::socket::login_budget::LoginBudget;
 use crate::system::clock::Clock;
 
-/// What all connections of a broker share.
+/// The services and state that all connections of a broker share.
 #[derive(Debug)]
 pub struct SharedContext {
     /// The clock.
     pub clock: Clock,
-    /// The way to the node.
+    /// Submits inputs to the node.
     pub turn: Arc<Turn>,
-    /// The other brokers of the cluster.
+    /// The replication links.
     pub peers: Arc<Peers>,
-    /// Where this broker votes on other pairs, if it does.
+    /// The vote server, if this broker votes on other pairs.
     pub(crate) vote_server: OnceLock<Arc<VoteServer>>,
     /// Whether clients are served here.
     pub serves: watch::Sender<bool>,
     /// Whether sockets may be read.
     pub backlog: Arc<Backlog>,
-    /// Who checks logins.
+    /// Checks logins, unless an acceptor has its own security domain.
     pub login: Arc<LoginChecker>,
     /// The memory of connections that have not logged in.
     pub(crate) login_budget: Arc<LoginBudget>,
-    /// How often the same thing is logged.
+    /// The rate limit for log lines that clients can cause.
     pub quota: Quota,
-    /// The node's id, once it has said it: before any door opens.
+    /// The node id. It is set before any acceptor opens.
     pub node_id: OnceLock<Arc<str>>,
-    /// By which names clients find the machine they had.
+    /// The protocol machines that clients can reattach to.
     pub names: Names,
     /// The next connection's number.
     pub next_connection: AtomicU64,
 }
 
 impl SharedContext {
-    /// A number for a new connection, never given twice.
+    /// A new, unique connection id.
     pub fn connection_id(&self) -> ConnectionId {
         ConnectionId(self.next_connection.fetch_add(1, Ordering::Relaxed))
     }

@@ -63,7 +63,7 @@ impl Drain {
 
 impl Connection {
     /// Checks for a socket error, which a connection that is not read would not notice otherwise.
-    pub(super) fn look_for_an_end(&mut self, now: Now) -> Result<(), End> {
+    pub(super) fn check_socket(&mut self, now: Now) -> Result<(), End> {
         let error = self.wire.error();
         error.map_or(Ok(()), |error| self.socket_broke(error, now))
     }

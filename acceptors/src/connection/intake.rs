@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a client sends, from its socket to its machine: read into the worker's buffer, kept only as far as it is unfinished.
+//! A connection's input: read into the worker's shared buffer, and kept only while a frame is unfinished.
 
 use std::cell::Cell;
 use std::future::poll_fn;
@@ -37,7 +37,7 @@ impl Connection {
     }
 
     fn read_on(&mut self, cx: &Context<'_>, now: Now) -> Result<bool, End> {
-        let cx = &mut Context::from_waker(self.arrival.waker(cx));
+        let cx = &mut Context::from_waker(self.read_order.waker(cx));
         if self.input.len() >= READ_MAX {
             // A large frame: straight behind what has come of it.
             self.input.reserve(READ_MAX);
@@ -49,7 +49,7 @@ impl Connection {
         shared.reserve(READ_MAX);
         let is_short = self.input.len() <= SHORT;
         if is_short {
-            // What follows is read behind it, which is far longer, most often.
+            // The prefix is copied, because the data that follows is usually much longer.
             shared.extend_from_slice(&self.input);
         }
         let done = arrived(self.wire.poll_read(cx, &mut shared)).and_then(|any| {
@@ -66,7 +66,7 @@ impl Connection {
     }
 
     fn may_read(&mut self, cx: &Context<'_>) -> bool {
-        let context = &self.member.context;
+        let context = &self.registration.context;
         !self.outbox.is_full()
             && !self.permits.exhausted()
             && !self.machine.paused()
@@ -118,9 +118,9 @@ fn arrived(read: Poll<io::Result<usize>>) -> Result<bool, End> {
     }
 }
 
-/// Writes what is left, says that nothing follows, and waits for the peer to do the same: closing while it still sends
-/// would throw away what it has not read yet.
-pub(crate) async fn farewell(mut wire: Wire, mut outbox: Outbox) -> io::Result<()> {
+/// Writes the remaining output, shuts down the sending side, and waits for the peer to do the same. Closing while the peer
+/// still sends would reset the connection and discard output that it has not read.
+pub(crate) async fn close_gracefully(mut wire: Wire, mut outbox: Outbox) -> io::Result<()> {
     poll_fn(|cx| wire.poll_write(cx, &mut outbox)).await?;
     poll_fn(|cx| wire.poll_shutdown(cx)).await?;
     poll_fn(|cx| {

@@ -1,18 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-//! One client: its socket, its protocol machine, and the node between them. One task each.
+//! A client connection: one task that joins a socket, a protocol machine and the node.
 //!
-//! The task is one hand-written `poll`: hear what the node said, read what the client sent, submit what the machine
-//! asks, write what it says; again while anything happened. An idle connection holds no buffer: bytes are read into
-//! one that its worker thread shares among all connections, and only an unfinished frame is kept.
+//! The task is one hand-written `poll`. It reads input, passes the node's events to the machine, submits the machine's
+//! commands and writes its output, and repeats that while it makes progress. An idle connection holds no buffer: bytes are
+//! read into one that its worker shares among all connections, and only an unfinished frame is kept.
 
 mod admission;
 mod alarm;
-mod arrival;
 mod context;
 mod drain;
 mod intake;
 pub mod permits;
 mod protocols;
+mod read_order;
 pub mod reattach;
 pub mod websocket;
 pub mod wire;
@@ -43,18 +43,18 @@ use crate::runtime::mailbox::Mailbox;
 use crate::socket::outbox::Outbox;
 use admission::Admission;
 use alarm::Alarm;
-use arrival::Arrival;
 pub use context::SharedContext;
 use drain::Drain;
-pub(crate) use intake::farewell;
+pub(crate) use intake::close_gracefully;
 use permits::Permits;
 pub use protocols::Protocol;
+use read_order::ReadOrder;
 use wire::Wire;
 
 #[doc(hidden)]
 pub use crate::compat::connection::*;
 
-/// How often a connection that is not read is looked at: whether the network has given it up.
+/// How often a connection that is not being read is checked for a socket error.
 const PROBE: Duration = Duration::from_secs(1);
 /// How long a connection that is being closed may take over its last bytes.
 const LINGER: Duration = Duration::from_secs(3);
@@ -79,26 +79,26 @@ pub enum End {
     HandshakeTimeout(Duration),
     /// The machine panicked.
     Panicked,
-    /// The socket has gone to the machine that its client had before.
+    /// The socket was handed to the machine that its client reattached to.
     Moved,
 }
 
-/// A client with a protocol.
+/// A client's transport and protocol machine, registered with the node.
 ///
-/// *Invariants*: the node is told of the connection once when it begins and once when it ends, whatever happens;
-/// commands reach it in the machine's order; above the outbox's high-water mark neither events are heard nor bytes
-/// read; with [`Permits::MAX`] answers outstanding, or the node's backlog full, no bytes are read; after a socket
-/// error, unread input is carried out only within the bounds of `drain.rs`.
+/// *Invariants*: the node is notified exactly once of the connection's beginning and once of its end; commands reach it in
+/// the machine's order; above the outbox's high-water mark neither events are taken nor bytes read; with [`Permits::MAX`]
+/// replies outstanding, or the node's backlog full, no bytes are read; after a socket error, unread input is processed only
+/// within the bounds of `drain.rs`.
 #[derive(Debug)]
 pub struct Connection {
     wire: Wire,
     machine: Box<dyn protocol::Connection>,
-    member: Member,
+    registration: Registration,
     entrance: Entrance,
     admission: Admission,
     /// The protocol sets no time limit for the first login.
     may_stay_anonymous: bool,
-    heard: VecDeque<Event>,
+    events: VecDeque<Event>,
     /// The beginning of a frame whose end has not come yet, and what the machine has left unread.
     input: BytesMut,
     outbox: Outbox,
@@ -106,45 +106,45 @@ pub struct Connection {
     permits: Permits,
     backlog_asked: u64,
     alarm: Alarm,
-    arrival: Arrival,
-    /// When it is looked at next while it is not read.
+    read_order: ReadOrder,
+    /// The next check for a socket error while the connection is not being read.
     probe: Option<Instant>,
     drain: Drain,
-    /// There is one as soon as the machine has a name by which clients find it again.
+    /// Set once the machine has a name under which clients can reattach.
     reattachable: Option<Box<Reattachable>>,
-    /// The machine wants its client to be given another, of that name.
+    /// The name of the machine that the client asks to reattach to.
     wanted: Option<Arc<str>>,
 }
 
-/// How long the client may still take until it has a session.
+/// The time limit for a client to log in or open a session.
 #[derive(Clone, Copy, Debug)]
 pub struct Handshake {
-    /// The end of it.
+    /// When the limit expires.
     pub until: Instant,
-    /// Its whole length.
+    /// The configured limit, for the log.
     pub timeout: Duration,
 }
 
-/// What a client is asked at the door by which it has come.
+/// The inputs to a client's login that come from its acceptor and its TLS handshake.
 #[derive(Clone, Debug)]
 pub struct Entrance {
-    /// Who checks its login.
+    /// Checks the client's credentials.
     pub desk: Arc<LoginChecker>,
-    /// The certificate that it has shown, if it has.
+    /// The certificate that the client has presented, if any.
     pub certificate: Option<Arc<Certificate>>,
-    /// How long it may take until it has a session; `None`: for ever.
+    /// The handshake's time limit; `None` for no limit.
     pub handshake: Option<Handshake>,
 }
 
-/// Being known to the node; ends when dropped.
+/// A connection's registration with the node. Dropping it reports the disconnect.
 #[derive(Debug)]
-struct Member {
+struct Registration {
     id: ConnectionId,
     mailbox: Arc<Mailbox>,
     context: Arc<SharedContext>,
 }
 
-impl Drop for Member {
+impl Drop for Registration {
     fn drop(&mut self) {
         self.context.turn.leave(self.id);
     }
@@ -169,7 +169,7 @@ impl Connection {
         Box::new(Self {
             wire,
             machine,
-            member: Member {
+            registration: Registration {
                 id,
                 mailbox,
                 context,
@@ -177,14 +177,14 @@ impl Connection {
             entrance,
             admission: Admission::AwaitingCredentials,
             may_stay_anonymous: protocol.is_some_and(Protocol::opens_sessions_later),
-            heard: VecDeque::new(),
+            events: VecDeque::new(),
             input: read,
             outbox: Outbox::default(),
             commands: Vec::new(),
             permits: Permits::default(),
             backlog_asked: 0,
             alarm: Alarm::default(),
-            arrival: Arrival::new(id),
+            read_order: ReadOrder::new(id),
             probe: None,
             drain: Drain::default(),
             reattachable: None,
@@ -194,8 +194,7 @@ impl Connection {
 
     /// Serves the client until the connection is over; its last bytes are given a bounded time to go out.
     ///
-    /// What is awaited here is as large as what one connection has to be remembered for while it is idle: it holds nothing
-    /// but pointers.
+    /// This future holds only pointers, because its size counts towards the memory of every idle connection.
     pub async fn serve(mut self: Box<Self>) -> End {
         let first = self.feed(self.now());
         let mut end = match first {
@@ -203,39 +202,39 @@ impl Connection {
             Err(end) => end,
         };
         end = self.drain.reason(end);
-        while matches!(end, End::Gone(_)) && self.survives() {
+        while matches!(end, End::Gone(_)) && self.awaits_reattach() {
             end = poll_fn(|cx| self.poll(cx)).await;
         }
         self.submit();
         if let Some(reattachable) = &mut self.reattachable {
-            reattachable.end(&self.member.context.names);
+            reattachable.end(&self.registration.context.names);
         }
         let is_there = !matches!(self.wire, Wire::Lost);
-        let is_heard = is_there && !matches!(end, End::Gone(Some(_)));
-        let farewell = self.part();
-        if is_heard {
-            farewell.await;
+        let may_write = is_there && !matches!(end, End::Gone(Some(_)));
+        let closing = self.close();
+        if may_write {
+            closing.await;
         }
         end
     }
 
-    /// Leaves the node. What comes back gives the peer a bounded time to take its last bytes.
-    fn part(self: Box<Self>) -> Pin<Box<impl Future<Output = ()>>> {
+    /// Unregisters from the node. The returned future gives the peer a bounded time to read the remaining output.
+    fn close(self: Box<Self>) -> Pin<Box<impl Future<Output = ()>>> {
         let Self { wire, outbox, .. } = *self;
         Box::pin(async {
             // Whether the peer has taken its last bytes changes nothing any more.
-            let _ = tokio::time::timeout(LINGER, farewell(wire, outbox)).await;
+            let _ = tokio::time::timeout(LINGER, close_gracefully(wire, outbox)).await;
         })
     }
 
     fn now(&self) -> Now {
-        self.member.context.clock.now()
+        self.registration.context.clock.now()
     }
 
     fn poll(&mut self, cx: &mut Context<'_>) -> Poll<End> {
         /// Steps after which the worker's other connections have their turn.
         const STEPS: usize = 8;
-        if self.arrival.jumps_queue() {
+        if self.read_order.jumps_queue() {
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }
@@ -245,7 +244,8 @@ impl Connection {
                 Ok(true) => {}
                 Ok(false) => {
                     // With a full outbox it is the socket that wakes.
-                    if self.outbox.is_full() || self.member.mailbox.poll_any(cx).is_pending() {
+                    if self.outbox.is_full() || self.registration.mailbox.poll_any(cx).is_pending()
+                    {
                         return Poll::Pending;
                     }
                 }
@@ -256,55 +256,55 @@ impl Connection {
         Poll::Pending
     }
 
-    /// Does whatever can be done; `false` when nothing could, and every reason to wake but the mailbox is registered.
+    /// Makes all possible progress. On `false` there was none, and every waker except the mailbox's is registered.
     fn step(&mut self, cx: &mut Context<'_>, now: Now) -> Result<bool, End> {
         self.drain.check(now)?;
-        let arrived = self.arrive(cx, now)?;
-        // Read before events fill the outbox again: a client that takes a long message slowly is still to be heard.
+        let arrived = self.poll_reattach(cx, now)?;
+        // Read before events fill the outbox again, so that a client that consumes a long message slowly can still send.
         let read = self.read(cx, now)?;
-        self.pass_on(now)?;
-        let heard = self.hear(now)?;
+        self.hand_over_socket(now)?;
+        let handled = self.handle_events(now)?;
         let expired = self.expire(cx, now)?;
         self.submit();
         let was_full = self.outbox.is_full();
         let is_flushed = self.write(cx, now)?;
         self.account_for_step(read, is_flushed)?;
-        Ok(arrived || heard || read || expired || (was_full && !self.outbox.is_full()))
+        Ok(arrived || handled || read || expired || (was_full && !self.outbox.is_full()))
     }
 
     /// Hands the node's events to the machine while the outbox has room.
-    fn hear(&mut self, now: Now) -> Result<bool, End> {
+    fn handle_events(&mut self, now: Now) -> Result<bool, End> {
         if self.outbox.is_full() {
             return Ok(false);
         }
-        if self.heard.is_empty() && !self.member.mailbox.take(&mut self.heard) {
+        if self.events.is_empty() && !self.registration.mailbox.take(&mut self.events) {
             return Ok(false);
         }
         if self.machine.paused() {
-            self.look_for_an_end(now)?;
+            self.check_socket(now)?;
         }
-        self.notice_verdict();
-        let mut heard = std::mem::take(&mut self.heard);
-        while !self.outbox.is_full() && !heard.is_empty() {
-            self.tell(now, &mut heard)?;
+        self.detect_login_result();
+        let mut events = std::mem::take(&mut self.events);
+        while !self.outbox.is_full() && !events.is_empty() {
+            self.dispatch_events(now, &mut events)?;
         }
         /// A list that grew with a burst is given back.
         const KEPT: usize = 64;
-        if !heard.is_empty() || heard.capacity() <= KEPT {
-            self.heard = heard;
+        if !events.is_empty() || events.capacity() <= KEPT {
+            self.events = events;
         }
         self.feed(now)?;
         Ok(true)
     }
 
-    /// Tells the machine of events until it says more than bytes and commands, or the outbox is full: what it says to many
-    /// goes into one buffer.
-    fn tell(&mut self, now: Now, heard: &mut VecDeque<Event>) -> Result<(), End> {
+    /// Passes events to the machine until it outputs more than bytes and commands, or the outbox is full. The output for
+    /// many events shares one buffer.
+    fn dispatch_events(&mut self, now: Now, events: &mut VecDeque<Event>) -> Result<(), End> {
         let room = self.outbox.room();
         let (mut answered, mut is_blocked) = (0, self.drain.is_blocked);
         self.drive(|machine, out| {
-            out.bytes.reserve(heard.iter().map(on_the_wire), room);
-            while let Some(event) = heard.pop_front() {
+            out.bytes.reserve(events.iter().map(encoded_size), room);
+            while let Some(event) = events.pop_front() {
                 answered += usize::from(permits::answers(&event));
                 is_blocked = drain::blocks(&event).unwrap_or(is_blocked);
                 machine.event(now, event, out);
@@ -327,13 +327,13 @@ impl Connection {
         let deadline = self.machine.deadline().into_iter().chain(others).min();
         if self
             .alarm
-            .poll(cx, self.member.context.clock, deadline)
+            .poll(cx, self.registration.context.clock, deadline)
             .is_pending()
         {
             return Ok(false);
         }
         let now = Now {
-            monotonic: self.member.context.clock.monotonic(),
+            monotonic: self.registration.context.clock.monotonic(),
             ..now
         };
         self.drain.check(now)?;
@@ -344,7 +344,7 @@ impl Connection {
         }
         if self.probe.is_some_and(|probe| probe <= now.monotonic) {
             self.probe = None;
-            self.look_for_an_end(now)?;
+            self.check_socket(now)?;
         }
         let due = |deadline: Instant| deadline <= now.monotonic;
         if self.machine.deadline().is_some_and(due) {
@@ -353,7 +353,7 @@ impl Connection {
         Ok(true)
     }
 
-    /// Calls the machine and takes over what it wants done. A panic costs this connection only.
+    /// Calls the machine and applies its output. A panic ends this connection only.
     fn drive<R>(
         &mut self,
         call: impl FnOnce(&mut dyn protocol::Connection, &mut Outbound) -> R,
@@ -365,9 +365,9 @@ impl Connection {
             return Err(End::Panicked);
         };
         self.outbox.take(&mut out.bytes);
-        self.ask(&mut out.commands);
+        self.queue_commands(&mut out.commands);
         if !out.succession.is_empty() {
-            self.succeed(&mut out.succession);
+            self.apply_reattachments(&mut out.succession);
         }
         if let Some(login) = out.login.take() {
             self.check_login(login);
@@ -381,7 +381,7 @@ impl Connection {
         }
     }
 
-    fn ask(&mut self, commands: &mut Vec<Command>) {
+    fn queue_commands(&mut self, commands: &mut Vec<Command>) {
         if commands.is_empty() {
             return;
         }
@@ -400,14 +400,14 @@ impl Connection {
     fn submit(&mut self) {
         if !self.commands.is_empty() {
             let commands = std::mem::take(&mut self.commands);
-            let input = Input::Client(self.member.id, commands);
-            self.member.context.turn.submit(input);
+            let input = Input::Client(self.registration.id, commands);
+            self.registration.context.turn.submit(input);
         }
     }
 }
 
-/// About how long what is said to a client of an event is, in bytes, but for a body that is not copied.
-fn on_the_wire(event: &Event) -> usize {
+/// Estimates the encoded size of an event in bytes, without a body that is not copied.
+fn encoded_size(event: &Event) -> usize {
     const AROUND: usize = 256;
     let Event::Deliver(delivery) = event else {
         return AROUND;

@@ -26,7 +26,7 @@ impl Permits {
             .count();
     }
 
-    /// So many answers have come.
+    /// Counts replies that have arrived.
     pub fn refund(&mut self, answers: usize) {
         self.outstanding = self.outstanding.saturating_sub(answers);
     }

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The names of the wire protocols.
 
-/// The protocols Artemis's acceptors know.
+/// A wire protocol that an acceptor can be configured for.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Protocol {
-    /// Artemis's own.
+    /// Artemis's native protocol.
     Core,
     /// AMQP 1.0.
     Amqp,
@@ -12,14 +12,14 @@ pub enum Protocol {
     Mqtt,
     /// STOMP 1.0, 1.1, 1.2.
     Stomp,
-    /// ActiveMQ "Classic"'s own.
+    /// The protocol of ActiveMQ Classic.
     OpenWire,
     /// The ancestor of Core.
     HornetQ,
 }
 
 impl Protocol {
-    /// All of them, in the order in which a first byte is looked at.
+    /// All protocols, in the order in which detection tries them.
     pub const ALL: [Self; 6] = [
         Self::Core,
         Self::Amqp,
@@ -41,8 +41,7 @@ impl Protocol {
         }
     }
 
-    /// Whether a client may be connected for any time before it opens a session; whether it is there is then the
-    /// protocol's question.
+    /// Whether a client may stay connected without opening a session. The protocol's own TTL then detects a dead one.
     pub const fn opens_sessions_later(self) -> bool {
         matches!(self, Self::Core | Self::HornetQ)
     }

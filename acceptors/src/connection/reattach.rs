@@ -18,35 +18,35 @@ use crate::socket::outbox::Outbox;
 #[doc(hidden)]
 pub use crate::compat::reattach::*;
 
-/// A socket on its way to another machine.
+/// A socket that is being handed to the machine that its client reattaches to.
 #[derive(Debug)]
 pub struct Arrival {
     /// The socket.
     pub wire: Wire,
-    /// What has been read and is for that machine.
+    /// Input that has been read and belongs to that machine.
     pub input: BytesMut,
-    /// What has been said on it and not written yet.
+    /// Output that has not been written yet.
     pub outbox: Outbox,
 }
 
-type Way = (ConnectionId, mpsc::UnboundedSender<Arrival>);
+type Route = (ConnectionId, mpsc::UnboundedSender<Arrival>);
 
-/// Which machine has which name.
+/// The registry of protocol machines that clients can reattach to, by name.
 #[derive(Debug, Default)]
-pub struct Names(Mutex<BTreeMap<Arc<str>, Way>>);
+pub struct Names(Mutex<BTreeMap<Arc<str>, Route>>);
 
 impl Names {
-    fn change<R>(&self, change: impl FnOnce(&mut BTreeMap<Arc<str>, Way>) -> R) -> R {
+    fn change<R>(&self, change: impl FnOnce(&mut BTreeMap<Arc<str>, Route>) -> R) -> R {
         change(&mut self.0.lock().unwrap_or_else(PoisonError::into_inner))
     }
 
     /// Sends a socket to the machine of that name.
     ///
     /// # Errors
-    /// Nobody has the name, or only just had it: the socket again.
+    /// Returns the socket if no machine has that name, or the machine has just ended.
     pub fn send(&self, name: &str, arrival: Arrival) -> Result<(), Box<Arrival>> {
-        match self.change(|names| names.get(name).map(|(_, way)| way.clone())) {
-            Some(way) => way.send(arrival).map_err(|error| Box::new(error.0)),
+        match self.change(|names| names.get(name).map(|(_, sender)| sender.clone())) {
+            Some(sender) => sender.send(arrival).map_err(|error| Box::new(error.0)),
             None => Err(Box::new(arrival)),
         }
     }
@@ -57,59 +57,59 @@ impl Names {
 pub struct Reattachable {
     id: ConnectionId,
     names: Vec<Arc<str>>,
-    way: mpsc::UnboundedSender<Arrival>,
+    sender: mpsc::UnboundedSender<Arrival>,
     arrivals: mpsc::UnboundedReceiver<Arrival>,
 }
 
 impl Reattachable {
     /// Without a name yet.
     pub fn new(id: ConnectionId) -> Self {
-        let (way, arrivals) = mpsc::unbounded_channel();
+        let (sender, arrivals) = mpsc::unbounded_channel();
         Self {
             id,
             names: Vec::new(),
-            way,
+            sender,
             arrivals,
         }
     }
 
-    /// It has this name from now on; a machine that had it has lost its client.
+    /// Registers the machine under `name`, replacing any other.
     pub fn take(&mut self, name: Arc<str>, all: &Names) {
-        let way = (self.id, self.way.clone());
-        all.change(|names| names.insert(Arc::clone(&name), way));
+        let route = (self.id, self.sender.clone());
+        all.change(|names| names.insert(Arc::clone(&name), route));
         self.names.push(name);
     }
 
-    /// It has it no more.
+    /// Unregisters one name.
     pub fn give_up(&mut self, name: &str, all: &Names) {
         self.names.retain(|own| **own != *name);
         all.change(|names| remove(names, name, self.id));
     }
 
-    /// It has no name any more.
+    /// Unregisters all names.
     pub fn end(&mut self, all: &Names) {
         let own = std::mem::take(&mut self.names);
         all.change(|names| own.iter().for_each(|name| remove(names, name, self.id)));
     }
 
-    /// A socket that has come for it.
+    /// Polls for the socket of a client that reattaches.
     pub fn poll(&mut self, cx: &mut Context<'_>) -> Poll<Arrival> {
-        // It holds a way to itself, so there is no end of them.
+        // The channel never closes, because this value holds a sender.
         self.arrivals
             .poll_recv(cx)
-            .map(|arrival| arrival.expect("a way is open"))
+            .map(|arrival| arrival.expect("a sender is held"))
     }
 }
 
-fn remove(names: &mut BTreeMap<Arc<str>, Way>, name: &str, id: ConnectionId) {
+fn remove(names: &mut BTreeMap<Arc<str>, Route>, name: &str, id: ConnectionId) {
     if names.get(name).is_some_and(|(owner, _)| *owner == id) {
         names.remove(name);
     }
 }
 
 impl Connection {
-    /// The socket has broken: whether the machine waits for another.
-    pub(super) fn survives(&mut self) -> bool {
+    /// Drops a broken socket. Returns whether the machine waits for its client to reattach.
+    pub(super) fn awaits_reattach(&mut self) -> bool {
         if matches!(self.wire, Wire::Lost) {
             return false;
         }
@@ -121,8 +121,8 @@ impl Connection {
         matches!(kept, Ok(true))
     }
 
-    /// Another socket has come for the machine.
-    pub(super) fn arrive(&mut self, cx: &mut Context<'_>, now: Now) -> Result<bool, End> {
+    /// Adopts the socket of a client that reattaches, if there is one.
+    pub(super) fn poll_reattach(&mut self, cx: &mut Context<'_>, now: Now) -> Result<bool, End> {
         let Some(Poll::Ready(arrival)) = self
             .reattachable
             .as_mut()
@@ -130,7 +130,7 @@ impl Connection {
         else {
             return Ok(false);
         };
-        self.settle_in(arrival);
+        self.adopt(arrival);
         // The socket continues a session that has logged in.
         self.wire.exempt();
         self.drive(|machine, out| machine.reconnected(now, out))?;
@@ -138,23 +138,23 @@ impl Connection {
         Ok(true)
     }
 
-    fn settle_in(&mut self, arrival: Arrival) {
+    fn adopt(&mut self, arrival: Arrival) {
         self.wire = arrival.wire;
         self.input = arrival.input;
         self.outbox = arrival.outbox;
     }
 
     /// Gives the socket to the machine that its client had, if that is still there.
-    pub(super) fn pass_on(&mut self, now: Now) -> Result<(), End> {
+    pub(super) fn hand_over_socket(&mut self, now: Now) -> Result<(), End> {
         while let Some(name) = self.wanted.take() {
             let arrival = Arrival {
                 wire: std::mem::replace(&mut self.wire, Wire::Lost),
                 input: std::mem::take(&mut self.input),
                 outbox: std::mem::take(&mut self.outbox),
             };
-            match self.member.context.names.send(&name, arrival) {
+            match self.registration.context.names.send(&name, arrival) {
                 Ok(()) => return Err(End::Moved),
-                Err(back) => self.settle_in(*back),
+                Err(back) => self.adopt(*back),
             }
             self.drive(|machine, out| machine.unknown(now, out))?;
             self.feed(now)?;
@@ -162,12 +162,12 @@ impl Connection {
         Ok(())
     }
 
-    pub(super) fn succeed(&mut self, said: &mut Vec<Reattachment>) {
-        let names = &self.member.context.names;
-        for succession in said.drain(..) {
-            match succession {
+    pub(super) fn apply_reattachments(&mut self, requests: &mut Vec<Reattachment>) {
+        let names = &self.registration.context.names;
+        for request in requests.drain(..) {
+            match request {
                 Reattachment::Known(name) => {
-                    let id = self.member.id;
+                    let id = self.registration.id;
                     let reattachable = self
                         .reattachable
                         .get_or_insert_with(|| Box::new(Reattachable::new(id)));

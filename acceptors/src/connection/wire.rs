@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What carries a connection's bytes: a socket, or a WebSocket over one.
+//! The transport of a connection: a socket, or a WebSocket over one.
 
 use std::io;
 use std::net::SocketAddr;
@@ -16,14 +16,14 @@ use crate::socket::Socket;
 use crate::socket::login_budget::Account;
 use crate::socket::outbox::Outbox;
 
-/// A transport.
+/// The transport under a protocol machine.
 #[derive(Debug)]
 pub enum Wire {
     /// The bytes of the protocol, one after the other.
     Plain(Socket),
     /// Bytes in the frames of a WebSocket.
     WebSocket(Box<WebSocket>),
-    /// None: it has broken, and its client may come back by another. Nothing arrives, and what is written is gone.
+    /// The socket has broken, and the client may reattach by another. Reads never complete, and writes are discarded.
     Lost,
 }
 
@@ -44,7 +44,7 @@ impl Wire {
         }
     }
 
-    /// What is under it.
+    /// The underlying socket.
     pub fn socket(&self) -> Option<&Socket> {
         match self {
             Self::Plain(socket) => Some(socket),
@@ -72,18 +72,17 @@ impl Wire {
         self.socket()?.tcp().local_addr().ok()
     }
 
-    /// What has ended the connection, if the network has said so and nobody has heard it by reading or writing.
+    /// A pending socket error that no read or write has reported yet.
     pub fn error(&self) -> Option<io::Error> {
         self.socket()?.tcp().take_error().unwrap_or_else(Some)
     }
 
-    /// Has the peer know at once that all it has sent is here. One whose frames are larger than its send buffer (HornetQ's
-    /// clients have 32 KiB) can only then send the rest, and would hear it 40 ms later from a system that hopes to say it
-    /// together with an answer.
+    /// Sends a TCP acknowledgement at once. A peer whose frames exceed its send buffer (HornetQ's clients have 32 KiB)
+    /// would otherwise wait 40 ms for the delayed acknowledgement before it can send the rest.
     pub fn acknowledge(&self) {
         #[cfg(target_os = "linux")]
         if let Some(socket) = self.socket() {
-            // Without it, it only hears it later.
+            // A failure only delays the acknowledgement.
             let _ = socket.tcp().set_quickack(true);
         }
     }
@@ -111,7 +110,7 @@ impl Wire {
         }
     }
 
-    /// Says that nothing more will be written.
+    /// Shuts down the sending side.
     ///
     /// # Errors
     /// The peer is gone.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Pages and the bodies of large messages: what is large, and what no client waits for. A thread of its own carries it
-//! out, so that syncing a page of 10 MiB or deleting a body of 2 GiB never stands before a sync of the journal.
+//! Page files and the bodies of large messages. They have a thread of their own, so that syncing a page of 10 MiB or
+//! deleting a body of 2 GiB never delays a sync of the journal.
 //!
 //! Names: `hind-page-<n>.hpg` in the paging directory, `hind-large-<n>.hlm` in the one of large messages; a file that was
 //! set aside has `.damaged` behind its name; one that waits to be used for another page is `hind-idle-<n>.tmp`, and one
@@ -22,10 +22,10 @@ use super::space::{Account, Claim};
 use super::{Fault, foreign};
 use crate::disk::options::Directories;
 
-/// The paging directory and the one of large messages, and whoever carries out requests on them.
+/// Executes storage requests on the paging and large-messages directories.
 ///
-/// *Invariants*: requests are carried out in order; after the first failure of anything but a read of a damaged or missing file, nothing is carried
-/// out any more.
+/// *Invariants*: requests are executed in order; after the first failure, other than a read of a damaged or missing file,
+/// none is executed any more.
 #[derive(Debug)]
 pub struct Bulk {
     pages: Folder,
@@ -36,10 +36,10 @@ pub struct Bulk {
 }
 
 impl Bulk {
-    /// So many bytes of pages are kept when they are deleted, to be written over.
+    /// The bytes of deleted pages that are kept for reuse.
     const IDLE: u64 = 128 << 20;
 
-    /// Opens the directories of a broker that keeps what it is given. They need not exist yet.
+    /// Opens the directories of a broker with persistence. They need not exist yet.
     ///
     /// # Errors
     /// One cannot be read, or holds files of another broker.
@@ -60,8 +60,8 @@ impl Bulk {
         Ok(Self::new(directories, false, 0))
     }
 
-    /// The directories of a broker that keeps nothing (`persistence-enabled` is false): as in Artemis, its messages go
-    /// to disk all the same when there are too many for the memory. What an earlier process left is deleted.
+    /// Opens the directories of a broker without persistence. As in Artemis, it still pages to disk. Files of an earlier
+    /// process are deleted.
     ///
     /// # Errors
     /// As [`Bulk::open`].
@@ -87,7 +87,7 @@ impl Bulk {
         (self.page_account, self.body_account) = (pages, bodies);
     }
 
-    /// Carries out one request: about pages or large messages, nothing else is ever asked here.
+    /// Executes one request, which must be about a page or a large message.
     pub fn execute(&mut self, request: Request) -> Option<Completion> {
         if self.failed {
             return None;
@@ -132,7 +132,7 @@ impl Bulk {
 
     /// Frees the idle pages, or else a portion of the deleted files; whether there was anything to free.
     fn reclaim(&mut self) -> Result<bool, Fault> {
-        let freed = self.pages.drop_idle()? || self.free_doomed()?;
+        let freed = self.pages.drop_idle()? || self.free_deleted()?;
         if freed {
             self.page_account.freed();
             self.body_account.freed();
@@ -140,9 +140,9 @@ impl Bulk {
         Ok(freed)
     }
 
-    fn free_doomed(&mut self) -> Result<bool, Fault> {
+    fn free_deleted(&mut self) -> Result<bool, Fault> {
         let mut folders = [&mut self.pages, &mut self.bodies].into_iter();
-        match folders.find(|folder| folder.doomed().is_some()) {
+        match folders.find(|folder| folder.pending_deletion().is_some()) {
             Some(folder) => folder.free_some().map(|()| true),
             None => Ok(false),
         }
@@ -166,7 +166,7 @@ impl Bulk {
             true => Duration::ZERO,
             false => PAUSE,
         };
-        self.doomed().map(|_| pause)
+        self.pending_deletion().map(|_| pause)
     }
 
     fn fail(&mut self, fault: &Fault) -> Completion {
@@ -175,19 +175,22 @@ impl Bulk {
     }
 
     /// Bytes of deleted files that are still to be given back to the file system; `None` if there are no such files.
-    pub fn doomed(&self) -> Option<u64> {
-        match (self.pages.doomed(), self.bodies.doomed()) {
+    pub fn pending_deletion(&self) -> Option<u64> {
+        match (
+            self.pages.pending_deletion(),
+            self.bodies.pending_deletion(),
+        ) {
             (None, None) => None,
             (pages, bodies) => Some(pages.unwrap_or(0) + bodies.unwrap_or(0)),
         }
     }
 
-    /// Gives a portion of them back, which is answered only if it fails.
+    /// Frees a portion of the deleted files. Returns a completion only on failure.
     pub fn free_some(&mut self) -> Option<Completion> {
         if self.failed {
             return None;
         }
-        self.free_doomed().err().map(|fault| self.fail(&fault))
+        self.free_deleted().err().map(|fault| self.fail(&fault))
     }
 
     fn page(&mut self, request: PageRequest) -> Result<Option<PageCompletion>, Fault> {
@@ -258,7 +261,7 @@ impl Bulk {
                 body,
                 offset,
                 length,
-            } => match patiently(&PATIENCE, || bodies.read(body.0, offset, length)) {
+            } => match retry_read(&READ_RETRY_PAUSES, || bodies.read(body.0, offset, length)) {
                 Ok(bytes) => LargeCompletion::Read {
                     body,
                     offset,
@@ -290,12 +293,12 @@ impl Bulk {
     }
 }
 
-/// After each failure of a read but the last, so long is waited. A body that cannot be read is given up, with every
-/// message that has it; reads of pages are tried again by the engine, which need not wait meanwhile.
-const PATIENCE: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(200)];
+/// The pauses between attempts to read a large body. A body that cannot be read is given up, with every message that has
+/// it. Reads of pages are retried by the engine instead, which does not block meanwhile.
+const READ_RETRY_PAUSES: [Duration; 2] = [Duration::from_millis(20), Duration::from_millis(200)];
 
-/// Tries again what fails, unless there is no such file, or no descriptor: [`Account::retry`] waits for that.
-fn patiently<T>(
+/// Retries a failed read, unless the file is missing or no descriptor is free: [`Account::retry`] waits for that.
+fn retry_read<T>(
     pauses: &[Duration],
     mut act: impl FnMut() -> Result<T, Fault>,
 ) -> Result<T, Fault> {
@@ -309,7 +312,7 @@ fn patiently<T>(
     act()
 }
 
-/// The way from the turn to the bulk thread.
+/// The queue of requests from the turn to the bulk thread.
 #[derive(Debug, Default)]
 pub struct BulkQueue {
     waiting: Mutex<Waiting>,
@@ -360,17 +363,17 @@ impl BulkQueue {
         self.arrived.notify_all();
     }
 
-    /// Waits until something is queued, as long as `patience` allows, and takes everything there is. `false` when closed.
-    fn take(&self, taken: &mut Vec<Request>, patience: Option<Duration>) -> bool {
+    /// Waits at most `timeout` for requests, and takes them all. `false` when closed.
+    fn take(&self, taken: &mut Vec<Request>, timeout: Option<Duration>) -> bool {
         let mut waiting = self.waiting.lock();
         while waiting.requests.is_empty() && !std::mem::take(&mut waiting.woken) {
             if waiting.closed {
                 return false;
             }
-            match patience {
+            match timeout {
                 None => self.arrived.wait(&mut waiting),
-                Some(patience) => {
-                    if self.arrived.wait_for(&mut waiting, patience).timed_out() {
+                Some(timeout) => {
+                    if self.arrived.wait_for(&mut waiting, timeout).timed_out() {
                         break;
                     }
                 }
@@ -381,11 +384,11 @@ impl BulkQueue {
     }
 }
 
-/// Between two portions of deleted files that are given back while nothing else is to be done.
-/// (Each may cost one sync of the journal some milliseconds, if the device is told of the blocks that are free.)
+/// The pause between freeing two portions of deleted files while the thread is idle. Each may delay a sync of the journal
+/// by some milliseconds, if the file system discards the freed blocks.
 const PAUSE: Duration = Duration::from_millis(250);
-/// When so many bytes of them wait, a portion is given back whether something is to be done or not.
-const DOOMED_MAX: u64 = 1 << 30;
+/// Above this many bytes of deleted files, a portion is freed even when the thread is busy.
+const PENDING_DELETION_MAX: u64 = 1 << 30;
 
 /// Starts the bulk thread. `answer` is given completions as they come: those of appends that follow one another together,
 /// any other at once.
@@ -414,7 +417,7 @@ pub fn start(
                 }
                 if bulk.is_tight() {
                     done.extend(bulk.shed());
-                } else if idle || bulk.doomed() > Some(DOOMED_MAX) {
+                } else if idle || bulk.pending_deletion() > Some(PENDING_DELETION_MAX) {
                     done.extend(bulk.free_some());
                 }
                 if !done.is_empty() {
@@ -436,7 +439,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_fails_is_tried_again_a_few_times_and_what_is_not_there_is_not() {
+    fn a_failed_read_is_retried_twice_unless_the_file_is_missing() {
         let fault = |kind: io::ErrorKind| Fault {
             operation: "read",
             path: "f".into(),
@@ -444,7 +447,7 @@ mod tests {
         };
         let tried = |failures: u32, kind| {
             let mut times = 0;
-            let result = patiently(&[Duration::ZERO; 2], || {
+            let result = retry_read(&[Duration::ZERO; 2], || {
                 times += 1;
                 match times > failures {
                     true => Ok(()),

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What every disk promises the storage, as a table; run against the real disk here and the simulated one in
-//! `conformance`.
+//! The contract between the storage and a disk, as a table of tests. It is run against the real disk here and the simulated
+//! one in `conformance`.
 
 mod bulk;
 mod manifest;
@@ -23,7 +23,7 @@ pub trait Subject {
     fn restart(&mut self);
 }
 
-/// One promise: a title and the steps that show it.
+/// One test of the contract: a title and its steps.
 #[derive(Debug)]
 pub struct Case {
     /// Situation → outcome.
@@ -52,7 +52,7 @@ enum Step {
     Restart,
 }
 
-/// Runs every case on a fresh disk. Returns what was broken, one line each.
+/// Runs every case on a fresh disk. Returns one line for each violation.
 pub fn violations(mut fresh: impl FnMut(&Case) -> Box<dyn Subject>) -> Vec<String> {
     let mut broken = Vec::new();
     for case in cases() {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Idle journal files, zero-filled once and then used again and again.
 //!
-//! Overwriting blocks that exist makes a sync two to seven times cheaper than growing a file, because the file system
-//! has nothing of its own to commit. Files are filled by a thread of their own, started after the doors are open.
+//! Overwriting existing blocks makes a sync two to seven times cheaper than growing a file, because the file system has no
+//! metadata to commit. Files are filled by a thread of their own, started after the acceptors are open.
 //!
 //! Where space is tight no file is kept or prepared, and a new segment is sparse. It then costs only what is written to it,
 //! so a broker on a full disk can restart any number of times.
@@ -23,8 +23,8 @@ use super::space::Account;
 
 /// Idle journal files of one directory, all of the same size.
 ///
-/// *Invariants*: every file on the shelf is named `hind-pool-<n>.tmp` and has the full size; a file being filled is
-/// named `.new` and is deleted at the next start if the process ends before it is full.
+/// *Invariants*: every idle file is named `hind-pool-<n>.tmp` and has the full size; a file being filled is named `.new`,
+/// and is deleted at the next start if the process ends before it is full.
 #[derive(Debug)]
 pub struct FilePool {
     directory: PathBuf,
@@ -33,7 +33,7 @@ pub struct FilePool {
     limit: Option<usize>,
     /// How many the filler keeps ready.
     ahead: usize,
-    shelf: Mutex<Shelf>,
+    stock: Mutex<Stock>,
     taken: Condvar,
     account: OnceLock<Account>,
     /// Segments of the log.
@@ -41,14 +41,14 @@ pub struct FilePool {
 }
 
 #[derive(Debug, Default)]
-struct Shelf {
+struct Stock {
     files: VecDeque<PathBuf>,
     next: u64,
     closed: bool,
 }
 
 impl FilePool {
-    /// Takes stock of `directory`: whole pool files are kept, half-filled ones and ones of another size are deleted.
+    /// Scans `directory`: complete pool files are kept, and partly filled ones and those of another size are deleted.
     ///
     /// # Errors
     /// The directory cannot be read, or a left-over not deleted.
@@ -58,19 +58,19 @@ impl FilePool {
         limit: Option<usize>,
         ahead: usize,
     ) -> io::Result<Self> {
-        let mut shelf = Shelf::default();
+        let mut stock = Stock::default();
         for entry in fs::read_dir(directory)? {
             let entry = entry?;
             let name = entry.file_name();
             let Some(number) = name.to_str().and_then(pool_number) else {
                 continue;
             };
-            shelf.next = shelf.next.max(number + 1);
+            stock.next = stock.next.max(number + 1);
             let whole = name.to_string_lossy().ends_with(".tmp")
                 && entry.metadata()?.len() == file_size
-                && limit.is_none_or(|limit| shelf.files.len() < limit);
+                && limit.is_none_or(|limit| stock.files.len() < limit);
             if whole {
-                shelf.files.push_back(entry.path());
+                stock.files.push_back(entry.path());
             } else {
                 fs::remove_file(entry.path())?;
             }
@@ -80,7 +80,7 @@ impl FilePool {
             file_size,
             limit,
             ahead: limit.map_or(ahead, |limit| ahead.min(limit)),
-            shelf: Mutex::new(shelf),
+            stock: Mutex::new(stock),
             taken: Condvar::new(),
             account: OnceLock::new(),
             in_use: AtomicUsize::new(0),
@@ -112,7 +112,7 @@ impl FilePool {
 
     /// How many files are ready.
     pub fn ready(&self) -> usize {
-        self.shelf.lock().files.len()
+        self.stock.lock().files.len()
     }
 
     /// Makes `target` out of an idle file, or of nothing if there is none. The caller syncs the directory before it
@@ -133,17 +133,17 @@ impl FilePool {
     /// Renames an idle file to `target`. It is opened first: after a failure `target` does not exist, so that the next
     /// attempt syncs the directory too.
     fn reuse(&self, target: &Path) -> io::Result<Option<File>> {
-        let mut shelf = self.shelf.lock();
-        while let Some(idle) = shelf.files.front() {
+        let mut stock = self.stock.lock();
+        while let Some(idle) = stock.files.front() {
             match OpenOptions::new().read(true).write(true).open(idle) {
                 // An operator may delete idle files to free space.
                 Err(error) if error.kind() == io::ErrorKind::NotFound => {
-                    shelf.files.pop_front();
+                    stock.files.pop_front();
                 }
                 opened => {
                     let file = opened?;
                     fs::rename(idle, target)?;
-                    shelf.files.pop_front();
+                    stock.files.pop_front();
                     return Ok(Some(file));
                 }
             }
@@ -153,17 +153,17 @@ impl FilePool {
 
     /// Deletes one idle file to free its space; whether there was one.
     pub(super) fn discard_one(&self) -> bool {
-        let idle = self.shelf.lock().files.pop_back();
+        let idle = self.stock.lock().files.pop_back();
         // One that cannot be deleted is found again at the next start.
         idle.map(fs::remove_file).is_some()
     }
 
-    /// Takes back a file whose content nobody needs any more: onto the shelf if there is room, else deletes it.
+    /// Keeps a released segment for reuse, or deletes it if the pool is full.
     ///
     /// # Errors
     /// The file cannot be renamed or deleted.
     pub fn give(&self, file: &Path) -> io::Result<()> {
-        self.shelve_or_delete(file).map(|()| self.released())
+        self.recycle_or_delete(file).map(|()| self.released())
     }
 
     /// Deletes a released segment that must not be used again.
@@ -178,18 +178,18 @@ impl FilePool {
         self.account().freed();
     }
 
-    fn shelve_or_delete(&self, file: &Path) -> io::Result<()> {
-        let mut shelf = self.shelf.lock();
-        let room = self.limit.is_none_or(|limit| shelf.files.len() < limit)
+    fn recycle_or_delete(&self, file: &Path) -> io::Result<()> {
+        let mut stock = self.stock.lock();
+        let room = self.limit.is_none_or(|limit| stock.files.len() < limit)
             && !self.account().is_tight()
             && fs::metadata(file)?.len() == self.file_size;
         if !room {
             return fs::remove_file(file);
         }
-        let idle = self.directory.join(format!("hind-pool-{}.tmp", shelf.next));
-        shelf.next += 1;
+        let idle = self.directory.join(format!("hind-pool-{}.tmp", stock.next));
+        stock.next += 1;
         fs::rename(file, &idle)?;
-        shelf.files.push_back(idle);
+        stock.files.push_back(idle);
         Ok(())
     }
 
@@ -198,7 +198,7 @@ impl FilePool {
     /// # Errors
     /// One cannot be deleted.
     pub fn clear(&self) -> io::Result<()> {
-        let idle = std::mem::take(&mut self.shelf.lock().files);
+        let idle = std::mem::take(&mut self.stock.lock().files);
         self.taken.notify_one();
         idle.iter().try_for_each(fs::remove_file)
     }
@@ -218,22 +218,22 @@ impl FilePool {
 
     /// Ends the filler.
     pub fn close(&self) {
-        self.shelf.lock().closed = true;
+        self.stock.lock().closed = true;
         self.taken.notify_all();
     }
 
     /// Waits until a file is missing and prepares it. `false` when the pool is closed.
     fn fill_one(&self) -> bool {
         let number = {
-            let mut shelf = self.shelf.lock();
-            while !shelf.closed && shelf.files.len() >= self.ahead {
-                self.taken.wait(&mut shelf);
+            let mut stock = self.stock.lock();
+            while !stock.closed && stock.files.len() >= self.ahead {
+                self.taken.wait(&mut stock);
             }
-            if shelf.closed {
+            if stock.closed {
                 return false;
             }
-            shelf.next += 1;
-            shelf.next - 1
+            stock.next += 1;
+            stock.next - 1
         };
         let filling = self.directory.join(format!("hind-pool-{number}.new"));
         let full = filling.with_extension("tmp");
@@ -241,16 +241,16 @@ impl FilePool {
         let is_ready = self.account().can_spare(2 * self.file_size)
             && self.zero_fill(&filling).unwrap_or(false)
             && fs::rename(&filling, &full).is_ok();
-        let mut shelf = self.shelf.lock();
+        let mut stock = self.stock.lock();
         if is_ready {
-            shelf.files.push_back(full);
+            stock.files.push_back(full);
             self.account().wrote(self.file_size);
-        } else if !shelf.closed {
+        } else if !stock.closed {
             // It may not exist; one that stays is deleted at the next start.
             let _ = fs::remove_file(&filling);
-            self.taken.wait(&mut shelf);
+            self.taken.wait(&mut stock);
         }
-        !shelf.closed
+        !stock.closed
     }
 
     /// Writes zeros in small steps, so that a sync of the journal is never behind a long write. `false` when the pool
@@ -269,7 +269,7 @@ impl FilePool {
             if unsynced >= SYNC_EVERY {
                 file.sync_data()?;
                 unsynced = 0;
-                if self.shelf.lock().closed {
+                if self.stock.lock().closed {
                     return Ok(false);
                 }
             }

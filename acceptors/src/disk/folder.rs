@@ -18,7 +18,7 @@ use crate::disk::data_directory;
 use crate::disk::lock_file::LockFile;
 use crate::disk::pending_deletion::PendingDeletions;
 
-/// What is behind the name of a file that was set aside.
+/// The suffix of a file that was set aside.
 const ASIDE: &str = ".damaged";
 
 /// A directory of files named `<prefix><number><suffix>`.
@@ -30,13 +30,13 @@ pub struct Folder {
     path: PathBuf,
     prefix: &'static str,
     suffix: &'static str,
-    /// What another process left here is nobody's, and is deleted before the first request.
+    /// Files of an earlier process are deleted before the first request.
     temporary: bool,
     /// Held on a temporary directory that has files.
     lock: Option<LockFile>,
     begun: bool,
     idle: Idle,
-    doomed: PendingDeletions,
+    deleted: PendingDeletions,
     open: BTreeMap<u64, Open>,
     /// Counts uses, to know the oldest.
     uses: u64,
@@ -81,7 +81,7 @@ impl Folder {
             lock: None,
             begun: false,
             idle: Idle::new(path, idle_max),
-            doomed: PendingDeletions::new(path),
+            deleted: PendingDeletions::new(path),
             open: BTreeMap::new(),
             uses: 0,
             unsynced: false,
@@ -147,7 +147,7 @@ impl Folder {
         let mut read = 0;
         while read < bytes.len() {
             match open.file.read_at(&mut bytes[read..], offset + read as u64) {
-                // Somebody else has cut the file.
+                // The file was truncated externally.
                 Ok(0) => break,
                 Ok(n) => read += n,
                 Err(error) if error.kind() == io::ErrorKind::Interrupted => {}
@@ -186,7 +186,7 @@ impl Folder {
         let gone = fs::metadata(&path).and_then(|meta| match meta.len() {
             _ if is_linked(&path) => fs::remove_file(&path),
             length if self.idle.has_room(length) => self.idle.give(&path, length),
-            length => self.doomed.give(&path, length),
+            length => self.deleted.give(&path, length),
         });
         match gone {
             Ok(()) => {
@@ -199,8 +199,8 @@ impl Folder {
     }
 
     /// Bytes of deleted files that are still to be given back to the file system; `None` if there are no such files.
-    pub(super) fn doomed(&self) -> Option<u64> {
-        (!self.doomed.is_empty()).then(|| self.doomed.bytes())
+    pub(super) fn pending_deletion(&self) -> Option<u64> {
+        (!self.deleted.is_empty()).then(|| self.deleted.bytes())
     }
 
     /// Deletes the files that were kept for reuse; whether there were any.
@@ -210,7 +210,7 @@ impl Folder {
 
     /// Gives a portion of the deleted files back.
     pub(super) fn free_some(&mut self) -> Result<(), Fault> {
-        let freed = self.doomed.free_some();
+        let freed = self.deleted.free_some();
         freed.during("free deleted files in", &self.path)
     }
 
@@ -250,7 +250,7 @@ impl Folder {
                 fs::remove_file(&path).during("delete", &path)?;
             }
             self.idle.find(&entry).during("stat", &path)?;
-            self.doomed.find(&entry).during("stat", &path)?;
+            self.deleted.find(&entry).during("stat", &path)?;
         }
         self.begun = true;
         Ok(())
@@ -358,8 +358,8 @@ impl Folder {
         Ok(self.open.get_mut(&number).expect("just inserted"))
     }
 
-    /// Closes the file that has gone unused for longest, preferably one that is not being written. One that is gets
-    /// synced: who opens it again later would not be told of an error of the writing back.
+    /// Closes the least recently used file, preferably one that is not being written. One that is gets synced, because a
+    /// later descriptor would not report an error of the write-back.
     fn close_one(&mut self) -> Result<(), Fault> {
         let oldest = self
             .open
@@ -389,7 +389,7 @@ impl Folder {
 impl Open {
     /// Writes at the end.
     fn append(&mut self, mut pieces: Vec<IoSlice<'_>>, length: u64) -> io::Result<()> {
-        /// What the system keeps in memory as one; all zeros.
+        /// One page of the page cache, all zeros.
         const BLOCK: [u8; 4096] = [0; 4096];
         let end = self.end + length;
         // Over what an idle file holds, whole blocks are written: the rest of the last one would have to be read.

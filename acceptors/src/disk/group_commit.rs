@@ -1,24 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Who carries the disk's requests out, when, and with how much.
+//! Group commit: which thread executes the journal's requests, when, and how many share a sync.
 //!
-//! The disk lies on a desk, beside what waits for it. Whoever takes requests takes all of them and the disk with them,
-//! answers before putting it back, and then sees to what has come meanwhile. So requests are carried out and answered
-//! in order, and none is left lying.
+//! The disk and its queue are behind one lock. A thread takes the disk together with all queued requests, reports their
+//! completions, puts the disk back, and checks the queue again. So requests are executed and completed in order, and none
+//! is left behind.
 //!
-//! *In a calm* (the last syncs were demanded by one only, for a few messages at most, and fast) it is the worker that
-//! ran the turn: no thread has to be woken between a message and its receipt, which would take longer than the sync
-//! does. Its sockets wait meanwhile; if that takes unexpectedly long, the disk thread, which then looks on, has another
-//! worker see to them.
+//! *Under light load* (the last syncs were fast, and each had one small request) the worker that ran the turn executes
+//! them. Waking a thread between a message and its receipt would take longer than the sync. The worker's sockets wait
+//! meanwhile; if the sync is unexpectedly slow, the disk thread wakes another worker for them.
 //!
-//! *While one worker has everything* (much is written, and the [`Parking`] keeps the others) it is that worker too, but
-//! only in a lull: when it has seen to all its sockets. So a sync is shared by whatever they bring, and no thread is woken
-//! for it that would take turns with the worker.
+//! *While one worker is active* (the write load is high, and [`Parking`] holds the others) that worker executes them too,
+//! but in an *idle flush*: after it has served all its sockets. All their messages then share a sync, and no thread is
+//! woken that would compete with the worker.
 //!
-//! *Otherwise* it is the disk thread. A sync starts at once when nobody else is expected. Where the last one found a
-//! crowd, it waits for as many batches that demand a sync as came last time, at most half as long as a sync takes and
-//! never longer than `journal-buffer-timeout`: messages per sync decide the bill, because a sync costs the same
-//! whatever its size up to some 100 KiB. Batches that demand none are written at once: nobody waits for the disk's word
-//! on them.
+//! *Otherwise* the disk thread executes them. With a single writer, a sync starts at once. If the last sync had several
+//! requests, it waits for as many again: at most half as long as a sync takes, and never longer than
+//! `journal-buffer-timeout`. A sync costs the same up to some 100 KiB, so messages per sync determine the cost. Batches
+//! that need no sync are written at once.
 
 use std::any::Any;
 use std::fmt;
@@ -33,83 +31,86 @@ use parking_lot::{Condvar, Mutex, MutexGuard};
 
 use super::bulk::BulkQueue;
 use super::pace::Pace;
-use crate::disk::parking::Parking;
+use super::parking::Parking;
 
-/// Carries out all requests of a list, in order, and returns the answers.
+#[doc(hidden)]
+pub use crate::compat::group_commit::*;
+
+/// Executes all requests of a list, in order, and returns the completions.
 pub type Executor = Box<dyn FnMut(&mut Vec<Request>) -> Vec<Completion> + Send>;
 
-/// How long a worker may be away with the disk before another one is woken to see to its sockets; at most twice this.
-const ABSENCE: Duration = Duration::from_millis(10);
+/// How long a worker may be blocked by the disk before another one is woken for its sockets; at most twice this.
+const WORKER_STALL: Duration = Duration::from_millis(10);
 
-/// The way from the turn to the disk.
+/// The queue of requests from the turn to the journal's disk.
 ///
-/// *Invariants*: requests are carried out, and answered, in the order in which they were queued; when requests wait,
-/// then somebody has the disk and will look again, or whoever queued them is about to call [`DiskQueue::serve`], or has been
-/// told to call [`DiskQueue::serve_in_lull`], or the disk thread is awake or waits for company until a certain time.
+/// *Invariants*: requests are executed and completed in the order in which they were queued. While requests wait, a thread
+/// has the disk and will check again, or the thread that queued them is about to call [`DiskQueue::serve`] or
+/// [`DiskQueue::flush_idle`], or the disk thread is awake or in a timed wait for more requests.
 #[derive(Debug)]
 pub struct DiskQueue {
     inner: Mutex<Inner>,
     called: Condvar,
-    /// Where what is not the journal's goes.
+    /// Takes the requests about pages and large messages.
     bulk: Arc<BulkQueue>,
-    /// Knows whether one worker has everything.
-    reserve: Arc<Parking>,
+    parking: Arc<Parking>,
 }
 
-/// What is left to do for whoever has called [`DiskQueue::serve`].
+/// What the caller of [`DiskQueue::serve`] still has to do.
 #[must_use]
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Left {
+pub enum FollowUp {
+    /// The requests are done, or another thread will execute them.
     Nothing,
-    /// [`DiskQueue::serve_in_lull`], once the worker has seen to its sockets.
+    /// Call [`DiskQueue::flush_idle`] once the worker has served its sockets.
     Lull,
 }
 
 struct Inner {
     requests: Vec<Request>,
-    /// How many of them demand a sync.
-    demanding: usize,
-    /// Away while somebody carries out requests with it, and when the disk thread has ended.
+    /// How many of them need a sync.
+    sync_requests: usize,
+    /// `None` while a thread executes requests, and after the disk thread has ended.
     disk: Option<Executor>,
-    /// When it was taken, if somebody carries out requests.
+    /// When the running round began.
     taken: Option<Instant>,
     /// How often workers have taken the disk.
-    helped: u64,
+    worker_rounds: u64,
     pace: Pace,
-    sleeper: Sleeper,
+    wait: Wait,
     closed: bool,
-    /// Carrying out requests panicked: nothing is carried out any more.
+    /// A round panicked, so no more requests are executed.
     broken: bool,
 }
 
 /// What the disk thread sleeps for.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-enum Sleeper {
+enum Wait {
     /// It is awake.
     #[default]
     None,
-    /// Anything: workers have not taken the disk for a while.
+    /// Any request: no worker has taken the disk for a while.
     Anything,
-    /// A call, looking on meanwhile how workers fare with the disk.
-    Call,
-    /// So many requests that demand a sync.
-    Crowd(usize),
+    /// A wake-up, with a timeout to check for a worker that is blocked by the disk.
+    Monitoring,
+    /// This many requests that need a sync.
+    Group(usize),
 }
 
-/// The disk, and what is to be done with it.
-struct Taken {
+/// The disk and the requests of one round.
+struct Round {
     disk: Executor,
     requests: Vec<Request>,
-    demanding: usize,
+    sync_requests: usize,
 }
 
 impl fmt::Debug for Inner {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Desk")
+        f.debug_struct("Inner")
             .field("waiting", &self.requests.len())
-            .field("away", &self.disk.is_none())
+            .field("busy", &self.disk.is_none())
             .field("pace", &self.pace)
-            .field("sleeper", &self.sleeper)
+            .field("wait", &self.wait)
             .finish_non_exhaustive()
     }
 }
@@ -123,11 +124,11 @@ fn panicked(payload: &(dyn Any + Send)) -> Completion {
     ))
 }
 
-fn demands_sync(request: &Request) -> bool {
+fn needs_sync(request: &Request) -> bool {
     matches!(request, Request::Batch(batch) if batch.sync)
 }
 
-/// Whether carrying it out is a write and at most one sync: not the first write of a segment, which creates a file.
+/// Whether it needs only a write and at most one sync. The first write of a segment also creates a file.
 fn is_plain(request: &Request) -> bool {
     matches!(request, Request::Batch(batch) if batch.writes.iter().all(|write| write.offset > 0))
 }
@@ -144,20 +145,20 @@ fn is_light(requests: &[Request]) -> bool {
 }
 
 impl Inner {
-    /// Whether what waits is little enough for a worker, and the times are calm. A worker that is `awaited` by tasks it
-    /// has woken itself does not sync.
+    /// Whether the load is light and the queue short enough for a worker. A worker that is `awaited` by tasks it has woken
+    /// does not sync.
     fn suits_worker(&self, awaited: bool) -> bool {
         const FEW: usize = 4;
         self.pace.is_calm()
-            && self.demanding <= usize::from(!awaited)
+            && self.sync_requests <= usize::from(!awaited)
             && self.requests.len() <= FEW
             && self.requests.iter().all(is_plain)
             && is_light(&self.requests)
             && !self.closed
     }
 
-    /// Whether what waits can be left to the only worker there is, because it will not be kept for long.
-    fn suits_lull(&self) -> bool {
+    /// Whether the only active worker can execute the queue without being blocked for long.
+    fn suits_idle_flush(&self) -> bool {
         self.pace.is_fast()
             && self.disk.is_some()
             && !self.requests.is_empty()
@@ -165,89 +166,89 @@ impl Inner {
             && !self.closed
     }
 
-    fn take(&mut self) -> Option<Taken> {
+    fn take(&mut self) -> Option<Round> {
         if self.requests.is_empty() {
             return None;
         }
         let disk = self.disk.take()?;
         self.taken = Some(Instant::now());
-        Some(Taken {
+        Some(Round {
             disk,
             requests: std::mem::take(&mut self.requests),
-            demanding: std::mem::take(&mut self.demanding),
+            sync_requests: std::mem::take(&mut self.sync_requests),
         })
     }
 }
 
 impl DiskQueue {
-    /// A queue whose disk thread never waits longer than `longest_wait` for company. In a calm workers carry out what is
-    /// likely to take less than `fast`, most often [`Pace::FAST`]; zero if there is no other worker to see to the sockets.
+    /// A queue whose disk thread waits at most `longest_wait` for more requests. Under light load, workers execute what is
+    /// likely to take less than `fast`: usually [`Pace::FAST`], or zero if there is only one worker.
     pub fn new(longest_wait: Duration, fast: Duration) -> Self {
         Self {
             inner: Mutex::new(Inner {
                 requests: Vec::new(),
-                demanding: 0,
+                sync_requests: 0,
                 disk: None,
                 taken: None,
-                helped: 0,
+                worker_rounds: 0,
                 pace: Pace::new(longest_wait, fast),
-                sleeper: Sleeper::None,
+                wait: Wait::None,
                 closed: false,
                 broken: false,
             }),
             called: Condvar::new(),
             bulk: Arc::default(),
-            reserve: Arc::new(Parking::new(1)),
+            parking: Arc::new(Parking::new(1)),
         }
     }
 
-    /// The same, leaving pages and large messages to `bulk`.
+    /// Passes requests about pages and large messages on to `bulk`.
     #[must_use]
     pub fn beside(self, bulk: Arc<BulkQueue>) -> Self {
         Self { bulk, ..self }
     }
 
-    /// The same, for the workers that `reserve` knows.
+    /// Enables idle flushes while `parking` holds all workers but one.
     #[must_use]
-    pub fn served_by(self, reserve: Arc<Parking>) -> Self {
-        Self { reserve, ..self }
+    pub fn served_by(self, parking: Arc<Parking>) -> Self {
+        Self { parking, ..self }
     }
 
     /// Queues requests, in order. [`DiskQueue::serve`] must follow.
     pub fn push(&self, requests: &mut Vec<Request>) {
         self.bulk.take_from(requests);
         let mut inner = self.inner.lock();
-        inner.demanding += requests.iter().filter(|it| demands_sync(it)).count();
+        inner.sync_requests += requests.iter().filter(|it| needs_sync(it)).count();
         inner.requests.append(requests);
     }
 
-    /// Sees to it that what is queued is carried out: here and now, giving `answer` the completions, or by the disk
-    /// thread, or in a lull. A worker that is `awaited` by tasks it has woken itself does not sync.
-    pub fn serve(&self, awaited: bool, mut answer: impl FnMut(Vec<Completion>)) -> Left {
+    /// Has the queued requests executed: on this thread, which passes the completions to `answer`, by the disk thread, or
+    /// in an idle flush. A worker that is `awaited` by tasks it has woken does not sync.
+    pub fn serve(&self, awaited: bool, mut answer: impl FnMut(Vec<Completion>)) -> FollowUp {
         let mut inner = self.inner.lock();
         while inner.suits_worker(awaited)
             && let Some(taken) = inner.take()
         {
-            inner = self.help(inner, taken, &mut answer);
+            inner = self.execute_on_worker(inner, taken, &mut answer);
         }
-        if self.reserve.is_complete() && inner.suits_lull() {
-            return Left::Lull;
+        if self.parking.is_complete() && inner.suits_idle_flush() {
+            return FollowUp::Lull;
         }
-        self.call(&mut inner);
-        Left::Nothing
+        self.wake_if_due(&mut inner);
+        FollowUp::Nothing
     }
 
-    /// Carries out what is queued, here and now, unless somebody else does.
-    pub fn serve_in_lull(&self, mut answer: impl FnMut(Vec<Completion>)) {
+    /// The idle flush: executes the queued requests on this thread, unless another one has the disk.
+    pub fn flush_idle(&self, mut answer: impl FnMut(Vec<Completion>)) {
         let mut inner = self.inner.lock();
         if let Some(taken) = inner.take() {
-            self.reserve.count_round();
-            inner = self.help(inner, taken, &mut answer);
+            self.parking.count_round();
+            inner = self.execute_on_worker(inner, taken, &mut answer);
         }
-        self.call(&mut inner);
+        self.wake_if_due(&mut inner);
     }
 
-    /// For how long somebody has been carrying out what is carried out now.
+    /// How long the running round has taken so far.
     pub fn busy_for(&self) -> Option<Duration> {
         self.inner.lock().taken.map(|taken| taken.elapsed())
     }
@@ -258,13 +259,13 @@ impl DiskQueue {
         self.called.notify_all();
     }
 
-    /// Has the disk thread see to what waits, if it does not anyway.
-    fn call(&self, inner: &mut Inner) {
-        let due = match inner.sleeper {
-            Sleeper::None => false,
-            Sleeper::Crowd(crowd) => inner.demanding >= crowd,
-            // While the disk is away, whoever has it looks again.
-            Sleeper::Anything | Sleeper::Call => {
+    /// Wakes the disk thread if it has work and is asleep.
+    fn wake_if_due(&self, inner: &mut Inner) {
+        let due = match inner.wait {
+            Wait::None => false,
+            Wait::Group(size) => inner.sync_requests >= size,
+            // The thread that has the disk checks the queue again.
+            Wait::Anything | Wait::Monitoring => {
                 inner.disk.is_some() && (!inner.requests.is_empty() || inner.closed) || inner.broken
             }
         };
@@ -274,29 +275,29 @@ impl DiskQueue {
     }
 
     fn wake(&self, inner: &mut Inner) {
-        inner.sleeper = Sleeper::None;
+        inner.wait = Wait::None;
         self.called.notify_one();
     }
 
-    /// A worker carries out what it has taken, and the disk thread looks on.
-    fn help<'a>(
+    /// Runs a round on a worker, with the disk thread monitoring it.
+    fn execute_on_worker<'a>(
         &'a self,
         mut inner: MutexGuard<'a, Inner>,
-        taken: Taken,
+        taken: Round,
         answer: &mut impl FnMut(Vec<Completion>),
     ) -> MutexGuard<'a, Inner> {
-        inner.helped += 1;
-        if inner.sleeper == Sleeper::Anything {
+        inner.worker_rounds += 1;
+        if inner.wait == Wait::Anything {
             self.wake(&mut inner);
         }
         drop(inner);
-        self.carry_out(taken, answer)
+        self.execute(taken, answer)
     }
 
-    /// Carries out, answers, puts the disk back; in this order.
-    fn carry_out(
+    /// Executes the requests, reports the completions, and only then puts the disk back.
+    fn execute(
         &self,
-        mut taken: Taken,
+        mut taken: Round,
         answer: &mut impl FnMut(Vec<Completion>),
     ) -> MutexGuard<'_, Inner> {
         let light = is_light(&taken.requests);
@@ -310,8 +311,8 @@ impl DiskQueue {
             answer(completions);
         }
         let mut inner = self.inner.lock();
-        let waiting = inner.demanding;
-        inner.pace.learn(taken.demanding, waiting, took);
+        let waiting = inner.sync_requests;
+        inner.pace.learn(taken.sync_requests, waiting, took);
         if !light {
             inner.pace.disturb();
         }
@@ -325,17 +326,16 @@ impl DiskQueue {
         inner
     }
 
-    /// Waits until there is something for the disk thread, then for company as the pace advises, and takes everything.
-    /// `None` when closed and done.
-    fn take(&self, look_on: &mut LookOn) -> Option<Taken> {
+    /// Waits for requests, then for more as [`Pace`] advises, and takes them all. `None` when closed and done.
+    fn take(&self, monitor: &mut WorkerMonitor) -> Option<Round> {
         let mut inner = self.inner.lock();
         loop {
             if inner.broken {
                 return None;
             }
             if inner.disk.is_some() && !inner.requests.is_empty() {
-                self.await_company(&mut inner);
-                // Nobody else takes the disk when a crowd is expected, nor without one while this thread is awake.
+                self.await_group(&mut inner);
+                // Workers take the disk neither while a group is awaited, nor while this thread is awake.
                 if let Some(taken) = inner.take() {
                     return Some(taken);
                 }
@@ -343,51 +343,51 @@ impl DiskQueue {
                 inner.disk = None;
                 return None;
             } else {
-                look_on.sleep(self, &mut inner);
+                monitor.sleep(self, &mut inner);
             }
         }
     }
 
-    fn await_company(&self, inner: &mut MutexGuard<'_, Inner>) {
-        if let Some((crowd, patience)) = inner.pace.advice()
-            && (1..crowd).contains(&inner.demanding)
+    fn await_group(&self, inner: &mut MutexGuard<'_, Inner>) {
+        if let Some((size, timeout)) = inner.pace.advice()
+            && (1..size).contains(&inner.sync_requests)
             && !inner.closed
         {
-            inner.sleeper = Sleeper::Crowd(crowd);
-            self.called.wait_for(inner, patience);
-            inner.sleeper = Sleeper::None;
+            inner.wait = Wait::Group(size);
+            self.called.wait_for(inner, timeout);
+            inner.wait = Wait::None;
         }
     }
 }
 
-/// The disk thread, looking on while workers have the disk.
-struct LookOn {
-    /// How often workers had taken the disk when it looked last.
+/// The disk thread's check for a worker that is blocked by the disk.
+struct WorkerMonitor {
+    /// The value of `worker_rounds` at the last check.
     seen: u64,
-    /// Has another worker see to the sockets.
+    /// Wakes another worker for the sockets.
     relieve: Box<dyn Fn() + Send>,
 }
 
-impl LookOn {
-    /// Sleeps until called, or for a while when workers have been at the disk since it last looked.
+impl WorkerMonitor {
+    /// Sleeps until woken; with a timeout if workers have used the disk since the last check.
     fn sleep(&mut self, queue: &DiskQueue, inner: &mut MutexGuard<'_, Inner>) {
-        if inner.disk.is_some() && inner.helped == self.seen {
-            inner.sleeper = Sleeper::Anything;
+        if inner.disk.is_some() && inner.worker_rounds == self.seen {
+            inner.wait = Wait::Anything;
             queue.called.wait(inner);
         } else {
-            self.seen = inner.helped;
-            inner.sleeper = Sleeper::Call;
-            let slept = queue.called.wait_for(inner, ABSENCE);
-            if slept.timed_out() && inner.disk.is_none() && inner.helped == self.seen {
+            self.seen = inner.worker_rounds;
+            inner.wait = Wait::Monitoring;
+            let slept = queue.called.wait_for(inner, WORKER_STALL);
+            if slept.timed_out() && inner.disk.is_none() && inner.worker_rounds == self.seen {
                 MutexGuard::unlocked(inner, || (self.relieve)());
             }
         }
-        inner.sleeper = Sleeper::None;
+        inner.wait = Wait::None;
     }
 }
 
-/// Starts the disk thread. `answer` is given the completions of each of its rounds and may take its time: what queues
-/// meanwhile shares the next sync. `relieve` has another worker see to the sockets of one that is kept by the disk.
+/// Starts the disk thread. `answer` gets the completions of each round and may take its time: requests that arrive
+/// meanwhile share the next sync. `relieve` wakes another worker for the sockets of one that is blocked by the disk.
 ///
 /// # Errors
 /// The thread cannot be started.
@@ -402,12 +402,12 @@ pub fn start(
         .name("hind-disk".to_owned())
         .stack_size(512 * 1024)
         .spawn(move || {
-            let mut look_on = LookOn {
+            let mut monitor = WorkerMonitor {
                 seen: 0,
                 relieve: Box::new(relieve),
             };
-            while let Some(taken) = queue.take(&mut look_on) {
-                drop(queue.carry_out(taken, &mut answer));
+            while let Some(taken) = queue.take(&mut monitor) {
+                drop(queue.execute(taken, &mut answer));
             }
         })
 }

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Files whose content nobody needs any more, kept to be written over.
+//! Deleted page files that are kept for reuse.
 //!
-//! Giving the blocks of a page back to the file system, and with them to a device that wants to be told, costs the
-//! journal's syncs more than writing the page did. An address that pages steadily frees a page for every one it fills.
+//! Freeing the blocks of a page, and discarding them on the device, delays the journal's syncs more than writing the page
+//! did. An address that pages steadily frees one page for each that it fills.
 
 use std::collections::VecDeque;
 use std::fs::{self, File, OpenOptions};
@@ -21,10 +21,9 @@ pub(super) struct Idle {
 }
 
 impl Idle {
-    /// No more files than this.
     const FILES_MAX: usize = 64;
 
-    /// None yet, and never more than so many bytes.
+    /// An empty set that keeps at most `bytes_max` bytes.
     pub fn new(directory: &Path, bytes_max: u64) -> Self {
         Self {
             directory: directory.to_owned(),
@@ -35,7 +34,7 @@ impl Idle {
         }
     }
 
-    /// Takes in a file found in the directory if its name says that it is idle; it is deleted if there is no room.
+    /// Adopts a directory entry that has an idle file's name, or deletes it if the set is full.
     ///
     /// # Errors
     /// It cannot be looked at or deleted.
@@ -53,7 +52,7 @@ impl Idle {
         Ok(())
     }
 
-    /// Takes a file of this length, for which there must be [room](Self::has_room), off its name.
+    /// Renames a file to an idle one. The caller has checked [`Idle::has_room`].
     ///
     /// # Errors
     /// It cannot be renamed.
@@ -69,7 +68,7 @@ impl Idle {
     /// An idle file under a new name, replacing what has it now, and its length; `None` if there is none.
     ///
     /// # Errors
-    /// It cannot be renamed or opened. That somebody else has deleted it is none.
+    /// It cannot be renamed or opened. A file that has been deleted externally is skipped.
     pub fn take(&mut self, target: &Path) -> io::Result<Option<(File, u64)>> {
         while let Some((path, length)) = self.files.pop_front() {
             self.bytes -= length;

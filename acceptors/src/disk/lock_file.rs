@@ -16,7 +16,7 @@ use nix::libc;
 use rustix::fs::{AtFlags, CWD, FlockOperation, StatxFlags};
 use rustix::io::Errno;
 
-/// A lock on a data directory, held as long as this value lives and let go by the kernel with the process.
+/// A lock on a data directory, held until this value is dropped or the process ends.
 #[derive(Debug)]
 pub struct LockFile {
     file: File,
@@ -25,14 +25,14 @@ pub struct LockFile {
 }
 
 impl LockFile {
-    /// As [`LockFile::lock_journal`], but retries for as long as `patience` allows: the kernel takes a second or two to
-    /// end a large process that was killed. `waiting` is called once, with the first refusal.
+    /// As [`LockFile::lock_journal`], but retries for up to `timeout`: the kernel takes a second or two to end a large
+    /// process that was killed. `waiting` is called once, with the first refusal.
     ///
     /// # Errors
     /// As [`LockFile::lock`].
     pub fn lock_within(
         directory: &Path,
-        patience: Duration,
+        timeout: Duration,
         mut waiting: impl FnMut(&io::Error),
     ) -> io::Result<Self> {
         const PAUSE: Duration = Duration::from_millis(20);
@@ -41,7 +41,7 @@ impl LockFile {
         loop {
             match Self::lock_journal(directory) {
                 Err(error)
-                    if error.kind() == io::ErrorKind::WouldBlock && began.elapsed() < patience =>
+                    if error.kind() == io::ErrorKind::WouldBlock && began.elapsed() < timeout =>
                 {
                     if std::mem::take(&mut first) {
                         waiting(&error);
@@ -125,7 +125,7 @@ impl LockFile {
         }
     }
 
-    /// Whether a process holds a lock on the file at `path`. Nobody does if it is missing.
+    /// Whether a process holds a lock on the file at `path`; `false` if it is missing.
     ///
     /// # Errors
     /// It cannot be opened or asked.
@@ -134,7 +134,7 @@ impl LockFile {
             Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(false),
             file => file?,
         };
-        // Shared, so that two that look do not see each other; gone with the file.
+        // Shared, so that two such tests do not conflict. Closing the file releases it.
         match rustix::fs::flock(&file, FlockOperation::NonBlockingLockShared) {
             Ok(()) => Ok(false),
             Err(Errno::WOULDBLOCK) => Ok(true),
@@ -145,7 +145,7 @@ impl LockFile {
     /// Whether the file at `path` is the one that is locked.
     ///
     /// # Errors
-    /// The system cannot say.
+    /// The metadata of either file cannot be read.
     pub fn is_at(&self, path: &Path) -> io::Result<bool> {
         let (own, there) = (self.file.metadata()?, fs::metadata(path)?);
         Ok((own.dev(), own.ino()) == (there.dev(), there.ino()))
@@ -168,7 +168,7 @@ impl LockFile {
         }
     }
 
-    /// Replaces the content of the file, for good.
+    /// Replaces the content of the file, and syncs it.
     ///
     /// # Errors
     /// It cannot be written.

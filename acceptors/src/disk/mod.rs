@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The real disk under the storage: carries out the engine's requests on files.
+//! The real disk: executes the engine's storage requests on files.
 //!
-//! [`Disk`] is the synchronous core of the journal; [`group_commit`] says which thread carries requests out on it, and
-//! when. Pages and large messages go to [`bulk`], beside it. The same table of expectations ([`contract`]) is run against
-//! this disk and the simulated one.
+//! [`Disk`] is the synchronous core of the journal; [`group_commit`] decides which thread runs it, and when. Pages and
+//! large messages go to [`bulk`]. The same table of tests ([`contract`]) is run against this disk and the simulated one.
 //!
 //! Names in the journal directory: `hind-data-<segment>.hjn`, `hind-pool-<n>.tmp`, `node.state`, `journal.manifest`,
 //! `space.reserve`; beside it, what was set aside: `oldreplica.<n>`.
@@ -48,7 +47,7 @@ use file_pool::FilePool;
 use read_ahead::ReadAhead;
 use space::Claim;
 
-/// The journal directory, and whoever carries out requests on it.
+/// Executes storage requests on the journal directory.
 ///
 /// *Invariants*: requests are carried out in order; after the first failure nothing is carried out any more; a segment's
 /// new name is on disk before its first byte is.
@@ -76,7 +75,7 @@ struct Open {
     unsynced: bool,
 }
 
-/// What went wrong, with the operation and the file.
+/// An I/O error with its operation and file.
 #[derive(Debug)]
 struct Fault {
     operation: &'static str,
@@ -360,7 +359,7 @@ impl Disk {
         Ok(segments)
     }
 
-    /// Reads a segment. In recovery it goes on to read those behind it: whoever asks for one will ask for them, too.
+    /// Reads a segment. In recovery it also starts to read the later ones, which are requested next.
     fn read_segment(&mut self, segment: Segment) -> Result<Completion, Fault> {
         let path = self.segment_path(segment);
         if self.ahead.is_none() && self.open.is_empty() {
@@ -370,7 +369,7 @@ impl Disk {
                 .map(|it| (it, self.segment_path(it)))
                 .collect();
             if list.len() > 1 && self.options.read_ahead {
-                // Where no threads are to be had, they are read here, one at a time.
+                // If no thread can be started, segments are read here, one at a time.
                 self.ahead = ReadAhead::start(&list).ok();
             }
         }

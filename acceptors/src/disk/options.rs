@@ -4,7 +4,7 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-/// Where durable state lives.
+/// The data directories.
 #[derive(Clone, Debug, Default)]
 pub struct Directories {
     /// `journal-directory`: all records.
@@ -34,9 +34,9 @@ pub struct JournalOptions {
     pub min_files: usize,
     /// `journal-datasync`: `fdatasync`, else `fsync`.
     pub datasync: bool,
-    /// Whether segments are read ahead in recovery, by threads that each have some in memory.
+    /// Whether recovery reads segments ahead on other threads, which needs memory for several.
     pub read_ahead: bool,
-    /// `journal-buffer-timeout`: the longest a batch may wait for company.
+    /// `journal-buffer-timeout`: the longest that a batch waits for others to share its sync.
     pub buffer_timeout: Duration,
 }
 

@@ -1,52 +1,51 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the last syncs say about the next one: whether company is worth waiting for, and whether a worker may carry it
-//! out on its own.
+//! Predicts from the last syncs whether the next one should wait for more batches, and whether a worker may run it.
 
 use std::time::Duration;
 
-/// Decides how the next sync is done.
+/// The statistics of recent syncs that steer group commit.
 #[derive(Debug)]
 pub struct Pace {
     /// `journal-buffer-timeout`.
     longest: Duration,
     /// Syncs that take less are fast.
     fast: Duration,
-    /// How many demands for a sync the last one and its aftermath saw.
-    crowd: usize,
+    /// The sync requests that the last sync covered, plus those that arrived during it.
+    group_size: usize,
     /// How long the last sync took.
     sync: Duration,
-    /// How many syncs in a row were demanded by one only, and fast.
-    calm: u32,
+    /// The number of consecutive fast syncs that had a single request.
+    lone_syncs: u32,
 }
 
 impl Pace {
-    /// What a worker may be kept from its sockets. Of longer syncs, waking two threads is a small part.
+    /// How long a worker may be away from its sockets. For longer syncs, waking two threads adds little.
     pub const FAST: Duration = Duration::from_millis(1);
-    /// One quiet moment in a crowd, or one fast sync of a slow disk, is no rule yet.
+    /// The consecutive fast syncs with a single request after which the load counts as light.
     pub const CALM_AFTER: u32 = 16;
 
-    /// Never waits longer than `longest`; never calm if `fast` is zero.
+    /// Never advises a wait longer than `longest`. If `fast` is zero, the load never counts as light.
     pub fn new(longest: Duration, fast: Duration) -> Self {
         Self {
             longest,
             fast,
-            crowd: 0,
+            group_size: 0,
             sync: Duration::ZERO,
-            calm: 0,
+            lone_syncs: 0,
         }
     }
 
-    /// How many demands for a sync to wait for, and how long; `None` to start at once.
+    /// How many sync requests to wait for, and how long at most; `None` to start at once.
     pub fn advice(&self) -> Option<(usize, Duration)> {
         /// Below this a sleep costs more than it gathers.
         const WORTHWHILE: Duration = Duration::from_micros(20);
-        let patience = (self.sync / 2).min(self.longest);
-        (self.crowd > 1 && patience >= WORTHWHILE).then_some((self.crowd, patience))
+        let timeout = (self.sync / 2).min(self.longest);
+        (self.group_size > 1 && timeout >= WORTHWHILE).then_some((self.group_size, timeout))
     }
 
-    /// Whether the next sync is likely to be demanded by one only, and to be fast.
+    /// Whether the load is light: the next sync is likely to have a single request, and to be fast.
     pub fn is_calm(&self) -> bool {
-        self.calm >= Self::CALM_AFTER
+        self.lone_syncs >= Self::CALM_AFTER
     }
 
     /// Whether the last sync was fast.
@@ -54,21 +53,21 @@ impl Pace {
         self.sync < self.fast
     }
 
-    /// Much was written at once: more will come before that is answered.
+    /// Ends light load after a large write, whose sender does not wait for each reply.
     pub fn disturb(&mut self) {
-        self.calm = 0;
+        self.lone_syncs = 0;
     }
 
-    /// A round that met `taken` demands took `sync`, and `waiting` more had come when it was over. A round without a
-    /// sync teaches nothing.
+    /// Records a round that covered `taken` sync requests in the time `sync`, while `waiting` more arrived. A round without
+    /// a sync is ignored.
     pub fn learn(&mut self, taken: usize, waiting: usize, sync: Duration) {
         if taken == 0 {
             return;
         }
-        self.crowd = taken + waiting;
+        self.group_size = taken + waiting;
         self.sync = sync;
-        self.calm = if self.crowd == 1 && sync < self.fast {
-            self.calm.saturating_add(1)
+        self.lone_syncs = if self.group_size == 1 && sync < self.fast {
+            self.lone_syncs.saturating_add(1)
         } else {
             0
         };

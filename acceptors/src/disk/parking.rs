@@ -2,8 +2,8 @@
 //! Parks idle workers under write load, so that they do not compete with the one that runs the turn.
 //!
 //! Two workers that share a load cost more than one that has all of it: each wakes the other for half of a batch, and frees
-//! what the other has allocated. So while much is written and one worker can bear it, the others wait here. In a calm they
-//! do not: there a worker may be away with the disk, and another one has to see to its sockets.
+//! what the other has allocated. So while the write load is high and one worker can bear it, the others wait here. Under
+//! light load they do not: a worker may then be busy with the disk, and another one has to serve its sockets.
 
 use std::fmt;
 use std::sync::Arc;
@@ -16,57 +16,56 @@ use tokio::runtime::Handle;
 #[doc(hidden)]
 pub use crate::compat::parking::*;
 
-/// How often whoever waits looks on.
+/// How often a held worker checks whether it is needed.
 const TICK: Duration = Duration::from_millis(50);
-/// So many rounds of the disk in one tick are much.
+/// The disk rounds per tick from which the write load counts as high.
 const BUSY: u64 = 8;
-/// For how long nobody is kept after one worker was not enough.
-const REST: Duration = Duration::from_secs(1);
+/// How long parking is suspended after one worker was not enough.
+const SUSPENSION: Duration = Duration::from_secs(1);
 
-/// All workers but one.
+/// Holds all workers but one while the write load is high.
 ///
-/// *Invariant*: no more of them are kept, or on their way here, than there are beside the first.
+/// *Invariant*: at least one worker is neither held nor requested.
 pub struct Parking {
-    /// How many there are.
+    /// The number of workers, less one.
     others: usize,
     /// How often a worker has run out of work.
     parks: AtomicU64,
-    /// Rounds of the disk, but not those of a calm.
+    /// Disk rounds, except those that a worker runs under light load.
     rounds: AtomicU64,
-    /// All of them are kept.
+    /// All the other workers are held.
     is_complete: AtomicBool,
     inner: Mutex<Inner>,
-    /// Whoever is kept may go.
+    /// Signalled when the held workers are released.
     dismissed: Condvar,
 }
 
 struct Inner {
-    /// When the count of rounds was looked at last, and what it was.
-    looked: (Instant, u64),
-    /// Those who are kept, and those on their way here.
-    called: usize,
-    kept: usize,
-    /// Nobody is kept before this.
-    rests_until: Option<Instant>,
+    /// The time and value of the last sample of `rounds`.
+    sampled: (Instant, u64),
+    /// Workers that are held or about to be.
+    requested: usize,
+    held: usize,
+    /// No worker is held before this time.
+    suspended_until: Option<Instant>,
 }
 
 impl fmt::Debug for Parking {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("Reserve")
-            .field("kept", &self.inner.lock().kept)
+        f.debug_struct("Parking")
+            .field("held", &self.inner.lock().held)
             .finish_non_exhaustive()
     }
 }
 
 impl Inner {
-    /// Whether nobody is kept at this time.
-    fn rests(&self, now: Instant) -> bool {
-        self.rests_until.is_some_and(|until| now < until)
+    fn is_suspended(&self, now: Instant) -> bool {
+        self.suspended_until.is_some_and(|until| now < until)
     }
 }
 
 impl Parking {
-    /// Of so many workers.
+    /// For a runtime with this many workers.
     pub fn new(workers: usize) -> Self {
         Self {
             others: workers.saturating_sub(1),
@@ -74,10 +73,10 @@ impl Parking {
             rounds: AtomicU64::new(0),
             is_complete: AtomicBool::new(false),
             inner: Mutex::new(Inner {
-                looked: (Instant::now(), 0),
-                called: 0,
-                kept: 0,
-                rests_until: None,
+                sampled: (Instant::now(), 0),
+                requested: 0,
+                held: 0,
+                suspended_until: None,
             }),
             dismissed: Condvar::new(),
         }
@@ -88,74 +87,74 @@ impl Parking {
         self.parks.fetch_add(1, Ordering::Relaxed);
     }
 
-    /// Whether one worker has everything.
+    /// Whether all workers but one are held.
     pub fn is_complete(&self) -> bool {
         self.is_complete.load(Ordering::Relaxed)
     }
 
-    /// The one worker has done a round of the disk.
+    /// Counts a disk round that the only active worker has run.
     pub fn count_round(&self) -> u64 {
         self.rounds.fetch_add(1, Ordering::Relaxed) + 1
     }
 
-    /// The disk thread has done a round. If that was one of many, workers are called here from `runtime`.
+    /// Counts a round of the disk thread. If the write load is high, parks the other workers of `runtime`.
     pub fn round(self: &Arc<Self>, runtime: &Handle) {
         let rounds = self.count_round();
         if self.others == 0 || self.is_complete() {
             return;
         }
         let mut inner = self.inner.lock();
-        let (since, before) = inner.looked;
+        let (since, before) = inner.sampled;
         let now = Instant::now();
         if now.duration_since(since) > TICK {
-            inner.looked = (now, rounds);
+            inner.sampled = (now, rounds);
             return;
         }
-        if rounds - before < BUSY || inner.called > 0 || inner.rests(now) {
+        if rounds - before < BUSY || inner.requested > 0 || inner.is_suspended(now) {
             return;
         }
-        inner.called = self.others;
+        inner.requested = self.others;
         drop(inner);
         for _ in 0..self.others {
-            let reserve = Arc::clone(self);
+            let parking = Arc::clone(self);
             runtime.spawn(async move {
-                // The task that a worker has woken last is its own, and nobody else takes it. It runs before this goes on.
+                // No other worker can steal the task that this one woke last. Yielding lets it run first.
                 tokio::task::yield_now().await;
-                // That holds the worker: the runtime knows no other way to have fewer.
-                reserve.keep();
+                // This blocks the worker: Tokio has no other way to run with fewer.
+                parking.hold();
             });
         }
     }
 
-    /// The one worker is kept by the disk: whoever is here, or on his way, is needed now.
+    /// Releases the held workers, because the only active one is blocked by the disk.
     pub fn dismiss(&self) {
         let mut inner = self.inner.lock();
-        if inner.called > 0 {
-            inner.rests_until = Some(Instant::now() + REST);
+        if inner.requested > 0 {
+            inner.suspended_until = Some(Instant::now() + SUSPENSION);
             self.dismissed.notify_all();
         }
     }
 
-    /// Keeps the worker that calls this, until it is needed or little is written again. It looks on of itself, so that a runtime
-    /// that ends need not know of it, and waits for a tick at most.
-    fn keep(&self) {
-        self.count(|inner| inner.kept += 1);
-        let look = || {
+    /// Holds the calling worker until it is needed or the write load drops. It checks that every tick, so a runtime that
+    /// shuts down need not release it.
+    fn hold(&self) {
+        self.count(|inner| inner.held += 1);
+        let sample = || {
             let parks = self.parks.load(Ordering::Relaxed);
             (parks, self.rounds.load(Ordering::Relaxed))
         };
-        let (mut parks, mut rounds) = look();
+        let (mut parks, mut rounds) = sample();
         loop {
             let is_dismissed = self.wait();
-            let now = look();
-            // Whoever is left has not had a moment's rest.
+            let now = sample();
+            // The active worker has not been idle once in this tick.
             let is_needed = now.0 == parks;
             if is_dismissed || is_needed || now.1 - rounds < BUSY {
                 return self.count(|inner| {
-                    inner.kept -= 1;
-                    inner.called -= 1;
+                    inner.held -= 1;
+                    inner.requested -= 1;
                     if is_needed {
-                        inner.rests_until = Some(Instant::now() + REST);
+                        inner.suspended_until = Some(Instant::now() + SUSPENSION);
                     }
                 });
             }
@@ -163,19 +162,19 @@ impl Parking {
         }
     }
 
-    /// Waits for a tick, or until nobody is kept any longer; says whether it is so.
+    /// Waits for a tick or a release. Returns whether parking is suspended.
     fn wait(&self) -> bool {
         let mut inner = self.inner.lock();
-        if !inner.rests(Instant::now()) {
+        if !inner.is_suspended(Instant::now()) {
             self.dismissed.wait_for(&mut inner, TICK);
         }
-        inner.rests(Instant::now())
+        inner.is_suspended(Instant::now())
     }
 
     fn count(&self, change: impl FnOnce(&mut Inner)) {
         let mut inner = self.inner.lock();
         change(&mut inner);
-        let is_complete = inner.kept == self.others;
+        let is_complete = inner.held == self.others;
         self.is_complete.store(is_complete, Ordering::Relaxed);
     }
 }
@@ -189,49 +188,49 @@ mod tests {
     use super::*;
 
     fn two_workers() -> (Arc<Parking>, Runtime) {
-        let reserve = Arc::new(Parking::new(2));
-        let told = Arc::clone(&reserve);
+        let parking = Arc::new(Parking::new(2));
+        let shared = Arc::clone(&parking);
         let runtime = Builder::new_multi_thread()
             .worker_threads(2)
             .enable_time()
             .global_queue_interval(1)
-            .on_thread_park(move || told.parked())
+            .on_thread_park(move || shared.parked())
             .build();
-        (reserve, runtime.expect("a runtime"))
+        (parking, runtime.expect("a runtime"))
     }
 
-    /// The disk thread goes on as it does when much is written, and each of its rounds gives a worker a moment's work.
-    fn write_until(is_complete: bool, reserve: &Arc<Parking>, runtime: &Runtime) {
-        while reserve.is_complete() != is_complete {
-            reserve.round(runtime.handle());
+    /// Simulates the disk thread under write load; each round gives a worker a little work.
+    fn write_until(is_complete: bool, parking: &Arc<Parking>, runtime: &Runtime) {
+        while parking.is_complete() != is_complete {
+            parking.round(runtime.handle());
             runtime.spawn(std::future::ready(()));
             thread::sleep(Duration::from_millis(1));
         }
     }
 
     #[test]
-    fn one_worker_has_everything_while_much_is_written_and_no_longer() {
-        let (reserve, runtime) = two_workers();
-        write_until(true, &reserve, &runtime);
-        while reserve.is_complete() {
+    fn the_other_workers_are_held_only_under_write_load() {
+        let (parking, runtime) = two_workers();
+        write_until(true, &parking, &runtime);
+        while parking.is_complete() {
             thread::yield_now();
         }
     }
 
     #[test]
-    fn whoever_is_kept_while_the_one_worker_is_kept_by_the_disk_is_dismissed() {
-        let (reserve, runtime) = two_workers();
-        write_until(true, &reserve, &runtime);
-        reserve.dismiss();
-        // The disk goes on as fast, and the worker rests now and then: nothing else ends it.
-        write_until(false, &reserve, &runtime);
+    fn held_workers_are_released_when_the_disk_blocks_the_active_one() {
+        let (parking, runtime) = two_workers();
+        write_until(true, &parking, &runtime);
+        parking.dismiss();
+        // The load stays high and the worker is idle now and then, so only the release can end the parking.
+        write_until(false, &parking, &runtime);
     }
 
-    /// The runtime gives nobody else what a worker has woken last.
+    /// Tokio does not let other workers steal the task that a worker has woken last.
     #[test]
-    fn no_task_waits_behind_a_worker_that_is_kept() {
+    fn no_task_waits_behind_a_held_worker() {
         for _ in 0..40 {
-            let (reserve, runtime) = two_workers();
+            let (parking, runtime) = two_workers();
             let steps: Vec<Arc<AtomicU64>> = (0..4).map(|_| Arc::default()).collect();
             for step in &steps {
                 let step = Arc::clone(step);
@@ -242,7 +241,7 @@ mod tests {
                     }
                 });
             }
-            write_until(true, &reserve, &runtime);
+            write_until(true, &parking, &runtime);
             let count = |step: &Arc<AtomicU64>| step.load(Ordering::Relaxed);
             let before: Vec<u64> = steps.iter().map(count).collect();
             let began = Instant::now();
@@ -252,7 +251,7 @@ mod tests {
                 .zip(&before)
                 .any(|(now, before)| now <= *before + 1)
             {
-                reserve.round(runtime.handle());
+                parking.round(runtime.handle());
                 thread::sleep(Duration::from_millis(1));
                 assert!(began.elapsed() < Duration::from_secs(2), "a task waits");
             }
@@ -260,16 +259,16 @@ mod tests {
     }
 
     #[test]
-    fn a_worker_that_has_no_rest_is_helped() {
-        let (reserve, runtime) = two_workers();
-        write_until(true, &reserve, &runtime);
-        let kept = Arc::clone(&reserve);
+    fn held_workers_are_released_when_the_active_one_is_never_idle() {
+        let (parking, runtime) = two_workers();
+        write_until(true, &parking, &runtime);
+        let held = Arc::clone(&parking);
         let busy = runtime.spawn(async move {
-            while kept.is_complete() {
+            while held.is_complete() {
                 std::hint::spin_loop();
             }
         });
-        write_until(false, &reserve, &runtime);
+        write_until(false, &parking, &runtime);
         runtime.block_on(busy).expect("ends");
     }
 }

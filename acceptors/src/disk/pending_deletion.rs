@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Large files that have been deleted and are still to be given back to the file system, a portion at a time.
+//! Large deleted files, whose space is freed a portion at a time.
 //!
-//! To free gigabytes at once keeps the bulk thread for seconds, and whoever waits for a page with it.
+//! Freeing gigabytes at once would block the bulk thread, and with it all paging, for seconds.
 
 use std::collections::VecDeque;
 use std::fs::{self, OpenOptions};
@@ -21,10 +21,9 @@ pub(super) struct PendingDeletions {
 impl PendingDeletions {
     /// A file no longer than this is deleted at once.
     pub const SMALL: u64 = 1 << 20;
-    /// Bytes that are given back at once.
+    /// The bytes that are freed in one step.
     const PORTION: u64 = 32 << 20;
 
-    /// None yet.
     pub fn new(directory: &Path) -> Self {
         Self {
             directory: directory.to_owned(),
@@ -34,7 +33,7 @@ impl PendingDeletions {
         }
     }
 
-    /// Takes in a file found in the directory if its name says that it is doomed.
+    /// Adopts a directory entry that has the name of a pending deletion.
     ///
     /// # Errors
     /// It cannot be looked at.
@@ -46,7 +45,7 @@ impl PendingDeletions {
         Ok(())
     }
 
-    /// Takes a file of this length off its name; a small one is deleted.
+    /// Renames a file for later deletion, or deletes it at once if it is small.
     ///
     /// # Errors
     /// It cannot be renamed or deleted.
@@ -54,11 +53,11 @@ impl PendingDeletions {
         if length <= Self::SMALL {
             return fs::remove_file(path);
         }
-        let doomed = format!("hind-doomed-{}.tmp", self.next);
-        let doomed = self.directory.join(doomed);
-        fs::rename(path, &doomed)?;
+        let pending = format!("hind-doomed-{}.tmp", self.next);
+        let pending = self.directory.join(pending);
+        fs::rename(path, &pending)?;
         self.next += 1;
-        self.add(doomed, length);
+        self.add(pending, length);
         Ok(())
     }
 
@@ -75,7 +74,7 @@ impl PendingDeletions {
     /// Gives a portion back: the end of the oldest file, or what is left of it.
     ///
     /// # Errors
-    /// It cannot be cut or deleted; it is not tried again. That somebody else has deleted it is none.
+    /// It cannot be truncated or deleted, and is not tried again. A file that has been deleted externally is skipped.
     pub fn free_some(&mut self) -> io::Result<()> {
         let Some((path, length)) = self.files.pop_front() else {
             return Ok(());
@@ -100,7 +99,7 @@ impl PendingDeletions {
         }
     }
 
-    /// The number in the name of a doomed file.
+    /// The number in the name of a pending deletion.
     pub fn number(name: &str) -> Option<u64> {
         let number = name.strip_prefix("hind-doomed-")?.strip_suffix(".tmp")?;
         number.parse().ok()

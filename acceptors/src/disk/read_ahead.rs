@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Reading segments ahead of recovery: threads read, verify and decode the next ones while the node applies the last.
-//! They end with their list, or when nobody wants the rest.
+//! Reads segments ahead of recovery: threads read, verify and decode the next ones while the node applies the last. They
+//! end with their list, or when the [`ReadAhead`] is dropped.
 
 use std::collections::VecDeque;
 use std::fs::File;
@@ -18,7 +18,7 @@ const READERS: usize = 2;
 
 type Read = (Segment, io::Result<Content>);
 
-/// A list of segments, being read by turns. Every reader is one segment ahead.
+/// Threads that read a list of segments in rotation. Each is one segment ahead.
 #[derive(Debug)]
 pub struct ReadAhead {
     readers: VecDeque<Reader>,
@@ -70,7 +70,7 @@ impl Drop for Reader {
     fn drop(&mut self) {
         self.contents = None;
         if let Some(thread) = self.thread.take() {
-            // It cannot panic but by a fault in the decoder, and whoever asked for the next segment has noticed.
+            // Only a fault in the decoder can panic, and the caller of `next` has noticed that.
             let _ = thread.join();
         }
     }
@@ -108,7 +108,7 @@ impl Buffers {
         Ok(bytes)
     }
 
-    /// The memory of a segment read before which nobody looks at any more, else fresh.
+    /// The buffer of an earlier segment if nothing refers to it any more, else a new one.
     fn vacant(&mut self) -> Vec<u8> {
         /// The one being applied, and one before it.
         const KEPT: usize = 2;
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn segments_come_in_their_order_whoever_reads_them_and_then_no_more() {
+    fn segments_come_in_order_until_the_list_ends() {
         let directory = tempfile::tempdir().expect("a directory");
         for count in [1, 2, 5] {
             let list = segments(directory.path(), count);
@@ -158,7 +158,7 @@ mod tests {
     }
 
     #[test]
-    fn who_asks_for_another_than_the_next_gets_none_and_the_readers_end() {
+    fn a_request_out_of_order_gets_nothing_and_the_readers_end() {
         let directory = tempfile::tempdir().expect("a directory");
         let list = segments(directory.path(), 9);
         let mut ahead = ReadAhead::start(&list).expect("threads");
@@ -181,7 +181,7 @@ mod tests {
     }
 
     #[test]
-    fn memory_is_used_again_when_nobody_looks_at_what_was_in_it() {
+    fn a_buffer_is_reused_only_when_nothing_refers_to_it() {
         let directory = tempfile::tempdir().expect("a directory");
         let path = directory.path().join("segment");
         fs::write(&path, vec![b'x'; 100_000]).expect("written");
@@ -195,7 +195,7 @@ mod tests {
         assert_eq!(third.len(), 100_000);
         let fourth = read(&mut buffers);
         let fifth = read(&mut buffers);
-        assert_ne!(fifth.as_ptr(), third.as_ptr(), "somebody looks at that");
+        assert_ne!(fifth.as_ptr(), third.as_ptr(), "that one is in use");
         assert_eq!((&fourth[..], &fifth[..]), (&third[..], &third[..]));
     }
 }

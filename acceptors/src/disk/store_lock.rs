@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The lock of a store that two brokers share.
 //!
-//! In the journal directory: `server.lock`, locked by the process that serves and with its [signature](Signature) in it;
-//! `primary.lock` and `backup.lock`, each locked by the process of that role as long as it runs, and with its address in it.
-//! So the one that serves sees that the other one has come, and a lock that nobody holds any more never says so.
+//! The active broker locks `server.lock` and writes its [`Signature`] into it. Each broker also locks `primary.lock` or
+//! `backup.lock` while it runs, and writes its address there. So the active broker sees when the other one has started, and
+//! a stale file cannot pretend that.
 
 use std::fs;
 use std::io;
@@ -21,14 +21,14 @@ use crate::logging::catalogue::disks;
 use crate::logging::quota::Quota;
 use crate::system::clock::Clock;
 
-/// How often whoever waits tries the lock.
-const TRY: Duration = Duration::from_millis(50);
-/// How often whoever holds it looks whether it is still there, and whether the other one has come.
-const LOOK: Duration = Duration::from_millis(250);
-/// For so long a lock is left alone that is not meant for this process.
-const LEAVE: Duration = Duration::from_millis(500);
+/// How often a passive broker tries the lock.
+const RETRY_PERIOD: Duration = Duration::from_millis(50);
+/// How often the holder verifies the lock, and checks for the other broker.
+const CHECK_PERIOD: Duration = Duration::from_millis(250);
+/// How long a broker does not try a lock that it has released.
+const RELEASE_PAUSE: Duration = Duration::from_millis(500);
 
-/// The lock, as one of the two processes sees it.
+/// One broker's handle on the lock of a shared store.
 #[derive(Debug)]
 pub struct StoreLock {
     directory: PathBuf,
@@ -42,19 +42,19 @@ pub struct StoreLock {
 
 #[derive(Debug, Default)]
 struct State {
-    /// Of this process's role.
+    /// The lock of this broker's role.
     role: Option<LockFile>,
-    /// Of the store.
+    /// The lock of the store.
     store: Option<LockFile>,
-    /// The node has said that it keeps it.
+    /// The node has decided to keep the store's lock.
     kept: bool,
-    /// What was written beside it.
+    /// The signature that this broker wrote into the lock file.
     written: Option<String>,
     /// Why it is lost, once it is.
     loss: Option<String>,
-    /// Not to be tried.
-    left: bool,
-    over: bool,
+    /// The lock has just been released, so the next attempt is delayed.
+    is_released: bool,
+    is_closed: bool,
 }
 
 impl State {
@@ -76,7 +76,7 @@ impl State {
 }
 
 impl StoreLock {
-    /// The lock on this journal directory, which must exist; not held, and not asked for before [`StoreLock::watch`].
+    /// The lock on this journal directory, which must exist. It is not tried before [`StoreLock::monitor`].
     pub fn new(directory: &Path, primary: bool, address: Option<Arc<str>>) -> Self {
         Self {
             directory: directory.to_owned(),
@@ -103,15 +103,15 @@ impl StoreLock {
             .name("hind-store".to_owned())
             .spawn(move || {
                 let mut last = None;
-                while let Some((event, pause)) = lock.look(clock.monotonic()) {
-                    // Who holds it is new every time; whoever is there beside it, only when it changes.
+                while let Some((event, pause)) = lock.poll(clock.monotonic()) {
+                    // Every event is passed on, except an unchanged state of the other broker.
                     let is_new = !matches!(event, Some(StoreEvent::Other(_))) || event != last;
                     if let Some(event) = event.filter(|_| is_new) {
                         last = Some(event.clone());
                         notify(event);
                     }
                     let mut state = lock.state.lock();
-                    if !state.over {
+                    if !state.is_closed {
                         lock.ended.wait_for(&mut state, pause);
                     }
                 }
@@ -119,29 +119,30 @@ impl StoreLock {
             .map(drop)
     }
 
-    /// One step of [`StoreLock::watch`]: the event for the node, and when to look again; `None`: never.
-    pub fn look(&self, now: Instant) -> Option<(Option<StoreEvent>, Duration)> {
+    /// One step of [`StoreLock::monitor`]: the event for the node, and the pause before the next step. `None` after
+    /// [`StoreLock::leave`].
+    pub fn poll(&self, now: Instant) -> Option<(Option<StoreEvent>, Duration)> {
         let mut state = self.state.lock();
-        if state.over {
+        if state.is_closed {
             return None;
         }
         if state.kept {
             // The journal verifies the lock after each sync, and must not wait for this thread's calls.
             drop(state);
-            return Some((Some(self.look_around()), LOOK));
+            return Some((Some(self.check_held()), CHECK_PERIOD));
         }
         if state.store.is_some() {
-            return Some((None, TRY));
+            return Some((None, RETRY_PERIOD));
         }
-        if std::mem::take(&mut state.left) {
-            return Some((None, LEAVE));
+        if std::mem::take(&mut state.is_released) {
+            return Some((None, RELEASE_PAUSE));
         }
-        Some((self.try_lock(&mut state, now), TRY))
+        Some((self.try_lock(&mut state, now), RETRY_PERIOD))
     }
 
     fn try_lock(&self, state: &mut State, now: Instant) -> Option<StoreEvent> {
         if state.role.is_none() {
-            // Two of one role take turns: the second one waits like any other.
+            // Of two brokers with the same role, the second waits as if the store were locked.
             let role = LockFile::lock_at(&self.role_path(self.primary))
                 .and_then(|role| role.write(self.own_line().as_bytes()).map(|()| role));
             state.role = role
@@ -192,7 +193,7 @@ impl StoreLock {
     }
 
     /// Checks that the lock is still held, and whether the other broker has come.
-    fn look_around(&self) -> StoreEvent {
+    fn check_held(&self) -> StoreEvent {
         // A failure shows in `verify`, with its cause.
         let _ = revalidate(&self.store_path);
         match self.verify() {
@@ -239,14 +240,14 @@ impl StoreLock {
         state.kept = state.store.is_some();
     }
 
-    /// It was not meant for this node.
-    pub fn let_go(&self) {
+    /// Releases a lock that the node has declined.
+    pub fn release(&self) {
         let mut state = self.state.lock();
         state.store = None;
-        state.left = true;
+        state.is_released = true;
     }
 
-    /// Writes beside the lock who holds it.
+    /// Writes the holder's signature into the lock file.
     ///
     /// # Errors
     /// The store cannot be written, or the lock is not held.
@@ -260,11 +261,11 @@ impl StoreLock {
         Ok(())
     }
 
-    /// Lets go of everything, for good: the disk has been given up.
+    /// Releases all locks and ends the monitor.
     pub fn leave(&self) {
         let mut state = self.state.lock();
         *state = State {
-            over: true,
+            is_closed: true,
             ..State::default()
         };
         self.ended.notify_all();
@@ -283,7 +284,7 @@ impl StoreLock {
         format!("{}\n", self.address.as_deref().unwrap_or(NOWHERE))
     }
 
-    /// Whether the other half is there, and where, as it has written itself.
+    /// Whether the other broker is running, and the address that it has written.
     fn other(&self) -> Other {
         let path = self.role_path(!self.primary);
         let text = read(&path).unwrap_or_default();
@@ -319,7 +320,7 @@ fn line(signature: &Signature) -> String {
     )
 }
 
-/// What a broker has written; one that died while it wrote, or before, has left the store open, if it has a log at all.
+/// Parses a signature. An incomplete one, left by a broker that died while writing it, counts as an open store.
 fn parse(text: &str) -> Signature {
     let words = text.strip_suffix('\n').map(|line| line.split(' '));
     let words: Vec<&str> = words.into_iter().flatten().collect();
@@ -352,7 +353,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_is_written_beside_the_lock_is_read_back() {
+    fn a_signature_is_parsed_as_it_was_written() {
         let signature = Signature {
             legacy: Legacy::Kept,
             node_id: "5a8f".into(),

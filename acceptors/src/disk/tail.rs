@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The end of the log that nobody else has: copied into a directory of its own, and cut.
+//! Setting journal records aside in a directory of their own, and truncating the journal.
 
 use std::fs::{self, File, OpenOptions};
 use std::io;
@@ -10,7 +10,7 @@ use hind_engine::storage::request::{Completion, Segment};
 
 use super::{Disk, During, Fault};
 
-/// Behind the name of a directory whose copy is not whole yet.
+/// The suffix of a directory whose copy is incomplete.
 const UNFINISHED: &str = ".new";
 
 /// Where copies are put: beside the journal's directory.
@@ -27,12 +27,12 @@ impl Disk {
     /// Deletes a copy. Should the process die over it, what is left counts as one that was never finished.
     pub(super) fn drop_aside(&self, name: &str) -> Result<Completion, Fault> {
         let directory = beside(&self.path).join(name);
-        let doomed = beside(&self.path).join(format!("{name}{UNFINISHED}"));
-        match fs::rename(&directory, &doomed) {
+        let unfinished = beside(&self.path).join(format!("{name}{UNFINISHED}"));
+        match fs::rename(&directory, &unfinished) {
             Err(error) if error.kind() == io::ErrorKind::NotFound => {}
             renamed => {
                 renamed.during("rename", &directory)?;
-                fs::remove_dir_all(&doomed).during("delete", &doomed)?;
+                fs::remove_dir_all(&unfinished).during("delete", &unfinished)?;
             }
         }
         Ok(Completion::Dropped)

@@ -40,7 +40,7 @@ impl Fullest {
     /// The fullest of the file systems under these folders; folders that do not exist do not count.
     ///
     /// # Errors
-    /// A file system does not say, or there is no folder.
+    /// A file system cannot be measured, or none of the folders exists.
     pub fn measure(self, directories: &Directories) -> io::Result<DiskUsage> {
         let folders = [
             &directories.journal,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The disk of a broker that keeps nothing (`persistence-enabled` is false).
+//! The disk of a broker without persistence (`persistence-enabled` is false).
 
 use std::sync::Arc;
 

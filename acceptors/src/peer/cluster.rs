@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Links to the other nodes of the cluster, in the words of Core: a broker of Artemis is as good a member as one of ours.
+//! Cluster connections to the other nodes. They use the Core protocol, so a member may be Artemis or Hind.
 //!
-//! Whoever serves a node keeps a link to each address that it is told, and to everybody it hears of. There it shows that it is a
-//! member, tells where it is, and hears of everybody whom that one knows. What others tell over links of theirs comes through
-//! the acceptors.
+//! An active broker keeps a link to each configured address and to each member that it learns of. On it, the broker
+//! authenticates as a member, announces itself and receives the topology. The announcements of other brokers arrive over
+//! their own links, through the acceptors.
 
 use std::collections::BTreeSet;
 use std::io;
@@ -32,35 +32,35 @@ use crate::runtime::turn::Turn;
 use crate::socket::Socket;
 use crate::system::entropy;
 
-/// No member says anything longer.
+/// The longest frame that is accepted from a member.
 const FRAME_MAX: usize = 1 << 20;
-/// Whoever announces himself beyond this number is not followed.
+/// The most addresses that links are kept to.
 const FOUND_MAX: usize = 1_000;
 
-/// How this broker finds the other nodes of its cluster: what a `<cluster-connection>` says.
+/// The options of a `<cluster-connection>`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct ClusterOptions {
-    /// By what members know each other.
+    /// The credentials that the members share.
     pub user: ClusterUser,
-    /// Where they are (`host:port`).
+    /// The addresses of the static connectors (`host:port`).
     pub dial: Vec<String>,
-    /// What else has to be known to reach a broker of this cluster than its host and port.
+    /// The connector parameters, beside host and port, that are needed to reach a member.
     pub reach: Vec<(String, String)>,
-    /// Those only, and nobody whom they know.
+    /// `allow-direct-connections-only`: connect only to `dial`, not to the members that those report.
     pub direct_only: bool,
-    /// Where this one announces itself.
+    /// The broadcast groups in which this broker announces itself.
     pub announce: Vec<BroadcastGroup>,
-    /// Where others do.
+    /// The discovery group in which other brokers announce themselves.
     pub discover: Option<DiscoveryGroup>,
-    /// How often a link shows signs of life.
+    /// How often a link sends a ping.
     pub check_period: Duration,
-    /// Without any for so long it is lost.
+    /// A link that receives nothing for this long is closed.
     pub connection_ttl: Duration,
     /// The pause before a link is tried again, and how long it may grow.
     pub retry: (Duration, Duration),
 }
 
-/// Finds the other nodes from now on, for as long as the runtime lives.
+/// Starts the cluster connection. It runs until the runtime ends.
 pub fn start(options: &ClusterOptions, dialer: Dialer, turn: &Arc<Turn>) {
     let cluster = Arc::new(Cluster {
         options: options.clone(),
@@ -69,7 +69,7 @@ pub fn start(options: &ClusterOptions, dialer: Dialer, turn: &Arc<Turn>) {
         found: Mutex::default(),
     });
     for address in &options.dial {
-        cluster.find(address.clone());
+        cluster.add_address(address.clone());
     }
     if !options.direct_only {
         tokio::spawn(Arc::clone(&cluster).follow());
@@ -81,7 +81,7 @@ pub fn start(options: &ClusterOptions, dialer: Dialer, turn: &Arc<Turn>) {
         tokio::spawn(discovery::announce(group.clone(), me.clone(), newcomer));
     }
     if let Some(group) = &options.discover {
-        let found = move |_: &str, address| cluster.find(address);
+        let found = move |_: &str, address| cluster.add_address(address);
         tokio::spawn(discovery::listen(group.clone(), me, found));
     }
 }
@@ -91,31 +91,31 @@ struct Cluster {
     options: ClusterOptions,
     dialer: Dialer,
     turn: Arc<Turn>,
-    /// Where links are kept to.
+    /// The addresses that links are kept to.
     found: Mutex<BTreeSet<String>>,
 }
 
 impl Cluster {
-    fn find(self: &Arc<Self>, address: String) {
+    fn add_address(self: &Arc<Self>, address: String) {
         let mut found = self.found.lock();
         if found.len() < FOUND_MAX && found.insert(address.clone()) {
-            tokio::spawn(Arc::clone(self).keep(address));
+            tokio::spawn(Arc::clone(self).maintain(address));
         }
     }
 
-    /// Finds whoever others have told of.
+    /// Connects to the members that appear in the topology.
     async fn follow(self: Arc<Self>) {
-        let mut topology = self.turn.topology_news();
+        let mut topology = self.turn.watch_topology();
         while topology.changed().await.is_ok() {
             let now = topology.borrow_and_update().clone();
             let members = now.iter().flat_map(|topology| topology.members.iter());
             members
                 .filter_map(|member| member.active.as_deref())
-                .for_each(|address| self.find(address.to_owned()));
+                .for_each(|address| self.add_address(address.to_owned()));
         }
     }
 
-    /// Whether this broker serves, and somebody is there who is not of its own node and has not left.
+    /// Whether this broker is active, and `address` belongs to another node that has not left.
     fn wants(&self, topology: Option<&Topology>, address: &str) -> bool {
         let Some(topology) = topology else {
             return false;
@@ -125,28 +125,28 @@ impl Cluster {
         let is_named = self.options.dial.iter().any(|named| named == address);
         let members = &topology.members;
         let is_there = || members.iter().any(|member| is(&member.active));
-        // Whoever stands by has nothing to say until it takes over.
+        // A passive broker needs no link until it takes over.
         let stands_by = members.iter().any(|member| is(&member.backup));
         let is_known = is_named || self.options.discover.is_some() || is_there();
         topology.is_here && !is_own && !stands_by && is_known
     }
 
-    /// Keeps a link to the broker there, whenever this one serves and that one is not of its own node.
-    async fn keep(self: Arc<Self>, address: String) {
-        let mut topology = self.turn.topology_news();
+    /// Keeps a link to `address` while [`Cluster::wants`] holds.
+    async fn maintain(self: Arc<Self>, address: String) {
+        let mut topology = self.turn.watch_topology();
         let (shortest, longest) = self.options.retry;
-        let (mut pause, mut told) = (shortest, false);
+        let (mut pause, mut is_logged) = (shortest, false);
         loop {
             let is_wanted = |it: &Option<Arc<Topology>>| self.wants(it.as_deref(), &address);
             if topology.wait_for(is_wanted).await.is_err() {
                 return;
             }
-            let end = self.converse(&address, topology.clone()).await;
+            let end = self.run_link(&address, topology.clone()).await;
             self.turn
                 .submit(Input::Reached(address.as_str().into(), false));
             match end {
-                Ok(End::Over) => (pause, told) = (shortest, false),
-                Ok(End::Refused) if !std::mem::replace(&mut told, true) => {
+                Ok(End::Over) => (pause, is_logged) = (shortest, false),
+                Ok(End::Refused) if !std::mem::replace(&mut is_logged, true) => {
                     peers::CREDENTIALS_REFUSED.log(format!(
                         "The broker at {address} refused the cluster connection: wrong cluster credentials. Set the same \
                          cluster-user and cluster-password on both brokers."
@@ -159,22 +159,22 @@ impl Cluster {
         }
     }
 
-    /// One link, until it ends.
-    async fn converse(
+    /// Runs one link until it ends.
+    async fn run_link(
         &self,
         address: &str,
         mut topology: watch::Receiver<Option<Arc<Topology>>>,
     ) -> io::Result<End> {
         let ttl = self.options.connection_ttl;
         let mut link = tokio::time::timeout(ttl, Link::open(&self.dialer, address)).await??;
-        link.introduce(&self.options.user, ttl).await?;
-        let mut life = tokio::time::interval(self.options.check_period);
-        life.set_missed_tick_behavior(MissedTickBehavior::Delay);
+        link.handshake(&self.options.user, ttl).await?;
+        let mut ping_timer = tokio::time::interval(self.options.check_period);
+        ping_timer.set_missed_tick_behavior(MissedTickBehavior::Delay);
         let mut is_member = false;
         let mut nodes: Vec<Member> = Vec::new();
         loop {
             tokio::select! {
-                packet = link.hear() => match packet? {
+                packet = link.receive() => match packet? {
                     Some(Packet::ClusterTopology(news)) => {
                         let node = node_from_topology(*news);
                         nodes.retain(|known| known.node_id != node.node_id);
@@ -190,14 +190,14 @@ impl Cluster {
                         Line::server_info(format!("Cluster connection to {address} is established")).log();
                     }
                     Some(Packet::Disconnect(_) | Packet::DisconnectV2(_) | Packet::DisconnectV3(_)) => {
-                        self.part(address, nodes);
+                        self.report_departure(address, nodes);
                         return Ok(End::Over);
                     }
                     Some(_) => {}
                     None => return Ok(End::Over),
                 },
-                _ = life.tick() => {
-                    if link.heard.elapsed() > ttl {
+                _ = ping_timer.tick() => {
+                    if link.last_received.elapsed() > ttl {
                         return Ok(End::Over);
                     }
                     link.ping(ttl).await?;
@@ -213,8 +213,8 @@ impl Cluster {
         }
     }
 
-    /// The broker there has said goodbye: its node has left, unless somebody takes over.
-    fn part(&self, address: &str, nodes: Vec<Member>) {
+    /// Handles a member's disconnect packet: its node has left, unless it has a backup.
+    fn report_departure(&self, address: &str, nodes: Vec<Member>) {
         let is_there = |node: &Member| node.active.as_deref() == Some(address);
         let left = nodes
             .into_iter()
@@ -231,19 +231,19 @@ impl Cluster {
 
 /// How a link has ended.
 enum End {
-    /// That broker does not take this one for a member.
+    /// The other broker refused the cluster credentials.
     Refused,
-    /// One of the two has gone, or there is nothing to say any more.
+    /// The connection ended or timed out, or is no longer needed.
     Over,
 }
 
-/// A connection to another broker, which takes this one for a client that is a member.
+/// A Core connection to another broker, on which this one is the client.
 #[derive(Debug)]
 struct Link {
     socket: Socket,
     input: BytesMut,
-    /// When the other one was heard last.
-    heard: Instant,
+    /// When the last bytes arrived.
+    last_received: Instant,
 }
 
 impl Link {
@@ -253,31 +253,31 @@ impl Link {
         Ok(Self {
             socket,
             input: BytesMut::new(),
-            heard: Instant::now(),
+            last_received: Instant::now(),
         })
     }
 
-    /// Asks for everybody, and shows that this is a member.
-    async fn introduce(&mut self, user: &ClusterUser, ttl: Duration) -> io::Result<()> {
+    /// Subscribes to the topology, and sends the cluster credentials.
+    async fn handshake(&mut self, user: &ClusterUser, ttl: Duration) -> io::Result<()> {
         self.ping(ttl).await?;
         let subscribe = SubscribeTopology {
             cluster_connection: true,
             client_version: Form(Some(Version::NEWEST.number())),
         };
         let subscribe = Packet::SubscribeTopology(subscribe);
-        self.say(&subscribe, channel::CONTROL).await?;
+        self.send(&subscribe, channel::CONTROL).await?;
         let connect = ClusterConnect {
             user: user.name.clone(),
             password: user.password.clone(),
         };
-        self.say(&Packet::ClusterConnect(connect), channel::CLUSTER)
+        self.send(&Packet::ClusterConnect(connect), channel::CLUSTER)
             .await
     }
 
     async fn ping(&mut self, ttl: Duration) -> io::Result<()> {
         let connection_ttl = i64::try_from(ttl.as_millis()).unwrap_or(i64::MAX);
         let ping = Packet::Ping(Ping { connection_ttl });
-        self.say(&ping, channel::CONTROL).await
+        self.send(&ping, channel::CONTROL).await
     }
 
     async fn announce(
@@ -286,20 +286,20 @@ impl Link {
         reach: Reach<'_>,
     ) -> io::Result<()> {
         match topology.as_deref().and_then(|it| announcement(it, reach)) {
-            Some(announcement) => self.say(&announcement, channel::CLUSTER).await,
+            Some(announcement) => self.send(&announcement, channel::CLUSTER).await,
             None => Ok(()),
         }
     }
 
-    async fn say(&mut self, packet: &Packet, channel: i64) -> io::Result<()> {
+    async fn send(&mut self, packet: &Packet, channel: i64) -> io::Result<()> {
         let mut out = BytesMut::new();
         packet.encode(channel, Version::NEWEST, &mut out);
         self.socket.write_all(&out).await?;
         self.socket.flush().await
     }
 
-    /// The next packet that can be read; `None`: the other one has closed. May be dropped at any time.
-    async fn hear(&mut self) -> io::Result<Option<Packet>> {
+    /// The next packet that can be decoded; `None` at the end of the stream. Cancel-safe.
+    async fn receive(&mut self) -> io::Result<Option<Packet>> {
         loop {
             let frame = Frame::take(&mut self.input, FRAME_MAX).map_err(io::Error::other)?;
             match frame {
@@ -309,7 +309,7 @@ impl Link {
                     }
                 }
                 None if self.socket.read_buf(&mut self.input).await? == 0 => return Ok(None),
-                None => self.heard = Instant::now(),
+                None => self.last_received = Instant::now(),
             }
         }
     }

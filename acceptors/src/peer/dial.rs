@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Connects to a peer, again and again.
+//! Connects to a peer, and reconnects with a back-off.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -9,41 +9,40 @@ use hind_ha::peer::codec::{ANSWER, is_welcome, other_version};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::time::Instant;
 
-use super::{PATIENCE, Peers};
+use super::{Peers, TIMEOUT};
 use crate::logging::catalogue::peers;
 use crate::socket::Socket;
 
-/// The pause before the next attempt, and how long it grows while links end as soon as they have begun: that broker is not
-/// the one that is looked for.
+/// The first and the longest pause between attempts. It grows while links end at once, as they do with the wrong broker.
 const PAUSE: Duration = Duration::from_millis(100);
 const PAUSE_MAX: Duration = Duration::from_secs(5);
-/// How long it grows with one that hangs up without a word: it is no half of a pair, or is just coming up.
-const UNHEARD: Duration = Duration::from_secs(1);
-/// A link that lasted longer was of use.
-const OF_USE: Duration = Duration::from_secs(1);
+/// The longest pause after a broker closed without answering: it belongs to no pair, or is still starting.
+const UNANSWERED_PAUSE_MAX: Duration = Duration::from_secs(1);
+/// A link that lasts longer resets the pause.
+const STABLE_AFTER: Duration = Duration::from_secs(1);
 
 /// Keeps a link to the broker at this address for as long as this one runs.
-pub(super) async fn keep(peers: Arc<Peers>, address: String) {
-    let mut told = false;
+pub(super) async fn maintain(peers: Arc<Peers>, address: String) {
+    let mut is_logged = false;
     let mut pause = PAUSE;
     loop {
         // The lookup is not part of the time limit. The resolver logs a failure, and the connection then fails too.
         let _ = peers.dialer.resolver().resolve(&address).await;
-        match tokio::time::timeout(PATIENCE, connect(&peers, &address)).await {
+        match tokio::time::timeout(TIMEOUT, connect(&peers, &address)).await {
             Ok(Some((socket, Some(true)))) => {
-                told = false;
+                is_logged = false;
                 let began = Instant::now();
                 Arc::clone(&peers).serve(socket, BytesMut::new()).await;
-                pause = if began.elapsed() > OF_USE {
+                pause = if began.elapsed() > STABLE_AFTER {
                     PAUSE
                 } else {
                     PAUSE_MAX.min(pause * 2)
                 };
             }
-            Ok(Some((_, None))) => pause = UNHEARD.min(pause * 2),
+            Ok(Some((_, None))) => pause = UNANSWERED_PAUSE_MAX.min(pause * 2),
             Ok(Some((_, Some(false)))) => {
                 pause = PAUSE_MAX;
-                if !std::mem::replace(&mut told, true) {
+                if !std::mem::replace(&mut is_logged, true) {
                     peers::CREDENTIALS_REFUSED.log(format!(
                         "The broker at {address} refused the replication connection: wrong cluster credentials. Set the \
                          same cluster-user and cluster-password on both brokers."
@@ -56,7 +55,8 @@ pub(super) async fn keep(peers: Arc<Peers>, address: String) {
     }
 }
 
-/// A connection, and whether this broker is welcome there; `None`: the other one has hung up without a word.
+/// Connects and sends the greeting. Returns the socket and whether the credentials were accepted, which is `None` if no
+/// usable answer came.
 async fn connect(peers: &Peers, address: &str) -> Option<(Socket, Option<bool>)> {
     let greeting = &peers.options.as_ref()?.greeting;
     let mut socket = peers.dialer.connect(address).await.ok()?;

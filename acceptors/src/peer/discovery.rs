@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Brokers that announce themselves by multicast, as `<broadcast-group>` and `<discovery-group>` say.
+//! Discovery by UDP multicast: `<broadcast-group>` and `<discovery-group>`.
 
 use std::io;
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
@@ -17,13 +17,12 @@ use tokio::sync::Notify;
 
 use crate::logging::catalogue::peers;
 
-/// The pause after the network has refused something.
+/// The pause before a retry after a socket error.
 const PAUSE: Duration = Duration::from_secs(5);
 /// No datagram is longer.
 const DATAGRAM_MAX: usize = 65_536;
 
-/// Announces this broker for as long as it runs, and at once when somebody comes who has not heard of it. `me` is nobody
-/// else's.
+/// Announces this broker periodically, and at once when `newcomer` is notified. `me` is unique to this run.
 pub async fn announce(group: BroadcastGroup, me: String, newcomer: Arc<Notify>) {
     let connectors = group.connectors.iter().map(|connector| {
         TransportConfiguration::tcp(&connector.name, &connector.host, connector.port)
@@ -34,10 +33,10 @@ pub async fn announce(group: BroadcastGroup, me: String, newcomer: Arc<Notify>) 
         connectors: connectors.collect(),
     };
     let datagram = announcement.encode();
-    let mut told = false;
+    let mut is_logged = false;
     loop {
-        if let Err(error) = say(&group, &datagram, &newcomer).await
-            && !std::mem::replace(&mut told, true)
+        if let Err(error) = broadcast(&group, &datagram, &newcomer).await
+            && !std::mem::replace(&mut is_logged, true)
         {
             peers::BROADCAST_FAILED.log(format!(
                 "unable to start broadcast group {} ({}:{}): {error}. Other brokers cannot discover this one until a \
@@ -49,25 +48,25 @@ pub async fn announce(group: BroadcastGroup, me: String, newcomer: Arc<Notify>) 
     }
 }
 
-async fn say(group: &BroadcastGroup, datagram: &Bytes, newcomer: &Notify) -> io::Result<()> {
-    /// Whoever floods the group with names is not answered each time.
-    const BREATH: Duration = Duration::from_millis(50);
-    let socket = speaker(&group.udp)?;
+async fn broadcast(group: &BroadcastGroup, datagram: &Bytes, newcomer: &Notify) -> io::Result<()> {
+    /// Limits the rate at which a flood of new names is answered.
+    const INTERVAL_MIN: Duration = Duration::from_millis(50);
+    let socket = sender(&group.udp)?;
     let to = SocketAddr::new(group.udp.address, group.udp.port);
     loop {
         socket.send_to(datagram, to).await?;
-        tokio::time::sleep(BREATH.min(group.broadcast_period)).await;
+        tokio::time::sleep(INTERVAL_MIN.min(group.broadcast_period)).await;
         let _ = tokio::time::timeout(group.broadcast_period, newcomer.notified()).await;
     }
 }
 
-/// Hands on who announces itself, every time it does: its name, which is another one after each start, and where it is
-/// (`host:port`). `me` is not heard.
+/// Calls `found` for every announcement except those of `me`, with the sender's name, which changes at each start, and its
+/// address (`host:port`).
 pub async fn listen(group: DiscoveryGroup, me: String, found: impl Fn(&str, String) + Send) {
-    let mut told = false;
+    let mut is_logged = false;
     loop {
-        if let Err(error) = hear(&group.udp, &me, &found).await
-            && !std::mem::replace(&mut told, true)
+        if let Err(error) = receive(&group.udp, &me, &found).await
+            && !std::mem::replace(&mut is_logged, true)
         {
             peers::DISCOVERY_FAILED.log(format!(
                 "error receiving packet in discovery group {} ({}:{}): {error}. No brokers are discovered until a retry \
@@ -79,7 +78,7 @@ pub async fn listen(group: DiscoveryGroup, me: String, found: impl Fn(&str, Stri
     }
 }
 
-async fn hear(
+async fn receive(
     group: &UdpGroup,
     me: &str,
     found: &(impl Fn(&str, String) + Send),
@@ -89,7 +88,7 @@ async fn hear(
     loop {
         let (length, _) = socket.recv_from(&mut buffer).await?;
         let datagram = Bytes::copy_from_slice(&buffer[..length]);
-        // Whatever else is said in the group is for others.
+        // Other datagrams in the group are ignored.
         if let Ok(announcement) = Announcement::decode(&datagram)
             && announcement.node_id != me
         {
@@ -109,7 +108,7 @@ fn interface(group: &UdpGroup) -> io::Result<Option<IpAddr>> {
     text.parse().map(Some).map_err(invalid)
 }
 
-fn speaker(group: &UdpGroup) -> io::Result<UdpSocket> {
+fn sender(group: &UdpGroup) -> io::Result<UdpSocket> {
     let any = match group.address {
         IpAddr::V4(_) => IpAddr::V4(Ipv4Addr::UNSPECIFIED),
         IpAddr::V6(_) => IpAddr::V6(Ipv6Addr::UNSPECIFIED),
@@ -124,7 +123,7 @@ fn speaker(group: &UdpGroup) -> io::Result<UdpSocket> {
 }
 
 fn listener(group: &UdpGroup) -> io::Result<UdpSocket> {
-    // Bound to the group's own address it hears nothing else that comes to the port.
+    // Binding to the group's address filters out other datagrams to the port.
     let socket = socket(SocketAddr::new(group.address, group.port))?;
     match (group.address, interface(group)?) {
         (IpAddr::V4(address), Some(IpAddr::V4(interface))) => {

@@ -9,7 +9,7 @@ use hind_ha::peer::codec::{Malformed, decode};
 use hind_ha::peer::{LinkId, Message, PeerEvent};
 use tokio::io::{AsyncReadExt, AsyncWriteExt, ReadHalf, WriteHalf};
 
-use super::{PATIENCE, Peers};
+use super::{Peers, TIMEOUT};
 use crate::runtime::peer_queue::SendQueue;
 use crate::socket::Socket;
 use crate::socket::outbox::Outbox;
@@ -21,7 +21,7 @@ const READ: usize = 256 * 1024;
 /// it, and must not delay a new link.
 async fn linger(queue: &SendQueue) {
     queue.closed().await;
-    tokio::time::sleep(PATIENCE).await;
+    tokio::time::sleep(TIMEOUT).await;
 }
 
 /// Writes the queued messages until the link ends.
@@ -48,18 +48,18 @@ pub(super) async fn run(
     read: BytesMut,
     queue: &SendQueue,
 ) -> io::Result<()> {
-    // One that has no socket any more says so at the first read.
+    // A broken socket fails at the first read.
     let _ = socket.tcp().set_nodelay(true);
     let (reader, writer) = tokio::io::split(socket);
     tokio::select! {
-        ended = hear(peers, id, reader, read) => ended,
+        ended = receive(peers, id, reader, read) => ended,
         ended = write(queue, writer) => ended,
         () = linger(queue) => Ok(()),
     }
 }
 
-/// Hands on what arrives; ends with the stream.
-async fn hear(
+/// Passes received messages to the node until the stream ends.
+async fn receive(
     peers: &Peers,
     id: LinkId,
     mut socket: ReadHalf<Socket>,
@@ -83,7 +83,7 @@ async fn hear(
             }
         }
         if !events.is_empty() {
-            peers.tell_all(id, events);
+            peers.notify_all(id, events);
         }
         input.reserve(READ);
         if socket.read_buf(&mut input).await? == 0 {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Links to the other brokers of a cluster: one connection each, on the acceptors' own ports.
+//! Connections between brokers: the replication links of a pair, which use the acceptors' ports, and cluster connections.
 
 pub mod cluster;
 mod dial;
@@ -34,10 +34,10 @@ use crate::socket::Socket;
 use crate::system::entropy;
 use probe::Prober;
 
-/// How long a peer may take to say who it is, and an address to accept or refuse.
-const PATIENCE: Duration = Duration::from_millis(500);
+/// The time limit for a peer's greeting, for a connection attempt, and for the last output of a closed link.
+const TIMEOUT: Duration = Duration::from_millis(500);
 
-/// All links of a broker.
+/// The replication links of a broker, incoming and outgoing.
 #[derive(Debug, Default)]
 pub struct Peers {
     options: Option<PeerOptions>,
@@ -46,18 +46,18 @@ pub struct Peers {
     network_check: Option<NetworkCheck>,
     queue: Arc<PeerQueue>,
     next: AtomicU64,
-    /// Where somebody has announced himself.
+    /// The discovered addresses that a link is kept to.
     found: Mutex<BTreeSet<String>>,
-    /// Who has done so last, and knows of this broker by now.
-    acquainted: Mutex<VecDeque<String>>,
+    /// The brokers that announced themselves most recently. They know of this one by now.
+    recent_names: Mutex<VecDeque<String>>,
     newcomer: Arc<Notify>,
     turn: OnceLock<Weak<Turn>>,
-    /// How often it is logged that somebody was turned away.
+    /// The rate limit for warnings that a remote host can cause.
     quota: Quota,
 }
 
 impl Peers {
-    /// For a broker with these peers; `None`: it has none, and turns everybody away.
+    /// Without `options` the broker belongs to no replicated pair, and refuses every link.
     pub fn new(options: Option<PeerOptions>, dialer: Dialer) -> Self {
         Self {
             options,
@@ -77,23 +77,23 @@ impl Peers {
         &self.queue
     }
 
-    /// Whether there may be any.
-    pub fn may_come(&self) -> bool {
+    /// Whether the broker belongs to a replicated pair.
+    pub fn is_configured(&self) -> bool {
         self.options.is_some()
     }
 
-    /// Keeps a link to every peer that is named, from now on. `turn` hears of all links.
+    /// Starts to keep a link to every configured peer. The events of all links go to `turn`.
     pub fn start(self: &Arc<Self>, turn: &Arc<Turn>) {
         // Once in the life of a broker.
         let _ = self.turn.set(Arc::downgrade(turn));
         tokio::spawn(Arc::clone(self).run_checks(self.queue.checks()));
         for address in self.options.iter().flat_map(|options| &options.dial) {
-            tokio::spawn(dial::keep(Arc::clone(self), address.clone()));
+            tokio::spawn(dial::maintain(Arc::clone(self), address.clone()));
         }
         self.discover();
     }
 
-    /// Announces this broker, and keeps a link to whoever announces itself, if that is its part.
+    /// Starts the broadcasts, and the discovery of peers.
     fn discover(self: &Arc<Self>) {
         let Some(options) = &self.options else {
             return;
@@ -111,25 +111,25 @@ impl Peers {
         }
     }
 
-    /// A broker has announced itself.
+    /// Handles an announcement from the discovery group.
     fn found(self: &Arc<Self>, name: &str, address: String) {
-        /// Whoever floods the group with names is not followed.
+        /// Bounds the memory and connections that a flood of announcements can cause.
         const FOUND_MAX: usize = 64;
-        let mut acquainted = self.acquainted.lock();
-        if !acquainted.iter().any(|known| known == name) {
-            acquainted.truncate(FOUND_MAX - 1);
-            acquainted.push_front(name.to_owned());
+        let mut recent_names = self.recent_names.lock();
+        if !recent_names.iter().any(|known| known == name) {
+            recent_names.truncate(FOUND_MAX - 1);
+            recent_names.push_front(name.to_owned());
             // It has just come up, and would wait for the next announcement.
             self.newcomer.notify_one();
         }
-        drop(acquainted);
+        drop(recent_names);
         let dials = self.options.as_ref().map(|options| &options.dials);
         if !dials.is_some_and(|dials| dials.include(&address)) {
             return;
         }
         let mut found = self.found.lock();
         if found.len() < FOUND_MAX && found.insert(address.clone()) {
-            tokio::spawn(dial::keep(Arc::clone(self), address));
+            tokio::spawn(dial::maintain(Arc::clone(self), address));
         }
     }
 
@@ -155,12 +155,12 @@ impl Peers {
     /// Reports whether the peer of a closed link is proven dead.
     async fn probe(self: Arc<Self>, link: LinkId, address: Arc<str>) {
         let refused = self.prober.is_refused(link, &address).await;
-        self.tell(link, PeerEvent::Probed { refused });
+        self.notify(link, PeerEvent::Probed { refused });
     }
 
-    /// A peer has connected; `read` is what it has said so far. Runs until the link ends.
+    /// Serves an incoming link until it ends. `read` holds the bytes received so far.
     pub async fn admit(self: Arc<Self>, mut socket: Socket, mut read: BytesMut) {
-        let greeting = tokio::time::timeout(PATIENCE, greeting(&mut socket, &mut read)).await;
+        let greeting = tokio::time::timeout(TIMEOUT, greeting(&mut socket, &mut read)).await;
         let Ok(Some(greeting)) = greeting else {
             if let Some(version) = other_version(&read) {
                 self.warn_of_version(&socket.remote(), version);
@@ -172,7 +172,7 @@ impl Peers {
             return;
         };
         let Some(options) = &self.options else {
-            // This one is no half of a pair.
+            // This broker belongs to no replicated pair.
             return;
         };
         let welcome = options.greeting == greeting;
@@ -201,18 +201,18 @@ impl Peers {
         }
     }
 
-    /// A link is up: both sides know each other.
+    /// Runs an authenticated link until it ends.
     async fn serve(self: Arc<Self>, socket: Socket, read: BytesMut) {
         let id = LinkId(self.next.fetch_add(1, Ordering::Relaxed) + 1);
         let queue = self.queue.open(id);
         if let Ok(remote) = socket.tcp().peer_addr() {
             self.prober.opened(id, remote);
         }
-        self.tell(id, PeerEvent::Opened);
+        self.notify(id, PeerEvent::Opened);
         let remote = socket.remote();
         let error = link::run(&self, id, socket, read, &queue).await.err();
         self.prober.closed(id);
-        // If it is not there any more the node has ended it, and knows.
+        // The node needs no event for a link that it has closed itself.
         if self.queue.remove(id) {
             let loss = loss(error.as_ref());
             if let (Loss::Broken, Some(error)) = (loss, error)
@@ -223,15 +223,15 @@ impl Peers {
                      check the network between them."
                 ));
             }
-            self.tell(id, PeerEvent::Lost(loss));
+            self.notify(id, PeerEvent::Lost(loss));
         }
     }
 
-    fn tell(&self, link: LinkId, event: PeerEvent) {
-        self.tell_all(link, [event]);
+    fn notify(&self, link: LinkId, event: PeerEvent) {
+        self.notify_all(link, [event]);
     }
 
-    fn tell_all(&self, link: LinkId, events: impl IntoIterator<Item = PeerEvent>) {
+    fn notify_all(&self, link: LinkId, events: impl IntoIterator<Item = PeerEvent>) {
         if let Some(turn) = self.turn.get().and_then(Weak::upgrade) {
             let events = events.into_iter();
             turn.submit_all(events.map(|event| Input::Peer(link, event)));
@@ -250,7 +250,7 @@ async fn greeting(socket: &mut Socket, read: &mut BytesMut) -> Option<Greeting> 
     }
 }
 
-/// What the end of a connection says about the other side.
+/// Classifies the end of a link.
 fn loss(error: Option<&io::Error>) -> Loss {
     use io::ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset};
     match error.map(io::Error::kind) {

@@ -21,6 +21,6 @@ impl Peers {
             Some(check) => is_healthy(check).await,
             None => true,
         };
-        self.tell(link, PeerEvent::NetworkChecked { passed });
+        self.notify(link, PeerEvent::NetworkChecked { passed });
     }
 }

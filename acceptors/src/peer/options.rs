@@ -4,34 +4,34 @@
 use hind_ha::cluster::{BroadcastGroup, DiscoveryGroup};
 use hind_ha::peer::codec::Greeting;
 
-/// The other brokers of the cluster.
+/// How a broker of a replicated pair finds and authenticates its peer.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PeerOptions {
-    /// What this one says to them, and expects to hear: `cluster-user` and `cluster-password`.
+    /// The credentials that this broker sends and expects: `cluster-user` and `cluster-password`.
     pub greeting: Greeting,
-    /// Those to which it keeps a link (`host:port`).
+    /// The addresses to keep a link to (`host:port`).
     pub dial: Vec<String>,
-    /// Where it announces itself.
+    /// The broadcast groups in which this broker announces itself.
     pub announce: Vec<BroadcastGroup>,
-    /// To whom of those that announce themselves there it keeps a link.
+    /// Which discovered brokers this one connects to.
     pub dials: Dials,
-    /// Where others announce themselves.
+    /// The discovery group in which other brokers announce themselves.
     pub discover: Option<DiscoveryGroup>,
 }
 
-/// To whom a broker keeps a link: of a pair one is enough.
+/// Which discovered brokers a broker connects to. A pair needs only one link, so one side connects.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Dials {
-    /// The others do.
+    /// None: the others connect to this broker.
     Nobody,
-    /// The others do not.
+    /// All of them.
     Everybody,
-    /// The one with the higher address does: this is its own.
+    /// Those whose address sorts below this one, which is the broker's own.
     Below(String),
 }
 
 impl Dials {
-    /// Whether to the one at this address.
+    /// Whether to connect to the broker at `address`.
     pub fn include(&self, address: &str) -> bool {
         match self {
             Self::Nobody => false,

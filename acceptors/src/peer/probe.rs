@@ -15,7 +15,7 @@ use parking_lot::Mutex;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
-use super::PATIENCE;
+use super::TIMEOUT;
 use crate::connector::resolver::Resolver;
 use crate::logging::catalogue::peers;
 
@@ -145,7 +145,7 @@ impl Prober {
         match self.resolver.resolve(address).await?[..] {
             [only] if only.ip() == remote.ip() => Ok(only),
             ref all if all.contains(&remote) => Ok(remote),
-            _ => timeout(PATIENCE, self.resolver.connect(address))
+            _ => timeout(TIMEOUT, self.resolver.connect(address))
                 .await??
                 .peer_addr(),
         }
@@ -153,7 +153,7 @@ impl Prober {
 }
 
 async fn refuses(address: SocketAddr) -> bool {
-    let outcome = timeout(PATIENCE, TcpStream::connect(address)).await;
+    let outcome = timeout(TIMEOUT, TcpStream::connect(address)).await;
     matches!(outcome, Ok(Err(error)) if error.kind() == io::ErrorKind::ConnectionRefused)
 }
 

@@ -9,9 +9,9 @@ use std::path::PathBuf;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use hind_engine::storage::index_set::IndexSet;
 use hind_engine::state::State;
 use hind_engine::storage::file::File;
+use hind_engine::storage::index_set::IndexSet;
 use hind_engine::storage::page::Entries;
 use hind_engine::storage::part::Part;
 use hind_model::id::{LargeId, PageId};

@@ -4,8 +4,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::io;
 
-use hind_engine::storage::index_set::IndexSet;
 use hind_engine::state::State;
+use hind_engine::storage::index_set::IndexSet;
 use hind_engine::storage::page::Entries;
 use hind_engine::storage::record::{LastAddress, MessageRecord, Record};
 use hind_engine::storage::request::{Completion, Request, Segment};

@@ -41,7 +41,7 @@ pub struct LostMessages {
     pub file: String,
     /// The queue; `None` for a body whose message is in a page, retained, or in a prepared transaction.
     pub queue: Option<String>,
-    /// How many.
+    /// The number of lost messages.
     pub count: u64,
     /// What is wrong with the file.
     pub why: String,

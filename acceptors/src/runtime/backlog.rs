@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Holds readers back while more is on its way to the node and the disk than is good for the memory.
+//! Back-pressure: stops reading sockets while too many bytes are queued for the node and the disk.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::task::{Context, Poll, Waker};
 
 use parking_lot::Mutex;
 
-/// A gate for all sockets: shut above a limit of bytes on their way, open again below half of it.
+/// A switch for the reads of all sockets: shut above a limit of queued bytes, open again at half of it.
 #[derive(Debug)]
 pub struct Backlog {
     limit: u64,
-    /// Counts openings and shuttings: even while open.
+    /// Counts the transitions; even while open.
     phase: AtomicU64,
     waiting: Mutex<Vec<Waker>>,
 }
@@ -25,14 +25,14 @@ impl Backlog {
         }
     }
 
-    /// `bytes` are on their way to the node: shuts if that alone is too much.
+    /// Reports the size of the node's inbox, and shuts if that alone exceeds the limit.
     pub fn grown_to(&self, bytes: u64) {
         if bytes > self.limit {
             self.shut();
         }
     }
 
-    /// `bytes` are on their way to the node or unwritten in it, at the end of a turn.
+    /// Reports the bytes in the inbox and unwritten in the node, at the end of a turn.
     pub fn set(&self, bytes: u64) {
         if bytes > self.limit {
             self.shut();
@@ -59,8 +59,8 @@ impl Backlog {
         }
     }
 
-    /// Whether sockets may be read; if not, the caller is woken when they may. `asked` is the caller's memory of having
-    /// asked, 0 at first.
+    /// Ready if sockets may be read; otherwise the task is woken when they may. The caller keeps `asked`, initially 0, so
+    /// that its waker is registered only once.
     pub fn poll_open(&self, cx: &Context<'_>, asked: &mut u64) -> Poll<()> {
         let phase = self.phase.load(Ordering::SeqCst);
         if phase.is_multiple_of(2) {

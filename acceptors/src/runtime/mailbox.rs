@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the node has said to one connection and the connection has not heard yet.
+//! The queue of events from the node to one connection.
 
 use std::collections::VecDeque;
 use std::task::{Context, Poll, Waker};
@@ -7,7 +7,7 @@ use std::task::{Context, Poll, Waker};
 use hind_model::event::Event;
 use parking_lot::Mutex;
 
-/// Events for one connection, and who to wake for them.
+/// The events that a connection has not taken yet, and the waker of its task.
 ///
 /// Bounded by what the connection asked for: consumers' credit and the tickets it may have open.
 #[derive(Debug, Default)]
@@ -19,7 +19,7 @@ pub struct Mailbox {
 struct Inner {
     events: VecDeque<Event>,
     /// The connection's task, while it sleeps.
-    sleeper: Option<Waker>,
+    waker: Option<Waker>,
 }
 
 impl Mailbox {
@@ -28,29 +28,29 @@ impl Mailbox {
     pub fn put(&self, events: impl IntoIterator<Item = Event>) -> Option<Waker> {
         let mut inner = self.inner.lock();
         if inner.events.capacity() == 0 {
-            // Most connections are never told more than one thing at a time.
+            // Most connections never have more than one event queued.
             inner.events.reserve_exact(1);
         }
         inner.events.extend(events);
-        inner.sleeper.take()
+        inner.waker.take()
     }
 
-    /// Moves everything to `heard`, which must be empty; `false` if there is nothing. Whoever takes is awake: what comes
-    /// until it falls asleep again wakes nobody, least of all when it runs the node's turn itself.
-    pub fn take(&self, heard: &mut VecDeque<Event>) -> bool {
+    /// Moves all events to `events`, which must be empty; `false` if there are none. This also unregisters the waker, so a
+    /// task that runs the turn itself is not woken needlessly.
+    pub fn take(&self, events: &mut VecDeque<Event>) -> bool {
         let mut inner = self.inner.lock();
-        inner.sleeper = None;
-        std::mem::swap(&mut inner.events, heard);
-        !heard.is_empty()
+        inner.waker = None;
+        std::mem::swap(&mut inner.events, events);
+        !events.is_empty()
     }
 
-    /// Falls asleep, unless there is something.
+    /// Ready if there are events; otherwise registers the task's waker.
     pub fn poll_any(&self, cx: &Context<'_>) -> Poll<()> {
         let mut inner = self.inner.lock();
         if !inner.events.is_empty() {
             return Poll::Ready(());
         }
-        inner.sleeper = Some(cx.waker().clone());
+        inner.waker = Some(cx.waker().clone());
         Poll::Pending
     }
 }

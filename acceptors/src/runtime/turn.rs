@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Who runs the node's turn: whoever has something for it and finds it free.
+//! Runs the node's turn on whichever thread submits an input and finds the node's lock free.
 //!
-//! Inputs go to an inbox. Whoever finds the node's lock free carries out what the inbox holds, its own and everybody
-//! else's; whoever finds it taken leaves, because the holder looks into the inbox again after letting go. So nobody
-//! sleeps on the lock, no thread has to be woken for a turn, and the batches grow with the load. Never held across an
-//! await.
+//! Inputs go to an inbox. The thread that gets the lock handles the whole inbox. A thread that finds the lock taken returns
+//! at once, because the holder checks the inbox again after unlocking. So no thread sleeps on the lock or is woken for a
+//! turn, and batches grow with the load. The lock is never held across an await.
 
 use std::collections::VecDeque;
 use std::fmt;
@@ -33,7 +32,7 @@ use super::backlog::Backlog;
 use super::deferred::DeferredQueue;
 use super::mailbox::Mailbox;
 use super::peer_queue::PeerQueue;
-use crate::disk::group_commit::{DiskQueue, Left};
+use crate::disk::group_commit::{DiskQueue, FollowUp};
 use crate::disk::volatile::VolatileDisk;
 use crate::system::clock::Clock;
 
@@ -42,17 +41,17 @@ pub use crate::compat::turn::*;
 
 /// The node as the runtime sees it: it takes inputs and appends effects.
 pub trait NodeInterface: Send {
-    /// What arrived, in order: one turn.
+    /// Handles the inputs in order, as one turn.
     fn handle(&mut self, now: Now, inputs: &mut dyn Iterator<Item = Input>, effects: &mut Effects);
     /// When [`Input::Time`] must come at the latest, as things stand at `now`.
     fn deadline(&self, now: Now) -> Option<Instant>;
     /// Bytes given to the disk and not yet stored.
     fn backlog(&self) -> u64;
-    /// Another broker serves in place of this one, as sure as its answer to what it was asked at this moment.
+    /// If another broker is known to be active in place of this one: when the request that proved it was sent.
     fn served_elsewhere(&self) -> Option<Instant> {
         None
     }
-    /// It may serve in a moment, so that it is worth a client's while to wait.
+    /// Whether this broker may become active soon, so that a client should wait instead of being redirected.
     fn may_serve_soon(&self) -> bool {
         true
     }
@@ -80,7 +79,7 @@ impl NodeInterface for Node {
     }
 }
 
-/// Commands after which a turn lets its effects go before it goes on.
+/// Commands after which a turn ends and releases its effects.
 const TURN_COMMANDS: usize = 1_000;
 /// Turns one worker runs in a row before it goes back to its own work.
 const TURNS_IN_A_ROW: usize = 8;
@@ -88,18 +87,18 @@ const TURNS_IN_A_ROW: usize = 8;
 /// Where the disk requests of a turn go.
 #[derive(Debug)]
 pub enum DiskPort {
-    /// To a disk that is shared with a thread of its own.
+    /// To the queue that the workers share with the disk thread.
     Shared(Arc<DiskQueue>),
-    /// Nowhere: answered at once.
+    /// To a disk without persistence, which answers at once.
     Volatile(Mutex<VolatileDisk>),
 }
 
-/// The node behind its lock, its inbox, and the ways out of it.
+/// The node behind its lock, with its inbox and the queues for its effects.
 ///
-/// *Invariants*: inputs are handled in the order in which they were submitted; effects leave in the order in which the
-/// node appended them; when the inbox is not empty, somebody holds the lock or is about to try.
+/// *Invariants*: inputs are handled in the order in which they were submitted; effects leave in the order in which the node
+/// appended them; while the inbox is not empty, a thread holds the lock or is about to try it.
 pub struct Turn {
-    seat: Mutex<LockedNode>,
+    locked: Mutex<LockedNode>,
     inbox: Mutex<Inbox>,
     clock: Clock,
     disk: DiskPort,
@@ -107,15 +106,15 @@ pub struct Turn {
     backlog: Arc<Backlog>,
     peers: Arc<PeerQueue>,
     timer: Timer,
-    /// Wakes the task that goes on where a worker left off.
-    relief: Notify,
-    /// Wakes the task that sees to the disk when the sockets have been seen to.
-    lull: Notify,
+    /// Wakes the task that runs the turns which a worker has left.
+    resume: Notify,
+    /// Wakes the task that does the idle flush.
+    idle_flush: Notify,
     /// When the running turn began, in nanoseconds of the clock; 0 between turns.
     began: AtomicU64,
-    /// What [`NodeInterface::served_elsewhere`] says, in nanoseconds of the clock; 0: nothing.
+    /// The last result of [`NodeInterface::served_elsewhere`], in nanoseconds of the clock; 0 for `None`.
     elsewhere: AtomicU64,
-    /// What [`NodeInterface::may_serve_soon`] says.
+    /// The last result of [`NodeInterface::may_serve_soon`].
     soon: AtomicBool,
     /// Where the node is served, if it has a peer or is in a cluster.
     topology: watch::Sender<Option<Arc<Topology>>>,
@@ -167,7 +166,7 @@ impl Entry {
     }
 }
 
-/// What has been submitted and no turn has taken yet.
+/// The entries that no turn has taken yet.
 #[derive(Default)]
 struct Inbox {
     /// Each with its size.
@@ -215,7 +214,7 @@ impl Turn {
         peers: Arc<PeerQueue>,
     ) -> Self {
         Self {
-            seat: Mutex::new(LockedNode {
+            locked: Mutex::new(LockedNode {
                 node,
                 effects: Effects::default(),
                 mailboxes: FxHashMap::default(),
@@ -229,8 +228,8 @@ impl Turn {
             backlog,
             peers,
             timer: Timer::default(),
-            relief: Notify::new(),
-            lull: Notify::new(),
+            resume: Notify::new(),
+            idle_flush: Notify::new(),
             began: AtomicU64::new(0),
             elsewhere: AtomicU64::new(0),
             soon: AtomicBool::new(true),
@@ -239,7 +238,7 @@ impl Turn {
         }
     }
 
-    /// Hands an input to the node, and runs the turn if nobody else does.
+    /// Queues an input for the node, and runs the turn unless another thread is running it.
     pub fn submit(&self, input: Input) {
         self.enter([Entry::Input(input)]);
     }
@@ -249,13 +248,13 @@ impl Turn {
         self.enter(inputs.into_iter().map(Entry::Input));
     }
 
-    /// The same, but it is a worker that runs the turn.
+    /// As [`Turn::submit_all`], but leaves the turn to a worker thread.
     pub fn leave_to_worker(&self, inputs: impl IntoIterator<Item = Input>) {
         self.put(inputs.into_iter().map(Entry::Input));
-        self.relief.notify_one();
+        self.resume.notify_one();
     }
 
-    /// A connection exists from now on; its events go to `mailbox`.
+    /// Registers a connection; its events go to `mailbox`.
     pub fn join(&self, id: ConnectionId, mailbox: Arc<Mailbox>, facts: ConnectionFacts) {
         self.enter([Entry::Join(id, mailbox, Arc::new(facts))]);
     }
@@ -273,7 +272,7 @@ impl Turn {
         }
     }
 
-    /// What [`NodeInterface::served_elsewhere`] said at the end of the last turn.
+    /// The result of [`NodeInterface::served_elsewhere`] at the end of the last turn.
     pub fn served_elsewhere(&self) -> Option<Instant> {
         match self.elsewhere.load(Ordering::Relaxed) {
             0 => None,
@@ -281,18 +280,18 @@ impl Turn {
         }
     }
 
-    /// What [`NodeInterface::may_serve_soon`] said at the end of the last turn.
+    /// The result of [`NodeInterface::may_serve_soon`] at the end of the last turn.
     pub fn may_serve_soon(&self) -> bool {
         self.soon.load(Ordering::Relaxed)
     }
 
-    /// Where the node is served, as far as is known; `None`: it is alone.
+    /// The current topology; `None` for a broker without a peer or cluster.
     pub fn topology(&self) -> Option<Arc<Topology>> {
         self.topology.borrow().clone()
     }
 
-    /// The same, whenever it changes.
-    pub fn topology_news(&self) -> watch::Receiver<Option<Arc<Topology>>> {
+    /// Subscribes to changes of [`Turn::topology`].
+    pub fn watch_topology(&self) -> watch::Receiver<Option<Arc<Topology>>> {
         self.topology.subscribe()
     }
 
@@ -304,7 +303,7 @@ impl Turn {
     fn put(&self, entries: impl IntoIterator<Item = Entry>) {
         let mut inbox = self.inbox.lock();
         entries.into_iter().for_each(|entry| inbox.push_back(entry));
-        // Said before a turn can take it, because the end of that turn says the opposite.
+        // Reported under the inbox's lock, so that it cannot overtake the smaller size that the next turn reports.
         self.backlog.grown_to(inbox.size);
     }
 
@@ -313,54 +312,54 @@ impl Turn {
             if self.inbox.lock().entries.is_empty() {
                 return;
             }
-            let Some(mut seat) = self.seat.try_lock() else {
+            let Some(mut locked) = self.locked.try_lock() else {
                 // The holder looks into the inbox again after it has let go of the lock.
                 return;
             };
-            let round = panic::catch_unwind(AssertUnwindSafe(|| self.round(&mut seat)));
+            let outcome = panic::catch_unwind(AssertUnwindSafe(|| self.run_once(&mut locked)));
             self.began.store(0, Ordering::Relaxed);
-            let mut woken = std::mem::take(&mut seat.woken);
-            drop(seat);
-            self.serve_disk(round.as_ref().is_ok_and(|awaited| *awaited));
+            let mut woken = std::mem::take(&mut locked.woken);
+            drop(locked);
+            self.serve_disk(outcome.as_ref().is_ok_and(|awaited| *awaited));
             woken.drain(..).for_each(Waker::wake);
-            if round.is_err() {
+            if outcome.is_err() {
                 self.broken.store(true, Ordering::Release);
                 self.deferred.node_panicked();
             }
         }
-        self.relief.notify_one();
+        self.resume.notify_one();
     }
 
-    /// One turn: a bounded part of the inbox, one reading of the clock, then all effects. Whether tasks are woken for
-    /// them: the runtime may have bound them to this worker.
-    fn round(&self, seat: &mut LockedNode) -> bool {
-        self.take(seat);
+    /// One turn: a bounded part of the inbox, one reading of the clock, then all effects. Returns whether it wakes tasks,
+    /// which Tokio may bind to this worker.
+    fn run_once(&self, locked: &mut LockedNode) -> bool {
+        self.take(locked);
         if self.broken.load(Ordering::Acquire) {
-            seat.inputs.clear();
+            locked.inputs.clear();
         }
-        if seat.inputs.is_empty() {
+        if locked.inputs.is_empty() {
             return false;
         }
         let now = self.clock.now();
         self.began
             .store(now.monotonic.as_nanos().max(1), Ordering::Relaxed);
-        let mut inputs = seat.inputs.drain(..);
-        seat.node.handle(now, &mut inputs, &mut seat.effects);
+        let mut inputs = locked.inputs.drain(..);
+        locked.node.handle(now, &mut inputs, &mut locked.effects);
         drop(inputs);
-        let deferred = self.release(seat);
-        let moved = self.timer.ring_at(seat.node.deadline(now));
-        let elsewhere = seat.node.served_elsewhere();
+        let deferred = self.release(locked);
+        let moved = self.timer.set(locked.node.deadline(now));
+        let elsewhere = locked.node.served_elsewhere();
         self.elsewhere
             .store(elsewhere.map_or(0, Instant::as_nanos), Ordering::Relaxed);
         self.soon
-            .store(seat.node.may_serve_soon(), Ordering::Relaxed);
+            .store(locked.node.may_serve_soon(), Ordering::Relaxed);
         let waiting = self.inbox.lock().size;
-        self.backlog.set(seat.node.backlog() + waiting);
-        deferred || moved || !seat.woken.is_empty()
+        self.backlog.set(locked.node.backlog() + waiting);
+        deferred || moved || !locked.woken.is_empty()
     }
 
-    /// Moves a bounded part of the inbox to the seat, and keeps the list of mailboxes on the way.
-    fn take(&self, seat: &mut LockedNode) {
+    /// Moves a bounded part of the inbox to the turn's inputs, and updates the mailboxes on the way.
+    fn take(&self, locked: &mut LockedNode) {
         let mut inbox = self.inbox.lock();
         let mut weight = 0;
         while weight < TURN_COMMANDS
@@ -370,41 +369,43 @@ impl Turn {
             let input = match entry {
                 Entry::Input(input) => input,
                 Entry::Join(id, mailbox, facts) => {
-                    // It may have changed since the connection was told, which is not woken by anything yet.
+                    // The topology may have changed since the acceptor passed it to the connection.
                     if let Some(topology) = self.topology() {
-                        seat.woken.extend(mailbox.put([Event::Topology(topology)]));
+                        locked
+                            .woken
+                            .extend(mailbox.put([Event::Topology(topology)]));
                     }
-                    seat.mailboxes.insert(id, mailbox);
-                    seat.inputs.push(Input::Connected(id));
+                    locked.mailboxes.insert(id, mailbox);
+                    locked.inputs.push(Input::Connected(id));
                     Input::Introduced(id, facts)
                 }
                 Entry::Leave(id) => {
-                    seat.mailboxes.remove(&id);
+                    locked.mailboxes.remove(&id);
                     Input::Disconnected(id)
                 }
             };
-            seat.inputs.push(input);
+            locked.inputs.push(input);
         }
     }
 
-    /// Lets the effects of a turn go, each kind in order. Whether there are chores.
-    fn release(&self, seat: &mut LockedNode) -> bool {
-        let effects = &mut seat.effects;
+    /// Queues the effects of a turn, each kind in order. Returns whether there are deferred effects.
+    fn release(&self, locked: &mut LockedNode) -> bool {
+        let effects = &mut locked.effects;
         if !effects.disk.is_empty() {
-            self.ask_disk(effects);
+            self.queue_disk_requests(effects);
         }
         if !effects.peers.is_empty() {
             self.peers.push(&mut effects.peers);
         }
         if let Some(topology) = effects.topology.take() {
             let topology = Arc::new(topology);
-            for mailbox in seat.mailboxes.values() {
+            for mailbox in locked.mailboxes.values() {
                 let event = Event::Topology(Arc::clone(&topology));
-                seat.woken.extend(mailbox.put([event]));
+                locked.woken.extend(mailbox.put([event]));
             }
             self.topology.send_replace(Some(topology));
         }
-        post(&mut effects.events, &seat.mailboxes, &mut seat.woken);
+        deliver(&mut effects.events, &locked.mailboxes, &mut locked.woken);
         let deferred = !effects.doors.is_empty()
             || !effects.notices.is_empty()
             || !effects.turnings.is_empty()
@@ -416,13 +417,13 @@ impl Turn {
         deferred
     }
 
-    fn ask_disk(&self, effects: &mut Effects) {
+    fn queue_disk_requests(&self, effects: &mut Effects) {
         match &self.disk {
             DiskPort::Shared(queue) => queue.push(&mut effects.disk),
             DiskPort::Volatile(disk) => {
                 let mut disk = disk.lock();
                 let answers = effects.disk.drain(..).filter_map(|it| disk.execute(it));
-                // Handled before anything that came later, by whoever holds the lock now.
+                // Handled before any later input, by the thread that holds the lock now.
                 let mut inbox = self.inbox.lock();
                 for answer in answers.collect::<Vec<_>>().into_iter().rev() {
                     inbox.push_front(Entry::Input(Input::Disk(answer)));
@@ -431,13 +432,13 @@ impl Turn {
         }
     }
 
-    /// Sees to what the turn has asked of the disk, after letting go of the node. What this worker carries out itself
-    /// is answered in the next turn, most likely its own.
+    /// Has the turn's disk requests executed, after the node is unlocked. The completions of what this worker executes
+    /// itself are handled in the next turn, most likely its own.
     fn serve_disk(&self, awaited: bool) {
         if let DiskPort::Shared(queue) = &self.disk
-            && queue.serve(awaited, |completions| self.stored(completions)) == Left::Lull
+            && queue.serve(awaited, |completions| self.stored(completions)) == FollowUp::Lull
         {
-            self.lull.notify_one();
+            self.idle_flush.notify_one();
         }
     }
 
@@ -447,28 +448,29 @@ impl Turn {
         entries.for_each(|entry| inbox.push_back(entry));
     }
 
-    /// Lets the worker see to all sockets that are ready, then carries out what waits for the disk.
-    async fn serve_disk_in_lull(&self) {
-        // The runtime looks at the sockets before it goes on with whoever has yielded.
+    /// The idle flush: lets the worker serve all ready sockets, then executes the queued disk requests.
+    async fn flush_when_idle(&self) {
+        // Tokio polls the sockets before it resumes a task that has yielded.
         tokio::task::yield_now().await;
         if let DiskPort::Shared(queue) = &self.disk {
-            queue.serve_in_lull(|completions| self.stored(completions));
+            queue.flush_idle(|completions| self.stored(completions));
             self.run();
         }
     }
 
-    /// Tells the node the time whenever its deadline has come, and goes on where workers leave off. Never ends.
+    /// Submits [`Input::Time`] at the node's deadlines, runs the turns that workers have left, and does idle flushes. Never
+    /// ends.
     pub async fn keep_time(&self) {
         loop {
-            let deadline = self.timer.await_for();
+            let deadline = self.timer.arm();
             tokio::select! {
                 () = sleep_until(self.clock, deadline) => {
-                    self.timer.rang();
+                    self.timer.fired();
                     self.submit(Input::Time);
                 }
                 () = self.timer.moved.notified() => {}
-                () = self.relief.notified() => self.run(),
-                () = self.lull.notified() => self.serve_disk_in_lull().await,
+                () = self.resume.notified() => self.run(),
+                () = self.idle_flush.notified() => self.flush_when_idle().await,
             }
         }
     }
@@ -481,8 +483,8 @@ async fn sleep_until(clock: Clock, deadline: Option<Instant>) {
     }
 }
 
-/// Groups the events by connection, in order, and collects whom to wake.
-fn post(
+/// Groups the events by connection, in order, and collects the tasks to wake.
+fn deliver(
     events: &mut Vec<(ConnectionId, Event)>,
     mailboxes: &FxHashMap<ConnectionId, Arc<Mailbox>>,
     woken: &mut Vec<Waker>,
@@ -498,10 +500,9 @@ fn post(
     }
 }
 
-/// When the node wants to be told the time.
+/// The timer for the node's deadline.
 ///
-/// The timer sleeps towards a moment; it is disturbed only if an earlier one is asked for, because a later one costs
-/// nothing more than waking once in vain.
+/// It is reset only for an earlier deadline. A later one costs just one needless wake-up.
 #[derive(Debug)]
 struct Timer {
     wanted: AtomicU64,
@@ -520,8 +521,8 @@ impl Default for Timer {
 }
 
 impl Timer {
-    /// Whether the timer is disturbed.
-    fn ring_at(&self, deadline: Option<Instant>) -> bool {
+    /// Sets the deadline. Returns whether the timer's task had to be woken.
+    fn set(&self, deadline: Option<Instant>) -> bool {
         let wanted = deadline.map_or(u64::MAX, Instant::as_nanos);
         self.wanted.store(wanted, Ordering::SeqCst);
         let earlier = wanted < self.awaited.load(Ordering::SeqCst);
@@ -531,8 +532,8 @@ impl Timer {
         earlier
     }
 
-    /// What the timer is to sleep towards.
-    fn await_for(&self) -> Option<Instant> {
+    /// The deadline to sleep until.
+    fn arm(&self) -> Option<Instant> {
         let mut wanted = self.wanted.load(Ordering::SeqCst);
         loop {
             self.awaited.store(wanted, Ordering::SeqCst);
@@ -544,8 +545,8 @@ impl Timer {
         }
     }
 
-    /// The moment awaited has come; the turn that follows says what is wanted next.
-    fn rang(&self) {
+    /// Clears the deadline that has passed; the next turn sets a new one.
+    fn fired(&self) {
         self.wanted.store(u64::MAX, Ordering::SeqCst);
         self.awaited.store(u64::MAX, Ordering::SeqCst);
     }

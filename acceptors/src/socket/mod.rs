@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A connection between two processes: TCP, in the clear or under TLS.
+//! The byte streams of connections: TCP, in the clear or under TLS.
 
 pub mod login_budget;
 pub mod outbox;
@@ -17,12 +17,12 @@ use tokio_rustls::{TlsStream, server};
 
 use crate::socket::login_budget::{Account, Metered};
 
-/// Either of them.
+/// A TCP connection, with or without TLS.
 #[derive(Debug)]
 pub enum Socket {
-    /// Bytes as they are.
+    /// Plain TCP.
     Plain(TcpStream),
-    /// The handshake is done.
+    /// TLS, after its handshake.
     Tls(Box<TlsStream<TcpStream>>),
     /// As [`Socket::Plain`], accepted by an acceptor.
     Accepted(Metered),
@@ -43,7 +43,7 @@ macro_rules! with_stream {
 }
 
 impl Socket {
-    /// What carries it.
+    /// The underlying TCP connection.
     pub fn tcp(&self) -> &TcpStream {
         match self {
             Self::Plain(socket) => socket,
@@ -59,7 +59,7 @@ impl Socket {
         address.map_or_else(|_| "an unknown address".to_owned(), |it| it.to_string())
     }
 
-    /// The certificate that the other side has shown, if it has.
+    /// The certificate that the peer has presented, if any.
     pub fn certificate(&self) -> Option<Certificate> {
         let chain = match self {
             Self::Plain(_) | Self::Accepted(_) => None,
@@ -106,7 +106,8 @@ impl AsyncRead for Socket {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         match with_stream!(self.get_mut(), stream => Pin::new(stream).poll_read(cx, buffer)) {
-            // Many clients close the connection without a word of TLS. No protocol here takes that for the end of a frame.
+            // Many clients close without a TLS `close_notify`. No protocol here takes the end of the stream for the end of
+            // a frame.
             Poll::Ready(Err(error)) if error.kind() == io::ErrorKind::UnexpectedEof => {
                 Poll::Ready(Ok(()))
             }

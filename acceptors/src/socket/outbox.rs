@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Bytes a connection still has to write.
+//! The output buffer of a connection.
 
 use std::collections::VecDeque;
 use std::io::{self, IoSlice};
@@ -10,7 +10,7 @@ use bytes::{Buf, Bytes, BytesMut};
 use hind_model::protocol::Segments;
 use tokio::io::AsyncWrite;
 
-/// Segments in order, written together.
+/// The segments that wait for the socket, in order. They are sent by vectored writes.
 #[derive(Debug, Default)]
 pub struct Outbox {
     segments: VecDeque<Bytes>,
@@ -18,7 +18,7 @@ pub struct Outbox {
 }
 
 impl Outbox {
-    /// Above this the connection hears no more events and reads no more bytes until its peer has taken some.
+    /// From this many bytes on, the connection takes no events and reads no input until its peer has read some.
     pub const HIGH_WATER: usize = 256 * 1024;
 
     /// Takes over what a machine has appended.
@@ -54,7 +54,7 @@ impl Outbox {
         Self::HIGH_WATER.saturating_sub(self.len)
     }
 
-    /// The peer takes too slowly.
+    /// Whether the high-water mark is reached.
     pub fn is_full(&self) -> bool {
         self.len >= Self::HIGH_WATER
     }

@@ -14,31 +14,31 @@ use tokio_rustls::rustls::{self, InvalidMessage};
 use super::Socket;
 use super::login_budget::Metered;
 
-/// Speaks TLS with somebody who has connected.
+/// Runs the TLS handshake on an accepted connection.
 ///
 /// # Errors
-/// Why that came to nothing; `None`: he has looked whether somebody listens, and has gone.
+/// The reason for the log; `None` if the client only closed the connection, as a health check does.
 pub(crate) async fn accept(
     tls: &Server,
     socket: impl Into<Metered>,
     peer: SocketAddr,
 ) -> Result<Socket, Option<String>> {
-    let shaking = greet(tls, socket.into(), peer);
-    let shaken = match tls.handshake_timeout() {
-        Some(limit) => match tokio::time::timeout(limit, shaking).await {
+    let running = handshake(tls, socket.into(), peer);
+    let outcome = match tls.handshake_timeout() {
+        Some(limit) => match tokio::time::timeout(limit, running).await {
             Ok(outcome) => outcome,
             Err(Elapsed { .. }) => return Err(Some(format!("timed out after {limit:?}"))),
         },
-        None => shaking.await,
+        None => running.await,
     };
-    match shaken {
+    match outcome {
         Ok(socket) => Ok(socket),
         Err(error) if error.kind() == io::ErrorKind::UnexpectedEof => Err(None),
         Err(error) => Err(Some(reason(&error))),
     }
 }
 
-async fn greet(tls: &Server, socket: Metered, peer: SocketAddr) -> io::Result<Socket> {
+async fn handshake(tls: &Server, socket: Metered, peer: SocketAddr) -> io::Result<Socket> {
     let hello = LazyConfigAcceptor::new(Hello::default(), socket).await?;
     let name = hello.client_hello().server_name().map(str::to_owned);
     if !tls.answers_to(name.as_deref()) {
@@ -61,7 +61,7 @@ async fn greet(tls: &Server, socket: Metered, peer: SocketAddr) -> io::Result<So
     Ok(socket)
 }
 
-/// Whether one of the hosts that a certificate names is where the client is.
+/// Whether a host that the certificate names resolves to the client's address.
 async fn is_for(certificate: &Certificate, peer: SocketAddr) -> bool {
     for name in certificate.host_names() {
         if let Ok(mut addresses) = lookup_host((name.as_str(), 0)).await

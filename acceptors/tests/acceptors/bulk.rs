@@ -213,22 +213,22 @@ fn a_large_body_is_gone_at_once_and_given_back_bit_by_bit() {
     let directory = TempDir::new().expect("a directory");
     let mut bulk = open(directory.path());
     write_body(&mut bulk, LargeId(1), 70);
-    assert_eq!(bulk.doomed(), None);
+    assert_eq!(bulk.pending_deletion(), None);
     assert_eq!(
         bulk.execute(Request::Large(LargeRequest::Delete(LargeId(1)))),
         None
     );
     let none = || Some(Completion::Large(LargeCompletion::Files(vec![])));
     assert_eq!(bulk.execute(Request::Large(LargeRequest::List)), none());
-    assert_eq!(bulk.doomed(), Some(70 << 20));
+    assert_eq!(bulk.pending_deletion(), Some(70 << 20));
     assert_eq!(bulk.free_some(), None);
-    assert_eq!(bulk.doomed(), Some(38 << 20));
+    assert_eq!(bulk.pending_deletion(), Some(38 << 20));
     // The process ends, and the next one goes on.
     let mut bulk = open(directory.path());
     assert_eq!(bulk.execute(Request::Large(LargeRequest::List)), none());
-    assert_eq!(bulk.doomed(), Some(38 << 20));
+    assert_eq!(bulk.pending_deletion(), Some(38 << 20));
     assert_eq!((bulk.free_some(), bulk.free_some()), (None, None));
-    assert_eq!(bulk.doomed(), None);
+    assert_eq!(bulk.pending_deletion(), None);
     let left = fs::read_dir(directory.path().join("large-messages")).expect("a directory");
     assert_eq!(left.count(), 0);
 }
@@ -250,7 +250,7 @@ fn the_thread_gives_deleted_bodies_back_when_nothing_else_is_to_be_done() {
 }
 
 #[test]
-fn idle_and_doomed_files_that_somebody_else_deletes_are_not_missed() {
+fn idle_and_pending_files_that_are_deleted_externally_cause_no_error() {
     let directory = TempDir::new().expect("a directory");
     let mut bulk = open(directory.path());
     write_body(&mut bulk, LargeId(1), 40);
@@ -259,7 +259,7 @@ fn idle_and_doomed_files_that_somebody_else_deletes_are_not_missed() {
     bulk.execute(delete(1));
     fs::remove_dir_all(directory.path().join("large-messages")).expect("removes");
     fs::remove_file(directory.path().join("paging/hind-idle-0.tmp")).expect("removes");
-    assert_eq!((bulk.free_some(), bulk.doomed()), (None, None));
+    assert_eq!((bulk.free_some(), bulk.pending_deletion()), (None, None));
     assert_eq!(bulk.execute(append(2, 0, b"other")), Some(appended(2, 5)));
 }
 
@@ -274,7 +274,7 @@ fn a_file_that_shrank_is_read_as_far_as_it_goes() {
 }
 
 #[test]
-fn what_fails_names_the_file() {
+fn a_failed_request_names_the_file() {
     let directory = TempDir::new().expect("a directory");
     let mut bulk = open(directory.path());
     bulk.execute(append(1, 0, b"x"));
@@ -320,7 +320,7 @@ fn pages_and_bodies_of_artemis_are_not_hidden_behind_an_empty_broker() {
 }
 
 #[test]
-fn what_else_is_in_the_directories_is_left_alone() {
+fn unrelated_files_in_the_directories_are_left_alone() {
     let directory = TempDir::new().expect("a directory");
     let kept = [
         "paging/notes.txt",
@@ -366,7 +366,7 @@ fn without_persistence_pages_are_kept_in_files_but_not_over_a_restart() {
 }
 
 #[test]
-fn the_queues_part_what_is_the_journals_from_what_is_not_and_keep_the_order() {
+fn journal_and_bulk_requests_go_to_their_own_queues_in_order() {
     let directory = TempDir::new().expect("a directory");
     let bulk_queue = Arc::new(BulkQueue::default());
     let queue = DiskQueue::new(Duration::ZERO, Duration::ZERO).beside(Arc::clone(&bulk_queue));

@@ -12,7 +12,7 @@ use hind_acceptors::broker::BrokerHandle;
 use hind_acceptors::options::BrokerOptions;
 use hind_model::security::user::Identity;
 
-/// Lets nobody in before the gate is opened; whoever waits for that is not read.
+/// Blocks every login until it is opened. A client that waits for its login is not read.
 #[derive(Debug)]
 struct Gatekeeper {
     seen: Arc<Seen>,
@@ -37,7 +37,7 @@ impl Authenticator for Gatekeeper {
     }
 }
 
-/// A broker at whose gate a client waits that has already said what it wants to put.
+/// A broker with a client that has pipelined a message behind its blocked login.
 fn waiting() -> (Arc<Seen>, Arc<Gatekeeper>, BrokerHandle, Client) {
     let seen = Arc::new(Seen::default());
     let gate = Arc::new(Gatekeeper {
@@ -55,7 +55,7 @@ fn waiting() -> (Arc<Seen>, Arc<Gatekeeper>, BrokerHandle, Client) {
     (seen, gate, broker, client)
 }
 
-/// Ends the connection as a machine does that knows nothing of it any more.
+/// Closes the connection with a reset.
 fn reset(client: Client) {
     let Client { socket, .. } = client;
     reset_socket(&socket);
@@ -67,7 +67,7 @@ fn reset_socket(socket: &TcpStream) {
 }
 
 #[test]
-fn what_a_client_said_that_is_cut_off_before_it_is_read_is_not_carried_out() {
+fn unread_input_is_discarded_after_a_reset_during_login() {
     let (seen, gate, _broker, client) = waiting();
     reset(client);
     gate.open();
@@ -85,7 +85,7 @@ fn a_client_that_is_cut_off_is_noticed_though_it_is_not_read() {
 }
 
 #[test]
-fn what_a_client_said_before_it_hung_up_in_order_is_carried_out() {
+fn unread_input_is_processed_after_an_orderly_close_during_login() {
     let (seen, gate, _broker, client) = waiting();
     drop(client);
     gate.open();

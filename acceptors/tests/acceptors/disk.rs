@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The real disk keeps what every disk promises, and what only a real one can.
+//! The real disk against the contract of all disks, and its own behaviour on files.
 
 use std::fs;
 use std::path::{Path, PathBuf};
@@ -274,7 +274,7 @@ impl Drop for Mounted {
 }
 
 #[test]
-fn a_full_disk_fails_and_says_so() {
+fn a_write_to_a_full_disk_fails_with_its_cause() {
     let directory = TempDir::new().expect("a directory");
     let Some(_mounted) = Mounted::new(directory.path()) else {
         let reason = "mounting a small file system needs root";
@@ -299,7 +299,7 @@ fn segments_read_ahead_come_in_any_order_asked_for_and_never_older_than_what_was
     for segment in 1..=7 {
         real.execute(batch(segment, 0, b"old", segment));
     }
-    // Who has written anything reads one at a time.
+    // After a write, segments are read one at a time.
     real.restart();
     let begins = |real: &mut Real, segment: u64, with: &[u8]| {
         let answer = real.execute(Request::ReadSegment(Segment(segment)));

@@ -124,7 +124,7 @@ impl Holder {
 
 fn lock_in(directory: &Path) -> Arc<StoreLock> {
     let lock = Arc::new(StoreLock::new(directory, true, None));
-    let (event, _) = lock.look(Clock::start().monotonic()).expect("looks");
+    let (event, _) = lock.poll(Clock::start().monotonic()).expect("looks");
     assert!(matches!(event, Some(StoreEvent::Locked(..))), "{event:?}");
     lock.keep();
     lock.sign(&Signature::default()).expect("signs");

@@ -14,7 +14,7 @@ use hind_acceptors::disk::pace::Pace;
 use tempfile::TempDir;
 
 #[test]
-fn a_lone_writer_never_waits_and_a_crowd_waits_less_than_a_sync() {
+fn a_lone_writer_never_waits_and_several_wait_less_than_a_sync() {
     let sync = Duration::from_micros(200);
     let mut pace = Pace::new(Duration::from_micros(500), Pace::FAST);
     assert_eq!(pace.advice(), None);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Who carries the disk's requests out: the worker that queued them, or the disk thread.
+//! Which thread executes the journal's requests: the worker that queued them, or the disk thread.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
@@ -8,7 +8,7 @@ use std::thread::{self, JoinHandle, ThreadId};
 use std::time::Duration;
 
 use bytes::Bytes;
-use hind_acceptors::disk::group_commit::{self, DiskQueue, Left};
+use hind_acceptors::disk::group_commit::{self, DiskQueue, FollowUp};
 use hind_acceptors::disk::pace::Pace;
 use hind_acceptors::disk::parking::Parking;
 use hind_engine::storage::Position;
@@ -23,7 +23,7 @@ type Script = Box<dyn FnMut(&[Request]) + Send>;
 struct Rig {
     queue: Arc<DiskQueue>,
     thread: Option<JoinHandle<()>>,
-    /// What has been answered, and by whom.
+    /// The completed positions, each with the thread that executed it.
     answered: Arc<Mutex<Vec<(u64, ThreadId)>>>,
     failures: Arc<AtomicU64>,
     reliefs: mpsc::Receiver<()>,
@@ -31,7 +31,7 @@ struct Rig {
 }
 
 /// Longer than anything here lasts, however busy the machine is.
-const PATIENCE: Duration = Duration::from_secs(60);
+const TIMEOUT: Duration = Duration::from_secs(60);
 
 impl Rig {
     fn new(fast: Duration, script: Script) -> Self {
@@ -69,25 +69,25 @@ impl Rig {
 
     /// Queues what ends at the next position, and serves. Returns that position.
     fn serve(&mut self, awaited: bool, request: impl FnOnce(Position) -> Request) -> u64 {
-        assert_eq!(self.try_serve(awaited, request), Left::Nothing);
+        assert_eq!(self.try_serve(awaited, request), FollowUp::Nothing);
         self.last
     }
 
-    fn try_serve(&mut self, awaited: bool, request: impl FnOnce(Position) -> Request) -> Left {
+    fn try_serve(&mut self, awaited: bool, request: impl FnOnce(Position) -> Request) -> FollowUp {
         self.last += 1;
         self.queue.push(&mut vec![request(Position(self.last))]);
         let answer = note(&self.answered, &self.failures);
         self.queue.serve(awaited, answer)
     }
 
-    fn serve_in_lull(&self) {
+    fn flush_idle(&self) {
         let answer = note(&self.answered, &self.failures);
-        self.queue.serve_in_lull(answer);
+        self.queue.flush_idle(answer);
     }
 
-    /// Commits until that is left for a lull.
-    fn leave_for_lull(&mut self) -> u64 {
-        while self.try_serve(true, plain) != Left::Lull {
+    /// Commits until a batch is left for an idle flush.
+    fn commit_until_idle_flush(&mut self) -> u64 {
+        while self.try_serve(true, plain) != FollowUp::Lull {
             thread::sleep(Duration::from_micros(200));
         }
         self.last
@@ -97,8 +97,8 @@ impl Rig {
         self.serve(false, plain)
     }
 
-    /// Whether this thread has carried out what ends at `position`; waits until somebody has.
-    fn mine(&self, position: u64) -> bool {
+    /// Waits until the batch that ends at `position` is executed, and returns whether this thread did it.
+    fn ran_here(&self, position: u64) -> bool {
         loop {
             let by = |(end, by): &(u64, ThreadId)| (*end == position).then_some(*by);
             let by = self.answered.lock().iter().find_map(by);
@@ -110,12 +110,12 @@ impl Rig {
     }
 
     /// Commits one at a time until this thread carries them out.
-    fn calm_down(&mut self) -> u64 {
+    fn reach_light_load(&mut self) -> u64 {
         let mut rounds = 0;
         loop {
             rounds += 1;
             let position = self.commit();
-            if self.mine(position) {
+            if self.ran_here(position) {
                 return rounds;
             }
             // The disk thread answers before it puts the disk back.
@@ -147,7 +147,7 @@ fn note(
                     answered.lock().push((end, thread::current().id()));
                 }
                 Completion::Failed(_) => drop(failures.fetch_add(1, Ordering::SeqCst)),
-                other => panic!("nobody asked for {other:?}"),
+                other => panic!("unexpected {other:?}"),
             }
         }
     }
@@ -173,40 +173,40 @@ fn fast() -> Script {
     Box::new(|_| {})
 }
 
-/// Two workers of which one is kept, because much is written; so the other has everything.
+/// Two workers under write load, of which one is parked.
 struct OneWorker {
-    reserve: Arc<Parking>,
+    parking: Arc<Parking>,
     over: Arc<AtomicBool>,
     writing: Option<JoinHandle<Runtime>>,
 }
 
 impl OneWorker {
     fn new() -> Self {
-        let reserve = Arc::new(Parking::new(2));
+        let parking = Arc::new(Parking::new(2));
         let over = Arc::new(AtomicBool::new(false));
         let runtime = Builder::new_multi_thread().worker_threads(1).build();
         let runtime = runtime.expect("a runtime");
-        let (told, until) = (Arc::clone(&reserve), Arc::clone(&over));
+        let (shared, until) = (Arc::clone(&parking), Arc::clone(&over));
         let writing = thread::spawn(move || {
             while !until.load(Ordering::Relaxed) {
-                told.parked();
-                told.round(runtime.handle());
+                shared.parked();
+                shared.round(runtime.handle());
                 thread::sleep(Duration::from_millis(1));
             }
             runtime
         });
-        while !reserve.is_complete() {
+        while !parking.is_complete() {
             thread::yield_now();
         }
         Self {
-            reserve,
+            parking,
             over,
             writing: Some(writing),
         }
     }
 
     fn rig(&self, fast: Duration, script: Script) -> Rig {
-        let queue = DiskQueue::new(Duration::ZERO, fast).served_by(Arc::clone(&self.reserve));
+        let queue = DiskQueue::new(Duration::ZERO, fast).served_by(Arc::clone(&self.parking));
         Rig::over(queue, script)
     }
 }
@@ -219,57 +219,57 @@ impl Drop for OneWorker {
 }
 
 #[test]
-fn a_calm_begins_after_some_fast_lone_syncs_and_ends_with_a_slow_one_or_a_crowd() {
+fn light_load_begins_after_some_fast_lone_syncs_and_ends_with_a_slow_or_shared_one() {
     let mut pace = Pace::new(Duration::ZERO, Pace::FAST);
-    let calm_down = |pace: &mut Pace| {
+    let reach_light_load = |pace: &mut Pace| {
         for _ in 0..Pace::CALM_AFTER {
             assert!(!pace.is_calm());
             pace.learn(1, 0, Duration::from_micros(80));
         }
         assert!(pace.is_calm());
     };
-    calm_down(&mut pace);
+    reach_light_load(&mut pace);
     pace.learn(0, 5, Duration::from_secs(1));
     assert!(pace.is_calm(), "a round without a sync teaches nothing");
     pace.learn(1, 0, Pace::FAST);
-    calm_down(&mut pace);
+    reach_light_load(&mut pace);
     pace.learn(1, 1, Duration::from_micros(80));
-    calm_down(&mut pace);
+    reach_light_load(&mut pace);
     pace.learn(2, 0, Duration::from_micros(80));
-    calm_down(&mut pace);
+    reach_light_load(&mut pace);
     pace.disturb();
-    calm_down(&mut pace);
+    reach_light_load(&mut pace);
 }
 
 #[test]
-fn in_a_calm_the_worker_carries_out_what_it_has_queued() {
-    let mut rig = Rig::new(PATIENCE, fast());
-    assert!(rig.calm_down() > u64::from(Pace::CALM_AFTER));
+fn under_light_load_the_worker_executes_its_own_requests() {
+    let mut rig = Rig::new(TIMEOUT, fast());
+    assert!(rig.reach_light_load() > u64::from(Pace::CALM_AFTER));
 }
 
 #[test]
-fn without_other_workers_it_is_always_the_disk_thread() {
+fn with_a_single_worker_the_disk_thread_executes_every_request() {
     let mut rig = Rig::new(Duration::ZERO, fast());
     for _ in 0..50 {
         let position = rig.commit();
-        assert!(!rig.mine(position));
+        assert!(!rig.ran_here(position));
     }
 }
 
 #[test]
-fn a_worker_that_has_everything_carries_out_in_one_round_what_has_come_until_a_lull() {
+fn an_idle_flush_executes_all_queued_requests_in_one_round() {
     let rounds: Arc<Mutex<Vec<usize>>> = Arc::default();
     let counted = Arc::clone(&rounds);
     let workers = OneWorker::new();
     let script = move |requests: &[Request]| counted.lock().push(requests.len());
-    let mut rig = workers.rig(PATIENCE, Box::new(script));
+    let mut rig = workers.rig(TIMEOUT, Box::new(script));
     loop {
-        let first = rig.leave_for_lull();
+        let first = rig.commit_until_idle_flush();
         rig.last += 1;
         rig.queue.push(&mut vec![plain(Position(rig.last))]);
-        rig.serve_in_lull();
-        // The disk thread looks in every 10 ms, and may have been the first.
-        if rig.mine(first) && rig.mine(first + 1) {
+        rig.flush_idle();
+        // The disk thread wakes every 10 ms, and may have been first.
+        if rig.ran_here(first) && rig.ran_here(first + 1) {
             break;
         }
     }
@@ -281,63 +281,63 @@ fn a_slow_disk_is_not_left_to_the_only_worker() {
     let workers = OneWorker::new();
     let slow = Duration::from_millis(2);
     let mut rig = workers.rig(slow / 2, Box::new(move |_| thread::sleep(slow)));
-    if rig.try_serve(true, plain) == Left::Lull {
-        rig.serve_in_lull();
+    if rig.try_serve(true, plain) == FollowUp::Lull {
+        rig.flush_idle();
     }
     for _ in 0..50 {
-        rig.mine(rig.last);
+        rig.ran_here(rig.last);
         let position = rig.serve(true, plain);
-        assert!(!rig.mine(position));
+        assert!(!rig.ran_here(position));
     }
 }
 
 #[test]
-fn closing_does_not_wait_for_a_lull() {
+fn closing_does_not_wait_for_an_idle_flush() {
     let workers = OneWorker::new();
-    let mut rig = workers.rig(PATIENCE, fast());
-    let position = rig.leave_for_lull();
+    let mut rig = workers.rig(TIMEOUT, fast());
+    let position = rig.commit_until_idle_flush();
     rig.queue.close();
-    assert!(!rig.mine(position));
+    assert!(!rig.ran_here(position));
 }
 
 #[test]
-fn what_may_take_long_goes_to_the_disk_thread_even_in_a_calm() {
+fn a_slow_kind_of_request_goes_to_the_disk_thread_even_under_light_load() {
     let slow: [fn(Position) -> Request; 3] = [
         |end| batch(end, true, 0, 1024),
         |end| batch(end, true, 4096, 64 * 1024),
         |end| batch(end, false, 0, 1024),
     ];
     for request in slow {
-        let mut rig = Rig::new(PATIENCE, fast());
-        rig.calm_down();
+        let mut rig = Rig::new(TIMEOUT, fast());
+        rig.reach_light_load();
         let position = rig.serve(false, request);
-        assert!(!rig.mine(position));
+        assert!(!rig.ran_here(position));
     }
-    let mut rig = Rig::new(PATIENCE, fast());
-    rig.calm_down();
+    let mut rig = Rig::new(TIMEOUT, fast());
+    rig.reach_light_load();
     // What comes after a request that is not a batch waits with it.
     rig.queue.push(&mut vec![Request::Release(Segment(0))]);
     let position = rig.commit();
-    assert!(!rig.mine(position));
+    assert!(!rig.ran_here(position));
 }
 
 #[test]
-fn a_large_batch_ends_the_calm_because_its_sender_does_not_wait() {
-    let mut rig = Rig::new(PATIENCE, fast());
-    rig.calm_down();
+fn a_large_batch_ends_light_load() {
+    let mut rig = Rig::new(TIMEOUT, fast());
+    rig.reach_light_load();
     let position = rig.serve(false, |end| batch(end, true, 4096, 64 * 1024));
-    assert!(!rig.mine(position));
-    assert!(rig.calm_down() > u64::from(Pace::CALM_AFTER));
+    assert!(!rig.ran_here(position));
+    assert!(rig.reach_light_load() > u64::from(Pace::CALM_AFTER));
 }
 
 #[test]
 fn a_worker_that_tasks_wait_for_writes_but_does_not_sync() {
-    let mut rig = Rig::new(PATIENCE, fast());
-    rig.calm_down();
+    let mut rig = Rig::new(TIMEOUT, fast());
+    rig.reach_light_load();
     let position = rig.serve(true, |end| batch(end, false, 4096, 1024));
-    assert!(rig.mine(position));
+    assert!(rig.ran_here(position));
     let position = rig.serve(true, plain);
-    assert!(!rig.mine(position));
+    assert!(!rig.ran_here(position));
 }
 
 #[test]
@@ -351,13 +351,13 @@ fn after_one_slow_sync_the_worker_leaves_the_disk_alone() {
         }
     };
     let mut rig = Rig::new(SLOW, Box::new(script));
-    rig.calm_down();
+    rig.reach_light_load();
     slow.store(rig.last + 1, Ordering::SeqCst);
     let position = rig.commit();
-    assert!(rig.mine(position), "nobody knew");
+    assert!(rig.ran_here(position), "the slow sync was not predictable");
     for _ in 0..Pace::CALM_AFTER {
         let position = rig.commit();
-        assert!(!rig.mine(position));
+        assert!(!rig.ran_here(position));
     }
 }
 
@@ -377,7 +377,7 @@ impl Stopper {
             let stop_at = stop_at.load(Ordering::SeqCst);
             if matches!(&requests[0], Request::Batch(it) if it.end.0 == stop_at) {
                 reach.send(()).expect("the test waits");
-                going.recv_timeout(PATIENCE).expect("the test lets go");
+                going.recv_timeout(TIMEOUT).expect("the test lets go");
             }
         };
         (Self { at, reached, go }, Box::new(script))
@@ -385,10 +385,10 @@ impl Stopper {
 }
 
 #[test]
-fn what_comes_while_a_worker_is_away_with_the_disk_is_carried_out_after_it_by_the_disk_thread() {
+fn requests_queued_while_a_worker_has_the_disk_go_to_the_disk_thread_in_order() {
     let (stopper, script) = Stopper::new();
-    let mut rig = Rig::new(PATIENCE, script);
-    rig.calm_down();
+    let mut rig = Rig::new(TIMEOUT, script);
+    rig.reach_light_load();
     stopper.at.store(rig.last + 1, Ordering::SeqCst);
     let rig = thread::scope(|scope| {
         let (queue, answered) = (Arc::clone(&rig.queue), Arc::clone(&rig.answered));
@@ -397,26 +397,26 @@ fn what_comes_while_a_worker_is_away_with_the_disk_is_carried_out_after_it_by_th
             queue.push(&mut vec![plain(Position(first))]);
             queue.serve(false, note(&answered, &failures))
         });
-        stopper.reached.recv_timeout(PATIENCE).expect("reached");
+        stopper.reached.recv_timeout(TIMEOUT).expect("reached");
         rig.last += 1;
         rig.commit();
         rig.reliefs
-            .recv_timeout(PATIENCE)
+            .recv_timeout(TIMEOUT)
             .expect("another worker is woken");
         stopper.go.send(()).expect("the disk waits");
-        assert_eq!(worker.join().expect("ends"), Left::Nothing);
+        assert_eq!(worker.join().expect("ends"), FollowUp::Nothing);
         rig
     });
-    assert!(!rig.mine(rig.last));
+    assert!(!rig.ran_here(rig.last));
     let ends: Vec<u64> = rig.answered.lock().iter().map(|(end, _)| *end).collect();
     assert!(ends.is_sorted(), "{ends:?}");
 }
 
 #[test]
-fn closing_waits_for_a_worker_that_is_away_with_the_disk() {
+fn closing_waits_for_a_worker_that_has_the_disk() {
     let (stopper, script) = Stopper::new();
-    let mut rig = Rig::new(PATIENCE, script);
-    rig.calm_down();
+    let mut rig = Rig::new(TIMEOUT, script);
+    rig.reach_light_load();
     stopper.at.store(rig.last + 1, Ordering::SeqCst);
     thread::scope(|scope| {
         let (queue, answered) = (Arc::clone(&rig.queue), Arc::clone(&rig.answered));
@@ -425,7 +425,7 @@ fn closing_waits_for_a_worker_that_is_away_with_the_disk() {
             queue.push(&mut vec![plain(Position(last))]);
             queue.serve(false, note(&answered, &failures))
         });
-        stopper.reached.recv_timeout(PATIENCE).expect("reached");
+        stopper.reached.recv_timeout(TIMEOUT).expect("reached");
         rig.queue.close();
         let thread = rig.thread.take().expect("not joined yet");
         assert!(!thread.is_finished());
@@ -441,10 +441,10 @@ fn a_disk_that_panics_has_failed_and_is_not_asked_again() {
         let end = matches!(&requests[0], Request::Batch(batch) if batch.end.0 == 3);
         assert!(!end, "the disk was told to");
     };
-    let mut rig = Rig::new(PATIENCE, Box::new(script));
+    let mut rig = Rig::new(TIMEOUT, Box::new(script));
     for _ in 0..2 {
         let position = rig.commit();
-        assert!(!rig.mine(position));
+        assert!(!rig.ran_here(position));
     }
     rig.commit();
     rig.thread
@@ -458,19 +458,19 @@ fn a_disk_that_panics_has_failed_and_is_not_asked_again() {
 }
 
 #[test]
-fn none_is_left_lying_and_all_are_in_order_however_workers_and_the_disk_thread_race() {
-    let mut rig = Rig::new(PATIENCE, fast());
-    rig.calm_down();
+fn all_requests_complete_in_order_when_workers_and_the_disk_thread_race() {
+    let mut rig = Rig::new(TIMEOUT, fast());
+    rig.reach_light_load();
     race(&mut rig);
-    rig.calm_down();
+    rig.reach_light_load();
 }
 
 #[test]
-fn nor_when_they_are_left_for_a_lull() {
+fn all_requests_complete_in_order_when_idle_flushes_and_the_disk_thread_race() {
     let workers = OneWorker::new();
-    let mut rig = workers.rig(PATIENCE, fast());
-    rig.leave_for_lull();
-    rig.serve_in_lull();
+    let mut rig = workers.rig(TIMEOUT, fast());
+    rig.commit_until_idle_flush();
+    rig.flush_idle();
     race(&mut rig);
 }
 
@@ -488,12 +488,12 @@ fn race(rig: &mut Rig) {
                 for n in 0..EACH {
                     let mut last = last.lock();
                     *last += 1;
-                    // Mostly writes without a sync, which leave the calm as it is.
+                    // Mostly writes without a sync, which do not end light load.
                     let request = batch(Position(*last), n % 64 == worker, 4096, 100);
                     queue.push(&mut vec![request]);
                     drop(last);
-                    if queue.serve(n % 7 == 0, note(answered, failures)) == Left::Lull {
-                        queue.serve_in_lull(note(answered, failures));
+                    if queue.serve(n % 7 == 0, note(answered, failures)) == FollowUp::Lull {
+                        queue.flush_idle(note(answered, failures));
                     }
                 }
             });

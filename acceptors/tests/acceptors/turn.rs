@@ -68,7 +68,7 @@ fn number(command: &Command) -> u64 {
 }
 
 #[test]
-fn nothing_submitted_is_lost_reordered_or_left_lying_whoever_runs_the_turn() {
+fn concurrent_submitters_have_all_their_inputs_handled_in_order() {
     const THREADS: u64 = 8;
     const EACH: u64 = 20_000;
     let seen: Arc<Mutex<BTreeMap<ConnectionId, u64>>> = Arc::default();
@@ -91,13 +91,13 @@ fn nothing_submitted_is_lost_reordered_or_left_lying_whoever_runs_the_turn() {
         }
     });
     let turn = Arc::new(turn);
-    let relief = tokio::runtime::Builder::new_multi_thread()
+    let runtime = tokio::runtime::Builder::new_multi_thread()
         .worker_threads(1)
         .enable_time()
         .build()
         .expect("a runtime");
     let keeper = Arc::clone(&turn);
-    relief.spawn(async move { keeper.keep_time().await });
+    runtime.spawn(async move { keeper.keep_time().await });
     std::thread::scope(|scope| {
         for thread in 0..THREADS {
             let turn = &turn;
@@ -120,7 +120,7 @@ fn nothing_submitted_is_lost_reordered_or_left_lying_whoever_runs_the_turn() {
 }
 
 #[test]
-fn what_is_submitted_during_a_turn_is_one_turn_after_it_and_nobody_waits() {
+fn inputs_submitted_during_a_turn_form_the_next_one_without_blocking() {
     let (release, held) = mpsc::channel::<()>();
     let held = Mutex::new(held);
     let turns: Arc<Mutex<Vec<usize>>> = Arc::default();
@@ -165,7 +165,7 @@ fn a_turn_takes_about_a_thousand_commands_at_most() {
 }
 
 #[test]
-fn a_disk_that_keeps_nothing_answers_before_what_came_later() {
+fn without_persistence_completions_precede_later_inputs() {
     let order: Arc<Mutex<Vec<&'static str>>> = Arc::default();
     let kept = Arc::clone(&order);
     let turn = turn(move |_, inputs, effects| {
@@ -194,7 +194,7 @@ fn a_disk_that_keeps_nothing_answers_before_what_came_later() {
 }
 
 #[test]
-fn a_turn_that_takes_too_long_is_complained_about_once() {
+fn a_turn_that_takes_too_long_is_logged_once() {
     let (release, held) = mpsc::channel::<()>();
     let held = Mutex::new(held);
     let turn = turn(move |_, inputs, _| {
@@ -222,8 +222,8 @@ fn a_turn_that_takes_too_long_is_complained_about_once() {
 
 #[test]
 fn a_node_that_panics_ends_the_broker_and_is_not_asked_again() {
-    struct Nobody;
-    impl Authenticator for Nobody {
+    struct RejectAll;
+    impl Authenticator for RejectAll {
         fn check(&self, _: &Applicant) -> Result<Identity, Rejected> {
             Err(Rejected)
         }
@@ -236,7 +236,7 @@ fn a_node_that_panics_ends_the_broker_and_is_not_asked_again() {
         panic!("the node was told to");
     });
     let broker = Broker::start(
-        BrokerOptions::new("broken", Arc::new(Nobody)),
+        BrokerOptions::new("broken", Arc::new(RejectAll)),
         Box::new(node),
     )
     .expect("starts");

@@ -51,7 +51,7 @@ pub struct Seen {
 }
 
 impl Seen {
-    /// Waits until `counter` has reached `least`; the test harness's patience is the limit.
+    /// Waits until `counter` has reached `least`.
     pub fn await_at_least(counter: &AtomicUsize, least: usize) {
         while counter.load(Ordering::SeqCst) < least {
             std::thread::sleep(Duration::from_millis(1));
@@ -426,7 +426,7 @@ impl Connection for ToyMachine {
     }
 }
 
-/// Lets everybody in but `eve`, slowly.
+/// Admits every user except `eve`, slowly.
 #[derive(Debug)]
 pub struct ToyAuthenticator(pub Arc<Seen>);
 

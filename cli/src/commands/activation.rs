@@ -110,7 +110,7 @@ fn list_remote(
     }
     let dialer = pairing::dialer(&configuration.loaded.settings, folder)
         .map_err(|error| Failure::new(error.to_string()))?;
-    let answer = arbiter::look(&arbiter, &dialer, state.node_id, state.electorate.clone())
+    let answer = arbiter::read_register(&arbiter, &dialer, state.node_id, state.electorate.clone())
         .map_err(|error| Failure::new(format!("Cannot query the arbiter: {error}")))?;
     let Some(Answer::Stands { register, leased }) = answer else {
         return Err(Failure::new(

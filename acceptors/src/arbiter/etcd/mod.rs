@@ -52,7 +52,7 @@ struct Session {
 struct Lease {
     id: String,
     ttl: Duration,
-    /// The Raft term of the server that said so.
+    /// The Raft term of the server that granted or renewed it.
     term: Value,
 }
 

@@ -22,12 +22,12 @@ const TAIL: [u8; 4] = [0, 0, 0xff, 0xff];
 /// Bytes by which a buffer grows at least.
 const STEP: usize = 4096;
 
-/// What has been agreed on with a client.
+/// The negotiated parameters of `permessage-deflate`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Agreement {
     /// No message of the broker refers to an earlier one.
-    forgets: bool,
-    /// The client has asked for the largest window, and has to hear that it gets it.
+    no_context_takeover: bool,
+    /// The client has asked for the largest window, which the response must confirm.
     names_window: bool,
 }
 
@@ -45,7 +45,7 @@ impl Agreement {
             };
             match (name, value) {
                 _ if seen.contains(&name) => return None,
-                ("server_no_context_takeover", None) => agreed.forgets = true,
+                ("server_no_context_takeover", None) => agreed.no_context_takeover = true,
                 ("server_max_window_bits", Some("15")) => agreed.names_window = true,
                 ("client_no_context_takeover" | "client_max_window_bits", None) => {}
                 ("client_max_window_bits", Some(bits)) if matches!(bits.parse(), Ok(8..=15_u8)) => {
@@ -57,9 +57,9 @@ impl Agreement {
         Some(agreed)
     }
 
-    /// What the client is told.
+    /// The value of `Sec-WebSocket-Extensions` in the response.
     pub const fn answer(self) -> &'static str {
-        match (self.forgets, self.names_window) {
+        match (self.no_context_takeover, self.names_window) {
             (false, false) => "permessage-deflate",
             (true, false) => "permessage-deflate; server_no_context_takeover",
             (false, true) => "permessage-deflate; server_max_window_bits=15",
@@ -74,14 +74,14 @@ impl Agreement {
 #[derive(Debug)]
 pub(super) struct Deflater {
     stream: Compress,
-    forgets: bool,
+    no_context_takeover: bool,
 }
 
 impl Deflater {
     pub fn new(agreed: Agreement) -> Self {
         Self {
             stream: Compress::new(Compression::fast(), false),
-            forgets: agreed.forgets,
+            no_context_takeover: agreed.no_context_takeover,
         }
     }
 
@@ -97,7 +97,7 @@ impl Deflater {
         assert!(out.ends_with(&TAIL), "a flush ends in an empty block");
         if ends_message {
             out.truncate(out.len() - TAIL.len());
-            if self.forgets {
+            if self.no_context_takeover {
                 self.stream.reset();
             }
         }
@@ -132,7 +132,7 @@ pub(super) struct Inflater {
     frame_max: usize,
     /// The message whose frames are arriving is compressed.
     is_amid: bool,
-    /// Its last block has said that it is the last, and nothing has come since [RFC 7692 7.2.3.4].
+    /// The last block was marked final, and nothing has come since [RFC 7692 7.2.3.4].
     has_ended: bool,
 }
 
@@ -146,22 +146,22 @@ impl Inflater {
         }
     }
 
-    /// Takes the next frame from `came`, if it is whole. One that is not compressed, or says so where it must not, stays as it
-    /// is: the library judges it.
-    fn next(&mut self, came: &mut BytesMut) -> io::Result<Option<Bytes>> {
-        let mut cursor = Cursor::new(&came[..]);
+    /// Takes the next frame from `received`, if it is whole. A frame that is not compressed, or has the compression bit
+    /// where it must not, is passed on unchanged for the library to judge.
+    fn next(&mut self, received: &mut BytesMut) -> io::Result<Option<Bytes>> {
+        let mut cursor = Cursor::new(&received[..]);
         let Some((mut header, length)) = FrameHeader::parse(&mut cursor).map_err(invalid)? else {
             return Ok(None);
         };
-        let start = came.len() - cursor.remaining();
+        let start = received.len() - cursor.remaining();
         let length = usize::try_from(length)
             .ok()
             .filter(|it| *it <= self.frame_max);
         let end = start + length.ok_or_else(too_long)?;
-        if came.len() < end {
+        if received.len() < end {
             return Ok(None);
         }
-        let mut frame = came.split_to(end);
+        let mut frame = received.split_to(end);
         let is_compressed = match header.opcode {
             OpCode::Data(Data::Text | Data::Binary) => header.rsv1,
             OpCode::Data(Data::Continue) => self.is_amid && !header.rsv1,
@@ -233,7 +233,7 @@ pub(super) struct Inflated {
     pub socket: Socket,
     /// `None`: its client does not compress.
     inflater: Option<Inflater>,
-    came: BytesMut,
+    received: BytesMut,
     /// What is left of the frame that is being read.
     plain: Bytes,
 }
@@ -243,7 +243,7 @@ impl Inflated {
         Self {
             socket,
             inflater,
-            came: BytesMut::new(),
+            received: BytesMut::new(),
             plain: Bytes::new(),
         }
     }
@@ -261,16 +261,17 @@ impl AsyncRead for Inflated {
             return socket.poll_read(cx, buffer);
         };
         while this.plain.is_empty() {
-            let buffered = this.came.len();
-            if let Some(frame) = inflater.next(&mut this.came)? {
+            let buffered = this.received.len();
+            if let Some(frame) = inflater.next(&mut this.received)? {
                 if let Some(account) = socket.account() {
-                    account.add_input(frame.len().saturating_sub(buffered - this.came.len()))?;
+                    account
+                        .add_input(frame.len().saturating_sub(buffered - this.received.len()))?;
                 }
                 this.plain = frame;
                 continue;
             }
-            this.came.reserve(STEP);
-            if ready!(poll_read_buf(socket.as_mut(), cx, &mut this.came))? == 0 {
+            this.received.reserve(STEP);
+            if ready!(poll_read_buf(socket.as_mut(), cx, &mut this.received))? == 0 {
                 break;
             }
         }
@@ -319,11 +320,11 @@ mod tests {
 
     /// The payloads of what these frames become, which arrive byte by byte.
     fn inflated(frames: &[Vec<u8>], frame_max: usize) -> io::Result<Vec<u8>> {
-        let (mut inflater, mut came) = (Inflater::new(frame_max), BytesMut::new());
+        let (mut inflater, mut received) = (Inflater::new(frame_max), BytesMut::new());
         let mut all = Vec::new();
         for byte in frames.concat() {
-            came.put_u8(byte);
-            if let Some(frame) = inflater.next(&mut came)? {
+            received.put_u8(byte);
+            if let Some(frame) = inflater.next(&mut received)? {
                 let mut cursor = Cursor::new(frame);
                 let (header, _) = FrameHeader::parse(&mut cursor)
                     .expect("a header")
@@ -396,9 +397,9 @@ mod tests {
             vec![b'x'; 1 << 20],
             (0..200_000).map(noise).collect(),
         ] {
-            for forgets in [false, true] {
+            for no_context_takeover in [false, true] {
                 let mut deflater = Deflater::new(Agreement {
-                    forgets,
+                    no_context_takeover,
                     names_window: false,
                 });
                 let mut frame = || deflater.compress(&payload, true).expect("compressed");
@@ -406,7 +407,7 @@ mod tests {
                 let limit = payload.len().max(frames[0].len()).max(frames[1].len());
                 assert!(inflated(&frames, limit).expect("readable") == payload.repeat(2));
                 assert!(inflated(&frames, payload.len() - 1).is_err());
-                assert!(!forgets || frames[0] == frames[1]);
+                assert!(!no_context_takeover || frames[0] == frames[1]);
             }
         }
     }
@@ -423,7 +424,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_no_deflate_stream_is_an_error() {
+    fn an_invalid_deflate_stream_is_an_error() {
         assert!(inflated(&[masked(0xc2, b"\x07garbage")], 100).is_err());
     }
 

@@ -52,7 +52,7 @@ pub struct WebSocket {
     /// Created after login, because it is large. Earlier messages go out uncompressed [RFC 7692 6].
     deflater: Option<Deflater>,
     text: bool,
-    /// Nothing else may come in: what MQTT asks for [MQTT-6.0.0-1].
+    /// Text frames are refused, as MQTT requires [MQTT-6.0.0-1].
     binary_only: bool,
     segmenter: Segmenter,
     /// The longest payload of a frame that is sent, in bytes.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The rows about pages and large messages.
+//! The contract's cases for pages and large messages.
 
 use bytes::Bytes;
 use hind_engine::storage::request::{
@@ -9,7 +9,6 @@ use hind_model::id::{LargeId, PageId};
 
 use super::{Case, Step, lists, stores, write};
 
-/// All of them.
 pub(super) fn cases() -> Vec<Case> {
     let mut cases = page_cases();
     cases.extend(directory_cases());
@@ -195,7 +194,7 @@ fn page_cases() -> Vec<Case> {
     ]
 }
 
-/// What there is, and what is not any more.
+/// Listing and deleting files.
 fn directory_cases() -> Vec<Case> {
     vec![
         Case {

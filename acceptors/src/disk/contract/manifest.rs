@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a disk promises about `journal.manifest`, and about the reads that look for damage.
+//! The contract's cases for `journal.manifest` and the reads of the scrub.
 
 use bytes::Bytes;
 use hind_engine::storage::Content;

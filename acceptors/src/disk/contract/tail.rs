@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a disk promises about the end of the log: it can be copied away, and cut.
+//! The contract's cases for setting records aside and truncating the journal.
 
 use hind_engine::storage::request::{Completion, Request, Segment};
 

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Of several clients that have spoken, the first one is heard first.
+//! Reads sockets in the order in which they became readable.
 //!
-//! A worker that finds several sockets readable wakes their connections in that order, but runs the last one of them before
-//! the others: what it has just woken is most often what it has work for. So a client could subscribe, another one publish a
-//! few microseconds later, and the message pass the subscription.
+//! A worker wakes the tasks of readable sockets in order, but Tokio runs the last one first (its LIFO slot). Without a
+//! correction, a message published microseconds after another client's subscription could overtake that subscription.
 
 use std::cell::Cell;
 use std::sync::Arc;
@@ -17,20 +16,20 @@ thread_local! {
     static WOKEN: Cell<(u32, ConnectionId)> = Cell::default();
 }
 
-/// How a connection is woken when its client has spoken.
+/// The waker for a connection's reads, which detects when its task runs out of order.
 #[derive(Debug)]
-pub struct Arrival {
-    call: Arc<Call>,
+pub struct ReadOrder {
+    inner: Arc<ReadWaker>,
     waker: Waker,
 }
 
 #[derive(Debug)]
-struct Call {
+struct ReadWaker {
     id: ConnectionId,
     task: Mutex<Waker>,
 }
 
-impl Wake for Call {
+impl Wake for ReadWaker {
     fn wake(self: Arc<Self>) {
         self.wake_by_ref();
     }
@@ -42,29 +41,28 @@ impl Wake for Call {
     }
 }
 
-impl Arrival {
-    /// That of a connection which has not been polled.
+impl ReadOrder {
+    /// For a connection that has not been polled yet.
     pub fn new(id: ConnectionId) -> Self {
-        let call = Arc::new(Call {
+        let inner = Arc::new(ReadWaker {
             id,
             task: Mutex::new(Waker::noop().clone()),
         });
         Self {
-            waker: Waker::from(Arc::clone(&call)),
-            call,
+            waker: Waker::from(Arc::clone(&inner)),
+            inner,
         }
     }
 
-    /// Whether others are to be heard before: this one runs first only because it was woken last. Their turn comes if it is
-    /// polled again behind them.
+    /// Whether this task runs ahead of others only because it was woken last. It should then yield.
     pub fn jumps_queue(&self) -> bool {
         let (woken, last) = WOKEN.take();
-        woken > 1 && last == self.call.id
+        woken > 1 && last == self.inner.id
     }
 
-    /// What to wait for the client's next word with.
+    /// The waker to poll the socket with.
     pub fn waker(&self, cx: &Context<'_>) -> &Waker {
-        self.call.task.lock().clone_from(cx.waker());
+        self.inner.task.lock().clone_from(cx.waker());
         &self.waker
     }
 }
