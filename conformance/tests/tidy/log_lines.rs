@@ -39,16 +39,20 @@ pub fn uncatalogued(files: &[File]) -> Vec<String> {
     findings
 }
 
-/// The entries that no live code names as `subject::ENTRY`.
+/// The entries that no live code names or imports as `subject::ENTRY`.
 pub fn unused_entries(files: &[File]) -> Vec<String> {
     let (subjects, users): (Vec<&File>, Vec<&File>) = live_sources(files)
         .into_iter()
         .partition(|file| file.path.starts_with(CATALOGUE));
-    let users: Vec<Source> = users
-        .iter()
-        .filter(|file| file.text.contains("catalogue"))
-        .map(|file| Source::new(&file.text))
-        .collect();
+    let mut used = Vec::new();
+    for file in users.iter().filter(|file| file.text.contains("catalogue")) {
+        let source = Source::new(&file.text);
+        let live = source
+            .paths()
+            .into_iter()
+            .filter(|(at, _)| !source.in_test(*at));
+        used.extend(live.map(|(_, path)| path));
+    }
     let mut findings = Vec::new();
     for file in subjects {
         let subject = file.path[CATALOGUE.len()..].trim_end_matches(".rs");
@@ -57,8 +61,8 @@ pub fn unused_entries(files: &[File]) -> Vec<String> {
                 continue;
             };
             let path = format!("{subject}::{name}");
-            let is_used = |user: &Source| user.words(&path).any(|at| !user.in_test(at));
-            if (id.starts_with("AMQ") || id.starts_with("HIND")) && !users.iter().any(is_used) {
+            let is_entry = id.starts_with("AMQ") || id.starts_with("HIND");
+            if is_entry && !used.iter().any(|it| it.ends_with(&path)) {
                 findings.push(format!("{}: {name} is never logged", file.path));
             }
         }
