@@ -288,7 +288,7 @@ fn a_failed_request_names_the_file() {
     let mut bulk = open(directory.path());
     let why = failed(bulk.execute(append(1, 7, b"y")));
     assert!(
-        why.contains("hind-page-1.hpg") && why.contains("not 7"),
+        why.contains("hind-page-1.hpg") && why.contains("but 7 were expected"),
         "{why}"
     );
 }
