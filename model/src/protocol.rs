@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The contract between a host and a protocol crate.
+//! The interface between a host and a protocol: the [`Connection`] trait and its output buffers.
 
 mod conversion;
 mod download;
@@ -20,7 +20,7 @@ use crate::security::exchange::End;
 use crate::security::user::Credentials;
 use crate::time::{Instant, Now};
 
-pub use conversion::{INFLATED_MAX, InflationFailure, Measured, Transcoder};
+pub use conversion::{INFLATED_MAX, InflationFailure, Measured, Transcoder, ZlibError};
 pub use download::Download;
 pub use text::{CoreText, Utf8Validator, Utf16Decoder};
 pub use upload::UploadWindow;
@@ -28,15 +28,16 @@ pub use upload::UploadWindow;
 #[doc(hidden)]
 pub use crate::compat::protocol::*;
 
-/// One connection's protocol machine: no socket, no clock, no thread inside.
+/// The protocol state machine of one connection. It has no socket, clock or thread.
 ///
-/// The host hands in what arrives and carries out what was appended to [`Outbound`]. It calls [`receive`] again after
-/// every [`event`] while unread bytes are left, because a machine that waits for an answer leaves them unread.
+/// The host passes in bytes, events and the time, and carries out what the machine appends to [`Outbound`]. It calls
+/// [`receive`] again after every [`event`] while input is left, because a machine that waits for the engine leaves its input
+/// unread.
 ///
 /// [`receive`]: Connection::receive
 /// [`event`]: Connection::event
 pub trait Connection: Send + fmt::Debug {
-    /// Bytes arrived. Consumes whole frames from `input`, leaves an unfinished one, appends what to send and to ask.
+    /// Handles bytes from the peer. Consumes complete frames from `input`, and appends bytes and commands to `out`.
     ///
     /// # Errors
     /// The peer broke the protocol; the machine has already appended the protocol's error frame. The host sends it
@@ -48,68 +49,69 @@ pub trait Connection: Send + fmt::Debug {
         out: &mut Outbound,
     ) -> Result<(), PeerViolation>;
 
-    /// The broker has spoken.
+    /// Handles a reply, delivery or notification from the broker.
     fn event(&mut self, now: Now, event: Event, out: &mut Outbound);
 
     /// When [`expire`](Connection::expire) must be called at the latest.
     fn deadline(&self) -> Option<Instant>;
 
-    /// A deadline has passed.
+    /// Handles the passing of the [`deadline`](Connection::deadline).
     fn expire(&mut self, now: Now, out: &mut Outbound);
 
-    /// Whether the socket is not to be read for now (the broker blocks producers, or a login is being checked).
+    /// Whether the host must stop reading the socket for now, for example while producers are blocked or a login is checked.
     fn paused(&self) -> bool;
 
-    /// The socket has broken. Whether the machine goes on without one, for a client that comes back over another
-    /// ([`Reattachment`]); until then it hears events and deadlines as ever, and what it says goes nowhere. It closes itself
-    /// when nobody has come in time.
+    /// Handles the loss of the socket. Returns whether the machine waits for its client to reattach ([`Reattachment`]).
+    /// Meanwhile it still gets events and deadlines, and its bytes are discarded. It closes itself if the client does not
+    /// return in time.
     fn disconnected(&mut self, now: Now, out: &mut Outbound) -> bool {
         let _ = (now, out);
         false
     }
 
-    /// The machine has another socket, whether it has missed the first or not. What it reads next is what the machine
-    /// that wanted it has left unread.
+    /// Handles a new socket, whether or not the old one was reported lost. The next input is what the machine that asked for
+    /// the reattachment left unread.
     fn reconnected(&mut self, now: Now, out: &mut Outbound) {
         let _ = (now, out);
     }
 
-    /// No other connection has the name that it asked for ([`Reattachment::Wanted`]), so it continues alone.
+    /// Handles a [`Reattachment::Wanted`] for a name that no machine has. This machine keeps the socket.
     fn unknown(&mut self, now: Now, out: &mut Outbound) {
         let _ = (now, out);
     }
 }
 
-/// How a client that has lost its connection finds its state machine again: by a name that only the two know.
+/// A request to the host about session reattach, in which a reconnecting client finds its state machine by a name that only
+/// the two know.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Reattachment {
-    /// Whoever wants this name is to be given this machine.
+    /// Registers this machine under the name.
     Known(Arc<str>),
-    /// No more.
+    /// Unregisters the name.
     Forgotten(Arc<str>),
-    /// This socket is for the machine of that name, with what is left unread. This machine then ends; if nobody has the
-    /// name, it is told so ([`Connection::unknown`]). Always the last thing a machine says in a call.
+    /// Hands the socket and its unread input to the machine with this name, and ends this machine. If there is none, the host
+    /// calls [`Connection::unknown`] instead. It is always the last output of a call.
     Wanted(Arc<str>),
 }
 
-/// What a machine wants done, appended by it and drained by the host.
+/// The output of a [`Connection`]: the machine appends to it, and the host drains it.
 #[derive(Debug, Default)]
 pub struct Outbound {
     /// Bytes for the peer, in order.
     pub bytes: Segments,
     /// Commands for the engine, in order.
     pub commands: Vec<Command>,
-    /// Names by which clients find this machine again, or another one.
+    /// Requests about session reattach, in order.
     pub succession: Vec<Reattachment>,
     /// Credentials to check; answered by `Event::LoggedIn` or `Event::Refused` with the ticket.
     pub login: Option<Login>,
     /// Close the connection after everything above has gone out.
     pub close: Option<Close>,
-    /// Memory that machines borrow while they write. What is in it means nothing.
+    /// Temporary buffers for encoding. Their content has no meaning to the host.
     pub scratch: Scratch,
 }
 
-/// Buffers that are used again and again, so that nothing is allocated for what is put together and then copied.
+/// Reusable buffers, which save an allocation for data that is assembled and then copied.
 #[derive(Debug, Default)]
 pub struct Scratch {
     bytes: BytesMut,
@@ -117,10 +119,10 @@ pub struct Scratch {
 }
 
 impl Scratch {
-    /// What has become longer does not stay.
+    /// A buffer that has grown beyond this capacity is freed.
     const KEPT: usize = 64 * 1024;
 
-    /// An empty buffer. Its memory is of use again when what was split off it is gone.
+    /// An empty buffer. Its memory is reused once all parts that were split off it are dropped.
     pub fn bytes(&mut self) -> &mut BytesMut {
         if self.bytes.capacity() > Self::KEPT {
             self.bytes = BytesMut::new();
@@ -129,7 +131,7 @@ impl Scratch {
         &mut self.bytes
     }
 
-    /// An empty text.
+    /// An empty string.
     pub fn text(&mut self) -> &mut String {
         if self.text.capacity() > Self::KEPT {
             self.text = String::new();
@@ -140,7 +142,7 @@ impl Scratch {
 }
 
 impl Outbound {
-    /// It holds nothing but bytes and commands, behind which more may follow.
+    /// Whether it holds only bytes and commands, so that more output may be appended before the host drains it.
     pub fn is_plain(&self) -> bool {
         self.succession.is_empty() && self.login.is_none() && self.close.is_none()
     }
@@ -149,29 +151,29 @@ impl Outbound {
 /// A login for the host to check.
 #[derive(Debug)]
 pub struct Login {
-    /// What the client said.
+    /// The user name and password that the client sent.
     pub credentials: Credentials,
-    /// How an exchange that stands in the place of a password has ended, if there was one.
+    /// The result of a challenge-response authentication that replaces the password, if there was one.
     pub exchanged: Option<End>,
-    /// The client id, if another connection that has it goes when this one is let in.
+    /// The client id, if a successful login disconnects another connection with that id.
     pub takes_over: Option<Arc<str>>,
     /// Returned with the answer.
     pub ticket: Ticket,
 }
 
-/// Why a machine wants its connection closed.
+/// Why a machine closes its connection.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Close {
-    /// The peer asked for it in the protocol's way.
+    /// The peer disconnected as its protocol prescribes.
     Orderly,
-    /// The peer was refused or has fallen silent; why, for the log.
+    /// The peer was refused, violated the protocol or timed out. Holds the reason for the log.
     Refused(String),
 }
 
-/// The peer broke the protocol.
+/// A protocol violation by the peer, which closes its connection.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PeerViolation {
-    /// The clause broken, for example `STOMP 1.2 §Frame`.
+    /// The clause that was violated, for example `STOMP 1.2 §Frame`.
     pub clause: &'static str,
     /// What was wrong, for the log and the error frame.
     pub detail: String,
@@ -205,7 +207,7 @@ impl Segments {
         &mut self.tail
     }
 
-    /// Makes room for small pieces of these lengths, in bytes, if there are several, and for `most` bytes at most.
+    /// Reserves space for several small pieces with these lengths, up to `most` bytes. Does nothing for a single piece.
     pub fn reserve(&mut self, pieces: impl ExactSizeIterator<Item = usize>, most: usize) {
         if pieces.len() > 1 {
             let mut room = 0;
@@ -230,12 +232,12 @@ impl Segments {
         }
     }
 
-    /// Bytes waiting.
+    /// The number of bytes to write.
     pub fn len(&self) -> usize {
         self.ready_len + self.tail.len()
     }
 
-    /// Nothing is waiting.
+    /// Whether there is nothing to write.
     pub fn is_empty(&self) -> bool {
         self.len() == 0
     }

@@ -10,7 +10,7 @@ use std::fmt;
 use std::sync::Arc;
 
 use bytes::{Buf, Bytes};
-use flate2::{Decompress, FlushDecompress, Status};
+use flate2::{Decompress, DecompressError, FlushDecompress, Status};
 
 use crate::command::DownloadCommand;
 use crate::event::Delivery;
@@ -55,7 +55,7 @@ pub struct Measured {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum InflationFailure {
     /// It is not a complete zlib stream with a correct checksum.
-    Corrupt,
+    Corrupt(ZlibError),
     /// It inflates to more than [`INFLATED_MAX`] bytes.
     TooLong,
 }
@@ -63,8 +63,43 @@ pub enum InflationFailure {
 impl fmt::Display for InflationFailure {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         match self {
-            Self::Corrupt => f.write_str("its body is not a valid zlib stream"),
+            Self::Corrupt(error) => write!(f, "its body is not a valid zlib stream: {error}"),
             Self::TooLong => write!(f, "its body inflates to over {} GiB", INFLATED_MAX >> 30),
+        }
+    }
+}
+
+/// What is wrong with a zlib stream.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum ZlibError {
+    /// The header, the compressed data or the checksum is invalid. The decoder does not report which.
+    Invalid {
+        /// How many bytes of the stream the decoder had read when it failed.
+        offset: u64,
+    },
+    /// It was compressed with a preset dictionary.
+    NeedsDictionary,
+    /// It ends before its last block or its checksum.
+    Truncated,
+}
+
+impl ZlibError {
+    fn new(error: &DecompressError, offset: u64) -> Self {
+        match error.needs_dictionary() {
+            Some(_) => Self::NeedsDictionary,
+            None => Self::Invalid { offset },
+        }
+    }
+}
+
+impl fmt::Display for ZlibError {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Invalid { offset } => {
+                write!(f, "invalid data or checksum in the first {offset} bytes")
+            }
+            Self::NeedsDictionary => f.write_str("it needs a preset dictionary"),
+            Self::Truncated => f.write_str("it is truncated"),
         }
     }
 }
@@ -106,12 +141,14 @@ impl Reader {
         let (mut part, before) = (Vec::with_capacity(STEP), inflater.total_in());
         let status = inflater
             .decompress_vec(&self.input[..taken], &mut part, FlushDecompress::None)
-            .map_err(|_| InflationFailure::Corrupt)?;
+            .map_err(|error| {
+                InflationFailure::Corrupt(ZlibError::new(&error, inflater.total_in()))
+            })?;
         let consumed = (inflater.total_in() - before) as usize;
         self.input.advance(consumed);
         self.is_at_end = status == Status::StreamEnd;
         if !self.is_at_end && consumed == 0 && part.is_empty() {
-            return Err(InflationFailure::Corrupt);
+            return Err(InflationFailure::Corrupt(ZlibError::Truncated));
         }
         if inflater.total_out() > self.inflated_max {
             return Err(InflationFailure::TooLong);

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A message whose body is sent to a client in parts, because it comes from a file or is converted on the way: the code
-//! that all protocols share.
+//! Flow control for a body that is sent to a client in parts, because it comes from a file or is converted. Shared by all
+//! protocols.
 
 use bytes::Bytes;
 
@@ -10,13 +10,13 @@ use crate::event::Delivery;
 use crate::id::DownloadId;
 use crate::message::LargeBody;
 
-/// A message that is being sent in windows: its head with the first one, its end with the last one.
+/// A delivery whose body is read and sent in windows. The protocol writes its head before the first one.
 #[derive(Debug)]
 pub struct Download {
     id: DownloadId,
-    /// What is being sent.
+    /// The delivery, with the message as it is stored.
     pub delivery: Delivery,
-    /// Bytes of the body that have not come yet.
+    /// Bytes of the body that have not been sent.
     left: u64,
     begun: bool,
     conversion: Option<Box<Conversion>>,
@@ -26,7 +26,7 @@ impl Download {
     /// Windows asked for ahead: while one goes out, the next is read.
     const AHEAD: usize = 2;
 
-    /// Asks for the first windows.
+    /// Starts to send a body from a file, and requests the first windows.
     pub fn begin(
         id: DownloadId,
         delivery: Delivery,
@@ -104,17 +104,18 @@ impl Download {
         converted.unwrap_or(&self.delivery)
     }
 
-    /// Whether that is its number.
+    /// Whether an event with `id` belongs to this download.
     pub fn is(&self, id: DownloadId) -> bool {
         self.id == id
     }
 
-    /// The head has gone out, and nothing but the body may follow.
+    /// Whether the head has been sent, so that only the body may follow.
     pub fn has_begun(&self) -> bool {
         self.begun
     }
 
-    /// A window goes out, and another is asked for if there is one. Whether the head has to go out before it.
+    /// Counts a part as sent and requests the next one. Returns `true` for the first part, before which the caller writes the
+    /// head.
     pub fn pass(&mut self, window: &Bytes, commands: &mut Vec<Command>) -> bool {
         self.left = self.left.saturating_sub(window.len() as u64);
         let next = match (&self.conversion, self.left) {
@@ -128,12 +129,12 @@ impl Download {
         !std::mem::replace(&mut self.begun, true)
     }
 
-    /// The last window has gone out.
+    /// Whether the last part has been sent.
     pub fn is_over(&self) -> bool {
         self.left == 0
     }
 
-    /// Nothing of it is wanted any more.
+    /// The command that cancels the download.
     pub fn close(&self) -> Command {
         Command::Download(self.id, DownloadCommand::Close)
     }

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What may follow `?` in an acceptor's URI: the part that is the same in every protocol.
+//! Parsing of acceptor URI parameters, shared by all protocols.
 
 use std::fmt;
 use std::sync::Arc;
 
-/// A parameter whose value makes no sense.
+/// An acceptor parameter with an invalid value.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BadOption {
     /// The key, as it was written.
     pub key: String,
     /// The value, as it was written.
     pub value: String,
-    /// What would have made sense.
+    /// A description of the valid values.
     pub expected: &'static str,
 }
 
@@ -23,11 +23,11 @@ impl fmt::Display for BadOption {
 
 impl std::error::Error for BadOption {}
 
-/// Gives each key and value to `set`, which passes over keys of other protocols and of the transport: whether a key is
-/// known at all is the configuration's question.
+/// Calls `set` for each key and value. `set` ignores the keys of other protocols and of the transport: the configuration
+/// reports those that are unknown.
 ///
 /// # Errors
-/// The first value of which `set` says what it expected instead.
+/// The first value that `set` rejects, with what it expected.
 pub fn read<'a>(
     parameters: impl IntoIterator<Item = (&'a str, &'a str)>,
     mut set: impl FnMut(&str, &str) -> Result<(), &'static str>,
@@ -42,10 +42,10 @@ pub fn read<'a>(
     Ok(())
 }
 
-/// True or false, in capital or small letters.
+/// Parses `true` or `false`, ignoring case.
 ///
 /// # Errors
-/// What was expected, if it is neither.
+/// A description of the valid values.
 pub fn truth(value: &str) -> Result<bool, &'static str> {
     match value {
         _ if value.eq_ignore_ascii_case("true") => Ok(true),
@@ -54,7 +54,7 @@ pub fn truth(value: &str) -> Result<bool, &'static str> {
     }
 }
 
-/// The prefixes of a list, separated by commas.
+/// Parses a comma-separated list of prefixes.
 pub fn prefixes(value: &str) -> Vec<Arc<str>> {
     value
         .split(',')

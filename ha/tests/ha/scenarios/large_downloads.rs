@@ -5,7 +5,7 @@ use hind_engine::notice::Notice;
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::command::*;
 use hind_model::id::*;
-use hind_model::protocol::InflationFailure;
+use hind_model::protocol::{InflationFailure, ZlibError};
 
 use crate::scenarios::broker::*;
 use crate::scenarios::large_messages::{SIZE, delivered, next, open, send_large, windows};
@@ -49,7 +49,7 @@ fn a_conversion_is_resumed_by_an_empty_window_and_its_failure_is_logged_once() {
     let failed = DownloadCommand::NotInflated {
         consumer: ConsumerId(1),
         message: MessageId(7),
-        why: InflationFailure::Corrupt,
+        why: InflationFailure::Corrupt(ZlibError::Truncated),
     };
     for command in [failed, DownloadCommand::Resume, failed] {
         broker.ask(1, Command::Download(DownloadId(3), command));

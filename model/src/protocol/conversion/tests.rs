@@ -140,7 +140,10 @@ fn a_damaged_stream_arrives_as_it_is_stored_and_is_reported() {
             let received = receive(&stored, 0, window);
             // A bit that only pads a byte changes nothing.
             if received.body != text.as_bytes() {
-                assert_eq!(received.failure, Some(InflationFailure::Corrupt));
+                assert!(matches!(
+                    received.failure,
+                    Some(InflationFailure::Corrupt(_))
+                ));
                 assert_eq!(
                     (received.message.kind, &received.body),
                     (Kind::Bytes, &stored)
@@ -148,6 +151,21 @@ fn a_damaged_stream_arrives_as_it_is_stored_and_is_reported() {
                 assert!(received.message.properties.get(COMPRESSED).is_some());
             }
         }
+    }
+}
+
+#[test]
+fn the_report_of_a_damaged_stream_names_the_cause() {
+    let whole = deflated(&core_text("text"));
+    let mut bad_checksum = whole.clone();
+    *bad_checksum.last_mut().expect("a checksum") ^= 1;
+    let offset = whole.len() as u64;
+    for (stored, cause) in [
+        (&whole[..whole.len() - 1], ZlibError::Truncated),
+        (&bad_checksum[..], ZlibError::Invalid { offset }),
+    ] {
+        let failure = receive(stored, 0, None).failure;
+        assert_eq!(failure, Some(InflationFailure::Corrupt(cause)));
     }
 }
 
