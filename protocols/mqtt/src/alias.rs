@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Topic aliases: numbers that stand for topics, in each direction, for the life of a connection [MQTT 5.0 §3.3.2.3.4].
+//! Topic aliases: numbers that replace topic names, separately in each direction of a connection [MQTT 5.0 §3.3.2.3.4].
 
 use std::collections::BTreeMap;
 
 use crate::codec::Reason;
 use crate::fault::Fault;
 
-/// Bytes that the topics of one direction may take: 65,535 topics of full length would take four gigabytes.
+/// The most bytes of topic names in one direction. Without it, 65,535 names of full length would take 4 GiB.
 const TOPICS_MAX: usize = 1024 * 1024;
 
-/// What the client calls its topics.
+/// The aliases that the client has set.
 #[derive(Debug, Default)]
 pub(crate) struct ClientAliases {
     topics: BTreeMap<u16, Box<str>>,
@@ -17,10 +17,10 @@ pub(crate) struct ClientAliases {
 }
 
 impl ClientAliases {
-    /// The topic of a PUBLISH with an alias, which stands for it from now on.
+    /// Returns the topic of a PUBLISH with an alias. A topic that is not empty redefines the alias.
     ///
     /// # Errors
-    /// The alias is larger than agreed [MQTT-3.3.2-9], or stands for nothing, or there is no room.
+    /// The alias exceeds `maximum` [MQTT-3.3.2-9] or is undefined, or the topic names exceed [`TOPICS_MAX`].
     pub fn resolve<'a>(
         &'a mut self,
         alias: u16,
@@ -28,7 +28,7 @@ impl ClientAliases {
         maximum: u16,
     ) -> Result<&'a str, Fault> {
         if alias > maximum {
-            let what = "a topic alias is larger than the server accepts";
+            let what = "Topic Alias exceeds the acceptor's topicAliasMaximum";
             return Err(Fault::violation(
                 Reason::TopicAliasInvalid,
                 "MQTT-3.3.2-9",
@@ -41,7 +41,7 @@ impl ClientAliases {
                 .get(&alias)
                 .map(|topic| &**topic)
                 .ok_or_else(|| {
-                    let what = "a topic alias stands for no topic";
+                    let what = "PUBLISH uses a Topic Alias that has not been defined";
                     Fault::violation(Reason::ProtocolError, "MQTT-3.3.4-1", what)
                 });
         }
@@ -54,7 +54,7 @@ impl ClientAliases {
             let before = self.topics.insert(alias, Box::from(topic));
             self.bytes -= before.map_or(0, |before| before.len());
             if self.bytes > TOPICS_MAX {
-                let what = "the topics that aliases stand for take too much room";
+                let what = "the topic names of the connection's aliases exceed the limit of 1 MiB";
                 return Err(Fault::refused(Reason::QuotaExceeded, what));
             }
         }
@@ -62,7 +62,7 @@ impl ClientAliases {
     }
 }
 
-/// What the client's topics are called on the way to it: the first ones that come get a number.
+/// The aliases that the broker has set. Topics get them in order of first delivery, and none is reassigned.
 #[derive(Debug)]
 pub(crate) struct ServerAliases {
     maximum: u16,
@@ -70,19 +70,19 @@ pub(crate) struct ServerAliases {
     bytes: usize,
 }
 
-/// How a topic is sent.
+/// How a PUBLISH names its topic.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum AliasUse {
-    /// As it is.
+    /// By name only.
     Topic,
-    /// With the number that stands for it from now on.
+    /// By name, with an alias that it defines.
     New(u16),
-    /// Only by its number.
+    /// By alias only.
     Alias(u16),
 }
 
 impl ServerAliases {
-    /// Up to so many, which is above 0.
+    /// No aliases yet. `maximum` is the client's Topic Alias Maximum and must be above 0.
     pub fn new(maximum: u16) -> Self {
         Self {
             maximum,
@@ -91,7 +91,7 @@ impl ServerAliases {
         }
     }
 
-    /// How a topic is sent.
+    /// Looks up a topic's alias, and assigns one if the limits allow.
     pub fn name(&mut self, topic: &[u8]) -> AliasUse {
         if let Some(alias) = self.numbers.get(topic) {
             return AliasUse::Alias(*alias);
@@ -106,7 +106,7 @@ impl ServerAliases {
         AliasUse::New(alias)
     }
 
-    /// A topic that was given a number was not sent after all.
+    /// Withdraws the newest alias, because the PUBLISH that defines it was not sent.
     pub fn forget(&mut self, topic: &[u8]) {
         if self.numbers.remove(topic).is_some() {
             self.bytes -= topic.len();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The machine of one connection: what it waits for, and who deals with what arrives.
+//! The state machine of one MQTT connection: dispatches packets and engine events by state.
 
 use std::mem;
 use std::sync::Arc;
@@ -25,16 +25,17 @@ use crate::upload::Upload;
 ///
 /// Bytes and events go in, bytes and commands come out; see [`protocol::Connection`] for the contract.
 ///
-/// A client that breaks a rule, or that the broker has to give up, is told why where its version has words for it, by a
-/// CONNACK or a DISCONNECT, which is then the last packet [MQTT-4.13.1-1, MQTT-3.14.0-1].
+/// After a protocol violation or a fatal refusal, the last packet is a CONNACK or DISCONNECT with the reason, if the client's
+/// version has one [MQTT-4.13.1-1, MQTT-3.14.0-1].
 ///
-/// While the broker blocks producers, everything is read and done up to the first PUBLISH: a client that only consumes can
-/// go on acknowledging, which is what frees the disk. From there on the connection is paused.
+/// While the broker blocks producers, packets are processed up to the first PUBLISH, and then reading pauses. A client that
+/// only consumes can thus keep acknowledging, which frees disk space.
 ///
-/// While a large PUBLISH goes out window by window, everything else that is to be said waits until it has ended.
+/// While a large PUBLISH is being sent, all other output is buffered until the packet ends.
 ///
-/// *Limits*: one packet of the client, as announced, but a large payload, which goes to a file as it arrives; answers owed to it; what is under way to it, by its receive maximum
-/// and by the window of each subscription. Subscriptions are bounded by the engine.
+/// *Limits*: one incoming packet is held in memory, up to the announced maximum size; a large payload is streamed to a file.
+/// Pending replies are bounded. Deliveries in flight are bounded by the client's Receive Maximum and each subscription's
+/// window. The engine bounds the number of subscriptions.
 #[derive(Debug)]
 pub struct Connection {
     pub(crate) options: Arc<Options>,
@@ -42,47 +43,47 @@ pub struct Connection {
     pub(crate) seed: u64,
     pub(crate) state: State,
     pub(crate) keep_alive: Option<KeepAlive>,
-    /// Where the node is served, if it has more than one broker.
+    /// Which broker of the node is active, if the node has more than one.
     pub(crate) topology: Option<Arc<Topology>>,
     /// The broker blocks producers.
     blocked: bool,
-    /// A PUBLISH waits for that to end.
+    /// Reading has paused at a PUBLISH until producers are unblocked.
     stalled: bool,
     /// The PUBLISH whose payload comes from a file.
     pub(crate) outgoing: Option<Box<Outgoing>>,
-    /// What was left in the input: more than that is something heard.
+    /// Bytes left in the input by the last call. Only more input than that resets the keep-alive timer.
     unread: usize,
 }
 
 /// How a large packet is read.
 enum Arrival {
-    /// As any other.
+    /// Buffered in memory, like a small packet.
     Whole,
     /// Its head has been read; its payload is read as it arrives.
     Streamed,
-    /// When more of it has come.
+    /// Undecided until the rest of its head has arrived.
     HeadIncomplete,
 }
 
 /// What the connection waits for.
 #[derive(Debug)]
 pub(crate) enum State {
-    /// CONNECT; ended by it, or by anything else as a violation.
+    /// The CONNECT packet. Any other packet is a violation.
     AwaitingConnect,
-    /// The client's next word in an exchange of AUTH packets.
+    /// The client's next AUTH packet.
     AwaitingAuth(Box<ConnectRequest>),
-    /// The login modules' answer.
+    /// The result of the login.
     AwaitingLogin(Box<ConnectRequest>),
-    /// The engine's, which takes up the client's session.
+    /// The engine's reply that it has attached the client's session.
     AwaitingSession(Box<ConnectRequest>),
     /// Packets and events, until DISCONNECT or a fault.
     Connected(Box<Session>),
-    /// Nothing any more.
+    /// Nothing: the connection is closed.
     Closed,
 }
 
 impl Connection {
-    /// A connection that has just been accepted. `seed` is unpredictable, for the names of clients that have none.
+    /// A connection that has just been accepted. `seed` must be unpredictable: it is used to generate client ids.
     pub fn new(options: Arc<Options>, id: ConnectionId, seed: u64) -> Self {
         Self {
             options,
@@ -165,13 +166,13 @@ impl Connection {
         }
     }
 
-    /// Producers wait, and the client goes on producing.
+    /// Called before a PUBLISH is read. Pauses reading and returns `true` if producers are blocked.
     fn must_wait(&mut self) -> bool {
         self.stalled |= self.blocked;
         self.blocked
     }
 
-    /// The head of a PUBLISH that is large, perhaps because of its payload.
+    /// Reads the head of a large PUBLISH, and starts an upload if the payload itself is large.
     fn large(
         &mut self,
         now: Now,
@@ -261,7 +262,8 @@ impl Connection {
                 self.stalled = false;
             }
             Event::TakenOver => {
-                let what = "another connection has taken the client id over";
+                let what =
+                    "session taken over: another connection has connected with the same client id";
                 self.fail(&Fault::refused(Reason::SessionTakenOver, what), out);
             }
             Event::Detached(consumer, refusal) => {
@@ -287,7 +289,7 @@ impl Connection {
                     session.uploaded(upload, bytes);
                 }
             }
-            // Nothing is asked that has such an answer.
+            // MQTT issues no queries.
             Event::Answer(..) => {}
         }
     }
@@ -296,12 +298,12 @@ impl Connection {
         let fault = match &mut self.state {
             State::Connected(session) => session.refused(ticket, refusal, out),
             State::Closed => None,
-            // Not of what it has said, but of what it could not prove.
+            // Enhanced authentication failed, so "bad user name or password" does not apply.
             State::AwaitingLogin(request)
                 if request.authentication.is_some()
                     && matches!(refusal, Refusal::NotAuthenticated { .. }) =>
             {
-                let what = "the authentication failed";
+                let what = "enhanced authentication failed";
                 Some(Fault::refused(Reason::NotAuthorized, what))
             }
             _ => {
@@ -314,8 +316,8 @@ impl Connection {
         }
     }
 
-    /// Says why in the words of the version, and closes. In the middle of a packet it closes without a word, which would be
-    /// taken for a part of it.
+    /// Sends the reason, if the version has a packet for it, and closes. In the middle of a large PUBLISH nothing is sent,
+    /// because the client would read it as payload.
     pub(crate) fn fail(&mut self, fault: &Fault, out: &mut Outbound) {
         let text = fault.clause.is_none().then_some(&*fault.detail);
         let is_mid_packet = self.is_mid_packet();
@@ -346,12 +348,12 @@ impl Connection {
     }
 }
 
-/// What of a packet has to be in memory before anything can be done about it.
+/// Limits the part of a packet that must be in memory before it can be processed.
 fn check_buffered_size(bytes: usize) -> Result<(), Fault> {
     if bytes <= Packet::HELD_MAX {
         return Ok(());
     }
-    let what = "a packet has more than 4 MiB beside a payload";
+    let what = "packet exceeds the limit of 4 MiB for everything but the payload";
     Err(Fault::refused(Reason::QuotaExceeded, what))
 }
 
@@ -390,7 +392,7 @@ impl protocol::Connection for Connection {
                 self.buffering_output(out, |it, out| it.handle_event(now, event, out));
             }
         }
-        // Nobody listened while the socket was not read.
+        // The time during which the socket was not read does not count against the keep-alive.
         if paused
             && !self.paused()
             && let Some(keep_alive) = &mut self.keep_alive
@@ -409,7 +411,8 @@ impl protocol::Connection for Connection {
     fn expire(&mut self, now: Now, out: &mut Outbound) {
         let overdue = |keep_alive: KeepAlive| keep_alive.is_overdue(now);
         if !self.paused() && self.keep_alive.is_some_and(overdue) {
-            let what = "the client was silent for longer than its keep alive";
+            let what =
+                "keep-alive timeout: no packet received for 1.5 times the keep-alive interval";
             self.fail(&Fault::refused(Reason::KeepAliveTimeout, what), out);
         }
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! PUBLISH ↔ engine message: what becomes a property, under which name (manual, chapter MQTT; Artemis's names).
+//! Conversion between a PUBLISH and the engine's message, with Artemis's property names (manual, chapter MQTT).
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -21,7 +21,7 @@ const PAYLOAD_FORMAT: &str = "mqtt.payload.format.indicator";
 const RESPONSE_TOPIC: &str = "mqtt.response.topic";
 const USER_PROPERTIES: &str = "mqtt.user.property.exists";
 
-/// The engine's word for a QoS.
+/// Converts the codec's QoS to the engine's.
 pub(crate) const fn engine_qos(qos: Qos) -> message::Qos {
     match qos {
         Qos::AtMostOnce => message::Qos::AtMostOnce,
@@ -30,7 +30,7 @@ pub(crate) const fn engine_qos(qos: Qos) -> message::Qos {
     }
 }
 
-/// Our word for the engine's.
+/// Converts the engine's QoS to the codec's.
 pub(crate) const fn wire_qos(qos: message::Qos) -> Qos {
     match qos {
         message::Qos::AtMostOnce => Qos::AtMostOnce,
@@ -39,22 +39,20 @@ pub(crate) const fn wire_qos(qos: message::Qos) -> Qos {
     }
 }
 
-/// What a fixed header says of a message.
+/// What a message is built from, apart from its properties and payload.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Header<'a> {
-    /// Where to.
     pub address: &'a Arc<str>,
-    /// Who sends it.
+    /// The publisher.
     pub client_id: &'a Arc<str>,
-    /// How.
     pub qos: Qos,
-    /// It is to be kept.
+    /// The RETAIN flag.
     pub retain: bool,
-    /// How the acceptor serves the client.
+    /// The acceptor's options.
     pub options: &'a Options,
 }
 
-/// The message of a PUBLISH, or of a will. Its priority is 0, as Artemis has it.
+/// Builds the message of a PUBLISH or a will. As in Artemis, its priority is 0.
 pub(crate) fn message(
     header: Header<'_>,
     properties: PropertyBlock<'_>,
@@ -125,8 +123,8 @@ fn to_properties(properties: PropertyBlock<'_>, options: &Options) -> Properties
     builder.finish()
 }
 
-/// Appends what a message carries for a client of MQTT 5.0. What other protocols put into a message is given in the words
-/// of this one: their properties are user properties.
+/// Appends a message's properties for an MQTT 5.0 client. Properties of other protocols that have no MQTT equivalent become
+/// user properties.
 pub(crate) fn encode_properties(
     message: &Message,
     addresses: &WildcardSyntax,
@@ -135,7 +133,7 @@ pub(crate) fn encode_properties(
     if message.carried_size() == 0 {
         return;
     }
-    // What may stand once only: others may give it by two names [MQTT 5.0 §2.2.2.2].
+    // These properties may appear only once [MQTT 5.0 §2.2.2.2], but a message can have each under two names.
     let mut seen = 0_u8;
     let mut first = |bit: u8| {
         let is_first = seen & bit == 0;
@@ -180,8 +178,8 @@ pub(crate) fn encode_properties(
     }
 }
 
-/// The topic of what another protocol calls the address for answers: clients of JMS say of which kind it is, those of STOMP
-/// may have written a topic, for clients of this protocol.
+/// Converts another protocol's reply-to address to a Response Topic. JMS clients prefix the destination type, and a STOMP
+/// client may already have written a topic.
 fn response_topic<'a>(reply_to: &'a str, addresses: &WildcardSyntax) -> Cow<'a, str> {
     let address = message::reply_to::split(reply_to).map(|(_, address)| address);
     if address.is_none() && reply_to.contains('/') {
@@ -194,19 +192,19 @@ fn response_topic<'a>(reply_to: &'a str, addresses: &WildcardSyntax) -> Cow<'a, 
 fn carry_as_user_property(name: &str, value: Value<'_>, carried: &mut BytesMut) {
     let name = match name.strip_prefix(MQTT_USER_PROPERTY) {
         Some(rest) => rest.split_once('.').map_or(rest, |(_, name)| name),
-        // What brokers write into messages for themselves.
+        // Internal properties of the broker.
         None if name.starts_with("_AMQ_") || name.starts_with("__AMQ_") => return,
         None => name,
     };
     let text = value.to_text();
-    // Another protocol may have put something there that no text of this one may contain.
+    // An MQTT string cannot contain U+0000 or exceed 65,535 bytes.
     if name.contains('\0') || text.contains('\0') || text.len() > usize::from(u16::MAX) {
         return;
     }
     PublishProperties::carry_user_property(name, &text, carried);
 }
 
-/// Seconds until a message expires, begun ones counting as whole [MQTT-3.3.2-6]; `None`: it does not.
+/// Seconds until a message expires, rounded up [MQTT-3.3.2-6]; `None` if it does not expire.
 pub(crate) fn seconds_left(message: &Message, now: Now) -> Option<u32> {
     if message.expiration == 0 {
         return None;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Engine message → PUBLISH. The way in is in `convert`.
+//! Encodes a delivery as a PUBLISH. The opposite direction is in `convert`.
 
 use bytes::BytesMut;
 use hind_model::event::Delivery;
@@ -13,21 +13,21 @@ use crate::options::Options;
 use crate::subscription::DeliveryOptions;
 use crate::topic;
 
-/// What a client takes.
+/// The properties of a client that determine how a delivery is encoded.
 #[derive(Debug)]
 pub(crate) struct Recipient<'a> {
-    /// What it speaks.
+    /// The protocol version.
     pub version: Version,
     /// The largest packet, in bytes.
     pub packet_max: usize,
-    /// The numbers it lets topics have.
+    /// The topic aliases, if the client accepts any.
     pub aliases: Option<&'a mut ServerAliases>,
-    /// How the acceptor serves it.
+    /// The acceptor's options.
     pub options: &'a Options,
 }
 
-/// Appends the PUBLISH of a delivery up to its payload; then come as many bytes as the body has. `false`, and nothing: the
-/// packet is larger than the client takes [MQTT-3.1.2-24].
+/// Appends the PUBLISH of a delivery up to its payload, which the caller appends. Returns `false` and appends nothing if the
+/// packet is too large for the client [MQTT-3.1.2-24].
 pub(crate) fn write_head(
     delivery: &Delivery,
     delivery_options: &DeliveryOptions,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A PUBLISH whose payload comes from a file, or is inflated, while it is sent.
+//! Outgoing large messages: a PUBLISH whose payload is read from a file, or inflated, while it is sent.
 
 use std::collections::VecDeque;
 use std::mem;
@@ -15,22 +15,20 @@ use crate::codec::Reason;
 use crate::connection::{Connection, State};
 use crate::fault::Fault;
 
-/// A PUBLISH that is being sent in windows: its head with the first one.
+/// A PUBLISH that is being sent in windows. Its head is written with the first one.
 ///
-/// Nothing else may stand inside of the packet: what the engine says meanwhile waits in order, and what is said to the
-/// client otherwise is put aside.
+/// No other bytes may appear inside the packet, so later deliveries are deferred and other output is buffered.
 #[derive(Debug)]
 pub(crate) struct Outgoing {
     download: Download,
-    /// What came while it was. Bounded by the windows of the subscriptions.
+    /// Deferred events, in order. The subscriptions' windows bound their number.
     waiting: VecDeque<Event>,
-    /// What is to be said when the packet has ended.
+    /// Output to send when the packet has ended.
     buffered_output: Segments,
 }
 
-/// Large messages on their way out.
 impl Connection {
-    /// A packet has begun to go out and has not ended.
+    /// Whether a large PUBLISH is partly written.
     pub(crate) fn is_mid_packet(&self) -> bool {
         self.outgoing
             .as_ref()
@@ -57,7 +55,7 @@ impl Connection {
         }));
     }
 
-    /// What the engine says of messages waits until the one that is on its way has gone.
+    /// Defers deliveries and consumer closures during a download, and returns any other event.
     pub(crate) fn defer_event(&mut self, event: Event) -> Option<Event> {
         let of_messages = matches!(event, Event::Deliver(_) | Event::Detached(..));
         match &mut self.outgoing {
@@ -104,7 +102,7 @@ impl Connection {
             return;
         };
         if download.has_begun() {
-            let what = "the rest of a message could not be read";
+            let what = "cannot read the rest of a large message that is partly sent";
             let fault = Fault::refused(Reason::ImplementationSpecificError, what);
             self.fail(&fault, out);
             return;
@@ -115,7 +113,7 @@ impl Connection {
         self.next_message(now, out);
     }
 
-    /// The message that was on its way has gone: what waited for that.
+    /// Ends the download, sends the buffered output and handles the deferred events.
     fn next_message(&mut self, now: Now, out: &mut Outbound) {
         let Some(mut before) = self.outgoing.take() else {
             return;
@@ -132,7 +130,7 @@ impl Connection {
         }
     }
 
-    /// Carries something out that may speak while a packet is going out: what it says is put aside.
+    /// Runs `act`, and buffers its output if a large PUBLISH is partly written.
     pub(crate) fn buffering_output<R>(
         &mut self,
         out: &mut Outbound,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Clients of a node that another broker serves: where MQTT 5.0 has words for it they are told which one [MQTT 5.0 §4.11].
+//! Failover hints: directs MQTT 5.0 clients to the active broker with a Server Reference [MQTT 5.0 §4.11].
 
 use std::sync::Arc;
 
@@ -8,12 +8,12 @@ use crate::connection::Connection;
 use crate::fault::Fault;
 
 impl Connection {
-    /// Where the client is to go, if anybody knows.
+    /// The address of the broker that the client should use instead, if known.
     pub(crate) fn redirect_target(&self) -> Option<&Arc<str>> {
         self.topology.as_ref()?.redirect_target()
     }
 
-    /// Refuses a client whose node is not served here. Before MQTT 5.0 it is told that the server is unavailable.
+    /// Refuses a new client if this broker is not the active one. Versions before 5.0 receive "server unavailable".
     pub(crate) fn check_active(&self) -> Result<(), Fault> {
         match &self.topology {
             Some(topology) if !topology.is_here => Err(match topology.redirect_target() {

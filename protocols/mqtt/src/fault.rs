@@ -1,24 +1,24 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Why a connection is given up, and what the client is told of it.
+//! Errors that close the connection.
 
 use hind_model::protocol::{Close, PeerViolation};
 
 use crate::codec::{Malformed, Reason};
 
-/// One reason to give a client up. In MQTT 5.0 it is told by a DISCONNECT, before that by nothing but the end of the
-/// connection.
+/// Why the broker closes a connection. A connected MQTT 5.0 client receives it in a DISCONNECT; an older one only sees the
+/// connection close.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Fault {
-    /// The clause that was broken; `None` if the client did nothing wrong but was refused.
+    /// The clause that the client violated; `None` for a refusal.
     pub clause: Option<&'static str>,
-    /// What the client is told; `None`: nothing.
+    /// The reason code for the client; `None` closes without a packet.
     pub reason: Option<Reason>,
-    /// Everything there is to know, for the log and for a client that wants to know.
+    /// The text for the log and, for a refusal, the Reason String.
     pub detail: String,
 }
 
 impl Fault {
-    /// The client broke a clause.
+    /// A protocol violation by the client.
     pub fn violation(reason: Reason, clause: &'static str, detail: &str) -> Self {
         Self {
             clause: Some(clause),
@@ -27,7 +27,7 @@ impl Fault {
         }
     }
 
-    /// The broker will not do it.
+    /// A refusal that is not a protocol violation.
     pub fn refused(reason: Reason, detail: impl Into<String>) -> Self {
         Self {
             clause: None,
@@ -36,7 +36,7 @@ impl Fault {
         }
     }
 
-    /// The same, if it was the client's fault.
+    /// The violation to report to the host, if this is one.
     pub fn as_violation(&self) -> Option<PeerViolation> {
         Some(PeerViolation {
             clause: self.clause?,

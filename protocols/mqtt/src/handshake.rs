@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How a client is let in: CONNECT, its authentication, its login, its session; and its authenticating again later.
+//! The handshake: CONNECT, enhanced authentication, login, session attachment and CONNACK; also re-authentication.
 
 mod request;
 
@@ -25,11 +25,9 @@ use crate::session::{SESSION, Session};
 use request::Rejection;
 pub(crate) use request::{ClientLimits, ConnectRequest};
 
-/// The ticket of the login and then of the session; what follows is counted apart, because it begins after both are
-/// answered.
+/// The ticket of the login, and then of the session attachment. The session's own tickets start after both are answered.
 const FIRST: Ticket = Ticket(0);
 
-/// Letting a client in.
 impl Connection {
     pub(crate) fn connect(
         &mut self,
@@ -72,7 +70,7 @@ impl Connection {
         self.handle_auth_step(step, out)
     }
 
-    /// Before a client is let in it may go on authenticating, or give up.
+    /// Before CONNACK a client may only continue the authentication or disconnect.
     pub(crate) fn packet_before_connack(
         &mut self,
         packet: &Packet<'_>,
@@ -100,7 +98,7 @@ impl Connection {
             _ => Err(Fault::violation(
                 Reason::ProtocolError,
                 "MQTT-3.1.2-30",
-                "a packet other than AUTH or DISCONNECT before CONNACK",
+                "unexpected packet during enhanced authentication; expected AUTH or DISCONNECT",
             )),
         }
     }
@@ -124,7 +122,7 @@ impl Connection {
         }
     }
 
-    /// The host has the last word, as about a password.
+    /// Passes the result of the exchange to the host, which decides on the login as it does for a password.
     fn finish_exchange(&mut self, end: End, final_auth_data: Option<Bytes>, out: &mut Outbound) {
         match mem::replace(&mut self.state, State::Closed) {
             State::AwaitingAuth(mut request) => {
@@ -166,7 +164,7 @@ impl Connection {
                 let head = out.bytes.head();
                 let present = attached.present;
                 if !request.accept(&self.options, present, server_keep_alive, head) {
-                    let what = "the client takes no packet as large as a CONNACK";
+                    let what = "the client's Maximum Packet Size is too small for the CONNACK";
                     out.close = Some(Fault::refused(Reason::PacketTooLarge, what).close());
                     return;
                 }
@@ -179,7 +177,8 @@ impl Connection {
         }
     }
 
-    /// A client that was let in by an exchange may go through it again, as the same user [MQTT 5.0 §4.12.1].
+    /// Handles an AUTH after CONNACK. A client that used enhanced authentication may repeat it, and keeps its user
+    /// [MQTT 5.0 §4.12.1].
     pub(crate) fn reauthenticate(
         &mut self,
         auth: Auth<'_>,
@@ -192,7 +191,7 @@ impl Connection {
             return Err(Fault::violation(
                 Reason::ProtocolError,
                 "MQTT-4.12.0-6",
-                "an AUTH of a client that named no authentication method",
+                "AUTH received, but CONNECT had no Authentication Method",
             ));
         };
         let expected = match authentication.exchange {
@@ -206,7 +205,7 @@ impl Connection {
             Some(Step::Continue(data)) => (Reason::ContinueAuthentication, Some(data)),
             Some(Step::Accept { data, .. }) => (Reason::Success, data),
             Some(Step::Refuse) | None => {
-                let what = "the authentication failed";
+                let what = "enhanced authentication failed";
                 return Err(Fault::refused(Reason::NotAuthorized, what));
             }
         };
@@ -216,14 +215,14 @@ impl Connection {
     }
 }
 
-/// The client's next word, if it is of the right kind and method [MQTT-4.12.0-5].
+/// Passes the data of an AUTH to the exchange, if its reason code and method are the expected ones [MQTT-4.12.0-5].
 fn step(
     authentication: &mut Authentication,
     auth: Auth<'_>,
     expected: Reason,
 ) -> Result<Option<Step>, Fault> {
     if auth.reason != expected {
-        let what = "an AUTH that does not go on where the last one was";
+        let what = "AUTH has the wrong reason code for this step of the authentication";
         return Err(Fault::violation(
             Reason::ProtocolError,
             "MQTT-4.12.0-3",
@@ -231,7 +230,7 @@ fn step(
         ));
     }
     if auth.method != Some(authentication.method.name()) {
-        let what = "an AUTH by another method than CONNECT named";
+        let what = "AUTH has a different Authentication Method than CONNECT";
         return Err(Fault::violation(
             Reason::ProtocolError,
             "MQTT-4.12.0-5",
@@ -241,7 +240,7 @@ fn step(
     Ok(authentication.step(auth.data))
 }
 
-/// Answers a CONNECT that is none.
+/// Answers a malformed CONNECT.
 fn reject_malformed(answer: Answer, out: &mut BytesMut) {
     match answer {
         Answer::Nothing => {}
@@ -250,7 +249,7 @@ fn reject_malformed(answer: Answer, out: &mut BytesMut) {
     }
 }
 
-/// Answers a CONNECT that can be read but is not accepted.
+/// Answers a well-formed CONNECT that is not accepted.
 fn reject(connect: &Connect<'_>, rejection: Rejection, out: &mut BytesMut) -> Fault {
     let Rejection {
         reason,
@@ -265,7 +264,7 @@ fn reject(connect: &Connect<'_>, rejection: Rejection, out: &mut BytesMut) -> Fa
     }
 }
 
-/// A name that no other client has: from a number nobody can foresee, the connection and the time.
+/// Generates a unique client id from the unpredictable seed, the connection id and the time.
 fn generate_id(seed: u64, connection: ConnectionId, now: Now) -> String {
     let low = connection.0 ^ now.wall.rotate_left(32);
     // The version is set, but not the variant, so that every bit of the connection id counts.

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Packet identifiers in use on this connection, in each direction: which step of its exchange each has come to.
+//! QoS 1 and 2 messages in flight on one connection, in each direction.
 //!
-//! What outlives the connection the engine keeps; here is only what tells a valid next step from a wrong one, and how many
-//! messages are under way [MQTT 5.0 §4.3, §4.9].
+//! The engine keeps the state that outlives the connection. This module only validates the next step of each exchange and
+//! counts the messages in flight [MQTT 5.0 §4.3, §4.9].
 
 use std::collections::BTreeMap;
 use std::hash::Hasher;
@@ -12,29 +12,28 @@ use rustc_hash::FxHasher;
 use crate::codec::{Publish, Qos, Reason};
 use crate::fault::Fault;
 
-/// Messages of the client that are not answered for good.
+/// Messages from the client whose exchange is not complete.
 #[derive(Debug, Default)]
 pub(crate) struct Inbound {
-    /// Those of QoS 2 by packet identifier, until PUBCOMP.
+    /// QoS 2 messages by packet identifier, until PUBCOMP is sent.
     received: BTreeMap<u16, Received>,
-    /// Those of QoS 1 whose PUBACK is owed.
+    /// The number of QoS 1 messages whose PUBACK has not been sent.
     unacknowledged: usize,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Received {
-    /// Of topic and payload.
+    /// A hash of topic and payload.
     digest: u64,
-    /// How often it came again without saying so.
+    /// How often the same message was repeated without the DUP flag.
     repeats_without_dup: u8,
 }
 
 impl Inbound {
-    /// A message of QoS 1 or 2 has come; `window` many may be under way.
+    /// Records a PUBLISH of QoS 1 or 2. At most `window` may be in flight.
     ///
     /// # Errors
-    /// More are under way than agreed [MQTT-3.3.4-9], or the client sends the same one over and over without DUP
-    /// [MQTT-3.3.1-1].
+    /// The window is exceeded [MQTT-3.3.4-9], or the client keeps repeating a message without DUP [MQTT-3.3.1-1].
     pub fn begin(
         &mut self,
         publish: &Publish<'_>,
@@ -55,7 +54,7 @@ impl Inbound {
             self.unacknowledged += 1;
         }
         if self.unacknowledged + self.received.len() > window {
-            let what = "more messages are unanswered than the server's receive maximum";
+            let what = "the client has more QoS 1 and 2 messages in flight than the acceptor's receiveMaximum";
             return Err(Fault::violation(
                 Reason::ReceiveMaximumExceeded,
                 "MQTT-3.3.4-9",
@@ -65,20 +64,20 @@ impl Inbound {
         Ok(())
     }
 
-    /// A PUBACK goes out.
+    /// Records that a PUBACK was sent.
     pub fn acknowledged(&mut self) {
         self.unacknowledged = self.unacknowledged.saturating_sub(1);
     }
 
-    /// A PUBCOMP goes out, or a PUBREC that refuses.
+    /// Records that a PUBCOMP, or a PUBREC with an error, was sent.
     pub fn completed(&mut self, packet_id: u16) {
         self.received.remove(&packet_id);
     }
 }
 
 impl Received {
-    /// A message with its identifier has come again. One that differs, or came once more than it should, is only a
-    /// careless client's; to send the same one for ever is not.
+    /// Handles another PUBLISH with this packet identifier. A different message, or a single repeat without DUP, is
+    /// tolerated.
     fn again(&mut self, digest: u64, dup: bool) -> Result<(), Fault> {
         if dup {
             return Ok(());
@@ -90,7 +89,7 @@ impl Received {
         };
         self.digest = digest;
         if self.repeats_without_dup > 1 {
-            let what = "a message is sent again and again without being marked as a duplicate";
+            let what = "a QoS 2 PUBLISH was sent repeatedly without the DUP flag";
             return Err(Fault::violation(
                 Reason::ProtocolError,
                 "MQTT-3.3.1-1",
@@ -109,7 +108,7 @@ fn digest(topic: &str, payload: &[u8]) -> u64 {
     hasher.finish()
 }
 
-/// What the client has to say next of a message that was sent to it.
+/// The packet that the client must send next for a delivery.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Awaiting {
     /// PUBACK.
@@ -120,22 +119,22 @@ pub(crate) enum Awaiting {
     Complete,
 }
 
-/// Messages to the client that it has not answered for good.
+/// Deliveries whose exchange is not complete, by packet identifier.
 #[derive(Debug, Default)]
 pub(crate) struct Outbound(BTreeMap<u16, Awaiting>);
 
 impl Outbound {
-    /// A message goes out, or the PUBREL of an earlier connection's.
+    /// Records that a PUBLISH or PUBREL was sent.
     pub fn sent(&mut self, packet_id: u16, awaiting: Awaiting) {
         self.0.insert(packet_id, awaiting);
     }
 
-    /// What the client has to say next; `None`: nothing is under way.
+    /// The expected packet; `None` if the identifier is not in flight.
     pub fn awaiting(&self, packet_id: u16) -> Option<Awaiting> {
         self.0.get(&packet_id).copied()
     }
 
-    /// Nothing more is to be said of it.
+    /// Records that the exchange is complete.
     pub fn finished(&mut self, packet_id: u16) {
         self.0.remove(&packet_id);
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Keep alive: how long a client may be silent [MQTT-3.1.2-22; MQTT-3.1.2-24 of 3.1.1].
+//! Keep-alive: how long a client may be silent before its connection is closed [MQTT-3.1.2-22; MQTT-3.1.2-24 of 3.1.1].
 
 use std::time::Duration;
 
@@ -8,18 +8,18 @@ use hind_model::time::{Instant, Now};
 use crate::codec::Version;
 use crate::options::Options;
 
-/// When a client was heard, and when it must be heard again.
+/// The keep-alive timer of one connection.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct KeepAlive {
     last_received: Instant,
-    /// One and a half times what was agreed; `None`: for ever.
+    /// One and a half times the negotiated Keep Alive; `None`: unlimited.
     silence_max: Option<Duration>,
 }
 
 impl KeepAlive {
-    /// What a client is held to that offers `seconds`, and what it is told if that is not what it offered.
+    /// Starts the timer for a client that requests `seconds`. Also returns the Server Keep Alive, if that differs.
     ///
-    /// Only clients of MQTT 5.0 can be told: the others are taken at their word.
+    /// Only MQTT 5.0 has a Server Keep Alive, so an older client always gets the value that it requests.
     pub fn negotiate(
         seconds: u16,
         version: Version,
@@ -37,17 +37,17 @@ impl KeepAlive {
         (keep_alive, server.filter(|server| *server != seconds))
     }
 
-    /// The client has said something.
+    /// Restarts the timer because bytes have arrived.
     pub fn received(&mut self, now: Now) {
         self.last_received = now.monotonic;
     }
 
-    /// When it must have said something.
+    /// When the connection times out.
     pub fn deadline(&self) -> Option<Instant> {
         Some(self.last_received.after(self.silence_max?))
     }
 
-    /// Whether that time has come.
+    /// Whether the deadline has passed.
     pub fn is_overdue(&self, now: Now) -> bool {
         self.deadline()
             .is_some_and(|deadline| deadline <= now.monotonic)

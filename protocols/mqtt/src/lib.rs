@@ -1,24 +1,22 @@
 // SPDX-License-Identifier: Apache-2.0
-//! MQTT 3.1, 3.1.1 and 5.0 as a pure connection machine.
+//! The MQTT 3.1, 3.1.1 and 5.0 protocols as a state machine without I/O. Start with [`Connection`].
 //!
 //! ```text
-//! bytes ─▶ codec::Frame ─▶ Packet ─▶ connection (dispatch by state)
-//!                                      ├─ admission       handshake: CONNECT, terms, will      authentication: AUTH
-//!                                      ├─ keep_alive      when it must be heard
-//!                                      └─ session         one packet each:
-//!                                           publish ─▶ exchange (QoS 1, 2)   alias   convert ─▶ Send
-//!                                           subscribe ─▶ subscription ─▶ Consumer    topic ↔ address
-//!                                           answers: tickets out, PUBACK … SUBACK back, in order
-//! events ─▶ connection ─▶ delivery ─▶ codec::PublishHead ─▶ bytes      large payloads: windows ─▶ download ─▶ bytes
-//!                                                              bytes ─▶ upload ─▶ file
+//! bytes ─▶ codec ─▶ connection (dispatch by state)
+//!                     ├─ handshake, authentication, failover   CONNECT, AUTH and CONNACK
+//!                     ├─ keep_alive                            closes a silent connection
+//!                     └─ session
+//!                          ├─ publish     in_flight, alias, convert; upload for a large payload
+//!                          ├─ subscribe   subscription, shared_subscription, topic
+//!                          └─ replies     PUBACK … UNSUBACK, in the order of the requests
+//! events ─▶ connection ─▶ delivery (download for a large payload) ─▶ codec ─▶ bytes
 //! ```
 //!
-//! Reading order: [`Connection`], then the nouns. The specifications are those of OASIS (3.1.1, 5.0) and of IBM and
-//! Eurotech (3.1); where a comment names a clause it means 5.0 unless it says otherwise. What Artemis adds (queue names,
-//! property names, parameters, defaults) follows its manual's chapter MQTT.
+//! The specifications are those of OASIS (3.1.1, 5.0) and of IBM and Eurotech (3.1). Clause ids refer to 5.0 unless stated
+//! otherwise. Queue names, property names, parameters and defaults follow the chapter MQTT of the Artemis manual.
 //!
-//! What belongs to a client and not to its connection (subscriptions, packet identifiers, the will) is the engine's: it
-//! outlives connections, and the broker. The machine knows of it only what tells a valid packet from another.
+//! The engine owns the client's session state (subscriptions, packet identifiers, the will), because that outlives
+//! connections and restarts. A connection keeps only what it needs to validate the next packet.
 #![forbid(unsafe_code)]
 
 mod alias;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What may follow `?` in an acceptor's URI for MQTT (manual, chapters MQTT and Configuring Transports).
+//! The MQTT parameters of an acceptor's URI (manual, chapters MQTT and Configuring Transports).
 
 use std::sync::Arc;
 
@@ -8,37 +8,38 @@ use hind_model::protocol::options::{self, BadOption, prefixes, truth};
 
 use hind_model::security::exchange::Method;
 
-/// How one acceptor serves MQTT.
+/// The MQTT options of one acceptor.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// `defaultMqttSessionExpiryInterval` in seconds: how long the session of a client of MQTT 3.1 or 3.1.1 that asks for
-    /// one is kept after it has gone. `u32::MAX` (below zero): for ever.
+    /// `defaultMqttSessionExpiryInterval` in seconds: how long a persistent session of MQTT 3.1 or 3.1.1 is kept after its
+    /// client has disconnected. `u32::MAX` (-1): without limit.
     pub default_session_expiry_s: u32,
-    /// `topicAliasMaximum`: the highest alias a client may use. 0 (also below zero): none.
+    /// `topicAliasMaximum`: the highest topic alias that a client may use. 0 (also -1): none.
     pub topic_alias_maximum: u16,
-    /// `receiveMaximum`: publications of a client that may be unanswered. `None` (below zero): not announced, and as many
-    /// as there are packet identifiers.
+    /// `receiveMaximum`: the most QoS 1 and 2 messages that a client may have in flight. `None` (-1): not announced, and
+    /// limited only by the number of packet identifiers.
     pub receive_maximum: Option<u16>,
-    /// `maximumPacketSize` in bytes, with the fixed header. `None` (below zero): not announced, and as many as the
-    /// protocol can say. Whatever it is, only a payload may have more than 4 MiB.
+    /// `maximumPacketSize` in bytes, with the fixed header. `None` (-1): not announced, and the protocol's maximum. In any
+    /// case only a payload may exceed 4 MiB.
     pub maximum_packet_size: Option<u32>,
-    /// `serverKeepAlive` in seconds: what a client of MQTT 5.0 has to keep to that asks for more, or for no limit. 0: no
-    /// client has to be heard. `None` (below zero): as each client says.
+    /// `serverKeepAlive` in seconds: replaces the Keep Alive of an MQTT 5.0 client that requests a longer one or none. 0
+    /// turns keep-alive off for those clients. `None` (-1): each client's own value applies.
     pub server_keep_alive: Option<u16>,
-    /// `closeMqttConnectionOnPublishAuthorizationFailure`: whether a client of MQTT 3.1.1 that publishes where it may not
-    /// loses its connection; else it is told that all is well.
+    /// `closeMqttConnectionOnPublishAuthorizationFailure`: whether an unauthorized PUBLISH closes an MQTT 3.1.1 connection.
+    /// Otherwise the message is acknowledged and dropped.
     pub close_on_publish_authorization_failure: bool,
-    /// `allowLinkStealing`: a client that connects under an id in use takes it over; else it is refused.
+    /// `allowLinkStealing`: whether a client that connects with a client id in use takes the session over. Otherwise it is
+    /// refused.
     pub allow_link_stealing: bool,
-    /// `defaultMaximumInFlightPublishMessages`: publications to a client that may be unanswered, if it does not say.
+    /// `defaultMaximumInFlightPublishMessages`: the most deliveries in flight to a client that sets no Receive Maximum.
     pub default_in_flight_maximum: u16,
     /// `anycastPrefix`: topics that begin with one of these are anycast.
     pub anycast_prefixes: Vec<Arc<str>>,
     /// `multicastPrefix`: topics that begin with one of these are multicast.
     pub multicast_prefixes: Vec<Arc<str>>,
-    /// How addresses are written here (`wildcard-addresses`); the host's to set.
+    /// The broker's `wildcard-addresses` syntax. Set by the host.
     pub addresses: WildcardSyntax,
-    /// Ways to authenticate beside user name and password; the host's to set.
+    /// The methods for enhanced authentication. Set by the host.
     pub methods: Vec<Arc<dyn Method>>,
 }
 
@@ -63,10 +64,10 @@ impl Default for Options {
 }
 
 impl Options {
-    /// The largest packet that the protocol can say the length of, with its fixed header.
+    /// The largest packet that the protocol can encode, in bytes with its fixed header.
     pub const PACKET_MAX: u32 = 268_435_460;
 
-    /// The keys that mean something here.
+    /// The parameter names that [`Options::parse`] reads.
     pub const KEYS: [&'static str; 10] = [
         "defaultMqttSessionExpiryInterval",
         "topicAliasMaximum",
@@ -80,11 +81,10 @@ impl Options {
         "multicastPrefix",
     ];
 
-    /// The options of an acceptor with these parameters. Keys of other protocols and of the transport are passed over:
-    /// whether a key is known at all is the configuration's question.
+    /// Parses an acceptor's parameters. Other keys are ignored: the configuration reports those that are unknown.
     ///
     /// # Errors
-    /// The first value that makes no sense, with its key.
+    /// The first invalid value, with its key.
     pub fn parse<'a>(
         parameters: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> Result<Self, BadOption> {
@@ -125,7 +125,7 @@ impl Options {
         Ok(())
     }
 
-    /// Publications of a client that may be unanswered.
+    /// The most QoS 1 and 2 messages that a client may have in flight.
     pub(crate) fn receive_window(&self) -> usize {
         usize::from(self.receive_maximum.unwrap_or(u16::MAX))
     }
@@ -136,7 +136,7 @@ impl Options {
     }
 }
 
-/// 0 to 65,535; `None` below zero.
+/// A number from 0 to 65,535, or `None` for -1.
 fn short(value: &str) -> Result<Option<u16>, &'static str> {
     match value.parse::<i64>() {
         Ok(-1) => Ok(None),
@@ -156,7 +156,7 @@ fn seconds_or_unlimited(value: &str) -> Result<u32, &'static str> {
     }
 }
 
-/// At least as much as a CONNECT of any use needs.
+/// The minimum of 64 bytes leaves space for a usable CONNECT.
 fn packet_size(value: &str) -> Result<Option<u32>, &'static str> {
     const EXPECTED: &str = "a number of bytes from 64 to 268435460, or -1";
     match value.parse::<i64>() {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Messages of the client, and its answers for messages it was sent [MQTT 5.0 §4.3].
+//! Handlers for PUBLISH and for the acknowledgements of QoS 1 and 2 [MQTT 5.0 §4.3].
 
 use hind_model::command::{ClientSessionCommand, Command, Send};
 use hind_model::id::PacketId;
@@ -15,7 +15,7 @@ use crate::session::{SESSION, Session};
 use crate::topic;
 
 impl Session {
-    /// PUBLISH.
+    /// Handles a PUBLISH whose payload is in memory.
     pub fn publish(&mut self, now: Now, publish: &Publish<'_>, out: &mut Out) -> Result<(), Fault> {
         let Some(mut send) = self.prepare(now, publish)? else {
             return Ok(());
@@ -28,7 +28,7 @@ impl Session {
         Ok(())
     }
 
-    /// What a PUBLISH asks to be sent. Nothing, if that is refused: then it has been answered.
+    /// Converts a PUBLISH to a send. Returns `None` if the topic is reserved; the reply is then already queued.
     pub(crate) fn prepare(
         &mut self,
         now: Now,
@@ -75,7 +75,7 @@ impl Session {
         }))
     }
 
-    /// A message for a topic that belongs to the server: nothing is done, and those who can be told are told so.
+    /// Drops a message for a reserved topic. Only MQTT 5.0 can report that; older versions get a plain acknowledgement.
     fn refuse(&mut self, publish: &Publish<'_>) {
         let reason = match self.version {
             Version::V5 => Reason::NotAuthorized,
@@ -86,7 +86,7 @@ impl Session {
         }
     }
 
-    /// PUBACK: the client has a message of QoS 1. Of one that is not under way it may speak.
+    /// Handles PUBACK. One for an unknown packet identifier is ignored.
     pub fn acknowledged(&mut self, ack: &Acknowledge<'_>, out: &mut Out) -> Result<(), Fault> {
         match self.outbound.awaiting(ack.packet_id) {
             None => Ok(()),
@@ -94,18 +94,20 @@ impl Session {
                 self.finish(ack.packet_id, out);
                 Ok(())
             }
-            Some(Awaiting::Received | Awaiting::Complete) => {
-                Err(unexpected_ack("a PUBACK for a message of QoS 2"))
-            }
+            Some(Awaiting::Received | Awaiting::Complete) => Err(unexpected_ack(
+                "PUBACK received for a QoS 2 message; expected PUBREC or PUBCOMP",
+            )),
         }
     }
 
-    /// PUBREC: the client has a message of QoS 2, or refuses it.
+    /// Handles PUBREC, which accepts or refuses a QoS 2 delivery.
     pub fn received(&mut self, ack: &Acknowledge<'_>, out: &mut Out) -> Result<(), Fault> {
         let id = ack.packet_id;
         match self.outbound.awaiting(id) {
             Some(Awaiting::Acknowledge) => {
-                return Err(unexpected_ack("a PUBREC for a message of QoS 1"));
+                return Err(unexpected_ack(
+                    "PUBREC received for a QoS 1 message; expected PUBACK",
+                ));
             }
             _ if ack.reason.is_error() => self.finish(id, out),
             None | Some(Awaiting::Complete) => {
@@ -116,7 +118,7 @@ impl Session {
         Ok(())
     }
 
-    /// The client has a message of QoS 2: it is told to forget the identifier as soon as the engine knows.
+    /// Records that the client has a QoS 2 message. The PUBREL is sent when the engine has confirmed that.
     pub fn release(&mut self, id: u16, out: &mut Out) {
         self.outbound.sent(id, Awaiting::Complete);
         let ticket = self.replies.ticket();
@@ -125,7 +127,7 @@ impl Session {
         out.commands.push(Command::ClientSession(SESSION, received));
     }
 
-    /// The message is done with: by its PUBACK, or because the client refuses it.
+    /// Ends a delivery after its PUBACK, or after a PUBREC that refuses it.
     fn finish(&mut self, packet_id: u16, out: &mut Out) {
         if self.outbound.awaiting(packet_id).is_some() {
             self.outbound.finished(packet_id);
@@ -135,7 +137,7 @@ impl Session {
         }
     }
 
-    /// PUBCOMP: the identifier of a message of QoS 2 is free.
+    /// Handles PUBCOMP, which frees the packet identifier of a QoS 2 delivery.
     pub fn completed(&mut self, ack: &Acknowledge<'_>, out: &mut Out) -> Result<(), Fault> {
         let id = ack.packet_id;
         match self.outbound.awaiting(id) {
@@ -146,13 +148,13 @@ impl Session {
                 out.commands.push(Command::ClientSession(SESSION, complete));
                 Ok(())
             }
-            Some(Awaiting::Acknowledge | Awaiting::Received) => {
-                Err(unexpected_ack("a PUBCOMP where another answer is awaited"))
-            }
+            Some(Awaiting::Acknowledge | Awaiting::Received) => Err(unexpected_ack(
+                "PUBCOMP received before PUBREL was sent; expected PUBACK or PUBREC",
+            )),
         }
     }
 
-    /// PUBREL: the client will not send a message of QoS 2 again.
+    /// Handles PUBREL: the client will not send that QoS 2 message again.
     pub fn released(&mut self, ack: &Acknowledge<'_>, out: &mut Out) {
         let ticket = self.replies.ticket();
         let reply = Reply::PubComp(ack.packet_id);
@@ -162,7 +164,7 @@ impl Session {
     }
 }
 
-/// What a client is owed for a message.
+/// The acknowledgement that a PUBLISH requires.
 pub(crate) fn reply_to(publish: &Publish<'_>) -> Option<Reply> {
     match publish.qos {
         Qos::AtMostOnce => None,

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The engine's refusals as reason codes: one table.
+//! Translates the engine's refusals to MQTT reason codes.
 
 use hind_model::event::Refusal;
 
 use crate::codec::Reason;
 
-/// Why nobody is let in.
+/// The reason code for a CONNACK.
 pub(crate) fn of_connect(refusal: &Refusal) -> Reason {
     match refusal {
         Refusal::NotAuthenticated { .. } => Reason::BadUserNameOrPassword,
@@ -13,12 +13,12 @@ pub(crate) fn of_connect(refusal: &Refusal) -> Reason {
         Refusal::InvalidName(_) => Reason::ClientIdentifierNotValid,
         Refusal::LimitReached(_) | Refusal::SessionLimit { .. } => Reason::QuotaExceeded,
         Refusal::Stopping | Refusal::StorageFailure => Reason::ServerUnavailable,
-        // What Artemis says of an id in use, and of anything else.
+        // Artemis uses this code for a client id in use, too.
         _ => Reason::UnspecifiedError,
     }
 }
 
-/// Why a message is not taken; one of those that PUBACK and PUBREC may say.
+/// The reason code for a PUBACK or PUBREC.
 pub(crate) fn of_publish(refusal: &Refusal) -> Reason {
     match refusal {
         Refusal::NotAuthorized { .. }
@@ -35,7 +35,7 @@ pub(crate) fn of_publish(refusal: &Refusal) -> Reason {
     }
 }
 
-/// Why a subscription is not made; one of those that SUBACK may say.
+/// The reason code for a SUBACK.
 pub(crate) fn of_subscribe(refusal: &Refusal) -> Reason {
     match refusal {
         Refusal::NotAuthorized { .. } | Refusal::NotAuthenticated { .. } => Reason::NotAuthorized,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a client is owed: answers wait for the engine, and go out in the order of what they answer.
+//! The queue of replies to a client. Each waits for the engine, and they are sent in the order of the requests.
 
 use std::collections::VecDeque;
 
@@ -9,7 +9,7 @@ use smallvec::SmallVec;
 
 use crate::codec::{self, Kind, Reason, Version};
 
-/// A packet that is owed.
+/// A packet that is to be sent to the client.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) enum Reply {
     /// PUBACK for a message of the client.
@@ -24,35 +24,34 @@ pub(crate) enum Reply {
     SubAck(Box<FilterResults>),
     /// UNSUBACK.
     UnsubAck(Box<FilterResults>),
-    /// Nothing: it was the broker's own doing, for a consumer.
+    /// No packet: the entry only tracks a command that the broker issued itself, such as reopening this consumer.
     Silent(ConsumerId),
 }
 
-/// What becomes of each filter of a SUBSCRIBE or UNSUBSCRIBE.
+/// The content of a SUBACK or UNSUBACK.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct FilterResults {
-    /// Of the packet.
     pub packet_id: u16,
     /// In the order of the filters.
     pub filters: SmallVec<[FilterResult; 2]>,
 }
 
-/// What becomes of one filter.
+/// The result for one filter.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct FilterResult {
-    /// What will be said, if nothing goes wrong.
+    /// The reason code; replaced if the engine refuses.
     pub reason: Reason,
-    /// What the engine is asked for.
+    /// The operation that the filter requests.
     pub operation: Operation,
-    /// What the engine answers with, if it is asked.
+    /// The ticket of its command, if it needed one.
     pub ticket: Option<Ticket>,
 }
 
-/// The packets that are owed, oldest first.
+/// The pending replies, oldest first.
 ///
-/// *Invariants*: the tickets of an entry are those from its `first` up to that of the next one; they count up without
-/// gaps over all entries. An entry goes out when none of its own tickets is unanswered, and none of any entry before it
-/// [MQTT-4.6.0-2, MQTT-4.6.0-3, MQTT-4.6.0-4].
+/// *Invariants*: an entry's tickets run from its `first` up to the next entry's; tickets rise without gaps over all entries.
+/// An entry is sent when its own tickets and those of all earlier entries are answered [MQTT-4.6.0-2, MQTT-4.6.0-3,
+/// MQTT-4.6.0-4].
 #[derive(Debug, Default)]
 pub(crate) struct Replies {
     entries: VecDeque<Entry>,
@@ -67,10 +66,10 @@ struct Entry {
     first: u64,
 }
 
-/// What an answer is about.
+/// The operation that a ticket belongs to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Operation {
-    /// A message of the client.
+    /// A PUBLISH from the client.
     Publish,
     /// A later step of a message of QoS 2, in either direction.
     Exchange,
@@ -81,16 +80,16 @@ pub(crate) enum Operation {
 }
 
 impl Replies {
-    /// So many packets may be owed; then nothing further is read until some have gone out.
+    /// Reading pauses while this many replies are pending.
     const PENDING_MAX: usize = 4096;
 
-    /// The next ticket to be given away; whoever takes it owes a packet next.
+    /// Issues a ticket. The caller must then [`enqueue`](Self::enqueue) the reply that waits for it.
     pub fn ticket(&mut self) -> Ticket {
         self.next += 1;
         Ticket(self.next - 1)
     }
 
-    /// A packet is owed from now on, for the last so many tickets; without any, when those before it have gone.
+    /// Queues a reply that waits for the last `tickets` tickets, and for all earlier replies.
     pub fn enqueue(&mut self, reply: Reply, reason: Reason, tickets: u16) {
         self.entries.push_back(Entry {
             reply,
@@ -100,8 +99,8 @@ impl Replies {
         });
     }
 
-    /// The engine has answered. `refused` says what is to be said instead, if it did not do what was asked; it is told what
-    /// that was.
+    /// Records the engine's answer to a ticket, and returns the ticket's operation. If `refused` returns a reason code for
+    /// that operation, it replaces the reply's.
     pub fn resolve(
         &mut self,
         ticket: Ticket,
@@ -132,7 +131,7 @@ impl Replies {
         Some(operation)
     }
 
-    /// Writes what is ready. `sent` is told of each packet.
+    /// Writes the replies that are ready, and calls `sent` for each.
     pub fn write(
         &mut self,
         version: Version,
@@ -151,7 +150,7 @@ impl Replies {
         }
     }
 
-    /// So much is owed that nothing further is to be read.
+    /// Whether reading must pause because too many replies are pending.
     pub fn is_full(&self) -> bool {
         self.entries.len() >= Self::PENDING_MAX
     }

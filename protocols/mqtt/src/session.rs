@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A client that was let in: what it has under way, and what becomes of what the engine says.
+//! The state of a connected client, and its handling of the engine's replies and deliveries.
 
 use std::sync::Arc;
 
@@ -37,7 +37,7 @@ pub(crate) struct Session {
     pub(crate) version: Version,
     pub(crate) client_id: Arc<str>,
     pub(crate) limits: ClientLimits,
-    /// The exchange that let it in, to be gone through again when it likes.
+    /// The method of its enhanced authentication, kept for re-authentication.
     pub(crate) authentication: Option<Box<Authentication>>,
     pub(crate) replies: Replies,
     pub(crate) subscriptions: Subscriptions,
@@ -46,14 +46,14 @@ pub(crate) struct Session {
     pub(crate) last_topic: LastTopic,
     pub(crate) client_aliases: Option<Box<ClientAliases>>,
     server_aliases: Option<Box<ServerAliases>>,
-    /// The message whose payload is on its way to a file.
+    /// The PUBLISH whose payload is being streamed to a file.
     pub(crate) upload: Option<Box<Upload>>,
-    /// Numbers given to payloads in files, in either direction.
+    /// The last id given to an upload or download.
     pub(crate) transfers: u64,
 }
 
 impl Session {
-    /// A client whose session has been taken up: what is left of it from earlier goes on.
+    /// Starts after CONNACK, and resumes the subscriptions and QoS 2 exchanges of a stored session.
     pub fn begin(
         request: ConnectRequest,
         options: Arc<Options>,
@@ -99,7 +99,7 @@ impl Session {
         self.flush(out);
     }
 
-    /// Writes the answers that are ready.
+    /// Writes the replies that are ready.
     pub fn flush(&mut self, out: &mut Out) {
         let inbound = &mut self.inbound;
         self.replies.write(
@@ -114,20 +114,20 @@ impl Session {
         );
     }
 
-    /// So much is owed that nothing further is to be read.
+    /// Whether reading must pause: too many replies are pending, or an upload waits for the disk.
     pub fn is_full(&self) -> bool {
         let waits = |upload: &Upload| upload.must_wait();
         self.replies.is_full() || self.upload.as_deref().is_some_and(waits)
     }
 
-    /// The client leaves [MQTT 5.0 §3.14.4]. The session is closed rather than left to end with the socket, because what a
-    /// client that says good-bye has not acknowledged goes back without counting as an attempt.
+    /// Handles DISCONNECT [MQTT 5.0 §3.14.4]. The session is closed explicitly, so that its unacknowledged messages return to
+    /// their queues without counting as failed deliveries.
     pub fn disconnect(&self, disconnect: &Disconnect, out: &mut Out) -> Result<(), Fault> {
         if self.limits.session_expiry == 0 && disconnect.session_expiry.unwrap_or(0) > 0 {
             return Err(Fault::violation(
                 Reason::ProtocolError,
                 "MQTT 5.0 §3.14.2.2.2",
-                "a session that was to end with the connection is to be kept after all",
+                "DISCONNECT sets a Session Expiry Interval, but it was 0 in CONNECT",
             ));
         }
         let leave = ClientSessionCommand::Leave {
@@ -140,7 +140,7 @@ impl Session {
         Ok(())
     }
 
-    /// The engine has done what was asked for.
+    /// Handles the engine's confirmation of a command.
     pub fn done(&mut self, ticket: Ticket, out: &mut Out) {
         self.payload_stored(ticket, out);
         if let Some(Operation::Unsubscription(consumer)) = self.replies.resolve(ticket, |_| None) {
@@ -149,7 +149,7 @@ impl Session {
         self.flush(out);
     }
 
-    /// The engine has not done it. A fault, if that ends the connection.
+    /// Handles the engine's refusal of a command. Returns a fault if the refusal closes the connection.
     pub fn refused(
         &mut self,
         ticket: Option<Ticket>,
@@ -179,7 +179,7 @@ impl Session {
                 fault = action.fault(refusal);
                 action.reason()
             }
-            // The identifier is free already, which is what the client wants to hear.
+            // The packet identifier is already free, so the client's request has succeeded.
             Operation::Exchange => None,
             Operation::Subscription(..) => Some(refusal::of_subscribe(refusal)),
             Operation::Unsubscription(_) => Some(match refusal {
@@ -198,8 +198,7 @@ impl Session {
         fault
     }
 
-    /// A message of QoS 0 was refused: it may be lost, and nothing is said of it, except that a client of MQTT 3.1.1 that
-    /// must not publish there may lose its connection.
+    /// A refused QoS 0 message is dropped silently, except that an unauthorized MQTT 3.1.1 client may be disconnected.
     fn refused_qos_0(&self, refusal: &Refusal) -> Option<Fault> {
         match (refusal, self.version) {
             (Refusal::NotAuthorized { .. }, Version::V3_1_1) => {
@@ -209,7 +208,7 @@ impl Session {
         }
     }
 
-    /// A message for one of the subscriptions.
+    /// Writes a delivery whose body is in memory.
     pub fn deliver(&mut self, now: Now, delivery: &Delivery, out: &mut Out) {
         let written = self.write_head(now, delivery, out);
         if written && let Some(body) = delivery.message.jms_body().inline() {
@@ -218,8 +217,8 @@ impl Session {
         self.delivered(delivery, written, out);
     }
 
-    /// Appends the PUBLISH of a delivery up to its payload. `false`, and nothing: its subscription is gone, it is sent for
-    /// another one, or the packet is larger than the client takes.
+    /// Appends the PUBLISH of a delivery up to its payload. Returns `false` and appends nothing if the subscription is gone,
+    /// the message was sent for another subscription, or the packet is too large for the client.
     pub fn write_head(&mut self, now: Now, delivery: &Delivery, out: &mut Out) -> bool {
         let subscriber = subscriber(&self.client_id, self.limits, &self.options);
         let delivery_options =
@@ -237,8 +236,7 @@ impl Session {
         delivery::write_head(delivery, &delivery_options, recipient, now, &mut out.bytes)
     }
 
-    /// All of a message has gone out; or it was not written, which counts as if it had been sent and acknowledged
-    /// [MQTT-3.1.2-25].
+    /// Finishes a delivery. One that was not `written` counts as sent and acknowledged [MQTT-3.1.2-25].
     pub fn delivered(&mut self, delivery: &Delivery, written: bool, out: &mut Out) {
         let consumer = delivery.consumer;
         if let Some(subscription) = self.subscriptions.of(consumer)
@@ -249,7 +247,7 @@ impl Session {
         }
         let Some(packet) = delivery.packet else {
             if delivery.message.body.large().is_some() {
-                // Of no use to anybody any more; smaller ones left their queue when they were given to this client.
+                // Small QoS 0 messages leave their queue on dispatch; a large one stays until its file has been read.
                 let settle = ConsumerCommand::Settle(Settle {
                     deliveries: Deliveries::One(delivery.delivery),
                     outcome: Outcome::Accepted,
@@ -267,8 +265,8 @@ impl Session {
             };
             self.outbound.sent(packet.id.0, awaiting);
         } else if packet.again && wire_qos(packet.qos) == Qos::ExactlyOnce {
-            // It went out over a connection that took longer packets: the client may have it, and would take the next one
-            // of this id for the same.
+            // An earlier connection with a higher packet size limit sent it. The client may have it, and without a PUBREL
+            // would treat the next message with this id as a duplicate.
             self.release(packet.id.0, out);
         } else {
             let acknowledge = ClientSessionCommand::Acknowledge(packet.id, None);
@@ -277,23 +275,24 @@ impl Session {
         }
     }
 
-    /// A number for a download.
+    /// A new download id.
     pub fn download_id(&mut self) -> DownloadId {
         self.transfers += 1;
         DownloadId(self.transfers)
     }
 
-    /// A consumer is gone: its queue was deleted. The client has to subscribe again, which it cannot be told otherwise.
+    /// Handles a consumer that the engine closed because its queue was deleted. MQTT cannot end a single subscription, so the
+    /// connection closes and the client has to subscribe again.
     pub fn detached(&mut self, consumer: ConsumerId, refusal: &Refusal) -> Option<Fault> {
         let filter = self.subscriptions.remove(consumer)?;
         Some(Fault::refused(
             Reason::AdministrativeAction,
-            format!("the subscription {filter} is closed by the broker: {refusal}"),
+            format!("the broker closed the subscription {filter}: {refusal}"),
         ))
     }
 }
 
-/// For whom subscriptions are opened.
+/// The client on whose behalf consumers are opened.
 pub(crate) fn subscriber<'a>(
     client_id: &'a str,
     limits: ClientLimits,
@@ -307,19 +306,19 @@ pub(crate) fn subscriber<'a>(
     }
 }
 
-/// What a client is told whose message was refused.
+/// How a refused PUBLISH is answered.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum RefusalAction {
-    /// That it was taken: the older versions have no other answer.
+    /// With a plain acknowledgement: versions before 5.0 have no negative one.
     Acknowledge,
-    /// Why it was not.
+    /// With an acknowledgement that carries this reason code.
     Report(Reason),
-    /// Nothing: it loses its connection.
+    /// By closing the connection.
     Close,
 }
 
 impl RefusalAction {
-    /// As the version can say, and the acceptor's options want.
+    /// Chooses by the client's version and the acceptor's options.
     pub fn of(version: Version, options: &Options, refusal: &Refusal) -> Self {
         let forbidden = matches!(refusal, Refusal::NotAuthorized { .. });
         match version {
@@ -332,7 +331,7 @@ impl RefusalAction {
         }
     }
 
-    /// What the answer says instead of success.
+    /// The reason code that replaces success, if any.
     pub fn reason(self) -> Option<Reason> {
         match self {
             Self::Report(reason) => Some(reason),

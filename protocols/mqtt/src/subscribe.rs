@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! SUBSCRIBE and UNSUBSCRIBE [MQTT 5.0 §3.8, §3.10].
+//! Handlers for SUBSCRIBE and UNSUBSCRIBE [MQTT 5.0 §3.8, §3.10].
 
 use hind_model::command::{ClientSessionCommand, Command, ConsumerCommand};
 use hind_model::id::ConsumerId;
@@ -14,7 +14,7 @@ use crate::subscription::{ConsumerRequest, RequestedOptions};
 use crate::topic;
 
 impl Session {
-    /// SUBSCRIBE: each filter is answered for on its own [MQTT-3.8.4-6].
+    /// Handles SUBSCRIBE. Each filter gets its own reason code [MQTT-3.8.4-6].
     pub fn subscribe(&mut self, subscribe: &Subscribe<'_>, out: &mut Out) {
         let mut filters = SmallVec::with_capacity(subscribe.entries.len());
         let mut tickets = 0;
@@ -66,7 +66,7 @@ impl Session {
         }
     }
 
-    /// UNSUBSCRIBE.
+    /// Handles UNSUBSCRIBE.
     pub fn unsubscribe(&mut self, unsubscribe: &Unsubscribe<'_>, out: &mut Out) {
         let mut filters = SmallVec::with_capacity(unsubscribe.filters.len());
         let mut tickets = 0;

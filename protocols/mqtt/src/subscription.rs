@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Subscriptions: the consumers of a connection, by the filters the client gave them.
+//! A connection's subscriptions: one engine consumer for each topic filter.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -18,8 +18,8 @@ use crate::options::Options;
 use crate::shared_subscription::filter_parts;
 use crate::topic::{self, Destination};
 
-/// Bytes that may be on their way to a subscription. How many messages, the client says (Receive Maximum); this is for
-/// those of QoS 0, which it cannot hold back, and comes again as they are written.
+/// The byte credit of a subscription, replenished as deliveries are written. It bounds QoS 0 deliveries, which the client's
+/// Receive Maximum does not limit.
 const WINDOW: i64 = 256 * 1024;
 
 /// One subscription.
@@ -28,16 +28,16 @@ pub(crate) struct Subscription {
     consumer: ConsumerId,
     filter: Arc<str>,
     requested: RequestedOptions,
-    /// Bytes that were written and not yet given again.
+    /// Bytes that were written and not yet returned to the engine as credit.
     returned: i64,
-    /// The address, if what it is sent may be sent together with what others are.
+    /// The address pattern, if its deliveries may be merged with those of other subscriptions.
     address: Option<Arc<str>>,
 }
 
-/// What a delivery says of the subscriptions that it is for.
+/// The parts of a PUBLISH that depend on the subscriptions it is sent for.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct DeliveryOptions {
-    /// The numbers of the subscriptions, oldest first.
+    /// The Subscription Identifiers, oldest subscription first.
     pub identifiers: SmallVec<[u32; 2]>,
     /// The RETAIN flag is passed on as it was published.
     pub retain_as_published: bool,
@@ -54,7 +54,7 @@ pub(crate) struct RequestedOptions {
 }
 
 impl RequestedOptions {
-    /// What a SUBSCRIBE asks for.
+    /// The options of one filter of a SUBSCRIBE.
     pub const fn of(entry: &SubscribeEntry<'_>, identifier: Option<u32>) -> Self {
         Self {
             qos: entry.qos,
@@ -65,7 +65,7 @@ impl RequestedOptions {
         }
     }
 
-    /// What the engine has kept of one.
+    /// The options of a subscription in a stored session.
     fn kept(kept: &ClientSubscription) -> Self {
         Self {
             qos: wire_qos(kept.qos),
@@ -97,15 +97,15 @@ impl RequestedOptions {
 }
 
 impl Subscription {
-    /// A message on this address is for it, and it may be joined with others.
+    /// Whether it is mergeable and matches a message on `address`.
     fn matches(&self, address: &str, options: &Options) -> bool {
         let is_hidden = address.starts_with('$') && self.filter.starts_with(['+', '#']);
         let pattern = self.address.as_deref();
         pattern.is_some_and(|pattern| !is_hidden && options.addresses.matches(pattern, address))
     }
 
-    /// A message of `bytes` was written; credit to give again. Bytes are collected up to a quarter of the window: the
-    /// other three quarters keep messages coming, and the engine is asked less often.
+    /// Counts a written message, and returns the credit for the engine once a quarter of the window has accumulated. The
+    /// other three quarters keep messages flowing, and the engine gets fewer commands.
     pub fn written(&mut self, bytes: u64) -> Option<Credit> {
         self.returned = self
             .returned
@@ -117,47 +117,45 @@ impl Subscription {
     }
 }
 
-/// For whom subscriptions are opened.
+/// The client on whose behalf consumers are opened.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Subscriber<'a> {
-    /// Its name.
+    /// The client id.
     pub client_id: &'a str,
-    /// The session to open them in.
+    /// The engine session that owns the consumers.
     pub session: SessionId,
-    /// They outlive the connection.
+    /// The subscriptions outlive the connection.
     pub is_kept: bool,
-    /// How the acceptor serves it.
+    /// The acceptor's options.
     pub options: &'a Options,
 }
 
 /// The subscriptions of a connection.
 ///
-/// *Invariants*: `list` is in the order of its consumers, which count up; `filters` names one of them for each filter.
-/// One that is being unsubscribed is only in `list`: what was on its way is still delivered [MQTT-3.10.4-3].
+/// *Invariants*: `list` is sorted by consumer id, and ids only rise. `filters` maps each filter to an entry of `list`. A
+/// subscription that is being unsubscribed is only in `list`, so that deliveries in flight still arrive [MQTT-3.10.4-3].
 #[derive(Debug, Default)]
 pub(crate) struct Subscriptions {
     list: Vec<Subscription>,
     filters: BTreeMap<Arc<str>, ConsumerId>,
     next: u64,
-    /// How many have an address.
+    /// The number of mergeable subscriptions.
     mergeable: usize,
-    /// Messages of which one copy has gone out, by the order in which they came to the broker: whether it stood for all.
+    /// Recent messages of which a copy has been sent, and whether that copy covered all matching subscriptions.
     merged: BTreeMap<MessageId, bool>,
 }
 
 /// A consumer to be opened, or reopened.
 #[derive(Debug)]
 pub(crate) struct ConsumerRequest {
-    /// Which.
     pub consumer: ConsumerId,
-    /// It did not exist before.
+    /// `false`: it replaces a subscription with the same filter.
     pub is_new: bool,
-    /// How.
     pub open: Box<ConsumerOpen>,
 }
 
 impl Subscriptions {
-    /// A SUBSCRIBE for one filter: replaces a subscription with the same one [MQTT-3.8.4-3].
+    /// Adds a subscription, or replaces the one with the same filter [MQTT-3.8.4-3].
     pub fn subscribe(
         &mut self,
         filter: &str,
@@ -189,7 +187,7 @@ impl Subscriptions {
         }
     }
 
-    /// A subscription of the session that the client comes back to.
+    /// Adds a subscription of a stored session.
     pub fn resume(
         &mut self,
         kept: &ClientSubscription,
@@ -219,8 +217,8 @@ impl Subscriptions {
         });
     }
 
-    /// Notes whether what the subscription is sent may be sent together with what others are: it has a number to be told
-    /// from them, and a queue that is its own.
+    /// Records whether a subscription's deliveries may be merged with others. That needs a Subscription Identifier and a
+    /// queue of its own.
     fn update_mergeable(&mut self, consumer: ConsumerId, options: &Options) {
         let Some(subscription) = self.of(consumer) else {
             return;
@@ -237,22 +235,21 @@ impl Subscriptions {
         self.mergeable = self.mergeable + now - before;
     }
 
-    /// What a delivery says of its subscriptions. `None`: it is not to be sent, because it has been for another subscription
-    /// that said so of this one, too.
+    /// The options for a delivery. Returns `None` if the subscription is gone, or a merged copy has already covered it.
     ///
-    /// A message that several subscriptions of a client match comes once for each of them, as Artemis does it; but if they
-    /// have numbers to be told apart by, once for all with all numbers [MQTT-3.3.4-4]: for the first of them that it comes
-    /// for, provided that it is not sent with a lower QoS than for the others [MQTT-3.3.4-2]. None is left out before one
-    /// has been sent, because the subscription it was meant for may be gone by then.
+    /// As in Artemis, a message that matches several subscriptions of a client is sent once for each. If they have
+    /// Subscription Identifiers, the first copy carries all of them and the other copies are dropped [MQTT-3.3.4-4], unless
+    /// the first has a lower QoS than another [MQTT-3.3.4-2]. No copy is dropped before one has been sent, because the
+    /// subscription of a later copy may be gone by then.
     pub fn delivery_options(
         &mut self,
         consumer: ConsumerId,
         message: &Message,
         of: Subscriber<'_>,
     ) -> Option<DeliveryOptions> {
-        /// With more subscriptions that may be joined, each one's messages are sent for it alone.
+        /// With more mergeable subscriptions than this, nothing is merged.
         const MERGEABLE_MAX: usize = 64;
-        /// Copies of one message that are further apart than so many others all go out.
+        /// Copies that are more than this many messages apart are all sent.
         const HISTORY_MAX: usize = 1024;
         let own = &self.list[self.position(consumer)?];
         let alone = DeliveryOptions {
@@ -296,10 +293,10 @@ impl Subscriptions {
         Some(if covers_all { all } else { alone })
     }
 
-    /// An UNSUBSCRIBE for one filter: the consumer to be closed, if there is such a subscription.
+    /// Starts to unsubscribe from a filter. Returns the consumer to close, if there is such a subscription.
     pub fn unsubscribe(&mut self, filter: &str) -> Option<ConsumerId> {
         let consumer = self.filters.remove(filter)?;
-        // What comes from now on is not for it: others speak for themselves again.
+        // Its queue gets no further messages, so it must not be merged with other subscriptions.
         if let Some(subscription) = self.of(consumer)
             && subscription.address.take().is_some()
         {
@@ -308,7 +305,7 @@ impl Subscriptions {
         Some(consumer)
     }
 
-    /// The consumer is gone, or never was.
+    /// Removes the subscription of a consumer that was closed or refused, and returns its filter.
     pub fn remove(&mut self, consumer: ConsumerId) -> Option<Arc<str>> {
         let at = self.position(consumer)?;
         let subscription = self.list.remove(at);
@@ -349,7 +346,7 @@ fn open(
             durable: of.is_kept,
             shared: parts.is_shared(),
         },
-        // An address that is anycast has its queue read, whatever was subscribed to.
+        // On an anycast address the consumer reads the address's queue, and the subscription's name is ignored.
         routing: destination.routing,
         address: destination.address,
         selector: selector(parts.filter).to_owned(),
@@ -369,7 +366,7 @@ fn open(
     })
 }
 
-/// A wildcard in the first level does not stand for what begins with `$` [MQTT-4.7.2-1].
+/// A wildcard in the first level does not match a topic that begins with `$` [MQTT-4.7.2-1].
 fn selector(filter: &str) -> &'static str {
     match filter.as_bytes() {
         [b'+' | b'#', ..] => "AMQAddress NOT LIKE '$%'",

@@ -1,8 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Topics and filters as addresses, and back (manual, chapter MQTT; `wildcard-addresses`).
+//! Conversion between MQTT topics or filters and addresses (manual, chapter MQTT; `wildcard-addresses`).
 //!
-//! `/`, `+` and `#` become what the broker has for them, by default `.`, `*` and `#`; what has a meaning there and none
-//! here is escaped by a backslash (ARTEMIS-4532). A fully qualified name (`address::queue`) stays one.
+//! `/`, `+` and `#` become the broker's delimiter and wildcards, by default `.`, `*` and `#`. A character that is special
+//! only in addresses is escaped with a backslash (ARTEMIS-4532). A fully qualified queue name (`address::queue`) is
+//! preserved.
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -14,7 +15,7 @@ use smallvec::SmallVec;
 use crate::options::Options;
 use crate::shared_subscription;
 
-/// How MQTT writes what the broker writes as addresses.
+/// MQTT's delimiter and wildcards.
 const MQTT: WildcardSyntax = WildcardSyntax {
     delimiter: '/',
     any_words: '#',
@@ -22,12 +23,12 @@ const MQTT: WildcardSyntax = WildcardSyntax {
     routing_enabled: true,
 };
 
-/// Where a topic or filter leads.
+/// The address and routing type that a topic or filter maps to.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Destination {
     /// The address, or `address::queue`, without prefix.
     pub address: Arc<str>,
-    /// What the prefix says.
+    /// The routing type that the prefix selects.
     pub routing: Option<RoutingType>,
 }
 
@@ -42,7 +43,7 @@ impl Destination {
                 routing,
             };
         }
-        // Prefixes are also written as addresses are.
+        // A prefix may also be configured in address syntax.
         let (address, routing) = without_prefix(&address, options);
         Self {
             address: Arc::from(address),
@@ -51,7 +52,7 @@ impl Destination {
     }
 }
 
-/// Cuts off the longest prefix that fits, unless nothing is left then.
+/// Strips the longest matching prefix that leaves a non-empty rest.
 fn without_prefix<'a>(text: &'a str, options: &Options) -> (&'a str, Option<RoutingType>) {
     let prefixes = [
         (&options.anycast_prefixes, RoutingType::Anycast),
@@ -67,7 +68,7 @@ fn without_prefix<'a>(text: &'a str, options: &Options) -> (&'a str, Option<Rout
         .unwrap_or((text, None))
 }
 
-/// The address of the last topic: a client mostly publishes to one after the other.
+/// Caches the destination of the last topic, because a client usually publishes to the same one repeatedly.
 #[derive(Debug, Default)]
 pub(crate) struct LastTopic {
     topic: Box<str>,
@@ -95,7 +96,7 @@ pub(crate) fn of_address(address: &str, syntax: &WildcardSyntax) -> TopicText {
     if *syntax == MQTT {
         return topic;
     }
-    // Most addresses are words with delimiters between them: octet for octet, if all of both marks are one.
+    // Fast path: with ASCII marks, an address without wildcards or escapes converts byte for byte.
     let marks = [syntax.delimiter, syntax.any_words, syntax.single_word];
     let [Ok(delimiter), Ok(any_words), Ok(single_word)] = marks.map(u8::try_from) else {
         return converted(address, syntax, topic);
@@ -119,7 +120,7 @@ pub(crate) fn of_address(address: &str, syntax: &WildcardSyntax) -> TopicText {
 fn converted(address: &str, syntax: &WildcardSyntax, mut topic: TopicText) -> TopicText {
     let marks = [syntax.delimiter, syntax.any_words, syntax.single_word];
     let text = if address.contains(r"\\") {
-        // The engine's conversion takes a backslash that was escaped for one that has to be.
+        // `WildcardSyntax::convert` would escape an escaped backslash again.
         Cow::Owned(unescaped(address, marks))
     } else {
         syntax.convert(address, &MQTT)
@@ -147,13 +148,13 @@ fn unescaped(address: &str, marks: [char; 3]) -> String {
     topic
 }
 
-/// The name of the queue of a subscription (manual, chapter MQTT): the client's, or its group's, and the address.
+/// The name of a subscription's queue: the client id or share name, and the address (manual, chapter MQTT).
 pub(crate) fn queue_name(owner: &str, address: &str) -> Arc<str> {
     Arc::from(format!("{owner}.{address}"))
 }
 
-/// Topics a client must not publish to: those of the server [MQTT-4.7.2-1] and of shared subscriptions, and the broker's
-/// own queues. Bridges of Mosquitto announce themselves in `$SYS`.
+/// Whether clients must not publish to a topic: the server's topics [MQTT-4.7.2-1], `$share`, and the broker's internal
+/// queues. The state topic of a Mosquitto bridge in `$SYS` is allowed.
 pub(crate) fn is_reserved(topic: &str) -> bool {
     if !topic.starts_with('$') {
         return false;
@@ -166,7 +167,7 @@ pub(crate) fn is_reserved(topic: &str) -> bool {
     }
 }
 
-/// What the broker keeps for itself (Artemis has its queues there).
+/// Whether a topic is in the namespace of Artemis's internal MQTT queues.
 pub(crate) fn is_internal(topic: &str) -> bool {
     topic.starts_with("$sys.mqtt.") || topic.starts_with("$sys/mqtt/")
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A PUBLISH whose payload goes to a file while it arrives.
+//! Incoming large messages: a PUBLISH whose payload is written to a file while it arrives.
 
 use bytes::BytesMut;
 use hind_model::command::{Command, Send};
@@ -13,18 +13,18 @@ use crate::publish::reply_to;
 use crate::replies::Reply;
 use crate::session::{SESSION, Session};
 
-/// A message whose head has been read and whose payload is on its way. One that is refused meanwhile arrives all the same,
-/// and the engine forgets it.
+/// A PUBLISH whose head has been read and whose payload is still arriving or being written. The payload of a refused message
+/// is still read, and the engine discards it.
 #[derive(Debug)]
 pub(crate) struct Upload {
     window: UploadWindow,
-    /// What is sent when the payload is on the disk; nothing if it was refused.
+    /// Goes to the engine once the payload is on the disk; `None` if the message was refused.
     send: Option<Send>,
-    /// Whether the payload has to be on the disk for good by then.
+    /// Whether the payload must be synced before that.
     durable: bool,
-    /// Bytes of the payload that have not come.
+    /// Bytes of the payload that have not arrived.
     left: usize,
-    /// For the answer that all of it is.
+    /// The ticket for the end of the upload.
     end: Ticket,
 }
 
@@ -32,15 +32,14 @@ impl Upload {
     /// Payloads above this size, in bytes, are not held in memory: the default of STOMP's `stompMinLargeMessageSize`.
     pub const LARGE: usize = 100 * 1024;
 
-    /// Nothing is to be read until more of it is on the disk.
+    /// Whether reading must pause until the engine has written more.
     pub fn must_wait(&self) -> bool {
         self.left == 0 || self.window.must_wait()
     }
 }
 
-/// Large messages on their way in.
 impl Session {
-    /// The head of a PUBLISH, behind which so many bytes of payload follow.
+    /// Starts an upload for the head of a PUBLISH that `payload` bytes follow.
     pub fn publish_large(
         &mut self,
         now: Now,
@@ -52,7 +51,7 @@ impl Session {
         let id = UploadId(self.transfers);
         let window = UploadWindow::new(id);
         let mut send = self.prepare(now, publish)?;
-        // Who is refused at once has been answered.
+        // The reply to a refused PUBLISH is already queued.
         let reply = reply_to(publish).filter(|_| send.is_some());
         let ticket = reply.is_some().then(|| self.replies.ticket());
         let end = self.replies.ticket();
@@ -79,7 +78,7 @@ impl Session {
         Ok(())
     }
 
-    /// Takes what has come of the payload that is arriving, and of nothing behind it.
+    /// Moves the bytes of the current payload, and no others, from `input` to the engine.
     pub fn receive_payload(&mut self, input: &mut BytesMut, out: &mut Out) {
         let Some(upload) = &mut self.upload else {
             return;
@@ -93,14 +92,14 @@ impl Session {
         }
     }
 
-    /// So many more bytes are on the disk.
+    /// Handles the engine's report that `bytes` more are on the disk.
     pub fn uploaded(&mut self, id: UploadId, bytes: u64) {
         if let Some(upload) = &mut self.upload {
             upload.window.written(id, bytes);
         }
     }
 
-    /// If that was said of the payload: all of it is on the disk, and the message is sent.
+    /// Sends the message if `ticket` confirms the end of the upload.
     pub(crate) fn payload_stored(&mut self, ticket: Ticket, out: &mut Out) {
         let upload = self.upload.take_if(|upload| upload.end == ticket);
         if let Some(send) = upload.and_then(|upload| upload.send) {
@@ -108,8 +107,8 @@ impl Session {
         }
     }
 
-    /// If that was said of the payload, there was no room for it, or its message had been refused: the ticket of the
-    /// message, should that have no answer yet. If it was said of the message, that will not be sent.
+    /// Handles a refusal. If `ticket` is the message's, the message is dropped. If it is that of the upload's end, the upload
+    /// is over, and the result is `Some` of the message's ticket, if that is still unanswered.
     pub(crate) fn payload_refused(&mut self, ticket: Ticket) -> Option<Option<Ticket>> {
         let upload = self.upload.as_mut()?;
         let of_send = upload.send.as_ref().and_then(|send| send.ticket);

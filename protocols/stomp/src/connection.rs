@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The machine of one connection: what it waits for, and who deals with what arrives.
+//! The state machine of one STOMP connection: dispatches frames and engine events by state.
 
 use std::collections::VecDeque;
 use std::mem;
@@ -23,19 +23,19 @@ use crate::session::{Session, UNREPORTED};
 
 /// One STOMP connection.
 ///
-/// Bytes and events go in, bytes and commands come out; see [`protocol::Connection`] for the contract. An ERROR frame is
-/// always the last one, and always followed by the wish to close [1.2 §ERROR].
+/// Bytes and events go in, bytes and commands come out; see [`protocol::Connection`] for the contract. After an ERROR frame
+/// the connection always closes [1.2 §ERROR].
 ///
-/// While the broker blocks producers, everything is read and done up to the first SEND: a client that only consumes can
-/// go on acknowledging, which is what makes room. One that sends and consumes is read somewhat further, its SENDs waiting
-/// in the session. Then the connection is paused.
+/// While the broker blocks producers, frames are processed up to the first SEND, and then reading pauses. A client that only
+/// consumes can thus keep acknowledging, which frees space. A client that also has subscriptions is read somewhat further,
+/// and its SENDs are deferred.
 ///
-/// While a large MESSAGE goes out window by window, nothing else may stand inside its frame: other messages wait in
-/// `waiting`, in order, receipts in `aside`, and no heart-beat is sent. A connection that has to be given up then ends
-/// without an ERROR, which would be taken for a part of the body.
+/// No other bytes may appear inside a large MESSAGE while it is being sent: later deliveries are deferred, receipts are
+/// buffered, and heart-beats are skipped. A failure at that time closes the connection without an ERROR, which the client
+/// would read as body.
 ///
-/// *Limits*: [`Limits`] per frame; subscriptions, transactions and unanswered receipts are bounded per connection, what
-/// is under way to a consumer by its window.
+/// *Limits*: [`Limits`] for each frame. Subscriptions, transactions and pending receipts are bounded for each connection, and
+/// deliveries in flight by each consumer's window.
 #[derive(Debug)]
 pub struct Connection {
     options: Arc<Options>,
@@ -43,34 +43,34 @@ pub struct Connection {
     decoder: Decoder,
     pub(crate) state: State,
     pub(crate) heart_beat: Option<HeartBeat>,
-    /// Where the node is served, if it has more than one broker.
+    /// Which broker of the node is active, if the node has more than one.
     topology: Option<Arc<Topology>>,
     /// The broker blocks producers.
     blocked: bool,
-    /// A SEND waits for that to end, and nothing behind it is read.
+    /// Reading has paused at a decoded frame until producers are unblocked.
     stalled: bool,
     /// The MESSAGE whose body comes from a file.
     pub(crate) download: Option<Download>,
-    /// Deliveries and bad news that came while it goes out. Bounded by the credit of the consumers.
+    /// Events that are deferred during the download. The consumers' credit bounds their number.
     pub(crate) waiting: VecDeque<Event>,
-    /// What is to be said when the frame that goes out has ended.
+    /// Output to send when the download's frame has ended.
     pub(crate) buffered_output: Segments,
-    /// What was left in the input: more than that is something heard.
+    /// Bytes left in the input by the last call. Only more input than that resets the TTL.
     unread: usize,
 }
 
 /// What the connection waits for.
 #[derive(Debug)]
 pub(crate) enum State {
-    /// The first frame; ended by CONNECT, or by anything else as a violation.
+    /// The CONNECT or STOMP frame. Any other frame is a violation.
     AwaitingConnect,
-    /// The login modules' answer.
+    /// The result of the login.
     AwaitingLogin(Box<ConnectRequest>),
     /// Frames and events, until DISCONNECT or a fault.
     Connected(Box<Session>),
-    /// After DISCONNECT: the answers to what came before it.
+    /// After DISCONNECT: the engine's replies to the earlier frames.
     AwaitingLastReplies(Box<Session>),
-    /// Nothing any more.
+    /// Nothing: the connection is closed.
     Closed,
 }
 
@@ -129,7 +129,7 @@ impl Connection {
         }
     }
 
-    /// More of the body of the last SEND.
+    /// Handles the next part, or the end, of a streamed body.
     fn body(&mut self, found: Found, out: &mut Outbound) {
         if let State::Connected(session) = &mut self.state {
             match found {
@@ -140,7 +140,7 @@ impl Connection {
         }
     }
 
-    /// Nothing is read because of what is under way: too much is unanswered, or a body arrives while producers wait.
+    /// Whether the session pauses reading: it is full, or a large body is arriving while producers are blocked.
     fn paused_by_session(&self) -> bool {
         match &self.state {
             State::Connected(session) => {
@@ -150,7 +150,7 @@ impl Connection {
         }
     }
 
-    /// Producers wait, and the frame that is next is a producer's that cannot be held, or comes after all of them.
+    /// Whether the decoded frame must wait until producers are unblocked, because it can be neither processed nor deferred.
     fn must_wait(&self) -> bool {
         let State::Connected(session) = &self.state else {
             return false;
@@ -229,7 +229,7 @@ impl Connection {
     }
 
     pub(crate) fn close_if_drained(&mut self, out: &mut Outbound) {
-        // The last answers are said when the message that goes out has gone.
+        // The last receipts are sent only after a large MESSAGE has ended.
         if !self.is_mid_frame()
             && matches!(&self.state, State::AwaitingLastReplies(session) if session.is_drained())
         {
@@ -238,10 +238,10 @@ impl Connection {
         }
     }
 
-    /// Gives up because of the frame that was just read.
+    /// Closes the connection because of the frame that was just read.
     fn fail_frame(&mut self, fault: &Fault, out: &mut Outbound) -> Result<(), PeerViolation> {
         let receipt = self.decoder.receipt().map(str::to_owned);
-        // What came before it was in order.
+        // The deferred frames before it were valid, so they are still processed.
         self.release(out);
         self.fail(fault, receipt.as_deref(), out);
         fault.as_violation().map_or(Ok(()), Err)
@@ -271,8 +271,7 @@ impl Connection {
         }
     }
 
-    /// The SEND that waited is with the decoder, not in the input, so it is carried out here: the host offers the input
-    /// again only if something is left in it.
+    /// The stalled frame is in the decoder, so it is processed here: the host calls `receive` again only if input is left.
     fn unblocked(&mut self, now: Now, out: &mut Outbound) {
         self.blocked = false;
         self.release(out);
@@ -291,7 +290,7 @@ impl Connection {
         }
     }
 
-    /// SENDs that waited are carried out, and what came behind them.
+    /// Issues the deferred commands.
     fn release(&mut self, out: &mut Outbound) {
         if let State::Connected(session) = &mut self.state {
             out.commands.append(&mut session.deferred.end());
@@ -327,15 +326,15 @@ impl Connection {
                     self.fail(&fault, None, out);
                 }
             }
-            // Of client sessions, which STOMP has none of, and of questions it does not ask.
+            // STOMP has no stored client sessions and issues no queries.
             Event::Answer(..) | Event::Attached(..) | Event::TakenOver => {}
             Event::Topology(topology) => self.topology = Some(topology),
             Event::Stopping => self.fail(&failover::stopping(self.topology.as_deref()), None, out),
         }
     }
 
-    /// Whether a client that is silent is given up: not while it is not read, except that one that has said good-bye
-    /// must go on taking the message that goes out.
+    /// Whether the connection TTL applies. It does not while reading is paused, except that a client that has sent DISCONNECT
+    /// must keep reading a large MESSAGE.
     fn enforces_ttl(&self) -> bool {
         let is_disconnecting = matches!(self.state, State::AwaitingLastReplies(_));
         !protocol::Connection::paused(self) || (is_disconnecting && self.download.is_some())
@@ -350,7 +349,7 @@ impl Connection {
     }
 }
 
-/// What a client may say once it is let in.
+/// The frame limits after the login.
 fn limits(options: &Options) -> Limits {
     let size = |bytes: u64| usize::try_from(bytes).unwrap_or(usize::MAX);
     let most = size(options.body_bytes_max);
@@ -398,7 +397,7 @@ impl protocol::Connection for Connection {
             self.buffering_output(out, |it, out| it.handle_event(now, event, out));
         }
         self.note_sent(now, sent, out);
-        // Nobody listened while the socket was not read, or expected a word of one that had said good-bye.
+        // The time during which the TTL did not apply does not count against it.
         if !was_enforced
             && self.enforces_ttl()
             && let Some(heart_beat) = &mut self.heart_beat
@@ -445,8 +444,7 @@ impl protocol::Connection for Connection {
     }
 }
 
-/// The number before the first `amqMessageId` of a connection: no other connection of this or an earlier run of the
-/// broker counts through the same ones.
+/// The base of a connection's `amqMessageId`s. Its range is unique over all connections and runs of the broker.
 fn first_message_id(now: Now, connection: ConnectionId) -> u128 {
     u128::from(now.wall) << 64 | u128::from(connection.0 & u64::from(u32::MAX)) << 32
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! SEND frame → engine message. The way back is in `delivery`.
+//! Converts a SEND frame to the engine's message. The opposite direction is in `delivery`.
 
 use hind_model::address::routing_type::RoutingType;
 use hind_model::message::properties::{
@@ -23,7 +23,7 @@ pub(crate) const MESSAGE_ID: &str = "amqMessageId";
 
 const CLAUSE: &str = "STOMP 1.2 §SEND";
 
-/// What the headers of a SEND frame say to the broker; the others are the message's properties.
+/// The headers of a SEND that the broker interprets. The others become message properties.
 #[derive(Debug, Default)]
 pub(crate) struct SendHead<'a> {
     pub destination: Option<&'a str>,
@@ -95,7 +95,7 @@ fn property_name(header: &str) -> &str {
     }
 }
 
-/// Whether a header of SEND speaks to the broker and is no property.
+/// Whether a header is interpreted by the broker and does not become a property.
 fn is_protocol_header(name: &str) -> bool {
     matches!(
         name,
@@ -117,8 +117,8 @@ const fn property_size(name: &str, value: usize) -> usize {
     2 + name.len() + 1 + 4 + value
 }
 
-/// Makes the message. Text if the client gave no length and the body is UTF-8, else bytes: in Artemis the length decides
-/// alone, but text that is no text could not be given to clients of other protocols.
+/// Builds the message. It is text if the frame has no `content-length` and the body is UTF-8, and otherwise bytes. Artemis
+/// looks only at the header, but invalid text could not be converted for other protocols.
 pub(crate) fn message(
     frame: Frame<'_>,
     head: &SendHead<'_>,

@@ -1,36 +1,35 @@
 // SPDX-License-Identifier: Apache-2.0
-//! SENDs that wait until the broker takes messages again, and what may not be done before them.
+//! Commands that are deferred while the broker blocks producers.
 
 use hind_model::command::{Command, ConsumerCommand};
 use hind_model::id::ConsumerId;
 
-/// What a client that also consumes has asked for while producers wait, in its order.
+/// The deferred commands of a client that both sends and consumes, in order.
 ///
-/// Such a client is read on a little: what it acknowledges may be what makes room. Its SENDs wait here, and with them
-/// whatever means something else after them: the end of a transaction with messages, a subscription (it is not to be
-/// given what was sent before it), and the end of that subscription.
+/// Such a client is read a little further, because its acknowledgements may unblock producers. Its SENDs wait here, and so
+/// does every command that must not overtake them: the end of a transaction with messages, a SUBSCRIBE (which must not
+/// receive earlier messages), and the UNSUBSCRIBE of that subscription.
 ///
-/// *Limits*: [`DeferredCommands::BYTES`] of frames, but for what only ends something that is held.
+/// *Limits*: [`DeferredCommands::BYTES`] of frames. Commands that only end a transaction or a subscription may exceed that.
 #[derive(Debug, Default)]
 pub(crate) struct DeferredCommands {
-    /// Producers wait.
+    /// The broker blocks producers.
     is_blocked: bool,
     commands: Vec<Command>,
     bytes: usize,
 }
 
 impl DeferredCommands {
-    /// So many bytes are held at most, what a message takes beside its own bytes counted; then the client is not read any
-    /// further.
+    /// The most bytes to defer, including `OVERHEAD` for each command. Then reading pauses.
     const BYTES: usize = 64 * 1024;
     const OVERHEAD: usize = 352;
 
-    /// From now on SENDs wait.
+    /// Starts to defer SENDs.
     pub fn begin(&mut self) {
         self.is_blocked = true;
     }
 
-    /// They wait no longer: everything that did, in order.
+    /// Stops deferring, and returns the deferred commands in order.
     pub fn end(&mut self) -> Vec<Command> {
         std::mem::take(self).commands
     }
@@ -40,12 +39,11 @@ impl DeferredCommands {
         self.bytes + bytes + Self::OVERHEAD <= Self::BYTES
     }
 
-    /// Nothing waits.
     pub fn is_empty(&self) -> bool {
         self.commands.is_empty()
     }
 
-    /// A SEND, from a frame of that size: waits if producers do.
+    /// Issues the command of a SEND frame of size `bytes`, or defers it if producers are blocked.
     pub fn send(&mut self, command: Command, bytes: usize, out: &mut Vec<Command>) {
         match self.is_blocked {
             true => self.keep(command, bytes),
@@ -53,7 +51,7 @@ impl DeferredCommands {
         }
     }
 
-    /// What is not to be done before the SENDs that wait.
+    /// Issues a command, or defers it if it would overtake a deferred one.
     pub fn push_ordered(&mut self, command: Command, bytes: usize, out: &mut Vec<Command>) {
         match self.is_empty() {
             true => out.push(command),
@@ -66,7 +64,7 @@ impl DeferredCommands {
         self.commands.push(command);
     }
 
-    /// Whether the opening of a consumer waits; `None`: of any.
+    /// Whether a deferred command opens `consumer`, or any consumer if that is `None`.
     pub fn opens(&self, consumer: Option<ConsumerId>) -> bool {
         let opens = |command: &Command| match command {
             Command::Consumer(of, ConsumerCommand::Open(_)) => {

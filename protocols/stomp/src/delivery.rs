@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Engine message → MESSAGE frame. The way in is in `convert`.
+//! Encodes a delivery as a MESSAGE frame. The opposite direction is in `convert`.
 
 use bytes::BufMut;
 use hind_model::address::routing_type::RoutingType;
@@ -17,7 +17,7 @@ use crate::codec::{FRAME_END, HeadWriter, ServerCommand, Version};
 use crate::convert::{CORRELATION_ID, REPLY_TO, TYPE};
 use crate::subscription::Subscription;
 
-/// What the headers that the broker writes itself need at most, without the texts in them.
+/// An upper bound for the broker's own headers in bytes, without their text values.
 const OWN_HEADERS: usize = 384;
 
 /// Appends the MESSAGE frame of a delivery whose body is in memory.
@@ -86,7 +86,7 @@ pub(crate) fn write_head(
     writer.finish();
 }
 
-/// Whom the message is for, and how to speak of it [1.2 §MESSAGE].
+/// Writes the subscription, the ids for acknowledging, and the destination [1.2 §MESSAGE].
 fn routing_headers(
     writer: &mut HeadWriter<'_>,
     delivery: &Delivery,
@@ -107,7 +107,7 @@ fn routing_headers(
     );
 }
 
-/// What Artemis says of every message.
+/// Writes the headers that Artemis derives from the message.
 fn message_headers(writer: &mut HeadWriter<'_>, message: &Message, standard: &StandardHeaders<'_>) {
     let texts = [
         ("correlation-id", &standard.correlation_id),
@@ -131,8 +131,8 @@ fn message_headers(writer: &mut HeadWriter<'_>, message: &Message, standard: &St
     }
 }
 
-/// The properties of a message, those that have a header of their own apart from the others. Found in one pass, because
-/// reading properties checks their text every time.
+/// A message's properties, split into those with a standard header and the others. They are collected in one pass, because
+/// every pass validates their text again.
 #[derive(Default)]
 struct StandardHeaders<'a> {
     correlation_id: Option<Value<'a>>,
@@ -202,8 +202,8 @@ const fn routing_name(routing: RoutingType) -> &'static str {
     }
 }
 
-/// Whether a property must not be written as a header: it has the name of one that the broker writes, or of one that would
-/// steer the client, or none.
+/// Whether a property must not become a header: its name is empty, is that of a broker's header, or has a meaning to the
+/// client.
 fn is_reserved(name: &str) -> bool {
     matches!(
         name,

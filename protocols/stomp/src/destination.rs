@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Destinations: an address, the prefix that was before it, and what routing that asks for.
+//! Resolves a `destination` header to an address and a routing type.
 
 use std::sync::Arc;
 
@@ -13,14 +13,14 @@ use crate::options::Options;
 pub(crate) struct Destination {
     /// The address or FQQN, without prefix.
     pub address: Arc<str>,
-    /// The acceptor's prefix that was cut off; shown again to whoever receives the message.
+    /// The prefix that was stripped. It is restored in the `destination` header of deliveries.
     pub prefix: Option<Arc<str>>,
-    /// What the prefix asks for.
+    /// The routing type that the prefix selects.
     pub routing: Option<RoutingType>,
 }
 
 impl Destination {
-    /// Cuts the longest matching prefix of the acceptor off.
+    /// Strips the acceptor's longest matching prefix.
     pub fn resolve(text: &str, options: &Options) -> Self {
         let anycast = options
             .anycast_prefixes
@@ -65,12 +65,12 @@ pub(crate) fn routing_type(header: &'static str, value: &str) -> Result<RoutingT
     }
 }
 
-/// The last destination a client sent to: nearly always the next one too.
+/// Caches the last destination, because a client usually sends to the same one repeatedly.
 #[derive(Debug, Default)]
 pub(crate) struct LastDestination(Option<(Box<str>, Destination)>);
 
 impl LastDestination {
-    /// The destination of that text.
+    /// Resolves a `destination` header.
     pub fn get(&mut self, text: &str, options: &Options) -> &Destination {
         let hit = matches!(&self.0, Some((last, _)) if **last == *text);
         if !hit {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What goes out while the frame of a large message is open, window by window: nothing else may stand inside it.
+//! Outgoing large messages: a MESSAGE whose body is read from a file, or converted, while it is sent.
 
 use std::mem;
 
@@ -14,7 +14,7 @@ use crate::connection::{Connection, State};
 use crate::fault::Fault;
 
 impl Connection {
-    /// A frame has begun to go out and has not ended.
+    /// Whether a large MESSAGE is partly written.
     pub(crate) fn is_mid_frame(&self) -> bool {
         self.download.as_ref().is_some_and(Download::has_begun)
     }
@@ -30,8 +30,8 @@ impl Connection {
         }
     }
 
-    /// The event has to wait until the message that is on its way has gone. So has what was done after something refused:
-    /// the client is not to take its receipt for a yes to all before.
+    /// Whether an event must wait for the end of the download. So must a confirmation after a deferred refusal: the client
+    /// would take its receipt as covering the refused frame.
     pub(crate) fn must_defer(&self, event: &Event) -> bool {
         let refused = |event: &Event| matches!(event, Event::Refused(..));
         if matches!(event, Event::Done(_)) && self.waiting.iter().any(refused) {
@@ -51,7 +51,7 @@ impl Connection {
         if let (State::AwaitingLastReplies(_), Some(heart_beat)) =
             (&self.state, &mut self.heart_beat)
         {
-            // It takes what it is sent: windows come only when there is room for them.
+            // Windows arrive only while the socket accepts output, so the client is alive.
             heart_beat.received(now);
         }
         let Some(part) = download.convert(window, &mut out.commands) else {
@@ -91,7 +91,8 @@ impl Connection {
             return;
         };
         if download.has_begun() {
-            let fault = Fault::refused("the rest of a message could not be read");
+            let fault =
+                Fault::refused("cannot read the rest of a large message that is partly sent");
             self.fail(&fault, None, out);
             return;
         }
@@ -101,7 +102,7 @@ impl Connection {
         self.next_message(now, out);
     }
 
-    /// The message that was on its way has gone: what waited for that.
+    /// Ends the download, sends the buffered output and handles the deferred events.
     fn next_message(&mut self, now: Now, out: &mut Outbound) {
         self.download = None;
         while let Some(segment) = self.buffered_output.pop() {
@@ -111,7 +112,7 @@ impl Connection {
             && let Some(event) = self.waiting.pop_front()
         {
             match (event, &mut self.state) {
-                // Its time has passed while it waited.
+                // The message expired while it was deferred.
                 (Event::Deliver(delivery), State::Connected(session))
                     if delivery.message.is_expired(now.wall) =>
                 {
@@ -123,7 +124,7 @@ impl Connection {
         self.close_if_drained(out);
     }
 
-    /// Carries something out that may speak while a frame is going out: what it says is put aside.
+    /// Runs `act`, and buffers its output if a large MESSAGE is partly written.
     pub(crate) fn buffering_output<R>(
         &mut self,
         out: &mut Outbound,

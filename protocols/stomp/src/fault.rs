@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What goes into an ERROR frame, after which the connection always closes [1.2 §ERROR].
+//! Errors that are sent in an ERROR frame, after which the connection closes [1.2 §ERROR].
 
 use std::sync::Arc;
 
@@ -8,25 +8,25 @@ use hind_model::protocol::{Outbound, PeerViolation};
 
 use crate::codec::{FRAME_END, HeadWriter, Malformed, ServerCommand, Version};
 
-/// One reason to give a client up.
+/// Why the broker closes a connection, as the content of an ERROR frame.
 ///
-/// The texts with a number are Artemis's, because clients and their operators search for them.
+/// Texts with an AMQ code are Artemis's, because clients and operators search for them.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(crate) struct Fault {
-    /// The clause that was broken; `None` if the client did nothing wrong but was refused.
+    /// The clause that the client violated; `None` for a refusal.
     pub clause: Option<&'static str>,
-    /// The `message` header: short.
+    /// The `message` header: a summary.
     pub message: String,
-    /// The body: everything there is to know.
+    /// The body: the details.
     pub detail: String,
-    /// A `server` header: where the client is served instead (`host:port`).
+    /// The `server` header: the broker to use instead, as `host:port`.
     pub server: Option<Arc<str>>,
-    /// A `version` header, for a client that speaks none of ours.
+    /// The `version` header: the supported versions, if the negotiation failed.
     pub versions: Option<&'static str>,
 }
 
 impl Fault {
-    /// The client broke a clause.
+    /// A protocol violation by the client.
     pub fn violation(
         clause: &'static str,
         message: impl Into<String>,
@@ -41,7 +41,7 @@ impl Fault {
         }
     }
 
-    /// The broker will not do it.
+    /// A refusal that is not a protocol violation.
     pub fn refused(message: impl Into<String>) -> Self {
         let message = message.into();
         Self {
@@ -61,7 +61,7 @@ impl Fault {
         }
     }
 
-    /// The same, if it was the client's fault.
+    /// The violation to report to the host, if this is one.
     pub fn as_violation(&self) -> Option<PeerViolation> {
         Some(PeerViolation {
             clause: self.clause?,
@@ -82,7 +82,7 @@ impl Fault {
         Self::violation(
             clause,
             format!("AMQ339023: Invalid STOMP frame: {name}: {shown}"),
-            format!("The value of the header {name} is to be {expected}."),
+            format!("The header {name} must be {expected}."),
         )
     }
 
@@ -117,7 +117,7 @@ impl From<Malformed> for Fault {
         Self::violation(
             malformed.clause(),
             text.clone(),
-            format!("{text}\nThis connection cannot be read any further."),
+            format!("{text}\nThe frame cannot be decoded, so the connection is closed."),
         )
     }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! CONNECT: which version, who, and what about heart-beats [1.2 §Connecting].
+//! The handshake: CONNECT, version and heart-beat negotiation, the login, and CONNECTED [1.2 §Connecting].
 
 use bytes::{BufMut, BytesMut};
 use hind_model::id::Ticket;
@@ -12,13 +12,13 @@ use crate::fault::Fault;
 use crate::heart_beat::{HeartBeat, RequestedHeartBeat};
 use crate::options::Options;
 
-/// The ticket of the login; the session's tickets are counted apart, because it begins after this one is answered.
+/// The ticket of the login. The session's own tickets start after it is answered.
 const LOGIN: Ticket = Ticket(0);
 
-/// What a client says before it is let in.
+/// A client's CONNECT, kept until the login has been checked.
 #[derive(Debug)]
 pub(crate) struct ConnectRequest {
-    /// The highest version both speak.
+    /// The highest version that both sides support.
     pub version: Version,
     /// For the login modules.
     pub credentials: Credentials,
@@ -34,7 +34,7 @@ impl ConnectRequest {
     pub fn read(frame: &Frame<'_>) -> Result<Self, Fault> {
         let accepted = frame.header("accept-version");
         let version = match accepted {
-            // Clients that do not say speak 1.0 [1.2 §Protocol Negotiation].
+            // A client without `accept-version` uses 1.0 [1.2 §Protocol Negotiation].
             None => Version::V1_0,
             Some(list) => negotiate(list)?,
         };
@@ -93,14 +93,14 @@ impl ConnectRequest {
     }
 }
 
-/// Reads the first frame and asks the login modules.
+/// Reads the first frame and requests the login.
 pub(crate) fn begin(frame: &Frame<'_>, out: &mut Outbound) -> Result<ConnectRequest, Fault> {
     if !matches!(frame.command, ClientCommand::Connect | ClientCommand::Stomp) {
         return Err(Fault::violation(
             "STOMP 1.2 §Connecting",
             "AMQ339008: Connection has not been established.",
             format!(
-                "The first frame is to be CONNECT, not {}.",
+                "The first frame must be CONNECT or STOMP, not {}.",
                 frame.command.name()
             ),
         ));

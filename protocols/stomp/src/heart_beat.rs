@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Heart-beats and the time to live: who has to be heard from, and by when.
+//! Heart-beats in both directions, and the connection TTL.
 
 use std::time::Duration;
 
@@ -15,9 +15,9 @@ const SERVER_INTERVAL_MIN: Duration = Duration::from_millis(500);
 /// The two numbers of a client's `heart-beat` header, in milliseconds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct RequestedHeartBeat {
-    /// It can send one this often; 0: it cannot.
+    /// The interval at which the client can send heart-beats; 0: it cannot.
     pub can_send: u64,
-    /// It would like to get one this often; 0: it does not care.
+    /// The interval at which the client wants to receive them; 0: it wants none.
     pub wants: u64,
 }
 
@@ -26,7 +26,7 @@ impl RequestedHeartBeat {
     pub fn parse(header: &str) -> Result<Self, Fault> {
         let number = |text: &str| {
             let digits = !text.is_empty() && text.bytes().all(|octet| octet.is_ascii_digit());
-            // More than a u32 is 49 days: nobody can tell the difference.
+            // Longer intervals are capped at `u32::MAX` milliseconds, about 49 days.
             digits.then(|| text.parse::<u32>().unwrap_or(u32::MAX).into())
         };
         header
@@ -42,13 +42,13 @@ impl RequestedHeartBeat {
                     "STOMP 1.2 §Heart-beating",
                     "heart-beat",
                     header,
-                    "two numbers of milliseconds with a comma between",
+                    "two numbers of milliseconds, separated by a comma",
                 )
             })
     }
 }
 
-/// When the client must have been heard from and when it must hear from the broker.
+/// The timers for the connection TTL and for the broker's heart-beats.
 ///
 /// *Invariants*: the numbers announced in CONNECTED are the ones acted upon.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -62,7 +62,7 @@ pub(crate) struct HeartBeat {
 }
 
 impl HeartBeat {
-    /// What is agreed with a client, and the two numbers for CONNECTED if it gave two.
+    /// Starts the timers. Also returns the `heart-beat` values for CONNECTED, if the client sent that header.
     pub fn negotiate(
         options: &Options,
         version: Version,
@@ -93,28 +93,28 @@ impl HeartBeat {
         )
     }
 
-    /// Something arrived, whatever it was [1.2 §Heart-beating].
+    /// Restarts the TTL. Any received bytes count as a heart-beat [1.2 §Heart-beating].
     pub fn received(&mut self, now: Now) {
         self.last_received = now.monotonic;
     }
 
-    /// Something was sent.
+    /// Restarts the heart-beat timer because bytes were sent.
     pub fn sent(&mut self, now: Now) {
         self.last_sent = now.monotonic;
     }
 
-    /// When something must be done. A client that is not being read is not expected to be heard.
+    /// The next deadline. The TTL counts only while the socket is being read.
     pub fn deadline(&self, reading: bool) -> Option<Instant> {
         let silence = self.ttl_deadline().filter(|_| reading);
         [silence, self.beat_due()].into_iter().flatten().min()
     }
 
-    /// Whether it is time to beat.
+    /// Whether a heart-beat is due.
     pub fn must_beat(&self, now: Now) -> bool {
         self.beat_due().is_some_and(|due| due <= now.monotonic)
     }
 
-    /// How long the client was allowed to be silent, if it was silent for longer.
+    /// The TTL, if it has expired.
     pub fn overdue(&self, now: Now) -> Option<Duration> {
         let end = self.ttl_deadline()?;
         (end <= now.monotonic).then_some(self.ttl?)

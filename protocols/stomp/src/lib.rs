@@ -1,21 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-//! STOMP 1.0, 1.1 and 1.2 as a pure connection machine.
+//! The STOMP 1.0, 1.1 and 1.2 protocols as a state machine without I/O. Start with [`Connection`].
 //!
 //! ```text
-//! bytes ─▶ codec::Decoder ─▶ Frame ─▶ connection (dispatch by state)
-//!                                        ├─ handshake      CONNECT, versions, login
-//!                                        ├─ heart_beat     who must be heard from when
-//!                                        └─ session        one frame each:
-//!                                             convert ─▶ Send      subscription ─▶ Consumer
-//!                                             transaction          receipt: tickets out, RECEIPT back
-//! events ─▶ connection ─▶ delivery ─▶ HeadWriter ─▶ bytes
-//!
-//! large bodies:  Decoder ─▶ parts ─▶ upload ─▶ engine       engine ─▶ windows ─▶ download ─▶ bytes
+//! bytes ─▶ codec ─▶ connection (dispatch by state)
+//!                     ├─ handshake, failover   CONNECT, version negotiation, login
+//!                     ├─ heart_beat            heart-beats and the connection TTL
+//!                     └─ session
+//!                          ├─ SEND             convert; upload for a large body; deferred while producers are blocked
+//!                          ├─ SUBSCRIBE, ACK   subscription, unsettled
+//!                          ├─ BEGIN, COMMIT    transaction
+//!                          └─ RECEIPT          receipt
+//! events ─▶ connection ─▶ delivery (download for a large body) ─▶ codec ─▶ bytes
 //! ```
 //!
-//! Reading order: [`Connection`], then the nouns. The specifications are those of stomp.github.io; where a comment
-//! names a clause it means 1.2 unless it says otherwise. What Artemis adds (headers, texts, defaults) follows its
-//! manual's chapter STOMP.
+//! The specifications are those of stomp.github.io. Clauses refer to 1.2 unless stated otherwise. Additional headers, error
+//! texts and defaults follow the chapter STOMP of the Artemis manual.
 #![forbid(unsafe_code)]
 
 mod body;

@@ -1,30 +1,30 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What may follow `?` in an acceptor's URI for STOMP (manual, chapters STOMP and Configuring Transports).
+//! The STOMP parameters of an acceptor's URI (manual, chapters STOMP and Configuring Transports).
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use hind_model::protocol::options::{self, BadOption, prefixes, truth};
 
-/// How one acceptor serves STOMP.
+/// The STOMP options of one acceptor.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Options {
-    /// `stompConsumerWindowSize` (once `stompConsumerCredits`): bytes on their way to a consumer that acknowledges,
-    /// unless its SUBSCRIBE says otherwise. 0 is one message at a time, negative is without limit.
+    /// `stompConsumerWindowSize` (formerly `stompConsumerCredits`): the default window in bytes of a consumer that
+    /// acknowledges. 0 is one message at a time, and a negative value is unlimited.
     pub consumer_window_bytes: i64,
-    /// `stompMinLargeMessageSize` (once `stomp-min-large-message-size`): from this size
-    /// the body of a message goes to a file of its own. `None` (below zero): none does.
+    /// `stompMinLargeMessageSize` (formerly `stomp-min-large-message-size`): a body of at least this size is stored in its
+    /// own file. `None` (negative): no body is.
     pub large_message_bytes_min: Option<u64>,
-    /// `stompEnableMessageId` (once `stomp-enable-message-id`): gives messages an `amqMessageId`.
+    /// `stompEnableMessageId` (formerly `stomp-enable-message-id`): gives messages an `amqMessageId`.
     pub message_id_enabled: bool,
-    /// `connectionTtl`, else the broker's `connection-ttl-override`, else one minute: how long a client may be silent
-    /// that has not agreed on heart-beats. `None`: for ever.
+    /// `connectionTtl`, else the broker's `connection-ttl-override`, else one minute: how long a client without heart-beats
+    /// may be silent. `None`: unlimited.
     pub connection_ttl: Option<Duration>,
-    /// `connectionTtlMin`: the least that heart-beats can make of it.
+    /// `connectionTtlMin`: the lower bound of a TTL that is derived from heart-beats.
     pub connection_ttl_min: Duration,
-    /// `connectionTtlMax`: the most that heart-beats can make of it.
+    /// `connectionTtlMax`: the upper bound of a TTL that is derived from heart-beats.
     pub connection_ttl_max: Duration,
-    /// `heartBeatToConnectionTtlModifier` in thousandths: how many of its own intervals a client may be silent.
+    /// `heartBeatToConnectionTtlModifier` in thousandths: the TTL as a multiple of the client's heart-beat interval.
     pub heart_beat_to_ttl_thousandths: u64,
     /// `disableStompServerHeader`: no `server` in CONNECTED.
     pub server_header_disabled: bool,
@@ -32,14 +32,14 @@ pub struct Options {
     pub anycast_prefixes: Vec<Arc<str>>,
     /// `multicastPrefix`: destinations that begin with one of these are multicast.
     pub multicast_prefixes: Vec<Arc<str>>,
-    /// What CONNECTED says the server is; the host's to set.
+    /// The `server` header of CONNECTED. Set by the host.
     pub server: String,
-    /// The largest body of a SEND in bytes; the host's to set. Artemis has no limit: what does not fit in memory is a large
-    /// message, and what does not fit on the disk blocks its producer.
+    /// The largest body of a SEND, in bytes. Set by the host. Artemis has no such limit: it stores a large body in a file,
+    /// and blocks the producer when the disk is full.
     pub body_bytes_max: u64,
-    /// The largest body of a SEND in bytes that is no large message; the host's to set. It is held in memory.
+    /// The largest body that is held in memory and not stored as a large message, in bytes. Set by the host.
     pub small_body_bytes_max: u64,
-    /// `management-address`; the host's to set. Requests to it do not wait while producers are blocked.
+    /// `management-address`, set by the host. Requests to it do not wait while producers are blocked.
     pub management_address: Arc<str>,
 }
 
@@ -66,7 +66,7 @@ impl Default for Options {
 }
 
 impl Options {
-    /// The keys that mean something here, old spellings included.
+    /// The parameter names that [`Options::parse`] reads, including old spellings.
     pub const KEYS: [&'static str; 13] = [
         "stompConsumerWindowSize",
         "stompConsumerCredits",
@@ -83,11 +83,10 @@ impl Options {
         "multicastPrefix",
     ];
 
-    /// The options of an acceptor with these parameters. Keys of other protocols and of the transport are passed over:
-    /// whether a key is known at all is the configuration's question.
+    /// Parses an acceptor's parameters. Other keys are ignored: the configuration reports those that are unknown.
     ///
     /// # Errors
-    /// The first value that makes no sense, with its key.
+    /// The first invalid value, with its key.
     pub fn parse<'a>(
         parameters: impl IntoIterator<Item = (&'a str, &'a str)>,
     ) -> Result<Self, BadOption> {
@@ -141,10 +140,10 @@ fn positive_millis(value: &str) -> Result<Duration, &'static str> {
     }
 }
 
-/// A decimal of at least one: below, a client that beats on time would be cut off. Thousandths, because machines decide
-/// nothing by floating point.
+/// Parses a decimal of at least 1 into thousandths, which keeps floating point out of the state machine. A lower value would
+/// disconnect a client whose heart-beats are on time.
 fn modifier(value: &str) -> Result<u64, &'static str> {
-    const EXPECTED: &str = "a decimal number from 1.0 to 1000000, of which three places count";
+    const EXPECTED: &str = "a decimal number from 1.0 to 1000000 (three decimal places are used)";
     let (whole, places) = value.split_once('.').unwrap_or((value, ""));
     if places.len() > 18 || !places.bytes().all(|digit| digit.is_ascii_digit()) {
         return Err(EXPECTED);

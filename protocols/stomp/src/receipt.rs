@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Receipts: which tickets are out, and the RECEIPT each is owed.
+//! Receipts: the tickets that await the engine's reply, and the RECEIPT frame for each.
 
 use std::collections::VecDeque;
 
@@ -10,8 +10,8 @@ use crate::codec::{FRAME_END, HeadWriter, ServerCommand, Version};
 
 /// The tickets that the engine has yet to answer, oldest first.
 ///
-/// A RECEIPT is written the moment its ticket is answered. One that waits for nothing but itself (of BEGIN) is written
-/// when everything before it is answered, so that a client that takes a receipt for all before it is right.
+/// A RECEIPT is written as soon as its ticket is answered. One that needs no reply from the engine (that of BEGIN) waits for
+/// all earlier tickets, because a client may take a receipt as covering all earlier frames.
 ///
 /// *Invariants*: `first` is the ticket of `entries[0]`, the others count up from there; the texts of the entries lie in
 /// `texts` in the same order without gaps.
@@ -19,13 +19,13 @@ use crate::codec::{FRAME_END, HeadWriter, ServerCommand, Version};
 pub(crate) struct Receipts {
     entries: VecDeque<Entry>,
     first: u64,
-    /// The `receipt` headers, one behind the other: a ring, so that a SEND with receipt allocates nothing.
+    /// The `receipt` headers, concatenated in a ring buffer so that a SEND with a receipt allocates nothing.
     texts: VecDeque<u8>,
 }
 
 #[derive(Clone, Copy, Debug)]
 struct Entry {
-    /// How long its text is; `None`: nobody asked for a receipt.
+    /// The length of its `receipt` header; `None` if the frame had none.
     text: Option<u32>,
     state: State,
 }
@@ -41,24 +41,24 @@ enum State {
 }
 
 impl Receipts {
-    /// So many tickets may be out; then no further frame is read until some are answered.
+    /// Reading pauses while this many tickets are unanswered.
     const OUTSTANDING: usize = 65_536;
 
-    /// So many bytes of `receipt` headers may be kept.
+    /// Reading also pauses while this many bytes of `receipt` headers are kept.
     const TEXT: usize = 4 * 1024 * 1024;
 
-    /// A ticket for a command, and the receipt owed for it.
+    /// Issues a ticket for a command, and records its `receipt` header.
     pub fn ticket(&mut self, receipt: Option<&str>) -> Ticket {
         self.push(receipt, State::Waiting);
         Ticket(self.first + self.entries.len() as u64 - 1)
     }
 
-    /// A ticket only if a receipt is owed: other commands need no answer.
+    /// Issues a ticket only if the frame requests a receipt: other commands need no reply.
     pub fn ticket_if_requested(&mut self, receipt: Option<&str>) -> Option<Ticket> {
         receipt.map(|_| self.ticket(receipt))
     }
 
-    /// A receipt for something that is done already.
+    /// Queues the receipt of a frame that needs no reply from the engine.
     pub fn follow(&mut self, receipt: Option<&str>, version: Version, out: &mut BytesMut) {
         if receipt.is_some() {
             self.push(receipt, State::Following);
@@ -66,7 +66,7 @@ impl Receipts {
         }
     }
 
-    /// The engine has done what the ticket stands for. Tickets that are not out are ignored.
+    /// Handles the engine's confirmation. An unknown ticket is ignored.
     pub fn done(&mut self, ticket: Ticket, version: Version, out: &mut BytesMut) {
         let Some(at) = self.position(ticket) else {
             return;
@@ -80,7 +80,7 @@ impl Receipts {
         }
     }
 
-    /// The receipt that would have been owed for a ticket the engine has refused.
+    /// The `receipt` header of a ticket's frame, for the ERROR after a refusal.
     pub fn text(&self, ticket: Ticket) -> Option<String> {
         let at = self.position(ticket)?;
         let length = self.entries[at].text? as usize;
@@ -89,12 +89,12 @@ impl Receipts {
         String::from_utf8(octets).ok()
     }
 
-    /// No ticket is out.
+    /// Whether every ticket is answered.
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
 
-    /// As many are out as may be.
+    /// Whether reading must pause.
     pub fn is_full(&self) -> bool {
         self.entries.len() >= Self::OUTSTANDING || self.texts.len() >= Self::TEXT
     }
@@ -119,7 +119,7 @@ impl Receipts {
             .sum()
     }
 
-    /// Forgets what is answered, writes what only waited for that.
+    /// Removes the answered entries at the front, and writes the receipts that waited only for them.
     fn settle(&mut self, version: Version, out: &mut BytesMut) {
         while self
             .entries
@@ -155,7 +155,7 @@ impl Receipts {
         let start = self.start(at);
         let texts = self.texts.make_contiguous();
         let text = std::str::from_utf8(&texts[start..start + length as usize])
-            .expect("it was a str when it was put in");
+            .expect("the text was copied from a str");
         let mut head = HeadWriter::new(out, ServerCommand::Receipt, version);
         head.text("receipt-id", text);
         head.finish();

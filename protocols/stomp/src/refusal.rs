@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The engine's refusals as ERROR texts: one table.
+//! Translates the engine's refusals to ERROR frames with Artemis's codes.
 
 use hind_model::event::Refusal;
 
 use crate::fault::Fault;
 
-/// What a client reads when the engine has refused.
+/// The ERROR for a refusal.
 pub(crate) fn fault(refusal: &Refusal) -> Fault {
     let text = match refusal {
         Refusal::NotAuthenticated { user, .. } => format!(
@@ -49,7 +49,6 @@ pub(crate) fn fault(refusal: &Refusal) -> Fault {
 mod tests {
     use super::*;
 
-    /// Situation → the number an operator searches for, which is that of Artemis and of nothing else.
     #[test]
     fn refusals_carry_the_numbers_artemis_gives_them() {
         let table = [

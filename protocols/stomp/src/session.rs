@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a client that was let in may do: one method per frame, one per event.
+//! The state of a connected client, with one handler for each frame and engine event.
 
 use std::sync::Arc;
 
@@ -31,14 +31,14 @@ use crate::upload::Upload;
 /// The engine session of a connection: STOMP has exactly one.
 const SESSION: SessionId = SessionId(1);
 
-/// The bit that marks the ticket of a command whose result the client is not told, not even a refusal.
+/// Marks the ticket of a command whose result, even a refusal, is not reported to the client.
 pub(crate) const UNREPORTED: u64 = 1 << 63;
 
-/// The conversation with one client, from CONNECTED on.
+/// A connected client, from CONNECTED on.
 #[derive(Debug)]
 pub(crate) struct Session {
     options: Arc<Options>,
-    /// The version agreed on.
+    /// The negotiated version.
     pub version: Version,
     client_id: Option<Arc<str>>,
     receipts: Receipts,
@@ -47,11 +47,11 @@ pub(crate) struct Session {
     last_destination: LastDestination,
     /// The SEND whose body is arriving.
     upload: Option<Upload>,
-    /// While producers wait: its SENDs, and what comes behind them.
+    /// The commands that are deferred while producers are blocked.
     pub deferred: DeferredCommands,
-    /// How many large bodies have begun to move, in either direction.
+    /// The last id given to an upload or download.
     transfers: u64,
-    /// The next `amqMessageId`.
+    /// The last `amqMessageId`.
     message_id: u128,
 }
 
@@ -86,7 +86,7 @@ impl Session {
         }
     }
 
-    /// Carries out a frame other than CONNECT and DISCONNECT, which are the connection's.
+    /// Handles a frame. After a DISCONNECT the caller stops reading.
     pub fn frame(&mut self, now: Now, frame: Frame<'_>, out: &mut Outbound) -> Result<(), Fault> {
         match frame.command {
             ClientCommand::Send => self.send(now, frame, out),
@@ -157,13 +157,13 @@ impl Session {
         Ok(())
     }
 
-    /// The next part of the body of the last SEND.
+    /// Appends the next part of a streamed body.
     pub fn body_part(&mut self, part: Bytes, out: &mut Outbound) {
         out.commands
             .extend(self.upload.as_mut().map(|upload| upload.append(part)));
     }
 
-    /// The body of the last SEND has ended: it is sent when it is on the disk, and nothing is read before.
+    /// Ends a streamed body. Reading pauses until it is on the disk, and then the message is sent.
     pub fn body_end(&mut self, out: &mut Outbound) {
         if let Some(upload) = &mut self.upload {
             let ticket = self.receipts.ticket(None);
@@ -171,14 +171,14 @@ impl Session {
         }
     }
 
-    /// More of that body is on the disk.
+    /// Handles the engine's report that `bytes` more are on the disk.
     pub fn uploaded(&mut self, id: UploadId, bytes: u64) {
         if let Some(upload) = &mut self.upload {
             upload.window.written(id, bytes);
         }
     }
 
-    /// The body of a SEND is arriving.
+    /// Whether a large body is being received.
     pub fn is_uploading(&self) -> bool {
         self.upload.is_some()
     }
@@ -215,7 +215,7 @@ impl Session {
             .remove(frame, self.version, self.client_id.as_deref())?;
         let mut receipt = frame.header("receipt");
         if let Some(consumer) = removal.consumer {
-            // With a queue to delete the receipt stands for both, and the second comes last.
+            // If a queue is deleted too, the receipt waits for that, because it comes last.
             let ticket = match removal.queue {
                 Some(_) => None,
                 None => self.receipts.ticket_if_requested(receipt.take()),
@@ -226,16 +226,16 @@ impl Session {
         if let Some(queue) = removal.queue {
             let ticket = self.receipts.ticket(receipt);
             let delete = ResourceCommand::DeleteQueue { queue };
-            // A subscription that waits may be its own.
+            // A deferred SUBSCRIBE may be for this queue.
             let delete = Command::Resource(SESSION, delete, ticket);
             self.issue(self.deferred.opens(None), delete, out);
         }
         Ok(())
     }
 
-    /// Asks for something at once, or after the SENDs that wait.
-    fn issue(&mut self, sends: bool, command: Command, out: &mut Outbound) {
-        if sends {
+    /// Issues a command: after the deferred commands if `after_deferred`, otherwise at once.
+    fn issue(&mut self, after_deferred: bool, command: Command, out: &mut Outbound) {
+        if after_deferred {
             self.deferred.push_ordered(command, 0, &mut out.commands);
         } else {
             out.commands.push(command);
@@ -260,9 +260,9 @@ impl Session {
         Ok(())
     }
 
-    /// A receipt for DISCONNECT says that everything before it is done [1.2 §DISCONNECT]. Frames without receipt have no
-    /// ticket, so an empty transaction stands at the end of the queue: a session's answers come in order, and the
-    /// answer to its commit is not given before everything the session caused is durable.
+    /// A receipt for DISCONNECT confirms all earlier frames [1.2 §DISCONNECT]. Frames without a receipt have no ticket, so an
+    /// empty transaction serves as a barrier: a session's replies come in order, and a commit is confirmed only when
+    /// everything that the session caused is durable.
     ///
     /// As in Artemis, the oldest unacknowledged message of each subscription counts as a failed delivery attempt. Closing
     /// the session returns the others unchanged: a client that takes one message per connection would otherwise send the
@@ -293,7 +293,7 @@ impl Session {
             .push(Command::Session(SESSION, SessionCommand::Close(None)));
     }
 
-    /// A message for one of the subscriptions; for one that is closed it is dropped, the engine takes it back.
+    /// Writes a delivery whose body is in memory. One for a closed subscription is dropped, and the engine requeues it.
     pub fn deliver(&mut self, delivery: &Delivery, out: &mut Outbound) {
         let Some(subscription) = self.subscriptions.of(delivery.consumer) else {
             return;
@@ -302,7 +302,7 @@ impl Session {
         record_sent(subscription, delivery, out);
     }
 
-    /// Begins to send a message whose body comes from a file or is converted; nothing, if its subscription is closed.
+    /// Starts a download for a body that is in a file or needs conversion. Returns `None` if the subscription is closed.
     pub fn begin_download(&mut self, delivery: Delivery, out: &mut Outbound) -> Option<Download> {
         self.subscriptions.of(delivery.consumer)?;
         self.transfers += 1;
@@ -315,7 +315,7 @@ impl Session {
         Some(Download::begin(id, delivery, body, commands))
     }
 
-    /// Appends the head of such a message. `false`, and nothing: its subscription has been closed.
+    /// Appends the head of a download's frame. Returns `false` and appends nothing if the subscription is closed.
     pub fn write_head(&mut self, delivery: &Delivery, out: &mut Outbound) -> bool {
         let Some(subscription) = self.subscriptions.of(delivery.consumer) else {
             return false;
@@ -331,7 +331,7 @@ impl Session {
         true
     }
 
-    /// A message turned out to be gone before it was sent.
+    /// Returns the credit of a delivery that will not be sent.
     pub fn lost(&mut self, delivery: &Delivery, out: &mut Outbound) {
         let subscription = self.subscriptions.of(delivery.consumer);
         let bytes = delivery.message.whole_size();
@@ -340,7 +340,7 @@ impl Session {
         }
     }
 
-    /// A message is not sent: the engine is to look at it again.
+    /// Returns an unsent delivery to its queue, where the engine checks its expiry.
     pub fn release_delivery(&mut self, delivery: &Delivery, out: &mut Outbound) {
         if self.subscriptions.of(delivery.consumer).is_some() {
             let settle = Settle {
@@ -356,14 +356,14 @@ impl Session {
         }
     }
 
-    /// All of a message has gone out.
+    /// Records that a download has been written completely.
     pub fn delivered(&mut self, delivery: &Delivery, out: &mut Outbound) {
         if let Some(subscription) = self.subscriptions.of(delivery.consumer) {
             record_sent(subscription, delivery, out);
         }
     }
 
-    /// The engine has done something that was asked for.
+    /// Handles the engine's confirmation of a command.
     pub fn done(&mut self, ticket: Ticket, out: &mut Outbound) {
         if let Some(upload) = self
             .upload
@@ -374,7 +374,7 @@ impl Session {
         self.receipts.done(ticket, self.version, out.bytes.head());
     }
 
-    /// The engine has refused: the fault, and the receipt that was asked for.
+    /// Handles the engine's refusal of a command. Returns the fault, and the `receipt` header of the command's frame.
     pub fn refused(
         &mut self,
         ticket: Option<Ticket>,
@@ -384,35 +384,33 @@ impl Session {
         (refusal::fault(refusal), receipt)
     }
 
-    /// A consumer is gone: the client cannot be told but by an ERROR. Nothing, if it had closed it itself.
+    /// Handles a consumer that the engine closed. STOMP can report that only with an ERROR. Returns `None` if the client had
+    /// already unsubscribed.
     pub fn detached(&mut self, consumer: ConsumerId, refusal: &Refusal) -> Option<Fault> {
         let subscription = self.subscriptions.of(consumer)?;
         Some(Fault {
-            detail: format!(
-                "The subscription {} is closed by the broker.",
-                subscription.id
-            ),
+            detail: format!("The broker closed the subscription {}.", subscription.id),
             ..refusal::fault(refusal)
         })
     }
 
-    /// It has subscriptions: what it acknowledges may be what producers wait for.
+    /// Whether the client has subscriptions, so that its acknowledgements may unblock producers.
     pub fn has_subscriptions(&self) -> bool {
         !self.subscriptions.is_empty()
     }
 
-    /// Nothing is left to be answered.
+    /// Whether the engine has answered every ticket.
     pub fn is_drained(&self) -> bool {
         self.receipts.is_empty()
     }
 
-    /// So much is unanswered that no further frame is to be read.
+    /// Whether reading must pause: too many receipts are pending, or an upload waits for the disk.
     pub fn is_full(&self) -> bool {
         self.receipts.is_full() || self.upload.as_ref().is_some_and(|it| it.window.must_wait())
     }
 }
 
-/// Asks for what an answer comes to. Credit stands behind the last of a run of answers, once for all of them.
+/// Issues the commands for an ACK or NACK. Consecutive ones for a consumer share one credit command, after the last.
 fn settle(ack: &Acknowledgement, out: &mut Outbound) {
     let consumer = ack.consumer;
     let before = match out.commands.last() {
@@ -439,7 +437,7 @@ fn settle(ack: &Acknowledgement, out: &mut Outbound) {
     }
 }
 
-/// A message has gone out: the client will answer for it, or it counts as consumed.
+/// Records a written delivery: it awaits an acknowledgement, or in ack mode auto is settled at once.
 fn record_sent(subscription: &mut Subscription, delivery: &Delivery, out: &mut Outbound) {
     let bytes = delivery.message.whole_size();
     if !subscription.is_auto() {
@@ -457,7 +455,7 @@ fn give_credit(consumer: ConsumerId, credit: Credit, out: &mut Outbound) {
     out.commands.push(Command::Consumer(consumer, credit));
 }
 
-/// Says that a delivery in ack mode auto is consumed: together with the one before, if that was just said.
+/// Settles a delivery in ack mode auto, by extending the previous command if that settled the one before.
 fn accept_up_to(delivery: &Delivery, out: &mut Outbound) {
     let deliveries = Deliveries::UpTo(delivery.delivery);
     if let Some(Command::Consumer(consumer, ConsumerCommand::Settle(last))) =

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Subscriptions: the consumers of a connection, by the ids the client gave them.
+//! A connection's subscriptions: one engine consumer for each subscription id, with its ack mode and credit.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -19,22 +19,22 @@ use crate::unsettled::{Settled, Unsettled};
 
 const CLAUSE: &str = "STOMP 1.2 §SUBSCRIBE";
 
-/// What a consumer that answers for nothing may have on its way, unless its SUBSCRIBE says otherwise. Artemis gives such
-/// a consumer no limit; here what waits for a slow reader stays bounded, and comes back as it is written.
+/// The default window in ack mode auto, replenished as deliveries are written. Artemis has no limit there; this one bounds
+/// the output that waits for a slow reader.
 const AUTO_WINDOW_BYTES: i64 = 256 * 1024;
 
-/// How a client answers for what it is sent [1.2 §SUBSCRIBE ack Header].
+/// How a client acknowledges deliveries [1.2 §SUBSCRIBE ack Header].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum AckMode {
-    /// Not at all: sent is consumed.
+    /// No acknowledgement: a message is consumed when it is sent.
     Auto,
-    /// For a message and all before it.
+    /// An acknowledgement covers the message and all earlier ones.
     Client,
-    /// For each one alone.
+    /// An acknowledgement covers one message.
     ClientIndividual,
 }
 
-/// How much may be on its way to a consumer, and what of it has come back in ack mode auto and is not yet given again.
+/// A consumer's credit window. `returned` counts bytes that were sent in ack mode auto and not yet returned as credit.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Window {
     Unlimited,
@@ -62,8 +62,8 @@ impl Window {
         }
     }
 
-    /// Credit to give again for what was answered for: at once. The message it brings carries TCP's acknowledgement to a
-    /// client that would otherwise hold its next small ACK back until that has come (Nagle).
+    /// The credit for acknowledged deliveries. It is returned at once: the next MESSAGE carries the TCP acknowledgement for
+    /// which the client's next small ACK would otherwise wait (Nagle's algorithm).
     fn replenish(self, settled: Settled) -> Option<Credit> {
         let credit = match self {
             Self::Unlimited => return None,
@@ -79,8 +79,8 @@ impl Window {
         (settled.messages > 0).then_some(credit)
     }
 
-    /// Credit to give again for a message that needs no answer. Bytes are collected up to a quarter of the window: the
-    /// other three quarters keep messages coming, and the engine is asked less often.
+    /// The credit for a delivery in ack mode auto, returned once a quarter of the window has accumulated. The other three
+    /// quarters keep messages flowing, and the engine gets fewer commands.
     fn replenish_in_bulk(&mut self, settled: Settled) -> Option<Credit> {
         let credit = self.replenish(settled)?;
         match self {
@@ -101,7 +101,7 @@ impl Window {
 pub(crate) struct Subscription {
     /// The client's id for it.
     pub id: String,
-    /// What its SUBSCRIBE asked for, by type or prefix.
+    /// The routing type that `subscription-type` or the destination's prefix selects.
     pub routing: Option<RoutingType>,
     destination: String,
     durable_queue: Option<Arc<str>>,
@@ -111,28 +111,28 @@ pub(crate) struct Subscription {
 }
 
 impl Subscription {
-    /// Whether what is sent is taken for consumed.
+    /// Whether the ack mode is auto.
     pub fn is_auto(&self) -> bool {
         self.ack == AckMode::Auto
     }
 
-    /// A message is on its way to a client that will answer for it.
+    /// Records a delivery that awaits an acknowledgement.
     pub fn sent(&mut self, delivery: DeliveryId, message: MessageId, bytes: u64) {
         self.unsettled.sent(delivery, message, bytes);
     }
 
-    /// A message of `bytes` was sent and counts as consumed; credit to give again.
+    /// Counts a delivery in ack mode auto, and returns any credit that is due.
     pub fn auto_acknowledged(&mut self, bytes: u64) -> Option<Credit> {
         self.window
             .replenish_in_bulk(Settled { messages: 1, bytes })
     }
 
-    /// A message of `bytes` is gone before it was sent; credit to give again.
+    /// Returns the credit for a delivery that will not be sent.
     pub fn lost(&mut self, bytes: u64) -> Option<Credit> {
         self.window.replenish(Settled { messages: 1, bytes })
     }
 
-    /// An answer for a message: what to tell the engine, and credit to give again.
+    /// Settles a message. Returns the settlement for the engine and the credit, or `None` if the message is not unsettled.
     fn settle(
         &mut self,
         message: MessageId,
@@ -159,18 +159,17 @@ impl Subscription {
     }
 }
 
-/// What an ACK or NACK comes to.
+/// The effect of an ACK or NACK.
 #[derive(Debug)]
 pub(crate) struct Acknowledgement {
-    /// Whose deliveries.
     pub consumer: ConsumerId,
-    /// Which, and what became of them. The ticket is the caller's to set.
+    /// The deliveries and their outcome. The caller sets the ticket.
     pub settle: Settle,
-    /// To be given again.
+    /// The credit to return to the engine.
     pub credit: Option<Credit>,
 }
 
-/// What an UNSUBSCRIBE comes to.
+/// The effect of an UNSUBSCRIBE.
 #[derive(Debug, Default)]
 pub(crate) struct Removal {
     /// The consumer to close.
@@ -190,10 +189,10 @@ pub(crate) struct Subscriptions {
 }
 
 impl Subscriptions {
-    /// So many may be open at once.
+    /// The most subscriptions of one connection.
     const OPEN: usize = 10_000;
 
-    /// SUBSCRIBE [1.2 §SUBSCRIBE]. The ticket of what is returned is the caller's to set.
+    /// Handles SUBSCRIBE [1.2 §SUBSCRIBE]. The caller sets the ticket of the result.
     pub fn open(
         &mut self,
         frame: &Frame<'_>,
@@ -227,7 +226,6 @@ impl Subscriptions {
         Ok((consumer, open))
     }
 
-    /// None is open.
     pub fn is_empty(&self) -> bool {
         self.by_id.is_empty()
     }
@@ -292,13 +290,13 @@ impl Subscriptions {
                 Fault::violation(
                     "STOMP 1.2 §ACK",
                     format!("AMQ339025: failed to ack because no message with id: {}", truncated(id)),
-                    "No message with that id waits for an answer: it was never sent, is answered for, belongs to a \
-                     subscription that is closed, or its subscription is in ack mode auto.",
+                    "No unacknowledged message has this id: it was never sent or is already acknowledged, or its \
+                     subscription is closed or in ack mode auto.",
                 )
             })
     }
 
-    /// The message an ACK or NACK speaks of: in 1.2 by the `ack` header it was sent with, before by `message-id`.
+    /// The id of the message that an ACK or NACK refers to: its `id` header in 1.2, and `message-id` before.
     fn acknowledged_id<'a>(&self, frame: &Frame<'a>, version: Version) -> Result<&'a str, Fault> {
         const MISSING: &str = "AMQ339039: No id header in ACK/NACK frame.";
         if version >= Version::V1_2 {
@@ -393,7 +391,7 @@ fn consumer_open(
         address: destination.address,
         routing: subscription.routing,
         subscription: match &subscription.durable_queue {
-            // As in Artemis, a client that comes back before its old connection is missed shares its queue with it.
+            // As in Artemis, a client that reconnects before its old connection has timed out shares the queue with it.
             Some(queue) => SubscriptionQueue::Named {
                 queue: Arc::clone(queue),
                 durable: true,
@@ -468,7 +466,7 @@ fn default_id(destination: &str) -> String {
     format!("subscription/{destination}")
 }
 
-/// `<consumer>,<message>`, as message ids are written.
+/// Parses a message id of the form `<consumer>,<message>`.
 fn parse_message_id(id: &str) -> Option<(ConsumerId, MessageId)> {
     let (consumer, message) = id.split_once(',')?;
     Some((

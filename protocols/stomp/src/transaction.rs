@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The transactions a client has begun, by the names it gave them.
+//! A connection's open transactions, by the names that the client gave them.
 
 use std::collections::BTreeMap;
 
@@ -19,10 +19,10 @@ pub(crate) struct Transactions {
 }
 
 impl Transactions {
-    /// So many may be open at once.
+    /// The most open transactions of one connection.
     const OPEN: usize = 1000;
 
-    /// A number that no transaction has had.
+    /// A new transaction id.
     pub fn number(&mut self) -> TransactionId {
         self.last += 1;
         TransactionId(self.last)

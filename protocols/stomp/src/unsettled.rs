@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a subscription has been sent and has not yet answered for.
+//! The deliveries of a subscription that the client has not acknowledged.
 
 use std::collections::VecDeque;
 
@@ -24,20 +24,20 @@ struct Slot {
     open: bool,
 }
 
-/// What was settled at once.
+/// The totals of one settlement.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub(crate) struct Settled {
-    /// Deliveries.
+    /// The number of deliveries.
     pub messages: u64,
     /// Their size, as the engine counts credit.
     pub bytes: u64,
 }
 
 impl Unsettled {
-    /// From this length on settled slots in the middle are cleared out.
+    /// Above this length, settled slots in the middle of the list are removed.
     const LONG: usize = 64;
 
-    /// A delivery is on its way to the client.
+    /// Records a delivery that was sent.
     pub fn sent(&mut self, delivery: DeliveryId, message: MessageId, bytes: u64) {
         self.by_message.insert(message, delivery);
         self.slots.push_back(Slot {
@@ -48,7 +48,7 @@ impl Unsettled {
         });
     }
 
-    /// The delivery of that message, if the client has not answered for it.
+    /// The delivery of a message, if it is unsettled.
     pub fn delivery(&self, message: MessageId) -> Option<DeliveryId> {
         match self.slots.front() {
             Some(slot) if slot.open && slot.message == message => Some(slot.delivery),
@@ -62,7 +62,7 @@ impl Unsettled {
         open.map(|slot| slot.delivery)
     }
 
-    /// The client has answered for this one.
+    /// Settles one delivery.
     pub fn settle(&mut self, delivery: DeliveryId) -> Settled {
         let mut settled = Settled::default();
         let at = self.slots.partition_point(|slot| slot.delivery < delivery);
@@ -80,7 +80,7 @@ impl Unsettled {
         settled
     }
 
-    /// The client has answered for this one and all before it.
+    /// Settles a delivery and all earlier ones.
     pub fn settle_up_to(&mut self, delivery: DeliveryId) -> Settled {
         let mut settled = Settled::default();
         while let Some(slot) = self.slots.front_mut()

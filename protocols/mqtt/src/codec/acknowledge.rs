@@ -5,14 +5,14 @@ use super::cursor::Cursor;
 use super::property::{Carrier, PropertyBlock};
 use super::{Kind, Malformed, Reason, Version};
 
-/// An answer for a message, or the answer to that.
+/// A PUBACK, PUBREC, PUBREL or PUBCOMP packet.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Acknowledge<'a> {
-    /// Of which message.
+    /// The packet identifier of the message.
     pub packet_id: u16,
-    /// What became of it; always a success in the older versions.
+    /// The reason code; always success before MQTT 5.0.
     pub reason: Reason,
-    /// Anything else.
+    /// The MQTT 5.0 properties.
     pub properties: PropertyBlock<'a>,
 }
 
@@ -26,7 +26,7 @@ impl<'a> Acknowledge<'a> {
         };
         if version == Version::V5 && !cursor.is_empty() {
             let code = cursor.byte()?;
-            // Properties are read before the code is judged: a packet that cannot be read is the worse fault.
+            // Properties are decoded first: a malformed packet takes precedence over an invalid reason code.
             if !cursor.is_empty() {
                 read.properties = PropertyBlock::read(&mut cursor, Carrier::Acknowledge)?;
             }
@@ -37,7 +37,7 @@ impl<'a> Acknowledge<'a> {
             });
             read.reason = reason.ok_or(Malformed::protocol(
                 "MQTT 5.0 §2.4",
-                "a reason code does not belong into this packet",
+                "reason code is not allowed in this type of packet",
             ))?;
         }
         cursor.end()?;

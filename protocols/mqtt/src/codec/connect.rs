@@ -5,39 +5,39 @@ use super::cursor::Cursor;
 use super::property::{Carrier, PropertyBlock};
 use super::{Malformed, Qos, Reason, Version, text};
 
-/// A client introduces itself.
+/// A CONNECT packet.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Connect<'a> {
-    /// What it speaks.
+    /// The protocol version.
     pub version: Version,
-    /// Nothing of an earlier session is to be kept.
+    /// Clean Start (Clean Session before 5.0): an existing session is discarded.
     pub clean_start: bool,
-    /// Seconds after which it will have been heard of; 0 for no promise.
+    /// The Keep Alive in seconds; 0 turns it off.
     pub keep_alive: u16,
-    /// Its name; may be empty.
+    /// The client id; may be empty.
     pub client_id: &'a str,
-    /// To be published if it is lost.
+    /// The will message, if any.
     pub will: Option<Will<'a>>,
-    /// For the login.
+    /// The user name.
     pub user: Option<&'a str>,
-    /// For the login.
+    /// The password.
     pub password: Option<&'a [u8]>,
-    /// Anything else.
+    /// The MQTT 5.0 properties.
     pub properties: PropertyBlock<'a>,
 }
 
-/// A message to be published if the client is lost.
+/// A will message, which the broker publishes if the connection ends without a normal DISCONNECT.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Will<'a> {
-    /// Where to.
+    /// The topic name.
     pub topic: &'a str,
     /// Its QoS.
     pub qos: Qos,
-    /// It is to be kept for who subscribes later.
+    /// The Will Retain flag.
     pub retain: bool,
-    /// Those of the message, and how long it waits.
+    /// The message's properties, and the Will Delay Interval.
     pub properties: PropertyBlock<'a>,
-    /// What it says.
+    /// The payload.
     pub payload: &'a [u8],
 }
 
@@ -52,12 +52,12 @@ pub enum Answer {
     Reason(Reason),
 }
 
-/// A CONNECT that is none.
+/// A CONNECT that is malformed or has an unsupported version.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct RefusedConnect {
     /// What is wrong with it.
     pub malformed: Malformed,
-    /// What the client is told.
+    /// The reply to send before closing.
     pub answer: Answer,
 }
 
@@ -96,20 +96,21 @@ impl Flags {
             return Err(Malformed::packet("MQTT-3.1.2-3", what));
         }
         if !self.will() && self.0 & 0x38 != 0 && version > Version::V3_1 {
-            let what = "connect flags speak of a will that is not there";
+            let what = "Will QoS or Will Retain is set without the Will Flag";
             return Err(Malformed::packet("MQTT-3.1.2-11", what));
         }
         if self.password() && !self.user() && version < Version::V5 {
-            let what = "a password without a user name";
+            let what = "CONNECT has a password but no user name";
             return Err(Malformed::packet("MQTT-3.1.2-22", what));
         }
         Ok(())
     }
 
     fn will_qos(self) -> Result<Qos, Malformed> {
-        // A client that gets this wrong may be none at all.
-        Qos::from_number(self.0 >> 3 & 0b11)
-            .ok_or(Malformed::packet("MQTT-3.1.2-12", "the QoS of a will is 3").silently())
+        // The peer may not be an MQTT client at all, so it gets no reply.
+        Qos::from_number(self.0 >> 3 & 0b11).ok_or(
+            Malformed::packet("MQTT-3.1.2-12", "CONNECT has the invalid Will QoS 3").silently(),
+        )
     }
 }
 
@@ -117,7 +118,7 @@ impl<'a> Connect<'a> {
     /// Reads a CONNECT; `flags` are those of its fixed header, `body` is what follows.
     ///
     /// # Errors
-    /// It is malformed or of a version that is not spoken here.
+    /// It is malformed, or its version is not supported.
     pub fn read(flags: u8, body: &'a [u8]) -> Result<Self, RefusedConnect> {
         let mut cursor = Cursor::new(body);
         let version = version(&mut cursor)?;
@@ -153,7 +154,7 @@ impl<'a> Connect<'a> {
             true => Some(Will::read(flags, has_properties, &mut cursor)?),
             false => None,
         };
-        // Credentials that cannot be read get no more of an answer than wrong ones would get of an explanation.
+        // Malformed credentials close the connection without a reply.
         let user = flags
             .user()
             .then(|| cursor.name().map_err(Malformed::silently));
@@ -189,7 +190,7 @@ impl<'a> Will<'a> {
         };
         let topic = text::topic(cursor.name()?)?;
         if topic == "$CONTROL" || topic.starts_with("$CONTROL/") {
-            let what = "a will must not speak to the broker itself";
+            let what = "the will topic must not be in $CONTROL";
             return Err(Malformed::packet("MQTT 5.0 §4.7.2", what));
         }
         Ok(Self {
@@ -209,7 +210,7 @@ fn version(cursor: &mut Cursor<'_>) -> Result<Version, RefusedConnect> {
         b"MQTT" => false,
         b"MQIsdp" => true,
         _ => {
-            let what = "the protocol is not MQTT";
+            let what = "protocol name in CONNECT is neither MQTT nor MQIsdp";
             return Err(Malformed::protocol("MQTT-3.1.2-1", what).silently().into());
         }
     };
@@ -218,7 +219,7 @@ fn version(cursor: &mut Cursor<'_>) -> Result<Version, RefusedConnect> {
         (true, 3) => return Ok(Version::V3_1),
         (false, 4) => return Ok(Version::V3_1_1),
         (false, 5) => return Ok(Version::V5),
-        // The name is that of another version; or a bridge of Mosquitto asks whether this is Mosquitto, too.
+        // The name belongs to another version. The high bit of the level is set by Mosquitto's bridges to detect Mosquitto.
         (true, 4) | (false, 3) => true,
         (_, level) => level & 0x80 != 0,
     };
@@ -226,7 +227,7 @@ fn version(cursor: &mut Cursor<'_>) -> Result<Version, RefusedConnect> {
         malformed: Malformed::because(
             Reason::UnsupportedProtocolVersion,
             "MQTT-3.1.2-2",
-            "the version of the protocol is not spoken here",
+            "unsupported protocol version; expected MQTT 3.1, 3.1.1 or 5.0",
         ),
         answer: match return_code {
             true => Answer::ReturnCode(1),

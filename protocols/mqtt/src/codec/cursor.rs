@@ -1,13 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Reading along a packet [MQTT 5.0 §1.5].
+//! Decodes the basic data types of a packet [MQTT 5.0 §1.5].
 
 use super::{Malformed, text};
 
-/// What is left of a packet to be read.
+/// The unread rest of a packet.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Cursor<'a>(&'a [u8]);
 
-const TRUNCATED: Malformed = Malformed::packet("MQTT 5.0 §1.5", "a packet ends too early");
+const TRUNCATED: Malformed =
+    Malformed::packet("MQTT 5.0 §1.5", "packet ends in the middle of a field");
 
 impl<'a> Cursor<'a> {
     pub const fn new(bytes: &'a [u8]) -> Self {
@@ -48,7 +49,7 @@ impl<'a> Cursor<'a> {
         self.array().map(u32::from_be_bytes)
     }
 
-    /// A number in one to four bytes, in no more of them than it needs [MQTT-1.5.5-1].
+    /// A Variable Byte Integer, which must be minimally encoded [MQTT-1.5.5-1].
     pub fn variable(&mut self) -> Result<u32, Malformed> {
         let mut value = 0;
         for shift in [0, 7, 14, 21] {
@@ -58,7 +59,7 @@ impl<'a> Cursor<'a> {
                 return if byte == 0 && shift > 0 {
                     Err(Malformed::packet(
                         "MQTT-1.5.5-1",
-                        "a number has more bytes than it needs",
+                        "Variable Byte Integer is not minimally encoded",
                     ))
                 } else {
                     Ok(value)
@@ -67,22 +68,22 @@ impl<'a> Cursor<'a> {
         }
         Err(Malformed::packet(
             "MQTT 5.0 §1.5.5",
-            "a number has more than four bytes",
+            "Variable Byte Integer is longer than four bytes",
         ))
     }
 
-    /// Bytes behind their length.
+    /// Length-prefixed Binary Data.
     pub fn binary(&mut self) -> Result<&'a [u8], Malformed> {
         let length = self.two_bytes()?;
         self.bytes(usize::from(length))
     }
 
-    /// Text behind its length.
+    /// A length-prefixed UTF-8 string.
     pub fn text(&mut self) -> Result<&'a str, Malformed> {
         text::text(self.binary()?)
     }
 
-    /// Text that names something, behind its length.
+    /// A length-prefixed string without control characters.
     pub fn name(&mut self) -> Result<&'a str, Malformed> {
         text::name(self.binary()?)
     }
@@ -92,20 +93,20 @@ impl<'a> Cursor<'a> {
         match self.two_bytes()? {
             0 => Err(Malformed::protocol(
                 "MQTT-2.2.1-3",
-                "a packet identifier is 0",
+                "packet identifier is 0",
             )),
             id => Ok(id),
         }
     }
 
-    /// Nothing may follow.
+    /// Checks that the packet has been read completely.
     pub fn end(self) -> Result<(), Malformed> {
         if self.0.is_empty() {
             Ok(())
         } else {
             Err(Malformed::packet(
                 "MQTT 5.0 §2.1.4",
-                "a packet is longer than what is in it",
+                "packet has extra bytes after its last field",
             ))
         }
     }

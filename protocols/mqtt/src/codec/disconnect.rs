@@ -5,12 +5,12 @@ use super::cursor::Cursor;
 use super::property::{Carrier, Property, PropertyBlock};
 use super::{Malformed, Reason, Version};
 
-/// A client leaves.
+/// A client's DISCONNECT packet.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Disconnect {
-    /// Why; always in peace in the older versions.
+    /// The reason code; always success before MQTT 5.0.
     pub reason: Reason,
-    /// How long its session is to be kept, in seconds, if it says so.
+    /// A new Session Expiry Interval, in seconds.
     pub session_expiry: Option<u32>,
 }
 
@@ -30,10 +30,10 @@ impl Disconnect {
                     _ => None,
                 });
             }
-            // Nobody listens any more to whoever says good-bye.
+            // A client reads nothing after its DISCONNECT, so no reply is sent.
             let wrong = Malformed::protocol(
                 "MQTT-3.14.2-1",
-                "a reason code does not belong into a client's DISCONNECT",
+                "reason code is not allowed in a client's DISCONNECT",
             )
             .silently();
             read.reason = Reason::from_code(code)
@@ -45,14 +45,14 @@ impl Disconnect {
     }
 }
 
-/// A step of an authentication.
+/// An AUTH packet: one step of an enhanced authentication.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Auth<'a> {
-    /// Which step.
+    /// The reason code, which continues or restarts the exchange.
     pub reason: Reason,
-    /// By which method.
+    /// The Authentication Method.
     pub method: Option<&'a str>,
-    /// What is to be known in this step.
+    /// The Authentication Data.
     pub data: Option<&'a [u8]>,
 }
 
@@ -83,7 +83,7 @@ impl<'a> Auth<'a> {
             _ => {
                 return Err(Malformed::protocol(
                     "MQTT-3.15.2-1",
-                    "a reason code does not belong into a client's AUTH",
+                    "reason code is not allowed in a client's AUTH",
                 ));
             }
         };

@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The packets a server sends.
+//! Encodes the packets that a server sends.
 //!
-//! Reason strings and user properties are left out where they would make a packet larger than the client accepts
-//! [MQTT-3.2.2-19 and its sisters].
+//! Reason strings and user properties are omitted if they would make a packet larger than the client accepts [MQTT-3.2.2-19,
+//! and the same rule for the other packets].
 
 use bytes::{BufMut, BytesMut};
 
 use super::property::id;
 use super::{Kind, Qos, Reason, Version};
 
-/// The longest number in a variable number of bytes.
+/// The largest Variable Byte Integer.
 const VARIABLE_MAX: usize = 268_435_455;
 
 /// Appends a number in as few bytes as it needs [MQTT-1.5.5-1].
@@ -32,44 +32,42 @@ const fn variable_len(value: usize) -> usize {
     }
 }
 
-/// Appends text or bytes behind their length; what is beyond 65,535 bytes is cut off, which no caller lets happen to what
-/// a client sent.
+/// Appends a length-prefixed string, truncated to 65,535 bytes. Callers ensure that a client's data is never truncated.
 fn put_string(bytes: &[u8], out: &mut BytesMut) {
     let bytes = &bytes[..bytes.len().min(usize::from(u16::MAX))];
     out.put_u16(bytes.len() as u16);
     out.put_slice(bytes);
 }
 
-/// What a CONNACK of MQTT 5.0 says beside its reason; the older versions leave it out.
+/// The content of a CONNACK apart from its reason code. Only MQTT 5.0 encodes the properties.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct ConnAck<'a> {
-    /// The broker knows the session.
+    /// The Session Present flag.
     pub session_present: bool,
-    /// How long the session is kept, in seconds, if not as asked.
+    /// The Session Expiry Interval in seconds, if it differs from the requested one.
     pub session_expiry: Option<u32>,
-    /// How many publications the client may have unanswered, if that is to be said.
+    /// The broker's Receive Maximum.
     pub receive_maximum: Option<u16>,
-    /// How large its packets may be, if that is to be said.
+    /// The broker's Maximum Packet Size, in bytes.
     pub maximum_packet_size: Option<u32>,
-    /// The name it was given.
+    /// The client id that the broker generated.
     pub assigned_client_id: Option<&'a str>,
-    /// The highest alias it may use.
+    /// The highest topic alias that the client may use.
     pub topic_alias_maximum: Option<u16>,
-    /// How often it has to be heard, in seconds, if not as it said.
+    /// The Server Keep Alive in seconds, if it differs from the requested one.
     pub server_keep_alive: Option<u16>,
-    /// The method of its authentication.
+    /// The Authentication Method.
     pub authentication_method: Option<&'a str>,
-    /// The last word of that.
+    /// The server's last Authentication Data.
     pub authentication_data: Option<&'a [u8]>,
-    /// Why.
+    /// The Reason String.
     pub reason_string: Option<&'a str>,
-    /// Where else to go.
+    /// The Server Reference: the broker to use instead.
     pub server_reference: Option<&'a str>,
 }
 
 impl ConnAck<'_> {
-    /// Appends the CONNACK with this reason for a client that takes packets of `size_max` bytes. `false`, and nothing: it
-    /// does not fit.
+    /// Appends the CONNACK. Returns `false` and appends nothing if it exceeds the client's limit of `size_max` bytes.
     pub fn write(
         &self,
         version: Version,
@@ -148,7 +146,7 @@ impl ConnAck<'_> {
     }
 }
 
-/// What the older versions call a reason [MQTT 3.1.1 table 3.1].
+/// The return code of MQTT 3.1 and 3.1.1 for a reason [MQTT 3.1.1 table 3.1].
 const fn return_code(reason: Reason) -> u8 {
     match reason {
         Reason::Success => 0,
@@ -160,7 +158,7 @@ const fn return_code(reason: Reason) -> u8 {
     }
 }
 
-/// Appends a PUBACK, PUBREC, PUBREL or PUBCOMP, without whatever its receiver takes for granted.
+/// Appends a PUBACK, PUBREC, PUBREL or PUBCOMP in its shortest form.
 pub fn acknowledge(
     kind: Kind,
     packet_id: u16,
@@ -180,8 +178,8 @@ pub fn acknowledge(
     }
 }
 
-/// Appends a SUBACK with one reason for each filter; in the older versions everything refused is 0x80
-/// [MQTT-3.9.3-2], which MQTT 3.1 has no code for: there it is QoS 0 granted.
+/// Appends a SUBACK with one reason for each filter. In MQTT 3.1.1 every refusal is 0x80 [MQTT-3.9.3-2]. MQTT 3.1 has no
+/// failure code, so it gets "QoS 0 granted".
 pub fn sub_ack(packet_id: u16, reasons: &[Reason], version: Version, out: &mut BytesMut) {
     let properties = usize::from(version == Version::V5);
     out.put_u8(0x90);
@@ -217,8 +215,8 @@ pub fn ping_response(out: &mut BytesMut) {
     out.put_slice(&[0xd0, 0]);
 }
 
-/// Appends a DISCONNECT, which only a server of MQTT 5.0 sends. Text that does not fit is left out; if then it does not
-/// fit either, all of it [MQTT-3.14.2-3].
+/// Appends a DISCONNECT, which a server sends only in MQTT 5.0. Properties that exceed `size_max` are omitted
+/// [MQTT-3.14.2-3], and so is the whole packet if it still does not fit.
 pub fn disconnect(
     reason: Reason,
     text: Option<&str>,
@@ -275,9 +273,9 @@ pub fn auth(reason: Reason, method: &str, data: Option<&[u8]>, out: &mut BytesMu
 pub struct PublishProperties<'a> {
     /// Seconds until the message expires.
     pub expiry: Option<u32>,
-    /// The number that stands for the topic.
+    /// The Topic Alias.
     pub alias: Option<u16>,
-    /// Those of the subscriptions it is sent for.
+    /// The Subscription Identifiers.
     pub subscriptions: &'a [u32],
     /// Payload format, content type, response topic, correlation data and user properties.
     pub carried: &'a [u8],
@@ -342,24 +340,24 @@ impl PublishProperties<'_> {
 /// A PUBLISH to a client, up to its payload.
 #[derive(Clone, Copy, Debug)]
 pub struct PublishHead<'a> {
-    /// What the client speaks.
+    /// The client's protocol version.
     pub version: Version,
-    /// It may have been sent before.
+    /// The DUP flag: the packet may have been sent before.
     pub dup: bool,
-    /// How it is to be answered.
+    /// The quality of service.
     pub qos: Qos,
-    /// It was retained.
+    /// The RETAIN flag.
     pub retain: bool,
-    /// The topic; empty if the alias says it.
+    /// The topic name; empty if the alias replaces it.
     pub topic: &'a [u8],
     /// Its identifier, above QoS 0.
     pub packet_id: u16,
-    /// Left out by the older versions.
+    /// The properties, which only MQTT 5.0 encodes.
     pub properties: PublishProperties<'a>,
 }
 
 impl PublishHead<'_> {
-    /// How many bytes the packet will have with a payload of so many; `None` if no packet can be as large.
+    /// The size of the packet with `payload` bytes; `None` if that exceeds the protocol's maximum.
     pub fn packet_size(&self, payload: u64) -> Option<usize> {
         let remaining = self.remaining(usize::try_from(payload).ok()?)?;
         Some(1 + variable_len(remaining) + remaining)
@@ -376,8 +374,8 @@ impl PublishHead<'_> {
             .filter(|length| *length <= VARIABLE_MAX)
     }
 
-    /// Appends everything before the payload; then come `payload` bytes. `false`, and nothing: no packet can be so large,
-    /// or the topic so long.
+    /// Appends everything before the payload, which the caller appends. Returns `false` and appends nothing if the packet or
+    /// the topic exceeds the protocol's maximum.
     pub fn write(&self, payload: u64, out: &mut BytesMut) -> bool {
         let remaining = usize::try_from(payload)
             .ok()
@@ -386,7 +384,7 @@ impl PublishHead<'_> {
         else {
             return false;
         };
-        /// Payloads below this length are copied behind the head: room for both is made at once.
+        /// Payloads below this length are copied after the head, so space for both is reserved at once.
         const COPIED: u64 = 4096;
         let copied = if payload < COPIED {
             payload as usize

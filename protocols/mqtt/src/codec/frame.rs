@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Where one packet ends and the next begins [MQTT 5.0 §2.1].
+//! The fixed header, which delimits packets [MQTT 5.0 §2.1].
 
 use super::cursor::Cursor;
 use super::{Malformed, Reason, Version};
@@ -7,17 +7,17 @@ use super::{Malformed, Reason, Version};
 /// How large the packets of a client may be, in bytes with their fixed header.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
-    /// Any packet.
+    /// The limit for every type of packet.
     pub packet: usize,
 }
 
 impl Limits {
-    /// What a client may send before it is let in: a will of full length with all that belongs to it, but no more than
-    /// ten thousand half-finished CONNECTs may take of the memory.
+    /// The limit before CONNACK: enough for a will of full length, and small enough for ten thousand incomplete CONNECTs to
+    /// fit in memory.
     pub const BEFORE_LOGIN: Self = Self { packet: 256 * 1024 };
 }
 
-/// What a packet is, by the first four bits.
+/// The packet type: the first four bits of the fixed header.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
 pub enum Kind {
@@ -37,7 +37,7 @@ pub enum Kind {
 /// The fixed header of a packet.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Frame {
-    /// What it is.
+    /// The packet type.
     pub kind: Kind,
     /// The last four bits of the first byte.
     pub flags: u8,
@@ -61,9 +61,9 @@ impl Frame {
         Ok(frame.filter(|frame| frame.length <= input.len()))
     }
 
-    /// The same, as soon as the fixed header is there.
+    /// The frame at the front of `input`, as soon as its fixed header is there.
     ///
-    /// What cannot become a packet is refused at the first byte that says so. `version` is `None` until CONNECT.
+    /// Invalid input is refused at its first invalid byte. `version` is `None` until CONNECT.
     ///
     /// # Errors
     /// A packet that no client may send, or that is larger than `limits` allow.
@@ -90,7 +90,7 @@ impl Frame {
             return Err(Malformed::because(
                 Reason::PacketTooLarge,
                 "MQTT-3.2.2-15",
-                "a packet is larger than the server accepts",
+                "packet exceeds the acceptor's maximumPacketSize, or 256 KiB before CONNACK",
             ));
         }
         Ok(Some(Self {
@@ -119,13 +119,13 @@ impl Kind {
             0 | 15 => {
                 return Err(Malformed::protocol(
                     "MQTT 5.0 §2.1.2",
-                    "a packet has a reserved type",
+                    "packet type is reserved",
                 ));
             }
             _ => {
                 return Err(Malformed::protocol(
                     "MQTT 5.0 §2.1.2",
-                    "a packet is one that only a server sends",
+                    "packet type may be sent only by a server",
                 ));
             }
         };
@@ -138,7 +138,10 @@ impl Kind {
                 );
             }
             (Some(_), Self::Connect) => {
-                return Err(Malformed::protocol("MQTT-3.1.0-2", "a second CONNECT"));
+                return Err(Malformed::protocol(
+                    "MQTT-3.1.0-2",
+                    "second CONNECT on one connection",
+                ));
             }
             (Some(_), _) => {}
         }
@@ -146,8 +149,8 @@ impl Kind {
         Ok(kind)
     }
 
-    /// Reserved flags have one value [MQTT-2.1.3-1]. MQTT 3.1 gave them a meaning of their own in some packets and left
-    /// them open in the others; those of CONNECT are looked at when its version is known.
+    /// Reserved flags have a fixed value [MQTT-2.1.3-1]. MQTT 3.1 uses them in some packets and leaves them unspecified in
+    /// the others. Those of CONNECT are checked once its version is known.
     fn check_flags(self, flags: u8, version: Option<Version>) -> Result<(), Malformed> {
         let is_old = version == Some(Version::V3_1);
         let valid = match self {
@@ -163,7 +166,7 @@ impl Kind {
         } else {
             Err(Malformed::packet(
                 "MQTT-2.1.3-1",
-                "the flags of a fixed header are not as they are to be",
+                "invalid flags in the fixed header",
             ))
         }
     }

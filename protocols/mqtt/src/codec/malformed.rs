@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Why bytes are no packet.
+//! The decoder's error.
 
 use std::fmt;
 
 use super::Reason;
 
-/// Bytes that are no packet, or none that a client may send.
+/// A packet that is malformed, or that a client must not send.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Malformed {
-    /// The clause that is broken.
+    /// The clause that is violated.
     pub clause: &'static str,
-    /// What MQTT 5.0 calls it.
+    /// The MQTT 5.0 reason code.
     pub reason: Reason,
-    /// What is wrong.
+    /// The text for the log.
     pub detail: &'static str,
-    /// The peer is told nothing: it has no more right to an answer than to a connection.
+    /// The connection closes without a reply.
     pub is_silent: bool,
 }
 
@@ -29,7 +29,7 @@ impl Malformed {
         Self::because(Reason::ProtocolError, clause, detail)
     }
 
-    /// As the reason says.
+    /// An error with another reason code.
     pub const fn because(reason: Reason, clause: &'static str, detail: &'static str) -> Self {
         Self {
             clause,
@@ -39,7 +39,7 @@ impl Malformed {
         }
     }
 
-    /// The same, without an answer.
+    /// Marks the error as one that gets no reply.
     #[must_use]
     pub const fn silently(self) -> Self {
         Self {

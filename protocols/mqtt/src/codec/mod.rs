@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Bytes ↔ packets of all three versions. Knows neither the engine nor the state of a connection.
+//! Encodes and decodes the packets of all three versions, independently of the engine and the connection's state.
 //!
 //! ```text
 //! bytes ─▶ frame (first byte, length) ─▶ packet ─▶ connect │ publish │ acknowledge │ subscribe │ disconnect
 //!                                                    └─ cursor (numbers, text) ─ property ─ text
 //! ```
-//! A packet borrows from the bytes it was read from; only a large payload is held, as a slice of them. Where a comment
-//! names a clause without saying so it is one of MQTT 5.0; the older versions have the same rules under other numbers.
+//! A packet borrows from the bytes it was read from; only a large payload is kept, as a slice of them. Clause ids refer to
+//! MQTT 5.0 unless stated otherwise; the older versions have the same rules under other numbers.
 
 mod acknowledge;
 mod connect;
@@ -48,7 +48,7 @@ pub enum Version {
     V5,
 }
 
-/// How often a message may arrive, and how hard one tries.
+/// The quality of service of a message or subscription.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 #[repr(u8)]
 pub enum Qos {
@@ -61,7 +61,7 @@ pub enum Qos {
 }
 
 impl Qos {
-    /// The quality of service of a number, if it is one.
+    /// The QoS with this number, if there is one.
     pub const fn from_number(number: u8) -> Option<Self> {
         match number {
             0 => Some(Self::AtMostOnce),

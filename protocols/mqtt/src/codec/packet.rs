@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Any packet that a connected client may send.
+//! Decodes any packet that a connected client may send.
 
 use bytes::Bytes;
 
@@ -7,7 +7,7 @@ use super::{
     Acknowledge, Auth, Disconnect, Frame, Kind, Malformed, Publish, Subscribe, Unsubscribe, Version,
 };
 
-/// A packet after CONNECT, which [`Connect`](super::Connect) reads.
+/// A client's packet other than CONNECT, which [`Connect`](super::Connect) decodes.
 #[derive(Clone, Debug)]
 pub enum Packet<'a> {
     Publish(Publish<'a>),
@@ -27,8 +27,8 @@ impl<'a> Packet<'a> {
     /// copied to its exact size, so that a small message does not keep a whole read buffer alive.
     pub const SHARED: usize = 16 * 1024;
 
-    /// No packet may have more than so many bytes beside the payload of a PUBLISH: they have to be in memory as a whole, and
-    /// a Maximum Packet Size that is meant for payloads would let every connection take that much.
+    /// The most bytes of a packet apart from a PUBLISH's payload. They must all be in memory at once, and a Maximum Packet
+    /// Size chosen for payloads would let every connection take too much.
     pub const HELD_MAX: usize = 4 * 1024 * 1024;
 
     /// Reads the packet of `frame` in `bytes`, which begin with its fixed header. `whole` is that memory, if it holds
@@ -61,7 +61,7 @@ impl<'a> Packet<'a> {
             Kind::PingReq | Kind::Connect => {
                 return Err(Malformed::packet(
                     "MQTT 5.0 §3.12.1",
-                    "a PINGREQ has something in it",
+                    "PINGREQ has a non-zero Remaining Length",
                 ));
             }
         })

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Properties of MQTT 5.0 packets [§2.2.2]: which may stand where, how often, with what value.
+//! Decodes and validates the properties of MQTT 5.0 packets [§2.2.2].
 
 use super::cursor::Cursor;
 use super::{Malformed, text};
 
-/// What carries properties.
+/// The packet, or part of a packet, that a list of properties belongs to.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Carrier {
     /// CONNECT, before its will.
@@ -79,10 +79,10 @@ pub(super) mod id {
     pub const MAXIMUM_PACKET_SIZE: u8 = 0x27;
 }
 
-/// Properties that have been found valid, in the order they came.
+/// A validated list of properties in wire order.
 ///
-/// *Invariants*: every identifier is known, allowed in its carrier and, but for user properties, there once; every value
-/// is in its range. So reading them cannot fail.
+/// *Invariants*: every identifier is known, is allowed in its carrier and, except for user properties, appears once. Every
+/// value is in range. Iteration therefore cannot fail.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct PropertyBlock<'a>(&'a [u8]);
 
@@ -104,7 +104,7 @@ impl<'a> PropertyBlock<'a> {
         if has(id::AUTHENTICATION_DATA) && !has(id::AUTHENTICATION_METHOD) {
             return Err(Malformed::protocol(
                 "MQTT 5.0 §3.1.2.11.10",
-                "authentication data without a method",
+                "Authentication Data without an Authentication Method",
             ));
         }
         Ok(Self(block))
@@ -121,12 +121,12 @@ impl<'a> PropertyBlock<'a> {
         })
     }
 
-    /// There is none.
+    /// Whether the list is empty.
     pub const fn is_empty(self) -> bool {
         self.0.is_empty()
     }
 
-    /// How many bytes they take.
+    /// The encoded length in bytes.
     pub const fn len(self) -> usize {
         self.0.len()
     }
@@ -165,7 +165,7 @@ impl<'a> Property<'a> {
             _ => {
                 return Err(Malformed::packet(
                     "MQTT 5.0 §2.2.2.2",
-                    "a property is not known",
+                    "unknown property identifier",
                 ));
             }
         })
@@ -203,20 +203,20 @@ impl<'a> Property<'a> {
         }
     }
 
-    /// Whether it may stand there, for the first time, with that value.
+    /// Checks that the property is allowed in the carrier, is not repeated, and has a valid value.
     fn check(&self, carrier: Carrier, seen: &mut u64) -> Result<(), Malformed> {
         let id = self.id();
         if !allowed(carrier).contains(&id) {
             return Err(Malformed::protocol(
                 "MQTT 5.0 §2.2.2.2",
-                "a property does not belong into this packet",
+                "property is not allowed in this type of packet",
             ));
         }
         let bit = 1 << id;
         if *seen & bit != 0 && id != id::USER_PROPERTY {
             return Err(Malformed::protocol(
                 "MQTT 5.0 §2.2.2.2",
-                "a property stands twice in a packet",
+                "property appears more than once in the packet",
             ));
         }
         *seen |= bit;
@@ -225,16 +225,16 @@ impl<'a> Property<'a> {
             | Self::ReceiveMaximum(0)
             | Self::MaximumPacketSize(0) => Err(Malformed::protocol(
                 "MQTT 5.0 §2.2.2.2",
-                "a property is 0 that must not be",
+                "Subscription Identifier, Receive Maximum or Maximum Packet Size is 0",
             )),
             Self::TopicAlias(0) => Err(Malformed::because(
                 super::Reason::TopicAliasInvalid,
                 "MQTT-3.3.2-8",
-                "a topic alias is 0",
+                "Topic Alias is 0",
             )),
             Self::ResponseTopic(topic) if text::topic(topic).is_err() => Err(Malformed::protocol(
                 "MQTT-3.3.2-14",
-                "a response topic is empty or contains a wildcard",
+                "Response Topic is empty or contains a wildcard",
             )),
             _ => Ok(()),
         }
@@ -247,12 +247,12 @@ fn boolean(cursor: &mut Cursor<'_>) -> Result<bool, Malformed> {
         1 => Ok(true),
         _ => Err(Malformed::protocol(
             "MQTT 5.0 §2.2.2.2",
-            "a property is neither 0 nor 1",
+            "boolean property is neither 0 nor 1",
         )),
     }
 }
 
-/// The identifiers that may stand in a carrier [table 2-4].
+/// The identifiers that are allowed in a carrier [table 2-4].
 const fn allowed(carrier: Carrier) -> &'static [u8] {
     match carrier {
         Carrier::Connect => &[0x11, 0x15, 0x16, 0x17, 0x19, 0x21, 0x22, 0x26, 0x27],
@@ -261,7 +261,7 @@ const fn allowed(carrier: Carrier) -> &'static [u8] {
         Carrier::Acknowledge => &[0x1f, 0x26],
         Carrier::Subscribe => &[0x0b, 0x26],
         Carrier::Unsubscribe => &[0x26],
-        // A server's reference is read over: clients that send it do no harm, and are leaving.
+        // A Server Reference from a client is ignored: it is harmless in the connection's last packet.
         Carrier::Disconnect => &[0x11, 0x1c, 0x1f, 0x26],
         Carrier::Auth => &[0x15, 0x16, 0x1f, 0x26],
     }

@@ -7,28 +7,28 @@ use super::cursor::Cursor;
 use super::property::{Carrier, Property, PropertyBlock};
 use super::{Frame, Malformed, Qos, Version, text};
 
-/// A message from a client.
+/// A client's PUBLISH packet.
 #[derive(Clone, Copy, Debug)]
 pub struct Publish<'a> {
-    /// It may have been sent before.
+    /// The DUP flag: the packet may have been sent before.
     pub dup: bool,
-    /// How it is to be answered.
+    /// The quality of service.
     pub qos: Qos,
-    /// It is to be kept for who subscribes later.
+    /// The RETAIN flag.
     pub retain: bool,
-    /// Where to; empty if the alias says it.
+    /// The topic name; empty if the alias replaces it.
     pub topic: &'a str,
     /// Its identifier; 0 at QoS 0.
     pub packet_id: u16,
-    /// The number that stands for the topic, from now on or since it came with one.
+    /// The Topic Alias, which the packet uses or defines.
     pub alias: Option<u16>,
     /// The other properties.
     pub properties: PropertyBlock<'a>,
-    /// What it says.
+    /// The payload.
     pub payload: Payload<'a>,
 }
 
-/// The payload of a packet that is still where it was read.
+/// A payload that is borrowed from the read buffer.
 #[derive(Clone, Copy, Debug)]
 pub struct Payload<'a> {
     bytes: &'a [u8],
@@ -41,7 +41,7 @@ impl<'a> Payload<'a> {
         self.bytes
     }
 
-    /// The bytes for good: a slice of the packet if that is held in memory of its own, else a copy of exact size.
+    /// An owned payload: a slice of the packet if that has its own buffer, otherwise an exact-size copy.
     pub fn to_bytes(self) -> Bytes {
         match self.whole {
             Some(whole) => whole.slice_ref(self.bytes),
@@ -51,13 +51,13 @@ impl<'a> Payload<'a> {
 }
 
 impl<'a> Publish<'a> {
-    /// How many bytes come before the payload, as soon as that is known: long before they are there. `input` begins with the
+    /// The number of bytes before the payload, which may be known long before they have all arrived. `input` begins with the
     /// fixed header.
     pub fn head_length(frame: Frame, input: &[u8], version: Version) -> Option<usize> {
         end_of_head(frame, input, version).map(|end| end.min(frame.length))
     }
 
-    /// All but the payload, and the number of bytes in front of that, as soon as they are there. `input` begins with the
+    /// Decodes everything before the payload, once it has arrived, and returns it with its length. `input` begins with the
     /// fixed header.
     ///
     /// # Errors
@@ -84,12 +84,12 @@ impl<'a> Publish<'a> {
         let dup = flags & 0b1000 != 0;
         let qos = Qos::from_number(flags >> 1 & 0b11).ok_or(Malformed::packet(
             "MQTT-3.3.1-4",
-            "a PUBLISH has both QoS bits set",
+            "PUBLISH has the invalid QoS 3",
         ))?;
         if dup && qos == Qos::AtMostOnce && version > Version::V3_1 {
             return Err(Malformed::packet(
                 "MQTT-3.3.1-2",
-                "a PUBLISH of QoS 0 is marked as a duplicate",
+                "PUBLISH with QoS 0 has the DUP flag set",
             ));
         }
         let mut cursor = Cursor::new(body);
@@ -112,7 +112,7 @@ impl<'a> Publish<'a> {
             if alias.is_none() {
                 return Err(Malformed::protocol(
                     "MQTT 5.0 §3.3.2.1",
-                    "a PUBLISH has neither topic nor alias",
+                    "PUBLISH has neither a topic name nor a Topic Alias",
                 ));
             }
         } else {
@@ -134,7 +134,8 @@ impl<'a> Publish<'a> {
     }
 }
 
-/// Where the payload begins, as soon as that is known; if that cannot be read, how far one has to read to see it.
+/// The offset of the payload, once it is known. If the property length is malformed, the offset up to which decoding detects
+/// that.
 fn end_of_head(frame: Frame, input: &[u8], version: Version) -> Option<usize> {
     let mut cursor = Cursor::new(input.get(frame.header..)?);
     let topic = usize::from(cursor.two_bytes().ok()?);

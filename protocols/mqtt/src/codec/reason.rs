@@ -3,7 +3,7 @@
 
 macro_rules! reasons {
     ($($(#[$doc:meta])* $name:ident = $code:literal, $text:literal;)*) => {
-        /// How something ended, in the numbers of MQTT 5.0. Below 0x80 it went well.
+        /// An MQTT 5.0 reason code. Codes below 0x80 report success.
         #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
         #[repr(u8)]
         pub enum Reason {
@@ -21,7 +21,7 @@ macro_rules! reasons {
                 }
             }
 
-            /// The reason of a number, if it is one.
+            /// The reason with this code, if there is one.
             pub const fn from_code(code: u8) -> Option<Self> {
                 match code {
                     $($code => Some(Self::$name),)*
@@ -41,7 +41,7 @@ reasons! {
     GrantedQos2 = 0x02, "granted QoS 2";
     /// The client leaves and wants its will published.
     DisconnectWithWill = 0x04, "disconnect with will message";
-    /// The message was taken, and nobody wants it.
+    /// The message was accepted, but no subscription matches it.
     NoMatchingSubscribers = 0x10, "no matching subscribers";
     /// There was nothing to unsubscribe from.
     NoSubscriptionExisted = 0x11, "no subscription existed";
@@ -57,7 +57,7 @@ reasons! {
     ProtocolError = 0x82, "protocol error";
     /// The packet is valid and not accepted here.
     ImplementationSpecificError = 0x83, "implementation specific error";
-    /// The version is not spoken here.
+    /// The protocol version is not supported.
     UnsupportedProtocolVersion = 0x84, "unsupported protocol version";
     /// The client identifier is not allowed.
     ClientIdentifierNotValid = 0x85, "client identifier not valid";
@@ -89,7 +89,7 @@ reasons! {
     PacketIdentifierNotFound = 0x92, "packet identifier not found";
     /// More publications are unanswered than allowed.
     ReceiveMaximumExceeded = 0x93, "receive maximum exceeded";
-    /// The topic alias stands for nothing.
+    /// The topic alias is 0 or above the maximum.
     TopicAliasInvalid = 0x94, "topic alias invalid";
     /// The packet is larger than allowed.
     PacketTooLarge = 0x95, "packet too large";
@@ -97,11 +97,11 @@ reasons! {
     MessageRateTooHigh = 0x96, "message rate too high";
     /// A limit is reached.
     QuotaExceeded = 0x97, "quota exceeded";
-    /// An operator did it.
+    /// An administrative action closed the connection.
     AdministrativeAction = 0x98, "administrative action";
-    /// The payload is not what was said of it.
+    /// The payload does not match its Payload Format Indicator.
     PayloadFormatInvalid = 0x99, "payload format invalid";
-    /// Nothing is retained here.
+    /// Retained messages are not supported.
     RetainNotSupported = 0x9A, "retain not supported";
     /// The QoS is not served here.
     QosNotSupported = 0x9B, "QoS not supported";
@@ -127,12 +127,12 @@ impl Reason {
         self as u8
     }
 
-    /// It did not go well.
+    /// Whether the code reports a failure.
     pub const fn is_error(self) -> bool {
         self.code() >= 0x80
     }
 
-    /// PUBACK and PUBREC may say it [MQTT-3.4.2-1].
+    /// Whether the code is allowed in PUBACK and PUBREC [MQTT-3.4.2-1].
     pub const fn is_valid_in_puback(self) -> bool {
         matches!(
             self,
@@ -148,12 +148,12 @@ impl Reason {
         )
     }
 
-    /// PUBREL and PUBCOMP may say it [MQTT-3.6.2-1].
+    /// Whether the code is allowed in PUBREL and PUBCOMP [MQTT-3.6.2-1].
     pub const fn is_valid_in_pubrel(self) -> bool {
         matches!(self, Self::Success | Self::PacketIdentifierNotFound)
     }
 
-    /// A client's DISCONNECT may say it [MQTT-3.14.2-1].
+    /// Whether the code is allowed in a client's DISCONNECT [MQTT-3.14.2-1].
     pub const fn is_valid_in_disconnect(self) -> bool {
         matches!(
             self,

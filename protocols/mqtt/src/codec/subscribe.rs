@@ -10,7 +10,7 @@ use super::{Malformed, Qos, Version, filter_parts, text};
 /// Which retained messages a new subscription is sent.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum RetainHandling {
-    /// All that match, every time.
+    /// All that match, on every SUBSCRIBE.
     Always,
     /// All that match, if there was no such subscription before.
     IfNew,
@@ -18,14 +18,14 @@ pub enum RetainHandling {
     Never,
 }
 
-/// One filter with what is wanted of it.
+/// One topic filter of a SUBSCRIBE, with its subscription options.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct SubscribeEntry<'a> {
     /// The filter, with its share if it has one.
     pub filter: &'a str,
-    /// The highest QoS of what is sent for it.
+    /// The maximum QoS of deliveries.
     pub qos: Qos,
-    /// Not what this client published itself.
+    /// No Local: the client's own messages are not delivered.
     pub no_local: bool,
     /// The RETAIN flag is passed on as it was published.
     pub retain_as_published: bool,
@@ -33,14 +33,14 @@ pub struct SubscribeEntry<'a> {
     pub retain_handling: RetainHandling,
 }
 
-/// A client wants messages.
+/// A SUBSCRIBE packet.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Subscribe<'a> {
-    /// For the answer.
+    /// The packet identifier, which the SUBACK repeats.
     pub packet_id: u16,
-    /// To be sent with every message for one of the filters.
+    /// The Subscription Identifier, sent with every delivery for these filters.
     pub identifier: Option<u32>,
-    /// At least one.
+    /// The filters and their options; never empty.
     pub entries: SmallVec<[SubscribeEntry<'a>; 4]>,
 }
 
@@ -64,7 +64,7 @@ impl<'a> Subscribe<'a> {
         if entries.is_empty() {
             return Err(Malformed::protocol(
                 "MQTT-3.8.3-2",
-                "a SUBSCRIBE has no topic filter",
+                "SUBSCRIBE has no topic filter",
             ));
         }
         Ok(Self {
@@ -78,7 +78,7 @@ impl<'a> Subscribe<'a> {
 fn entry(filter: &str, options: u8, version: Version) -> Result<SubscribeEntry<'_>, Malformed> {
     let reserved = match version {
         Version::V5 => 0b1100_0000,
-        // MQTT 3.1 does not say what the other bits are to be.
+        // MQTT 3.1 leaves the other bits unspecified.
         Version::V3_1 => 0,
         Version::V3_1_1 => 0b1111_1100,
     };
@@ -90,7 +90,7 @@ fn entry(filter: &str, options: u8, version: Version) -> Result<SubscribeEntry<'
     }
     let qos = Qos::from_number(options & 0b11).ok_or(Malformed::packet(
         "MQTT-3.8.3-4",
-        "a subscription asks for QoS 3",
+        "SUBSCRIBE requests the invalid QoS 3",
     ))?;
     let plain = SubscribeEntry {
         filter,
@@ -106,7 +106,7 @@ fn entry(filter: &str, options: u8, version: Version) -> Result<SubscribeEntry<'
     if no_local && !filter_parts(filter).allows_no_local() {
         return Err(Malformed::protocol(
             "MQTT-3.8.3-4",
-            "a shared subscription asks for no local messages",
+            "No Local is not allowed on a shared subscription",
         ));
     }
     Ok(SubscribeEntry {
@@ -119,7 +119,7 @@ fn entry(filter: &str, options: u8, version: Version) -> Result<SubscribeEntry<'
             _ => {
                 return Err(Malformed::protocol(
                     "MQTT 5.0 §3.8.3.1",
-                    "the retain handling of a subscription is 3",
+                    "SUBSCRIBE has the invalid Retain Handling 3",
                 ));
             }
         },
@@ -127,12 +127,12 @@ fn entry(filter: &str, options: u8, version: Version) -> Result<SubscribeEntry<'
     })
 }
 
-/// A client no longer wants messages.
+/// An UNSUBSCRIBE packet.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Unsubscribe<'a> {
-    /// For the answer.
+    /// The packet identifier, which the UNSUBACK repeats.
     pub packet_id: u16,
-    /// At least one.
+    /// The filters; never empty.
     pub filters: SmallVec<[&'a str; 4]>,
 }
 
@@ -150,7 +150,7 @@ impl<'a> Unsubscribe<'a> {
         if filters.is_empty() {
             return Err(Malformed::protocol(
                 "MQTT-3.10.3-2",
-                "an UNSUBSCRIBE has no topic filter",
+                "UNSUBSCRIBE has no topic filter",
             ));
         }
         Ok(Self { packet_id, filters })

@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Text, topics and filters: what may stand in them.
+//! Validation of strings, topic names and topic filters.
 
 use super::Malformed;
 use crate::shared_subscription;
 
-/// UTF-8 without U+0000 [MQTT-1.5.4-1, MQTT-1.5.4-2]; surrogates are no UTF-8.
+/// UTF-8 without U+0000 or encoded surrogates [MQTT-1.5.4-1, MQTT-1.5.4-2].
 pub(super) fn text(bytes: &[u8]) -> Result<&str, Malformed> {
     let text = std::str::from_utf8(bytes)
-        .map_err(|_| Malformed::packet("MQTT-1.5.4-1", "text is not UTF-8"))?;
+        .map_err(|_| Malformed::packet("MQTT-1.5.4-1", "string is not valid UTF-8"))?;
     if bytes.contains(&0) {
-        return Err(Malformed::packet("MQTT-1.5.4-2", "text contains U+0000"));
+        return Err(Malformed::packet("MQTT-1.5.4-2", "string contains U+0000"));
     }
     Ok(text)
 }
 
-/// Text without control characters and non-characters either. The specification lets a server refuse them [§1.5.4], and
-/// names that carry them spoil logs and management.
+/// A string that also has no control characters or non-characters. A server may refuse them [§1.5.4], and in names they would
+/// garble logs and management output.
 pub(super) fn name(bytes: &[u8]) -> Result<&str, Malformed> {
     let is_plain = bytes.iter().all(|byte| matches!(byte, 0x20..=0x7e));
     if is_plain && let Ok(text) = std::str::from_utf8(bytes) {
@@ -25,7 +25,7 @@ pub(super) fn name(bytes: &[u8]) -> Result<&str, Malformed> {
     if text.chars().any(is_disallowed) {
         return Err(Malformed::packet(
             "MQTT 5.0 §1.5.4",
-            "a name contains a control character or a non-character",
+            "topic, client id or other name contains a control character or a Unicode non-character",
         ));
     }
     Ok(text)
@@ -39,12 +39,12 @@ fn is_disallowed(c: char) -> bool {
 /// A topic to publish to: at least one character [MQTT-4.7.3-1], no wildcard [MQTT-3.3.2-2].
 pub(super) fn topic(topic: &str) -> Result<&str, Malformed> {
     if topic.is_empty() {
-        return Err(Malformed::packet("MQTT-4.7.3-1", "a topic is empty"));
+        return Err(Malformed::packet("MQTT-4.7.3-1", "topic name is empty"));
     }
     if topic.bytes().any(|byte| matches!(byte, b'+' | b'#')) {
         return Err(Malformed::packet(
             "MQTT-3.3.2-2",
-            "a topic contains a wildcard",
+            "topic name contains a wildcard (+ or #)",
         ));
     }
     Ok(topic)
@@ -62,7 +62,7 @@ pub(super) fn filter(text: &str) -> Result<&str, Malformed> {
 fn plain_filter(text: &str) -> Result<&str, Malformed> {
     let bytes = text.as_bytes();
     if bytes.is_empty() {
-        return Err(Malformed::packet("MQTT-4.7.3-1", "a topic filter is empty"));
+        return Err(Malformed::packet("MQTT-4.7.3-1", "topic filter is empty"));
     }
     for (at, byte) in bytes.iter().enumerate() {
         if !matches!(byte, b'+' | b'#') {
@@ -74,13 +74,13 @@ fn plain_filter(text: &str) -> Result<&str, Malformed> {
             b'#' if !(begins && ends) => {
                 return Err(Malformed::packet(
                     "MQTT-4.7.1-1",
-                    "# is not a level of its own at the end of a topic filter",
+                    "invalid topic filter: # must be the whole last level",
                 ));
             }
             b'+' if !begins || !(ends || bytes[at + 1] == b'/') => {
                 return Err(Malformed::packet(
                     "MQTT-4.7.1-2",
-                    "+ is not a level of its own in a topic filter",
+                    "invalid topic filter: + must be a whole level",
                 ));
             }
             _ => {}

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! CONNECT and CONNACK: who, with which limits, and what of its session is kept [MQTT 5.0 §3.1, §3.2].
+//! The validated content of a CONNECT, and the CONNACK that answers it [MQTT 5.0 §3.1, §3.2].
 
 use std::sync::Arc;
 
@@ -16,54 +16,54 @@ use crate::convert::{self, Header};
 use crate::options::Options;
 use crate::topic::{self, Destination};
 
-/// What a client says before it is let in.
+/// A client's CONNECT, kept until the client is accepted or rejected.
 #[derive(Debug)]
 pub(crate) struct ConnectRequest {
-    /// What it speaks.
+    /// The protocol version.
     pub version: Version,
-    /// Its name, given to it if it had none.
+    /// The client id; generated if the client sent an empty one.
     pub client_id: Arc<str>,
     /// For the login modules.
     pub credentials: Credentials,
-    /// The exchange by which it authenticates instead.
+    /// The enhanced authentication, if the client named a method.
     pub authentication: Option<Authentication>,
-    /// What it is told at the end of that.
+    /// The server's last authentication data, for the CONNACK.
     pub final_auth_data: Option<Bytes>,
-    /// Seconds after which it will have been heard of.
+    /// The Keep Alive that the client requested, in seconds.
     pub keep_alive: u16,
-    /// What it asks of the connection.
+    /// The limits that the client set.
     pub limits: ClientLimits,
     is_assigned: bool,
     clean: bool,
     will: Option<Box<Will>>,
 }
 
-/// What a client asks of its connection and its session.
+/// The limits that a client sets for its connection and session.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct ClientLimits {
-    /// How long its session is kept, in seconds.
+    /// The Session Expiry Interval, in seconds.
     pub session_expiry: u32,
-    /// Publications that it takes at the same time.
+    /// The most QoS 1 and 2 deliveries that may be in flight to the client.
     pub receive_maximum: u16,
-    /// The largest packet that it takes, in bytes.
+    /// The largest packet that the client accepts, in bytes.
     pub packet_max: usize,
-    /// The highest topic alias that it takes.
+    /// The highest topic alias that the client accepts.
     pub topic_alias_maximum: u16,
 }
 
-/// Why a CONNECT that can be read is refused.
+/// Why a well-formed CONNECT is rejected.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Rejection {
-    /// What the client is told.
+    /// The reason code of the CONNACK.
     pub reason: Reason,
-    /// The clause it has broken, if it has.
+    /// The clause that the client violated, if any.
     pub clause: Option<&'static str>,
-    /// What is wrong.
+    /// The text for the log.
     pub detail: &'static str,
 }
 
 impl ConnectRequest {
-    /// Reads a CONNECT. `generate_id` makes a name for a client that has none.
+    /// Validates a CONNECT. `generate_id` is called if its client id is empty.
     pub fn read(
         connect: &Connect<'_>,
         options: &Options,
@@ -75,7 +75,7 @@ impl ConnectRequest {
             return Err(Rejection {
                 reason: Reason::ClientIdentifierNotValid,
                 clause: Some("MQTT-3.1.3-8"),
-                detail: "a client without an identifier asks for a session that is kept",
+                detail: "CONNECT has an empty client id, which requires MQTT 5.0, or MQTT 3.1.1 with a clean session",
             });
         }
         let client_id = match is_assigned {
@@ -89,7 +89,7 @@ impl ConnectRequest {
                 Authentication::begin(&options.methods, name).ok_or(Rejection {
                     reason: Reason::BadAuthenticationMethod,
                     clause: None,
-                    detail: "the authentication method is not known here",
+                    detail: "the Authentication Method in CONNECT is not supported by this acceptor",
                 })?,
             ),
         };
@@ -107,7 +107,7 @@ impl ConnectRequest {
         })
     }
 
-    /// What the engine is asked for once the client is known.
+    /// The request to attach the client's session, for after the login.
     pub fn attach(&mut self, options: &Options, ticket: Ticket) -> Attach {
         Attach {
             client_id: Arc::clone(&self.client_id),
@@ -122,7 +122,7 @@ impl ConnectRequest {
         }
     }
 
-    /// Writes the CONNACK that lets it in. `false`: it is larger than the client takes.
+    /// Writes the CONNACK that accepts the client. Returns `false` if that exceeds the client's Maximum Packet Size.
     pub fn accept(
         &self,
         options: &Options,
@@ -147,7 +147,7 @@ impl ConnectRequest {
         connack.write(self.version, Reason::Success, self.limits.packet_max, out)
     }
 
-    /// Writes the CONNACK that keeps it out.
+    /// Writes the CONNACK that rejects the client.
     pub fn reject(
         &self,
         reason: Reason,
@@ -163,7 +163,7 @@ impl ConnectRequest {
         connack.write(self.version, reason, self.limits.packet_max, out);
     }
 
-    /// Writes the AUTH that asks it for more.
+    /// Writes the AUTH that continues the exchange.
     pub fn challenge(&self, data: &[u8], out: &mut BytesMut) {
         if let Some(authentication) = &self.authentication {
             let reason = Reason::ContinueAuthentication;
@@ -172,7 +172,7 @@ impl ConnectRequest {
     }
 }
 
-/// MQTT 5.0 gives every client a name; 3.1.1 those whose session is not kept; 3.1 none.
+/// MQTT 5.0 always allows an empty client id, 3.1.1 only with a clean session, and 3.1 never.
 fn allows_empty_client_id(connect: &Connect<'_>) -> bool {
     match connect.version {
         Version::V3_1 => false,
@@ -205,7 +205,7 @@ fn client_limits<'a>(connect: &Connect<'a>, options: &Options) -> (ClientLimits,
     (limits, method)
 }
 
-/// A password that is no text is nobody's.
+/// Bytes of a password that are not UTF-8 become U+FFFD.
 fn credentials(connect: &Connect<'_>) -> Credentials {
     Credentials {
         user: connect.user.map(str::to_owned),
@@ -228,7 +228,7 @@ fn will(
         return Err(Rejection {
             reason: Reason::TopicNameInvalid,
             clause: None,
-            detail: "a will is for a topic that belongs to the server",
+            detail: "the will topic is reserved for the broker",
         });
     }
     let destination = Destination::of(will.topic, options);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The incremental decoder: eats what is whole, remembers where it stopped looking.
+//! The incremental frame decoder.
 
 mod body;
 
@@ -11,30 +11,30 @@ use super::frame::Span;
 use super::header::unescape;
 use super::{ClientCommand, Frame, Limits, Malformed, Version};
 
-/// No command is longer.
+/// The length of the longest command.
 const COMMAND: usize = 11;
 
-/// What the head of a usual frame needs; larger buffers are given back after the frame.
+/// Buffers shrink to this size, in bytes, after a frame with a larger head.
 const USUAL_HEAD: usize = 2048;
 
 /// Turns the bytes of one client into frames.
 ///
-/// Consumes from the input whatever it has understood: line ends between frames, header lines, whole bodies. What is
-/// left in the input is at most one unfinished line or an unfinished body, and no octet of it is scanned twice.
+/// Consumes whatever is complete: line ends between frames, header lines and bodies. At most one unfinished line or body is
+/// left in the input, and no octet of it is scanned twice.
 #[derive(Debug)]
 pub struct Decoder {
     limits: Limits,
     version: Version,
     stage: Stage,
-    /// How much of the front of the input has been searched in vain.
+    /// The number of octets at the front of the input that have been scanned without finding a delimiter.
     scanned: usize,
     command: ClientCommand,
     /// The head so far: `name:value\n…`, escapes undone.
     growing: Vec<u8>,
-    /// The same, in the same memory, once it is whole and known to be UTF-8.
+    /// The complete head, validated as UTF-8. It reuses the memory of `growing`.
     whole: String,
     spans: Vec<Span>,
-    /// The line that is being read has one.
+    /// The current line contains a backslash.
     has_backslash: bool,
     /// Carriage returns in the head that were written as escapes.
     escaped_returns: usize,
@@ -42,16 +42,16 @@ pub struct Decoder {
     head: usize,
     content_length: Option<usize>,
     body: Bytes,
-    /// How much of a streamed body has been given out.
+    /// The octets of a streamed body that have been returned.
     streamed: usize,
 }
 
-/// What the decoder has found.
+/// The result of [`Decoder::poll`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Found {
-    /// Nothing more: the input is used up.
+    /// More input is needed.
     Nothing,
-    /// A whole frame, or the head of one whose body follows: it waits to be taken.
+    /// A complete frame, or the head of one with a streamed body, is ready for [`Decoder::take`].
     Frame,
     /// The next part of the body that follows the head.
     Part(Bytes),
@@ -70,16 +70,16 @@ enum Stage {
     Headers,
     /// The body and its NUL.
     Body,
-    /// That somebody takes the frame.
+    /// The call of [`Decoder::take`] for a complete frame.
     FrameReady,
-    /// That somebody takes the head of a frame whose body is to be streamed.
+    /// The call of [`Decoder::take`] for the head of a frame with a streamed body.
     HeadReady,
     /// More of a streamed body, and its NUL.
     Streaming,
 }
 
 impl Decoder {
-    /// A decoder for a client of whom nothing is known yet.
+    /// A decoder for a new connection, with the rules of 1.0 and [`Limits::BEFORE_LOGIN`].
     pub fn new() -> Self {
         Self {
             limits: Limits::BEFORE_LOGIN,
@@ -105,10 +105,10 @@ impl Decoder {
         self.limits = limits;
     }
 
-    /// Eats from `input` until there is something to be given out or the input is used up.
+    /// Consumes `input` until it has a result or needs more input.
     ///
     /// # Errors
-    /// The bytes are no frame. Nothing more can be decoded after that.
+    /// The input is not a valid frame. The decoder cannot be used after that.
     pub fn poll(&mut self, input: &mut BytesMut) -> Result<Found, Malformed> {
         loop {
             let progress = match self.stage {
@@ -130,12 +130,12 @@ impl Decoder {
         self.command
     }
 
-    /// Bytes of the frame that waits, but for what its body has when that follows in parts.
+    /// The size in bytes of the frame that is ready, without a streamed body.
     pub fn frame_size(&self) -> usize {
         self.head + self.body.len()
     }
 
-    /// The body of the frame that waits follows in parts.
+    /// Whether the frame that is ready has a streamed body.
     pub fn body_follows(&self) -> bool {
         self.stage == Stage::HeadReady
     }
@@ -187,7 +187,7 @@ impl Decoder {
                 Some(b'\r') => match input.get(at + 1) {
                     Some(b'\n') => at += 2,
                     Some(_) => {
-                        // Not the fault of the frame before.
+                        // Forget the previous frame, so that the error does not carry its receipt.
                         self.start();
                         return Err(Malformed::CarriageReturn);
                     }
@@ -303,7 +303,7 @@ impl Decoder {
         Span::new(name, colon, colon + 1 + padding, name + line.len())
     }
 
-    /// The same for a line with escapes, which are undone.
+    /// Appends a line with its escapes decoded.
     fn append_escaped(&mut self, name: &[u8], value: &[u8]) -> Result<Span, Malformed> {
         let text = &mut self.growing;
         let start = text.len();
@@ -325,7 +325,7 @@ impl Decoder {
         }
     }
 
-    /// The length is judged as soon as its header is read, not when the body has been buffered.
+    /// The length is checked as soon as its header is read, before the body is buffered.
     fn note_content_length(&mut self, span: Span) -> Result<(), Malformed> {
         let is_length = &self.growing[span.name()] == b"content-length";
         if is_length && self.content_length.is_none() {
@@ -371,7 +371,7 @@ fn octets(value: &[u8]) -> Result<usize, Malformed> {
             String::from_utf8_lossy(shown).into_owned(),
         ));
     }
-    // More digits than fit are more octets than allowed.
+    // An overflow saturates, and so exceeds any limit.
     Ok(value.iter().fold(0, |sum: usize, digit| {
         sum.saturating_mul(10)
             .saturating_add(usize::from(digit - b'0'))

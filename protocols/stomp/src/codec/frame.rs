@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Frames: what a client may send, read in place, and a writer for what the broker sends.
+//! Client frames, which are decoded in place, and the writer for server frames.
 
 use std::ops::Range;
 
@@ -7,19 +7,19 @@ use bytes::{BufMut, Bytes, BytesMut};
 
 use super::header::{Part, Version, escape};
 
-/// What a client may say [1.2 §Augmented BNF, client-command].
+/// The command of a client frame [1.2 §Augmented BNF, client-command].
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum ClientCommand {
-    /// Opens the conversation.
+    /// Opens the connection.
     #[default]
     Connect,
-    /// The same, since 1.1.
+    /// Equivalent to CONNECT; since 1.1.
     Stomp,
     /// A message for a destination.
     Send,
-    /// Starts listening.
+    /// Opens a subscription.
     Subscribe,
-    /// Stops listening.
+    /// Closes a subscription.
     Unsubscribe,
     /// A message has been consumed.
     Ack,
@@ -27,11 +27,11 @@ pub enum ClientCommand {
     Nack,
     /// Starts a transaction.
     Begin,
-    /// Ends one, and all of it happens.
+    /// Commits a transaction.
     Commit,
-    /// Ends one, and nothing of it happens.
+    /// Rolls a transaction back.
     Abort,
-    /// Closes the conversation.
+    /// Closes the connection.
     Disconnect,
 }
 
@@ -119,7 +119,7 @@ pub struct Frame<'a> {
     pub command: ClientCommand,
     /// The body; empty for commands that carry none, and if it follows.
     pub body: Bytes,
-    /// The body is not here: it is given out in parts from now on.
+    /// The body is streamed: the decoder returns it in parts after this frame.
     pub body_follows: bool,
     /// Whether the client gave the length of the body.
     pub has_content_length: bool,
@@ -128,12 +128,12 @@ pub struct Frame<'a> {
 }
 
 impl<'a> Frame<'a> {
-    /// Bytes of its head and of what there is of its body.
+    /// The size in bytes of the head and of [`Frame::body`].
     pub fn size(&self) -> usize {
         self.text.len() + self.body.len()
     }
 
-    /// The value of the first header of that name: later ones are history [1.2 §Repeated Header Entries].
+    /// The value of the first header with this name; later ones are ignored [1.2 §Repeated Header Entries].
     pub fn header(&self, name: &str) -> Option<&'a str> {
         self.headers()
             .find(|(key, _)| *key == name)
@@ -149,16 +149,16 @@ impl<'a> Frame<'a> {
     }
 }
 
-/// What the broker may say [1.2 §Augmented BNF, server-command].
+/// The command of a server frame [1.2 §Augmented BNF, server-command].
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum ServerCommand {
-    /// The client is let in.
+    /// Accepts the connection.
     Connected,
     /// A message for a subscription.
     Message,
-    /// A frame has been dealt with.
+    /// Confirms that a frame has been processed.
     Receipt,
-    /// Something is wrong; the connection closes.
+    /// Reports an error; the connection then closes.
     Error,
 }
 
@@ -174,14 +174,14 @@ impl ServerCommand {
     }
 }
 
-/// What ends every frame: the NUL, and the line feed that Artemis's clients are used to see behind it.
+/// The end of every server frame: the NUL, and a line feed, as Artemis sends it.
 pub(crate) const FRAME_END: &[u8] = b"\0\n";
 
-/// Writes the head of a frame of the broker; the body is the caller's, and then [`FRAME_END`].
+/// Writes the command and headers of a server frame. The caller appends the body and the terminating NUL.
 #[derive(Debug)]
 pub struct HeadWriter<'a> {
     out: &'a mut BytesMut,
-    /// Whose escapes apply: those of 1.0, which are none, for CONNECTED.
+    /// The version whose escapes apply. CONNECTED is never escaped, as in 1.0.
     version: Version,
 }
 
@@ -204,7 +204,7 @@ impl<'a> HeadWriter<'a> {
         self.out.put_u8(b'\n');
     }
 
-    /// A header whose name somebody else chose.
+    /// A header whose name comes from a message property, and so is escaped too.
     pub fn foreign(&mut self, name: &str, value: &str) {
         escape(name, Part::Name, self.version, self.out);
         self.out.put_u8(b':');

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Header text on the wire: the escapes of each version, both ways.
+//! Protocol versions, and how each escapes header names and values.
 
 use bytes::{BufMut, BytesMut};
 
@@ -27,7 +27,7 @@ impl Version {
         }
     }
 
-    /// The version of that name, if this broker speaks it.
+    /// The version with this name, if it is supported.
     pub fn named(name: &str) -> Option<Self> {
         [Self::V1_0, Self::V1_1, Self::V1_2]
             .into_iter()
@@ -35,8 +35,8 @@ impl Version {
     }
 }
 
-/// Appends `raw` to `text` with its escapes undone [1.1 §Value Encoding, 1.2 §Value Encoding]. How many carriage returns
-/// they made.
+/// Appends `raw` to `text` with its escapes decoded [1.1 §Value Encoding, 1.2 §Value Encoding]. Returns the number of escaped
+/// carriage returns.
 ///
 /// # Errors
 /// An escape the version does not define is fatal.
@@ -83,7 +83,7 @@ pub(super) fn escape(text: &str, part: Part, version: Version, out: &mut BytesMu
     let bytes = text.as_bytes();
     let mut plain = 0;
     for (at, byte) in bytes.iter().enumerate() {
-        // Everything that could need care lies below `]`; letters mostly do not.
+        // Fast path: no character above the backslash needs an escape.
         if *byte > b'\\' || !matches!(byte, 0 | b'\n' | b'\r' | b':' | b'\\') {
             continue;
         }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Bytes ↔ frames of all three versions. Knows neither the engine nor the state of a connection.
+//! Encodes and decodes the frames of all three versions, independently of the engine and the connection's state.
 
 mod decoder;
 mod frame;
@@ -15,7 +15,7 @@ pub use header::Version;
 /// How large the parts of a frame may be [1.2 §Size Limits]; lengths in bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Limits {
-    /// Headers of one frame.
+    /// The number of headers in one frame.
     pub headers: usize,
     /// One header line without its end. At most 64 KiB: an engine property name has 16 bits of length.
     pub line: usize,
@@ -23,15 +23,15 @@ pub struct Limits {
     pub head: usize,
     /// A body that is held in memory until it is whole.
     pub body: usize,
-    /// From this size on the body of a SEND is not held but given out as it arrives; `usize::MAX`: never.
+    /// A SEND body of at least this size is streamed in parts; `usize::MAX`: never.
     pub streamed_from: usize,
-    /// A body that is given out as it arrives.
+    /// A streamed body.
     pub streamed: usize,
 }
 
 impl Limits {
-    /// What a client may say before it is let in: enough for any CONNECT with a token for a passcode, too little to
-    /// fill the broker's memory with from ten thousand sockets.
+    /// The limits before the login: enough for a CONNECT with a token as its passcode, and too little for ten thousand
+    /// sockets to exhaust the broker's memory.
     pub const BEFORE_LOGIN: Self = Self {
         headers: 64,
         line: 16 * 1024,
@@ -41,7 +41,7 @@ impl Limits {
         streamed: 0,
     };
 
-    /// What a client may say once it is let in. No body is given out before it is whole.
+    /// The limits after the login, without streaming.
     pub const fn after_login(body: usize) -> Self {
         Self {
             headers: 1000,
@@ -53,7 +53,7 @@ impl Limits {
         }
     }
 
-    /// The same, but bodies of SEND from `from` to `most` octets are given out as they arrive.
+    /// Enables streaming for SEND bodies of `from` to `most` octets.
     #[must_use]
     pub const fn streaming(self, from: usize, most: usize) -> Self {
         Self {
@@ -64,10 +64,10 @@ impl Limits {
     }
 }
 
-/// Why bytes are not a frame.
+/// The decoder's error: why the input is not a valid frame.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Malformed {
-    /// The first line is no command of a client.
+    /// The first line is not a client command.
     UnknownCommand(String),
     /// A header line without a colon, or with nothing before it.
     HeaderName,
@@ -75,7 +75,7 @@ pub enum Malformed {
     UndefinedEscape(Option<u8>),
     /// A carriage return that does not end a line.
     CarriageReturn,
-    /// The head ends in the middle.
+    /// A NUL comes before the blank line that ends the headers.
     NulInHead,
     /// The head is not UTF-8.
     NotUtf8,
@@ -85,7 +85,7 @@ pub enum Malformed {
     Unterminated(usize),
     /// A limit is exceeded.
     TooLarge {
-        /// Of what.
+        /// The part of the frame that is too large.
         part: &'static str,
         /// The limit.
         limit: usize,
@@ -93,7 +93,7 @@ pub enum Malformed {
 }
 
 impl Malformed {
-    /// The clause that is broken.
+    /// The clause that is violated.
     pub const fn clause(&self) -> &'static str {
         match self {
             Self::UnknownCommand(_) | Self::HeaderName | Self::CarriageReturn | Self::NulInHead => {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The body of a frame: whole, or in parts as it arrives.
+//! Decodes the body of a frame, whole or streamed in parts.
 
 use bytes::{Buf, Bytes, BytesMut};
 
@@ -13,16 +13,16 @@ use crate::codec::{ClientCommand, Malformed};
 /// about half a microsecond, the same as the allocation it saves; above that a slice pins at most four times its size.
 const SHARED_BODY: usize = 16 * 1024;
 
-/// What is given out of a streamed body at once: at least this, except at its end, so that a client that sends little by
-/// little does not make the broker do little by little; and at most that.
+/// The size range of a streamed part. The minimum, which does not apply to the last part, keeps a client that writes small
+/// pieces from causing as many commands.
 const PART_MIN: usize = SHARED_BODY;
 const PART_MAX: usize = 64 * 1024;
 
-/// What a body may have where none belongs; it is read over, as Artemis does.
+/// The limit for the body of a frame other than SEND. As in Artemis, such a body is ignored.
 const STRAY_BODY: usize = 64 * 1024;
 
 impl Decoder {
-    /// How large the body of the frame may be, if it is at least so large.
+    /// The limit for the current frame's body, given that it has at least `length` octets.
     pub(super) fn body_limit(&self, length: usize) -> usize {
         match self.command {
             ClientCommand::Send if self.is_streamed(length) => self.limits.streamed,
@@ -74,7 +74,7 @@ impl Decoder {
         Ok(true)
     }
 
-    /// The head is to be taken now, and the body then follows in parts.
+    /// Switches to streaming: the head is returned now, and the body follows in parts.
     fn announce(&mut self) -> bool {
         self.stage = Stage::HeadReady;
         self.scanned = 0;
