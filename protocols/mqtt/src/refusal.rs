@@ -91,7 +91,7 @@ mod tests {
     }
 
     #[test]
-    fn mqtt_3_4_2_1_a_refused_publish_gets_a_reason_that_its_answer_may_say() {
+    fn mqtt_3_4_2_1_a_refused_publish_gets_a_reason_that_is_valid_in_puback() {
         for refusal in all() {
             let reason = of_publish(&refusal);
             assert!(
@@ -102,7 +102,7 @@ mod tests {
     }
 
     #[test]
-    fn mqtt_3_9_3_a_refused_subscription_gets_a_reason_that_suback_may_say() {
+    fn mqtt_3_9_3_a_refused_subscription_gets_a_reason_that_is_valid_in_suback() {
         for refusal in all() {
             let code = of_subscribe(&refusal).code();
             assert!(
@@ -113,7 +113,7 @@ mod tests {
     }
 
     #[test]
-    fn mqtt_3_2_2_a_refused_connection_gets_a_reason_that_connack_may_say() {
+    fn mqtt_3_2_2_a_refused_connection_gets_a_reason_that_is_valid_in_connack() {
         for refusal in all() {
             let code = of_connect(&refusal).code();
             assert!(

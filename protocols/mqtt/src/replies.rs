@@ -193,7 +193,7 @@ mod tests {
     }
 
     #[test]
-    fn mqtt_4_6_0_2_answers_go_out_in_the_order_of_what_they_answer() {
+    fn mqtt_4_6_0_2_replies_are_sent_in_the_order_of_the_requests() {
         let mut replies = Replies::default();
         let first = replies.ticket();
         replies.enqueue(Reply::PubAck(1), Reason::Success, 1);

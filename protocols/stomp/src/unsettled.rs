@@ -141,7 +141,7 @@ mod tests {
     }
 
     #[test]
-    fn a_first_message_never_answered_for_does_not_keep_the_others_in_memory() {
+    fn an_unacknowledged_first_message_does_not_keep_the_settled_ones_in_memory() {
         let mut unsettled = Unsettled::default();
         unsettled.sent(DeliveryId(1), MessageId(1), 1);
         for n in 2..100_000 {

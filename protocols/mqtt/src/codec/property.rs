@@ -327,7 +327,7 @@ mod tests {
     }
 
     #[test]
-    fn mqtt_5_0_2_2_2_2_no_property_but_user_properties_stands_twice() {
+    fn mqtt_5_0_2_2_2_2_only_user_properties_may_be_repeated() {
         for carrier in CARRIERS {
             for id in allowed(carrier).iter().filter(|id| **id != 0x16) {
                 let property = sample(*id).expect("a known property");

@@ -64,25 +64,25 @@ fn authenticated() -> Driver {
     let mut driver = driver();
     driver.sends(0x10, CONNECT);
     assert_eq!(
-        driver.said(),
+        driver.output(),
         crate::driver::packet(0xf0, &auth("18", "RIDDLE", "6*7?"))
     );
     driver.sends(0xf0, &auth("18", "RIDDLE", "42"));
-    // Whoever checks passwords has the last word here, too.
+    // The host decides on the login, as it does for a password.
     driver.accept_login();
     driver.attach(Attached::default());
     driver
 }
 
 #[test]
-fn mqtt_4_12_0_an_exchange_lets_a_client_in() {
+fn mqtt_4_12_0_a_successful_auth_exchange_connects_the_client() {
     let mut driver = authenticated();
-    let said = driver.said();
-    assert_eq!((said[0], said[3]), (0x20, 0));
+    let output = driver.output();
+    assert_eq!((output[0], output[3]), (0x20, 0));
     let last = octets("15 <RIDDLE> 16 <right>");
     assert!(
-        said.windows(last.len()).any(|window| window == last),
-        "{said:x?}"
+        output.windows(last.len()).any(|window| window == last),
+        "{output:x?}"
     );
 }
 
@@ -90,15 +90,15 @@ fn mqtt_4_12_0_an_exchange_lets_a_client_in() {
 fn mqtt_4_12_0_1_a_method_that_is_not_known_is_refused() {
     for mut driver in [Driver::new(), driver()] {
         driver.sends(0x10, "<MQTT> 05 02 003c 08 15 <NOISE> <c>");
-        assert_eq!(driver.given_up(), octets("20 03 00 8c 00"));
+        assert_eq!(driver.closed_with_error(), octets("20 03 00 8c 00"));
     }
 }
 
 #[test]
-fn mqtt_4_12_0_4_who_fails_is_refused() {
+fn mqtt_4_12_0_4_a_failed_auth_exchange_is_refused() {
     let mut driver = driver();
     driver.sends(0x10, CONNECT);
-    driver.said();
+    driver.output();
     driver.sends(0xf0, &auth("18", "RIDDLE", "43"));
     driver.login();
     let refusal = Refusal::NotAuthenticated {
@@ -106,23 +106,23 @@ fn mqtt_4_12_0_4_who_fails_is_refused() {
         subject: None,
     };
     driver.refuse(Some(Ticket(0)), refusal);
-    assert_eq!(driver.given_up()[3], 0x87);
+    assert_eq!(driver.closed_with_error()[3], 0x87);
 }
 
 #[test]
-fn mqtt_3_1_2_30_nothing_else_is_said_meanwhile() {
+fn mqtt_3_1_2_30_only_auth_and_disconnect_are_allowed_during_the_exchange() {
     for (first, body) in [(0xc0, ""), (0x30, "<a> 00"), (0x82, "0001 00 <a> 00")] {
         let mut driver = driver();
         driver.sends(0x10, CONNECT);
-        driver.said();
+        driver.output();
         driver.sends(first, body);
         assert_eq!(driver.violated()[..4], [0x20, 3, 0, 0x82]);
     }
     let mut driver = driver();
     driver.sends(0x10, CONNECT);
-    driver.said();
+    driver.output();
     driver.sends(0xe0, "");
-    assert!(!driver.is_open() && driver.said().is_empty());
+    assert!(!driver.is_open() && driver.output().is_empty());
 }
 
 #[test]
@@ -130,7 +130,7 @@ fn mqtt_4_12_0_5_the_method_stays_the_same() {
     for (reason, method) in [("18", "NOISE"), ("19", "RIDDLE")] {
         let mut driver = driver();
         driver.sends(0x10, CONNECT);
-        driver.said();
+        driver.output();
         driver.sends(0xf0, &auth(reason, method, "42"));
         assert_eq!(driver.violated()[3], 0x82);
     }
@@ -139,26 +139,26 @@ fn mqtt_4_12_0_5_the_method_stays_the_same() {
 #[test]
 fn mqtt_4_12_1_a_client_may_authenticate_again() {
     let mut driver = authenticated();
-    driver.said();
+    driver.output();
     driver.sends(0xf0, &auth("19", "RIDDLE", "hello"));
     assert_eq!(
-        driver.said(),
+        driver.output(),
         crate::driver::packet(0xf0, &auth("18", "RIDDLE", "6*7?"))
     );
     // Meanwhile everything goes on.
     driver.sends(0xc0, "");
-    assert_eq!(driver.said(), octets("d0 00"));
+    assert_eq!(driver.output(), octets("d0 00"));
     driver.sends(0xf0, &auth("18", "RIDDLE", "42"));
     assert_eq!(
-        driver.said(),
+        driver.output(),
         crate::driver::packet(0xf0, &auth("00", "RIDDLE", "right"))
     );
     driver.sends(0xf0, &auth("19", "RIDDLE", "wrong"));
-    assert_eq!(driver.given_up()[2], 0x87);
+    assert_eq!(driver.closed_with_error()[2], 0x87);
 }
 
 #[test]
-fn mqtt_4_12_0_6_a_client_that_named_no_method_says_no_auth() {
+fn mqtt_4_12_0_6_auth_without_a_method_in_connect_is_a_protocol_error() {
     let mut driver = Driver::v5();
     driver.sends(0xf0, &auth("19", "RIDDLE", "hello"));
     assert_eq!(driver.violated(), octets("e0 01 82"));

@@ -10,7 +10,7 @@ use hind_mqtt::Options;
 
 use crate::driver::{Driver, octets};
 
-/// What a CONNECT with this body is answered with by a broker that lets everybody in.
+/// The reply to a CONNECT with this body, if every login is accepted.
 fn answer(body: &str) -> Vec<u8> {
     let mut driver = Driver::new();
     driver.sends(0x10, body);
@@ -18,7 +18,7 @@ fn answer(body: &str) -> Vec<u8> {
         driver.accept_login();
         driver.attach(Attached::default());
     }
-    driver.said()
+    driver.output()
 }
 
 #[test]
@@ -54,15 +54,15 @@ fn mqtt_3_1_2_1_and_2_another_protocol_or_version_is_refused() {
         ("<MQTT> 06 02 000a <p>", "20 03 00 84 00"),
         ("<MQIsdp> 02 02 000a <p>", "20 03 00 84 00"),
     ];
-    for (connect, said) in table {
+    for (connect, output) in table {
         let mut driver = Driver::new();
         driver.sends(0x10, connect);
-        assert_eq!(driver.violated(), octets(said), "{connect}");
+        assert_eq!(driver.violated(), octets(output), "{connect}");
     }
 }
 
 #[test]
-fn mqtt_3_1_4_1_a_connect_that_is_none_is_refused_by_its_version() {
+fn mqtt_3_1_4_1_a_malformed_connect_is_refused_as_its_version_prescribes() {
     let table = [
         // The reserved flag, a will that is not there, one of QoS 3.
         ("<MQTT> 04 03 000a <p>", ""),
@@ -77,7 +77,7 @@ fn mqtt_3_1_4_1_a_connect_that_is_none_is_refused_by_its_version() {
         ("<MQTT> 05 02 000a 00 <p> 00", "20 03 00 81 00"),
         ("<MQTT> 05 06 000a 00 <p>", "20 03 00 81 00"),
         ("<MQTT> 05 82 000a 00 <p>", ""),
-        // Names that cannot be.
+        // Invalid names.
         ("<MQTT> 04 02 000a 0001 00", ""),
         ("<MQTT> 05 02 000a 00 0001 00", "20 03 00 85 00"),
         ("<MQTT> 05 82 000a 00 <p> 0001 00", ""),
@@ -91,15 +91,15 @@ fn mqtt_3_1_4_1_a_connect_that_is_none_is_refused_by_its_version() {
         ("<MQTT> 05 02 000a 01 11 <p>", "20 03 00 81 00"),
         ("<MQTT> 05 02 000a 04 16 <d> <p>", "20 03 00 82 00"),
     ];
-    for (connect, said) in table {
+    for (connect, output) in table {
         let mut driver = Driver::new();
         driver.sends(0x10, connect);
-        assert_eq!(driver.violated(), octets(said), "{connect}");
+        assert_eq!(driver.violated(), octets(output), "{connect}");
     }
 }
 
 #[test]
-fn mqtt_3_1_0_1_anything_but_connect_closes_without_a_word() {
+fn mqtt_3_1_0_1_a_first_packet_other_than_connect_closes_silently() {
     for first in [0x00, 0x20, 0x30, 0x40, 0x82, 0xc0, 0xe0, 0xf0] {
         let mut driver = Driver::new();
         driver.writes(&[first]);
@@ -118,31 +118,32 @@ fn mqtt_3_1_0_2_a_second_connect_is_a_protocol_error() {
 }
 
 #[test]
-fn mqtt_3_1_3_6_to_8_a_client_without_a_name_is_given_one_or_refused() {
-    for (connect, said) in [
+fn mqtt_3_1_3_6_to_8_an_empty_client_id_is_replaced_or_refused() {
+    for (connect, output) in [
         ("<MQTT> 04 00 000a <>", "20 02 00 02"),
         ("<MQIsdp> 03 02 000a <>", "20 02 00 02"),
     ] {
         let mut driver = Driver::new();
         driver.sends(0x10, connect);
-        assert_eq!(driver.violated(), octets(said));
+        assert_eq!(driver.violated(), octets(output));
     }
     let mut driver = Driver::new();
     driver.sends(0x10, "<MQTT> 05 00 000a 00 <>");
     driver.accept_login();
     let name = driver.attach(Attached::default()).client_id;
     assert!(name.len() >= 32, "{name}");
-    let said = driver.said();
+    let output = driver.output();
     let assigned = octets(&format!("12 <{name}>"));
     assert!(
-        said.windows(assigned.len())
+        output
+            .windows(assigned.len())
             .any(|window| window == assigned)
     );
 }
 
 #[test]
-fn mqtt_3_2_2_2_session_present_is_said_by_those_versions_that_know_it() {
-    for (connect, said) in [
+fn mqtt_3_2_2_2_session_present_is_set_in_the_versions_that_have_it() {
+    for (connect, output) in [
         ("<MQTT> 05 00 000a 00 <p>", 1),
         ("<MQTT> 04 00 000a <p>", 1),
         ("<MQIsdp> 03 00 000a <p>", 0),
@@ -154,12 +155,12 @@ fn mqtt_3_2_2_2_session_present_is_said_by_those_versions_that_know_it() {
             present: true,
             ..Attached::default()
         });
-        assert_eq!(driver.said()[2], said, "{connect}");
+        assert_eq!(driver.output()[2], output, "{connect}");
     }
 }
 
 #[test]
-fn mqtt_3_1_2_4_clean_start_and_session_expiry_are_the_clients_wish() {
+fn mqtt_3_1_2_4_clean_start_and_session_expiry_follow_the_connect() {
     let table = [
         ("<MQTT> 05 02 000a 00 <p>", true, 0),
         ("<MQTT> 05 00 000a 05 11 00000078 <p>", false, 120),
@@ -214,12 +215,12 @@ fn mqtt_3_1_2_5_a_will_is_handed_over_with_all_that_belongs_to_it() {
 }
 
 #[test]
-fn mqtt_3_1_4_2_a_refused_login_is_said_in_the_words_of_the_version() {
+fn mqtt_3_1_4_2_a_refused_login_gets_the_code_of_its_version() {
     let refusal = || Refusal::NotAuthenticated {
         user: Some("u".into()),
         subject: None,
     };
-    for (connect, said) in [
+    for (connect, output) in [
         ("<MQTT> 04 c2 000a <p> <u> <w>", "20 02 00 04"),
         ("<MQIsdp> 03 c2 000a <p> <u> <w>", "20 02 00 04"),
     ] {
@@ -229,16 +230,16 @@ fn mqtt_3_1_4_2_a_refused_login_is_said_in_the_words_of_the_version() {
         assert_eq!(credentials.user.as_deref(), Some("u"));
         assert_eq!(credentials.password.as_deref(), Some("w"));
         driver.refuse(Some(Ticket(0)), refusal());
-        assert_eq!(driver.given_up(), octets(said));
+        assert_eq!(driver.closed_with_error(), octets(output));
     }
     let mut driver = Driver::new();
     driver.sends(0x10, "<MQTT> 05 c2 000a 00 <p> <u> <w>");
     driver.refuse(Some(Ticket(0)), refusal());
-    assert_eq!(driver.given_up()[..4][3], 0x86);
+    assert_eq!(driver.closed_with_error()[..4][3], 0x86);
 }
 
 #[test]
-fn artemis_a_name_in_use_is_taken_over_or_refused() {
+fn artemis_a_client_id_in_use_is_taken_over_or_refused() {
     let options = Options::parse([("allowLinkStealing", "false")]).expect("a valid parameter");
     let mut driver = Driver::with(options);
     driver.sends(0x10, "<MQTT> 05 02 000a 00 <p>");
@@ -246,17 +247,17 @@ fn artemis_a_name_in_use_is_taken_over_or_refused() {
     let commands = format!("{:?}", driver.asked());
     assert!(commands.contains("take_over: false"), "{commands}");
     driver.refuse(Some(Ticket(0)), Refusal::ClientIdInUse("p".into()));
-    assert_eq!(driver.given_up()[3], 0x80);
+    assert_eq!(driver.closed_with_error()[3], 0x80);
 }
 
 #[test]
-fn mqtt_3_1_4_3_who_is_taken_over_is_told_so() {
+fn mqtt_3_1_4_3_a_client_whose_session_is_taken_over_is_disconnected_with_that_reason() {
     let mut driver = Driver::v5();
     driver.notify(Event::TakenOver);
-    assert_eq!(driver.given_up()[2], 0x8e);
+    assert_eq!(driver.closed_with_error()[2], 0x8e);
     let mut driver = Driver::v3_1_1();
     driver.notify(Event::TakenOver);
-    assert_eq!(driver.given_up(), [0_u8; 0]);
+    assert_eq!(driver.closed_with_error(), [0_u8; 0]);
 }
 
 #[test]
@@ -264,45 +265,45 @@ fn mqtt_3_1_2_22_a_silent_client_is_closed_after_one_and_a_half_times_its_keep_a
     let mut driver = Driver::new().connect("<MQTT> 05 02 000a 00 <c>");
     driver.passes(Duration::from_millis(14_000));
     driver.sends(0xc0, "");
-    assert_eq!(driver.said(), octets("d0 00"));
+    assert_eq!(driver.output(), octets("d0 00"));
     driver.passes(Duration::from_millis(14_999));
     assert!(driver.is_open());
     driver.passes(Duration::from_millis(1));
-    assert_eq!(driver.given_up()[2], 0x8d);
+    assert_eq!(driver.closed_with_error()[2], 0x8d);
     let mut driver = Driver::new().connect("<MQTT> 04 02 0000 <c>");
     driver.passes(Duration::from_secs(1_000_000));
     assert!(driver.is_open());
 }
 
 #[test]
-fn mqtt_3_2_2_21_the_client_is_told_of_another_keep_alive() {
-    let said = answer("<MQTT> 05 02 0000 00 <p>");
+fn mqtt_3_2_2_21_a_different_server_keep_alive_is_announced() {
+    let output = answer("<MQTT> 05 02 0000 00 <p>");
     assert!(
-        said.windows(3).any(|window| window == [0x13, 0, 60]),
-        "{said:x?}"
+        output.windows(3).any(|window| window == [0x13, 0, 60]),
+        "{output:x?}"
     );
-    let said = answer("<MQTT> 05 02 003c 00 <p>");
+    let output = answer("<MQTT> 05 02 003c 00 <p>");
     assert!(
-        !said.windows(3).any(|window| window == [0x13, 0, 60]),
-        "{said:x?}"
+        !output.windows(3).any(|window| window == [0x13, 0, 60]),
+        "{output:x?}"
     );
 }
 
 #[test]
-fn mqtt_3_1_2_24_a_client_that_takes_no_connack_is_let_go_without_one() {
+fn mqtt_3_1_2_24_a_connack_too_large_for_the_client_closes_silently() {
     let mut driver = Driver::new();
     driver.sends(0x10, "<MQTT> 05 02 000a 05 27 00000002 <p>");
     driver.accept_login();
     driver.attach(Attached::default());
-    assert_eq!(driver.given_up(), [0_u8; 0]);
+    assert_eq!(driver.closed_with_error(), [0_u8; 0]);
 }
 
 #[test]
-fn a_stopping_broker_says_so_where_it_can() {
+fn a_stopping_broker_sends_a_disconnect_in_mqtt_5_only() {
     let mut driver = Driver::v5();
     driver.notify(Event::Stopping);
-    assert_eq!(driver.given_up()[2], 0x8b);
+    assert_eq!(driver.closed_with_error()[2], 0x8b);
     let mut driver = Driver::v3_1_1();
     driver.notify(Event::Stopping);
-    assert_eq!(driver.given_up(), [0_u8; 0]);
+    assert_eq!(driver.closed_with_error(), [0_u8; 0]);
 }

@@ -12,8 +12,8 @@ use hind_model::message::{Kind, Message, Published, Qos};
 use hind_mqtt::{Connection, Options};
 pub use hind_test_driver::WALL;
 
-/// A packet: its first byte, and a body in which `<text>` stands for text behind its length, `'text'` for text alone, and
-/// everything else is hexadecimal.
+/// Builds a packet from its first byte and a body. In the body, `<text>` is a length-prefixed string, `'text'` is plain text,
+/// and everything else is hexadecimal.
 pub fn packet(first: u8, body: &str) -> Vec<u8> {
     let body = octets(body);
     let mut packet = vec![first];
@@ -82,28 +82,28 @@ impl Driver {
         Self(hind_test_driver::Driver::new(machine))
     }
 
-    /// A client of MQTT 5.0 called `c` that was let in; nothing of how is left to be looked at.
+    /// A connected MQTT 5.0 client with the id `c`. The handshake's output and commands have been taken.
     pub fn v5() -> Self {
         Self::new().connect("<MQTT> 05 02 003c 00 <c>")
     }
 
-    /// The same of MQTT 3.1.1.
+    /// A connected MQTT 3.1.1 client with the id `c`.
     pub fn v3_1_1() -> Self {
         Self::new().connect("<MQTT> 04 02 003c <c>")
     }
 
-    /// The same of MQTT 3.1.
+    /// A connected MQTT 3.1 client with the id `c`.
     pub fn v3_1() -> Self {
         Self::new().connect("<MQIsdp> 03 02 003c <c>")
     }
 
-    /// With the body of a CONNECT.
+    /// Completes the handshake for a CONNECT with this body.
     pub fn connect(mut self, body: &str) -> Self {
         self.sends(0x10, body);
         self.accept_login();
         self.attach(Attached::default());
-        let said = self.said();
-        assert_eq!((said[0], said[3]), (0x20, 0), "{said:x?}");
+        let output = self.output();
+        assert_eq!((output[0], output[3]), (0x20, 0), "{output:x?}");
         self.asked();
         self
     }
@@ -113,7 +113,7 @@ impl Driver {
         self.writes(&packet(first, body));
     }
 
-    /// The engine takes up the client's session; what was asked for it.
+    /// The engine attaches the client's session. Returns the request that it answered.
     pub fn attach(&mut self, attached: Attached) -> Attach {
         let commands = self.asked();
         let [
@@ -142,38 +142,37 @@ impl Driver {
         self.notify(delivery(consumer, Some(packet), message));
     }
 
-    /// What was said since the last look.
-    pub fn said(&mut self) -> Vec<u8> {
+    /// Takes the bytes that the broker has sent since the last call.
+    pub fn output(&mut self) -> Vec<u8> {
         self.output_bytes().to_vec()
     }
 
-    pub fn asked_of_session(&mut self) -> ClientSessionCommand {
+    pub fn asked_client_session(&mut self) -> ClientSessionCommand {
         match self.asked_one() {
             Command::ClientSession(_, command) => command,
             other => panic!("expected something of the client session: {other:?}"),
         }
     }
 
-    /// Subscribes and lets the engine open the consumer; nothing of how is left to be looked at. `body` is what follows the
-    /// packet identifier.
+    /// Subscribes, lets the engine open the consumer, and takes the SUBACK. `body` is what follows the packet identifier.
     pub fn subscribed(&mut self, body: &str) -> ConsumerId {
         self.sends(0x82, &format!("0001 {body}"));
         let (consumer, open) = self.asked_open();
         self.done(Some(open.ticket));
-        assert_eq!(self.said()[0], 0x90);
+        assert_eq!(self.output()[0], 0x90);
         consumer
     }
 
-    /// The last packet of a connection that was closed because the client broke a clause.
+    /// Asserts a protocol violation, and takes the remaining output.
     pub fn violated(&mut self) -> Vec<u8> {
         assert!(self.violation.is_some(), "no clause was broken");
-        self.given_up()
+        self.closed_with_error()
     }
 
-    /// The last packet of a connection that was closed.
-    pub fn given_up(&mut self) -> Vec<u8> {
+    /// Asserts that the connection was closed with an error, and takes the remaining output.
+    pub fn closed_with_error(&mut self) -> Vec<u8> {
         self.assert_closed_with_error();
-        self.said()
+        self.output()
     }
 }
 

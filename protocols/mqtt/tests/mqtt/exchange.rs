@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a client answers for messages it was sent: in place, out of place, and about nothing.
+//! A client's acknowledgements of deliveries: expected ones, those of the wrong type, and those with unknown identifiers.
 
 use hind_model::command::ClientSessionCommand;
 use hind_model::event::Refusal;
@@ -12,20 +12,20 @@ fn sent(qos: Qos) -> Driver {
     let mut driver = Driver::v5();
     let consumer = driver.subscribed("00 <a/b> 02");
     driver.deliver_with(consumer, 1, qos, published("x"));
-    driver.said();
+    driver.output();
     driver
 }
 
-/// The client has said PUBREC, and PUBREL has gone out.
+/// The client has sent PUBREC, and the broker PUBREL.
 fn released() -> Driver {
     let mut driver = sent(Qos::ExactlyOnce);
     driver.sends(0x50, "0001");
-    let ClientSessionCommand::Received(PacketId(1), ticket) = driver.asked_of_session() else {
+    let ClientSessionCommand::Received(PacketId(1), ticket) = driver.asked_client_session() else {
         panic!("expected the engine to be told");
     };
-    assert_eq!(driver.said(), [0_u8; 0]);
+    assert_eq!(driver.output(), [0_u8; 0]);
     driver.done(Some(ticket));
-    assert_eq!(driver.said(), octets("62 02 0001"));
+    assert_eq!(driver.output(), octets("62 02 0001"));
     driver
 }
 
@@ -35,10 +35,10 @@ fn mqtt_4_3_2_a_puback_ends_qos_1() {
         let mut driver = sent(Qos::AtLeastOnce);
         driver.sends(0x40, body);
         assert!(matches!(
-            driver.asked_of_session(),
+            driver.asked_client_session(),
             ClientSessionCommand::Acknowledge(PacketId(1), None)
         ));
-        // Said once more, it is about nothing.
+        // A second PUBACK refers to an unknown identifier.
         driver.sends(0x40, body);
         assert!(driver.asked().is_empty() && driver.is_open());
     }
@@ -49,7 +49,7 @@ fn mqtt_4_3_3_a_pubcomp_ends_qos_2() {
     let mut driver = released();
     driver.sends(0x70, "0001");
     assert!(matches!(
-        driver.asked_of_session(),
+        driver.asked_client_session(),
         ClientSessionCommand::Complete(PacketId(1))
     ));
     driver.sends(0x70, "0001");
@@ -61,33 +61,33 @@ fn mqtt_4_3_3_a_pubrec_that_refuses_ends_qos_2() {
     let mut driver = sent(Qos::ExactlyOnce);
     driver.sends(0x50, "0001 80");
     assert!(matches!(
-        driver.asked_of_session(),
+        driver.asked_client_session(),
         ClientSessionCommand::Acknowledge(PacketId(1), None)
     ));
-    assert_eq!(driver.said(), [0_u8; 0]);
+    assert_eq!(driver.output(), [0_u8; 0]);
 }
 
 #[test]
 fn mqtt_4_3_3_a_repeated_pubrec_is_answered_again() {
     let mut driver = released();
     driver.sends(0x50, "0001");
-    assert_eq!(driver.said(), octets("62 02 0001"));
+    assert_eq!(driver.output(), octets("62 02 0001"));
     assert!(driver.asked().is_empty());
 }
 
 #[test]
-fn a_pubrec_that_the_engine_knows_nothing_of_is_answered_all_the_same() {
+fn a_pubrec_that_the_engine_refuses_still_gets_a_pubrel() {
     let mut driver = sent(Qos::ExactlyOnce);
     driver.sends(0x50, "0001");
-    let ClientSessionCommand::Received(_, ticket) = driver.asked_of_session() else {
+    let ClientSessionCommand::Received(_, ticket) = driver.asked_client_session() else {
         panic!("expected the engine to be told");
     };
     driver.refuse(Some(ticket), Refusal::Unknown("packet id"));
-    assert_eq!(driver.said(), octets("62 02 0001"));
+    assert_eq!(driver.output(), octets("62 02 0001"));
 }
 
 #[test]
-fn mqtt_4_3_an_answer_out_of_place_is_a_protocol_error() {
+fn mqtt_4_3_an_acknowledgement_of_the_wrong_type_is_a_protocol_error() {
     let table = [
         (sent(Qos::AtLeastOnce), 0x50),
         (sent(Qos::AtLeastOnce), 0x70),
@@ -102,14 +102,14 @@ fn mqtt_4_3_an_answer_out_of_place_is_a_protocol_error() {
 }
 
 #[test]
-fn answers_about_nothing_do_no_harm() {
+fn acknowledgements_of_unknown_packet_identifiers_keep_the_connection_open() {
     let mut driver = Driver::v5();
     driver.sends(0x40, "0009");
     driver.sends(0x70, "0009 92");
     driver.sends(0x50, "0009 80");
-    assert!(driver.asked().is_empty() && driver.said().is_empty());
+    assert!(driver.asked().is_empty() && driver.output().is_empty());
     driver.sends(0x50, "0009");
-    assert_eq!(driver.said(), octets("62 02 0009"));
+    assert_eq!(driver.output(), octets("62 02 0009"));
     assert!(driver.asked().is_empty() && driver.is_open());
 }
 

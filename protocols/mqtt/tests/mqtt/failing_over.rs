@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What clients are told of a node that another broker serves.
+//! Failover hints for clients of a broker that is not active.
 
 use std::sync::Arc;
 
@@ -17,12 +17,12 @@ fn served_by(active: Option<&str>, is_here: bool) -> Event {
 }
 
 #[test]
-fn mqtt_5_4_11_a_standby_names_the_active_one_to_whoever_connects() {
+fn mqtt_5_4_11_a_standby_refers_a_connecting_client_to_the_active_broker() {
     let mut driver = Driver::new();
     driver.notify(served_by(Some("b:61616"), false));
     driver.sends(0x10, "<MQTT> 05 02 000a 00 <p>");
     let expected = packet(0x20, "00 9c 25 1c <b:61616> 1f <another broker is active>");
-    assert_eq!(driver.given_up(), expected);
+    assert_eq!(driver.closed_with_error(), expected);
 }
 
 #[test]
@@ -30,24 +30,24 @@ fn before_mqtt_5_a_standby_is_unavailable() {
     let mut driver = Driver::new();
     driver.notify(served_by(Some("b:61616"), false));
     driver.sends(0x10, "<MQTT> 04 02 000a <p>");
-    assert_eq!(driver.given_up(), [0x20, 2, 0, 3]);
+    assert_eq!(driver.closed_with_error(), [0x20, 2, 0, 3]);
 }
 
 #[test]
-fn a_standby_that_knows_of_no_active_one_is_unavailable() {
+fn a_standby_that_knows_no_active_broker_is_unavailable() {
     let mut driver = Driver::new();
     driver.notify(served_by(None, false));
     driver.sends(0x10, "<MQTT> 05 02 000a 00 <p>");
     let expected = packet(0x20, "00 88 16 1f <no broker is active>");
-    assert_eq!(driver.given_up(), expected);
+    assert_eq!(driver.closed_with_error(), expected);
 }
 
 #[test]
-fn mqtt_5_4_11_an_active_one_that_hands_over_names_the_other() {
+fn mqtt_5_4_11_a_broker_that_hands_over_refers_its_clients_to_its_peer() {
     let mut driver = Driver::v5();
     driver.notify(served_by(Some("a:61616"), true));
     driver.notify(served_by(Some("b:61616"), false));
     driver.notify(Event::Stopping);
     let expected = packet(0xe0, "9c 23 1c <b:61616> 1f <the broker is stopping>");
-    assert_eq!(driver.given_up(), expected);
+    assert_eq!(driver.closed_with_error(), expected);
 }

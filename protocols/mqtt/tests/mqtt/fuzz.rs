@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Seeded mutation of valid conversations: no panic, bounded memory, and a DISCONNECT is the last word.
+//! Seeded mutation of valid input: no panic, bounded memory, and no packet after a DISCONNECT.
 //!
 //! A failure prints its seed; `HIND_MQTT_SEED=n` runs that case alone.
 
@@ -39,7 +39,7 @@ impl Random {
         (self.next() >> 11) as usize % limit.max(1)
     }
 
-    /// One of these.
+    /// A random element.
     fn one<T: Copy>(&mut self, of: &[T]) -> T {
         of[self.below(of.len())]
     }
@@ -76,8 +76,8 @@ const PACKETS: [(u8, &str); 18] = [
     (0x10, "<MQTT> 05 02 003c 00 <c>"),
 ];
 
-/// What a mutation likes to put somewhere.
-const SPICES: [&[u8]; 14] = [
+/// Byte sequences that a mutation inserts.
+const INSERTIONS: [&[u8]; 14] = [
     b"\0",
     b"\xff",
     b"\x80",
@@ -109,7 +109,7 @@ fn mutate(octets: &mut Vec<u8>, random: &mut Random) {
     match random.below(6) {
         0 => octets.truncate(at),
         1 => {
-            let spice = random.one(&SPICES);
+            let spice = random.one(&INSERTIONS);
             octets.splice(at..at, spice.iter().copied());
         }
         2 => {
@@ -135,7 +135,7 @@ fn mutate(octets: &mut Vec<u8>, random: &mut Random) {
     }
 }
 
-/// What the cases came to, so that a fuzzer that only ever says no is noticed.
+/// Counts of the outcomes, which reveal a fuzzer whose input is always rejected.
 #[derive(Default, Debug)]
 struct Tally {
     refused: u64,
@@ -149,7 +149,7 @@ struct Tally {
 struct Case {
     machine: Connection,
     out: Outbound,
-    said: Vec<u8>,
+    output: Vec<u8>,
     tickets: Vec<Ticket>,
     consumers: Vec<ConsumerId>,
     packet: u16,
@@ -162,7 +162,7 @@ impl Case {
         Self {
             machine: Connection::new(Arc::new(Options::default()), ConnectionId(1), 1),
             out: Outbound::default(),
-            said: Vec::new(),
+            output: Vec::new(),
             tickets: Vec::new(),
             consumers: Vec::new(),
             packet: 0,
@@ -183,7 +183,7 @@ impl Case {
             "a closed machine is silent"
         );
         while let Some(segment) = self.out.bytes.pop() {
-            self.said.extend_from_slice(&segment);
+            self.output.extend_from_slice(&segment);
         }
         for command in std::mem::take(&mut self.out.commands) {
             self.commands += 1;
@@ -230,7 +230,7 @@ impl Case {
         }
     }
 
-    /// The engine says something.
+    /// Hands the machine a random event.
     fn engine(&mut self, random: &mut Random) {
         match random.below(8) {
             0..4 if !self.tickets.is_empty() => {
@@ -266,7 +266,7 @@ impl Case {
     }
 }
 
-/// One case; what it came to.
+/// Runs one case and counts its outcome.
 fn run(seed: u64, tally: &mut Tally) {
     let mut random = Random::new(seed);
     let mut octets = packet(0x10, random.one(&CONNECTS));
@@ -293,19 +293,19 @@ fn run(seed: u64, tally: &mut Tally) {
             case.receive(&mut input);
         }
     }
-    check(&case.said);
+    check(&case.output);
     match &case.close {
         Some(Close::Refused(_)) => tally.refused += 1,
         Some(Close::Orderly) => tally.left += 1,
         None => tally.open += 1,
     }
     tally.commands += case.commands;
-    tally.bytes += case.said.len() as u64;
+    tally.bytes += case.output.len() as u64;
 }
 
-/// What was said is whole packets that a server may send, and nothing follows a DISCONNECT.
-fn check(mut said: &[u8]) {
-    while let Some((first, rest)) = said.split_first() {
+/// Asserts that the output consists of whole server packets, and that nothing follows a DISCONNECT.
+fn check(mut output: &[u8]) {
+    while let Some((first, rest)) = output.split_first() {
         let (mut length, mut at) = (0, 0);
         loop {
             let byte = usize::from(rest[at]);
@@ -320,9 +320,9 @@ fn check(mut said: &[u8]) {
             [2, 3, 4, 5, 6, 7, 9, 11, 13, 14, 15].contains(&kind),
             "{first:#x}"
         );
-        said = &rest[at + length..];
+        output = &rest[at + length..];
         assert!(
-            kind != 14 || said.is_empty(),
+            kind != 14 || output.is_empty(),
             "something follows a DISCONNECT"
         );
     }

@@ -31,7 +31,7 @@ fn downloading() -> (Driver, ConsumerId) {
         Command::Download(DownloadId(1), DownloadCommand::Open(_))
     ));
     assert_eq!(asked.iter().filter(|command| windows(command)).count(), 2);
-    assert_eq!(driver.said(), [0_u8; 0]);
+    assert_eq!(driver.output(), [0_u8; 0]);
     (driver, consumer)
 }
 
@@ -46,13 +46,13 @@ fn window(driver: &mut Driver, window: &'static str) {
 fn a_large_message_goes_out_window_by_window_and_in_one_packet() {
     let (mut driver, consumer) = downloading();
     window(&mut driver, "abc");
-    assert_eq!(driver.said(), octets("32 0e <a/b> 0009 00 'abc'"));
-    // Meanwhile others wait, and so does what is said to the client otherwise.
+    assert_eq!(driver.output(), octets("32 0e <a/b> 0009 00 'abc'"));
+    // Other deliveries and replies wait meanwhile.
     driver.deliver(consumer, published("x"));
     driver.sends(0xc0, "");
-    assert_eq!(driver.said(), [0_u8; 0]);
+    assert_eq!(driver.output(), [0_u8; 0]);
     window(&mut driver, "def");
-    assert_eq!(driver.said(), octets("'def' d0 00 30 07 <a/b> 00 'x'"));
+    assert_eq!(driver.output(), octets("'def' d0 00 30 07 <a/b> 00 'x'"));
     driver.sends(0x40, "0009");
     let acknowledged = driver.asked().into_iter().any(|command| {
         let end = ClientSessionCommand::Acknowledge(PacketId(9), None);
@@ -67,37 +67,37 @@ fn one_large_message_follows_another() {
     driver.deliver_with(consumer, 10, Qos::AtLeastOnce, large(3));
     driver.deliver(consumer, published("x"));
     window(&mut driver, "abcdef");
-    assert_eq!(driver.said(), octets("32 0e <a/b> 0009 00 'abcdef'"));
+    assert_eq!(driver.output(), octets("32 0e <a/b> 0009 00 'abcdef'"));
     driver.notify(Event::Window(DownloadId(2), Bytes::from_static(b"ghi")));
     assert_eq!(
-        driver.said(),
+        driver.output(),
         octets("32 0b <a/b> 000a 00 'ghi' 30 07 <a/b> 00 'x'")
     );
 }
 
 #[test]
-fn a_message_that_is_gone_is_passed_over() {
+fn a_large_message_whose_download_fails_at_the_start_is_skipped() {
     let (mut driver, consumer) = downloading();
     driver.deliver(consumer, published("x"));
     driver.notify(Event::DownloadFailed(DownloadId(1)));
-    assert_eq!(driver.said(), octets("30 07 <a/b> 00 'x'"));
+    assert_eq!(driver.output(), octets("30 07 <a/b> 00 'x'"));
     assert!(matches!(
-        driver.asked_of_session(),
+        driver.asked_client_session(),
         ClientSessionCommand::Acknowledge(PacketId(9), None)
     ));
 }
 
 #[test]
-fn a_message_that_breaks_off_ends_the_connection_without_a_word() {
+fn a_download_that_fails_midway_closes_the_connection_silently() {
     let (mut driver, _) = downloading();
     window(&mut driver, "abc");
-    driver.said();
+    driver.output();
     driver.notify(Event::DownloadFailed(DownloadId(1)));
-    assert_eq!(driver.given_up(), [0_u8; 0]);
+    assert_eq!(driver.closed_with_error(), [0_u8; 0]);
 }
 
 #[test]
-fn what_ends_the_connection_says_nothing_inside_of_a_packet() {
+fn no_disconnect_is_written_inside_a_large_publish() {
     for event in [
         Event::Stopping,
         Event::TakenOver,
@@ -105,13 +105,13 @@ fn what_ends_the_connection_says_nothing_inside_of_a_packet() {
     ] {
         let (mut driver, _) = downloading();
         window(&mut driver, "abc");
-        driver.said();
+        driver.output();
         driver.notify(event);
-        assert_eq!(driver.given_up(), [0_u8; 0]);
+        assert_eq!(driver.closed_with_error(), [0_u8; 0]);
     }
     let (mut driver, _) = downloading();
     window(&mut driver, "abc");
-    driver.said();
+    driver.output();
     driver.sends(0xd0, "");
     assert_eq!(driver.violated(), [0_u8; 0]);
 }
@@ -123,7 +123,7 @@ fn mqtt_3_1_2_25_a_large_message_that_the_client_does_not_take_is_not_read() {
     driver.deliver_with(consumer, 9, Qos::AtLeastOnce, large(600));
     driver.asked();
     window(&mut driver, "abc");
-    assert_eq!(driver.said(), [0_u8; 0]);
+    assert_eq!(driver.output(), [0_u8; 0]);
     let asked = driver.asked();
     assert!(asked.contains(&Command::Download(DownloadId(1), DownloadCommand::Close)));
     assert!(driver.is_open());
@@ -136,7 +136,7 @@ fn a_large_message_of_qos_0_leaves_its_queue_when_it_has_gone_out() {
     driver.deliver(consumer, large(3));
     driver.asked();
     window(&mut driver, "abc");
-    assert_eq!(driver.said(), octets("30 09 <a/b> 00 'abc'"));
+    assert_eq!(driver.output(), octets("30 09 <a/b> 00 'abc'"));
     let settled = driver.asked().into_iter().any(|command| match command {
         Command::Consumer(of, ConsumerCommand::Settle(settle)) => {
             of == consumer && settle.outcome == Outcome::Accepted
@@ -151,7 +151,7 @@ fn publish(payload: usize) -> Vec<u8> {
     packet(0x33, &format!("<a/b> 0007 00 '{}'", "x".repeat(payload)))
 }
 
-/// What was asked about the upload: the ticket it began with, the bytes of its payload, and the ticket of its end.
+/// Takes the upload's commands: the ticket of its begin, the length of its payload, and the ticket of its end.
 fn uploaded(driver: &mut Driver) -> (Option<Ticket>, usize, Option<Ticket>) {
     let (mut begun, mut bytes, mut ended) = (None, 0, None);
     for command in driver.asked() {
@@ -194,9 +194,9 @@ fn a_large_payload_is_handed_on_as_it_arrives_and_sent_when_it_is_stored() {
         .collect();
     assert_eq!((sent[0].upload, sent[0].retain), (Some(UploadId(1)), true));
     assert_eq!((sent.len(), sent[1].upload), (2, None));
-    assert_eq!(driver.said(), [0_u8; 0]);
+    assert_eq!(driver.output(), [0_u8; 0]);
     driver.done(tickets.0);
-    assert_eq!(driver.said(), octets("40 02 0007"));
+    assert_eq!(driver.output(), octets("40 02 0007"));
 }
 
 #[test]
@@ -212,7 +212,7 @@ fn a_large_message_is_read_no_faster_than_the_disk_takes_it() {
 }
 
 #[test]
-fn a_large_message_that_is_refused_is_passed_over() {
+fn the_payload_of_a_refused_large_message_is_skipped() {
     let refusal = || Refusal::InvalidName("x".into());
     for late in [false, true] {
         let mut driver = Driver::v5();
@@ -224,11 +224,11 @@ fn a_large_message_that_is_refused_is_passed_over() {
         }
         driver.writes(&whole[70_000..]);
         let (.., ended) = uploaded(&mut driver);
-        assert_eq!(driver.said(), [0_u8; 0]);
+        assert_eq!(driver.output(), [0_u8; 0]);
         driver.refuse(ended, refusal());
         assert!(driver.asked().is_empty(), "it is not sent");
-        assert_eq!(driver.said()[..4], octets("40 03 0007"));
+        assert_eq!(driver.output()[..4], octets("40 03 0007"));
         driver.sends(0xc0, "");
-        assert_eq!(driver.said(), octets("d0 00"));
+        assert_eq!(driver.output(), octets("d0 00"));
     }
 }

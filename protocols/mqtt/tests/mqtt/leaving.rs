@@ -9,7 +9,7 @@ use crate::driver::{Driver, octets};
 
 fn left(driver: &mut Driver) -> (bool, Option<SessionExpiry>) {
     assert_eq!(driver.close, Some(Close::Orderly));
-    assert_eq!(driver.said(), [0_u8; 0]);
+    assert_eq!(driver.output(), [0_u8; 0]);
     match &driver.asked()[..] {
         [
             Command::ClientSession(_, ClientSessionCommand::Leave { will, expiry }),
@@ -20,7 +20,7 @@ fn left(driver: &mut Driver) -> (bool, Option<SessionExpiry>) {
 }
 
 #[test]
-fn mqtt_3_14_4_3_who_leaves_in_peace_leaves_no_will() {
+fn mqtt_3_14_4_3_a_normal_disconnect_discards_the_will() {
     for mut driver in [Driver::v3_1(), Driver::v3_1_1(), Driver::v5()] {
         driver.sends(0xe0, "");
         assert_eq!(left(&mut driver), (false, None));
@@ -39,7 +39,7 @@ fn mqtt_3_14_4_3_who_leaves_in_peace_leaves_no_will() {
 }
 
 #[test]
-fn mqtt_3_14_2_2_2_the_session_may_be_kept_for_longer_or_shorter_but_not_after_all() {
+fn mqtt_3_14_2_2_2_disconnect_may_change_the_session_expiry_unless_it_was_0() {
     let mut driver = Driver::new().connect("<MQTT> 05 00 003c 05 11 0000003c <c>");
     driver.sends(0xe0, "00 05 11 00000005");
     assert_eq!(left(&mut driver), (false, Some(SessionExpiry(5))));

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a client may do, how much of it, and what happens beyond.
+//! The limits on a client, and what happens when it exceeds them.
 
 use hind_model::command::Command;
 use hind_model::protocol::Connection as _;
@@ -25,7 +25,7 @@ fn mqtt_3_3_4_9_no_more_messages_are_unanswered_than_agreed() {
 }
 
 #[test]
-fn mqtt_4_9_0_3_an_answer_makes_room_for_another_message() {
+fn mqtt_4_9_0_3_an_acknowledgement_frees_quota_for_another_message() {
     let mut driver = with("receiveMaximum", "1").connect("<MQTT> 05 02 003c 00 <c>");
     for id in 1..=9 {
         driver.sends(0x32, &format!("<a> 000{id} 00"));
@@ -37,7 +37,7 @@ fn mqtt_4_9_0_3_an_answer_makes_room_for_another_message() {
     driver.sends(0x34, "<a> 0002 00");
     let ticket = driver.asked_send().ticket;
     driver.done(ticket);
-    // The same one again is not another.
+    // A repeated message does not count twice.
     driver.sends(0x3c, "<a> 0002 00");
     let ticket = driver.asked_send().ticket;
     driver.done(ticket);
@@ -56,7 +56,7 @@ fn mqtt_3_1_1_has_no_receive_maximum() {
 }
 
 #[test]
-fn mqtt_3_2_2_6_limits_are_announced_unless_they_say_nothing() {
+fn mqtt_3_2_2_6_limits_are_announced_unless_they_are_the_protocols_default() {
     let table = [
         ("receiveMaximum", "20", "21 0014", true),
         ("receiveMaximum", "-1", "21", false),
@@ -71,12 +71,12 @@ fn mqtt_3_2_2_6_limits_are_announced_unless_they_say_nothing() {
         driver.sends(0x10, "<MQTT> 05 02 003c 00 <c>");
         driver.accept_login();
         driver.attach(Default::default());
-        let said = driver.said();
+        let output = driver.output();
         let property = octets(property);
-        let found = said[5..]
+        let found = output[5..]
             .windows(property.len())
             .any(|window| window == property);
-        assert_eq!(found, announced, "{key}={value}: {said:x?}");
+        assert_eq!(found, announced, "{key}={value}: {output:x?}");
     }
 }
 
@@ -100,9 +100,9 @@ fn mqtt_4_13_only_a_payload_may_be_larger_than_what_is_held_for_a_connection() {
         let mut driver = Driver::new().connect(version);
         driver.writes(&octets(start));
         assert!(!driver.is_open(), "{start}");
-        let said = driver.said();
+        let output = driver.output();
         let reason = version.contains(" 05 ").then_some(&0x97);
-        assert_eq!(said.get(2), reason, "{start}: {said:x?}");
+        assert_eq!(output.get(2), reason, "{start}: {output:x?}");
     }
     let mut driver = Driver::v5();
     driver.writes(&octets("30 80808004 <a> 00"));
@@ -128,7 +128,7 @@ fn mqtt_3_3_2_8_to_10_aliases_are_kept_within_what_is_agreed() {
 }
 
 #[test]
-fn a_client_that_is_not_let_in_yet_may_say_little_and_wait() {
+fn before_connack_packets_are_limited_and_pipelined_ones_wait() {
     let mut driver = Driver::new();
     driver.writes(&octets("10 ffff10"));
     assert_eq!(driver.violated(), [0_u8; 0]);
@@ -144,12 +144,12 @@ fn a_client_that_is_not_let_in_yet_may_say_little_and_wait() {
     assert!(driver.asked().is_empty());
     driver.accept_login();
     driver.attach(Default::default());
-    // What it had said in advance is heard now.
+    // The pipelined packets are processed now.
     assert!(matches!(driver.asked_one(), Command::Send(..)));
 }
 
 #[test]
-fn a_client_that_is_owed_too_much_is_not_read() {
+fn reading_pauses_while_too_many_replies_are_pending() {
     let mut driver = Driver::v3_1_1();
     let mut tickets = Vec::new();
     let publish = packet(0x32, "<a> 0001");

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Recorded byte exchanges with the machine alone, one file per conversation. Titles begin with the clause they show.
+//! Tests of the connection's state machine with a scripted client and engine. A test's name begins with the clause it shows.
 
 mod authentication;
 mod connecting;

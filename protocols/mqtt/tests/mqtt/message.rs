@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a message carries, into the engine and out of it.
+//! Conversion of message properties, in both directions.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -22,10 +22,10 @@ fn received(message: Message) -> Vec<u8> {
     let mut driver = Driver::v5();
     let consumer = driver.subscribed("00 <a> 00");
     driver.deliver(consumer, message);
-    let said = driver.said();
-    assert_eq!(said[..2], [0x30, said.len() as u8 - 2]);
-    assert_eq!(said[2..5], octets("<a>"));
-    said[5..].to_vec()
+    let output = driver.output();
+    assert_eq!(output[..2], [0x30, output.len() as u8 - 2]);
+    assert_eq!(output[2..5], octets("<a>"));
+    output[5..].to_vec()
 }
 
 #[test]
@@ -44,7 +44,7 @@ fn mqtt_3_3_2_4_and_15_to_20_properties_are_passed_on_as_they_are() {
     ];
     for properties in table {
         let length = octets(properties).len();
-        let said = received(sent(properties));
+        let output = received(sent(properties));
         let expected = octets(&format!("{length:02x} {properties} 'x'"));
         let sorted = |octets: &[u8]| {
             let mut octets = octets.to_vec();
@@ -52,9 +52,9 @@ fn mqtt_3_3_2_4_and_15_to_20_properties_are_passed_on_as_they_are() {
             octets
         };
         // User properties keep their order [MQTT-3.3.2-18]; of the others there is none.
-        assert_eq!(sorted(&said), sorted(&expected), "{properties}");
+        assert_eq!(sorted(&output), sorted(&expected), "{properties}");
         if properties.len() < 60 && !properties.contains("0101 03") {
-            assert_eq!(said, expected);
+            assert_eq!(output, expected);
         }
     }
 }
@@ -90,14 +90,14 @@ fn mqtt_3_3_2_5_and_6_the_expiry_counts_down() {
     for (passed, left) in [(0, 60), (1, 60), (999, 59), (30_000, 29), (28_999, 1)] {
         driver.passes(Duration::from_millis(passed));
         driver.deliver(consumer, message.clone());
-        assert_eq!(driver.said()[5..11], [5, 2, 0, 0, 0, left]);
+        assert_eq!(driver.output()[5..11], [5, 2, 0, 0, 0, left]);
     }
     let longest = sent("02 ffffffff");
     assert_eq!(received(longest)[..6], octets("05 02 ffffffff"));
 }
 
 #[test]
-fn a_message_of_another_protocol_is_given_in_words_of_this_one() {
+fn properties_of_another_protocol_become_mqtt_properties() {
     let mut builder = PropertiesBuilder::default();
     builder.push("_AMQ_ROUTING_TYPE", Value::Byte(0));
     builder.push("_AMQ_CONTENT_TYPE", Value::Text("text/plain"));
@@ -107,16 +107,16 @@ fn a_message_of_another_protocol_is_given_in_words_of_this_one() {
     builder.push("number", Value::Int(42));
     let mut message = Message::new("a".into(), Kind::Text, Bytes::from_static(b"x"));
     message.properties = builder.finish();
-    let said = "03 <text/plain> 09 <id> 08 <back> 26 <colour> <red> 26 <number> <42>";
-    let length = octets(said).len();
+    let output = "03 <text/plain> 09 <id> 08 <back> 26 <colour> <red> 26 <number> <42>";
+    let length = octets(output).len();
     assert_eq!(
         received(message),
-        octets(&format!("{length:02x} {said} 'x'"))
+        octets(&format!("{length:02x} {output} 'x'"))
     );
 }
 
 #[test]
-fn an_address_for_answers_becomes_a_topic() {
+fn a_reply_to_address_becomes_a_response_topic() {
     for (reply_to, topic) in [
         ("topic://back.to.me", "back/to/me"),
         ("temp-queue://1-2", "1-2"),
@@ -128,15 +128,15 @@ fn an_address_for_answers_becomes_a_topic() {
         builder.push("JMSCorrelationID", Value::Bytes(&[0xff]));
         let mut message = Message::new("a".into(), Kind::Text, Bytes::from_static(b"x"));
         message.properties = builder.finish();
-        let said = format!("08 <{topic}> 09 0001 ff");
-        let length = octets(&said).len();
-        let expected = octets(&format!("{length:02x} {said} 'x'"));
+        let output = format!("08 <{topic}> 09 0001 ff");
+        let length = octets(&output).len();
+        let expected = octets(&format!("{length:02x} {output} 'x'"));
         assert_eq!(received(message), expected, "{reply_to}");
     }
 }
 
 #[test]
-fn mqtt_2_2_2_2_what_may_stand_once_is_sent_once_whatever_a_message_carries() {
+fn mqtt_2_2_2_2_a_single_valued_property_is_sent_only_once() {
     let mut builder = PropertiesBuilder::default();
     builder.push("_AMQ_CONTENT_TYPE", Value::Text("1"));
     builder.push("mqtt.content.type", Value::Text("2"));
@@ -146,14 +146,14 @@ fn mqtt_2_2_2_2_what_may_stand_once_is_sent_once_whatever_a_message_carries() {
     builder.push("nul", Value::Text("\0"));
     let mut message = Message::new("a".into(), Kind::Bytes, Bytes::from_static(b"x"));
     message.properties = builder.finish();
-    let said = octets("08 03 <1> 09 <1> 'x'");
-    assert_eq!(received(message), said);
+    let output = octets("08 03 <1> 09 <1> 'x'");
+    assert_eq!(received(message), output);
 }
 
 #[test]
-fn older_versions_are_told_nothing_of_properties() {
+fn versions_before_5_receive_no_properties() {
     let mut driver = Driver::v3_1_1();
     let consumer = driver.subscribed("<a> 00");
     driver.deliver(consumer, sent("02 0000003c 26 <k> <v>"));
-    assert_eq!(driver.said(), octets("30 04 <a> 'x'"));
+    assert_eq!(driver.output(), octets("30 04 <a> 'x'"));
 }

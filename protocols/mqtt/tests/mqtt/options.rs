@@ -42,7 +42,7 @@ fn artemis_parameters_are_read() {
 }
 
 #[test]
-fn values_that_make_no_sense_are_named() {
+fn an_invalid_value_is_reported_with_its_key() {
     for (key, value) in [
         ("defaultMqttSessionExpiryInterval", "soon"),
         ("defaultMqttSessionExpiryInterval", "-2"),

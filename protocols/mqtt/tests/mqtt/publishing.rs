@@ -33,7 +33,7 @@ fn mqtt_3_3_1_qos_0_is_sent_without_an_answer() {
         );
         assert!(!send.message.durable && !send.retain);
         assert_eq!((send.ticket, send.packet), (None, None));
-        assert_eq!(driver.said(), [0_u8; 0]);
+        assert_eq!(driver.output(), [0_u8; 0]);
     }
 }
 
@@ -44,9 +44,9 @@ fn mqtt_3_3_4_1_qos_1_is_acknowledged_when_it_is_done() {
     let send = driver.asked_send();
     assert!(send.message.durable && send.retain);
     assert_eq!(send.packet, None);
-    assert_eq!(driver.said(), [0_u8; 0]);
+    assert_eq!(driver.output(), [0_u8; 0]);
     driver.done(send.ticket);
-    assert_eq!(driver.said(), octets("40 02 04d2"));
+    assert_eq!(driver.output(), octets("40 02 04d2"));
 }
 
 #[test]
@@ -56,26 +56,27 @@ fn mqtt_4_3_3_qos_2_goes_through_all_its_steps() {
         let send = driver.asked_send();
         assert_eq!(send.packet, Some(PacketId(7)));
         driver.done(send.ticket);
-        assert_eq!(driver.said(), octets("50 02 0007"));
+        assert_eq!(driver.output(), octets("50 02 0007"));
         driver.sends(0x62, "0007");
-        let ClientSessionCommand::Release(PacketId(7), ticket) = driver.asked_of_session() else {
+        let ClientSessionCommand::Release(PacketId(7), ticket) = driver.asked_client_session()
+        else {
             panic!("expected a release");
         };
-        assert_eq!(driver.said(), [0_u8; 0]);
+        assert_eq!(driver.output(), [0_u8; 0]);
         driver.done(Some(ticket));
-        assert_eq!(driver.said(), octets("70 02 0007"));
+        assert_eq!(driver.output(), octets("70 02 0007"));
     }
 }
 
 #[test]
-fn mqtt_3_6_4_1_a_pubrel_of_nothing_is_answered_all_the_same() {
+fn mqtt_3_6_4_1_a_pubrel_for_an_unknown_identifier_gets_a_pubcomp() {
     let mut driver = Driver::v5();
     driver.sends(0x62, "0007 92");
-    let ClientSessionCommand::Release(_, ticket) = driver.asked_of_session() else {
+    let ClientSessionCommand::Release(_, ticket) = driver.asked_client_session() else {
         panic!("expected a release");
     };
     driver.refuse(Some(ticket), Refusal::Unknown("packet"));
-    assert_eq!(driver.said(), octets("70 02 0007"));
+    assert_eq!(driver.output(), octets("70 02 0007"));
 }
 
 #[test]
@@ -94,9 +95,9 @@ fn mqtt_4_6_0_2_answers_come_in_the_order_of_the_messages() {
         .collect();
     driver.done(tickets[2]);
     driver.done(tickets[1]);
-    assert_eq!(driver.said(), [0_u8; 0]);
+    assert_eq!(driver.output(), [0_u8; 0]);
     driver.done(tickets[0]);
-    assert_eq!(driver.said(), octets("40020001 40020002 40020003"));
+    assert_eq!(driver.output(), octets("40020001 40020002 40020003"));
 }
 
 #[test]
@@ -106,7 +107,7 @@ fn mqtt_3_3_1_1_a_message_of_qos_2_is_not_repeated_for_ever_without_dup() {
         driver.sends(0x34, "<a> 0007 00 'x'");
         let ticket = driver.asked_send().ticket;
         driver.done(ticket);
-        assert_eq!(driver.said(), octets("50 02 0007"));
+        assert_eq!(driver.output(), octets("50 02 0007"));
     }
     driver.sends(0x34, "<a> 0007 00 'x'");
     assert_eq!(driver.violated(), octets("e0 01 82"));
@@ -117,13 +118,13 @@ fn mqtt_3_3_1_1_a_message_of_qos_2_is_not_repeated_for_ever_without_dup() {
             driver.sends(first, &format!("<a> 0007 00 '{body}'"));
             let ticket = driver.asked_send().ticket;
             driver.done(ticket);
-            assert_eq!(driver.said(), octets("50 02 0007"));
+            assert_eq!(driver.output(), octets("50 02 0007"));
         }
     }
 }
 
 #[test]
-fn mqtt_3_3_1_2_to_4_flags_that_make_no_sense_are_malformed() {
+fn mqtt_3_3_1_2_to_4_invalid_publish_flags_are_malformed() {
     for (first, body) in [
         (0x38, "<a> 00"),
         (0x36, "<a> 0001 00"),
@@ -136,7 +137,7 @@ fn mqtt_3_3_1_2_to_4_flags_that_make_no_sense_are_malformed() {
 }
 
 #[test]
-fn mqtt_3_3_2_topics_are_refused_that_are_none() {
+fn mqtt_3_3_2_invalid_topic_names_are_refused() {
     let table = [
         ("<> 00", 0x82),
         ("<+opic> 00", 0x81),
@@ -170,9 +171,9 @@ fn mqtt_4_7_2_1_topics_of_the_server_are_refused() {
     let mut driver = Driver::v5();
     for topic in ["$SYS/broker/uptime", "$share/g/a", "$sys.mqtt.sessions"] {
         driver.sends(0x34, &format!("<{topic}> 007b 00"));
-        assert_eq!(driver.said(), octets("50 03 007b 87"));
+        assert_eq!(driver.output(), octets("50 03 007b 87"));
         driver.sends(0x32, &format!("<{topic}> 007b 00"));
-        assert_eq!(driver.said(), octets("40 03 007b 87"));
+        assert_eq!(driver.output(), octets("40 03 007b 87"));
         driver.sends(0x30, &format!("<{topic}> 00"));
     }
     assert!(driver.asked().is_empty() && driver.is_open());
@@ -184,7 +185,7 @@ fn mqtt_4_7_2_1_topics_of_the_server_are_refused() {
 }
 
 #[test]
-fn mqtt_3_4_2_1_a_refused_message_is_answered_with_why() {
+fn mqtt_3_4_2_1_a_refused_message_is_acknowledged_with_a_reason_code() {
     for (refusal, reason) in [
         (forbidden(), 0x87),
         (Refusal::AddressFull("a".into()), 0x97),
@@ -194,11 +195,11 @@ fn mqtt_3_4_2_1_a_refused_message_is_answered_with_why() {
         driver.sends(0x32, "<a> 0001 00");
         let ticket = driver.asked_send().ticket;
         driver.refuse(ticket, refusal.clone());
-        assert_eq!(driver.said(), [0x40, 3, 0, 1, reason]);
+        assert_eq!(driver.output(), [0x40, 3, 0, 1, reason]);
         driver.sends(0x34, "<a> 0001 00");
         let ticket = driver.asked_send().ticket;
         driver.refuse(ticket, refusal);
-        assert_eq!(driver.said(), [0x50, 3, 0, 1, reason]);
+        assert_eq!(driver.output(), [0x50, 3, 0, 1, reason]);
         assert!(driver.is_open());
     }
 }
@@ -211,7 +212,7 @@ fn mqtt_3_1_1_3_3_5_2_a_refused_message_is_acknowledged_or_the_connection_is_clo
         driver.sends(first, body);
         let ticket = driver.asked_send().ticket;
         driver.refuse(ticket, forbidden());
-        assert_eq!(driver.given_up(), [0_u8; 0]);
+        assert_eq!(driver.closed_with_error(), [0_u8; 0]);
         let options =
             Options::parse([("closeMqttConnectionOnPublishAuthorizationFailure", "false")]);
         let lenient =
@@ -220,8 +221,8 @@ fn mqtt_3_1_1_3_3_5_2_a_refused_message_is_acknowledged_or_the_connection_is_clo
             driver.sends(first, body);
             let ticket = driver.asked_send().ticket;
             driver.refuse(ticket, forbidden());
-            let said = if first == 0x30 { "" } else { "40 02 0001" };
-            assert_eq!(driver.said(), octets(said));
+            let output = if first == 0x30 { "" } else { "40 02 0001" };
+            assert_eq!(driver.output(), octets(output));
             assert!(driver.is_open());
         }
     }
@@ -229,7 +230,7 @@ fn mqtt_3_1_1_3_3_5_2_a_refused_message_is_acknowledged_or_the_connection_is_clo
     driver.sends(0x32, "<a> 0001");
     let ticket = driver.asked_send().ticket;
     driver.refuse(ticket, Refusal::AddressFull("a".into()));
-    assert_eq!(driver.given_up(), [0_u8; 0]);
+    assert_eq!(driver.closed_with_error(), [0_u8; 0]);
 }
 
 #[test]
@@ -238,12 +239,12 @@ fn a_message_of_qos_0_that_is_refused_is_lost() {
         let mut driver = Driver::v5();
         driver.sends(0x30, "<a> 00");
         driver.refuse(None, refusal);
-        assert!(driver.is_open() && driver.said().is_empty());
+        assert!(driver.is_open() && driver.output().is_empty());
     }
 }
 
 #[test]
-fn artemis_a_prefix_says_how_a_topic_is_routed() {
+fn artemis_a_prefix_selects_the_routing_type() {
     let options = Options::parse([("anycastPrefix", "queue/"), ("multicastPrefix", "topic/")]);
     let mut driver =
         Driver::with(options.expect("valid parameters")).connect("<MQTT> 04 02 000a <c>");
@@ -259,7 +260,7 @@ fn artemis_a_prefix_says_how_a_topic_is_routed() {
 }
 
 #[test]
-fn artemis_a_message_says_how_it_was_published() {
+fn artemis_a_message_records_how_it_was_published() {
     let mut driver = Driver::v5();
     driver.sends(0x35, "<a> 0001 00");
     let message = driver.asked_send().message;
@@ -280,20 +281,20 @@ fn a_blocked_producer_waits_and_a_blocked_consumer_goes_on() {
     let mut driver = Driver::v5();
     let consumer = driver.subscribed("00 <a> 01");
     driver.deliver_with(consumer, 1, Qos::AtLeastOnce, crate::driver::published("x"));
-    driver.said();
+    driver.output();
     driver.notify(Event::Blocked(Block::DiskFull));
     driver.sends(0x40, "0001");
     assert!(matches!(
-        driver.asked_of_session(),
+        driver.asked_client_session(),
         ClientSessionCommand::Acknowledge(PacketId(1), None)
     ));
     driver.writes(&octets("30 05 <a> 00 'x' c0 00"));
     assert!(driver.machine.paused());
-    assert!(driver.asked().is_empty() && driver.said().is_empty());
+    assert!(driver.asked().is_empty() && driver.output().is_empty());
     assert_eq!(driver.unread().len(), 9);
     driver.notify(Event::Unblocked);
     assert_eq!(&*driver.asked_send().message.address, "a");
-    assert_eq!(driver.said(), octets("d0 00"));
+    assert_eq!(driver.output(), octets("d0 00"));
 }
 
 #[test]

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A client comes back to its session.
+//! Resuming a stored session.
 
 use hind_model::client_session::ClientSubscription;
 use hind_model::command::{ClientSessionCommand, Command, ConsumerCommand, Settling, Subscription};
@@ -20,7 +20,7 @@ fn kept(filter: &str) -> ClientSubscription {
     }
 }
 
-/// A client whose session has this left.
+/// A client that has resumed a session with this state.
 fn resumed(attached: Attached) -> Driver {
     let mut driver = Driver::new();
     driver.sends(0x10, "<MQTT> 05 00 003c 05 11 0000003c <c>");
@@ -30,7 +30,7 @@ fn resumed(attached: Attached) -> Driver {
 }
 
 #[test]
-fn mqtt_3_8_4_a_subscription_of_a_kept_session_is_kept_with_all_it_says() {
+fn mqtt_3_8_4_a_subscription_of_a_persistent_session_is_stored_with_its_options() {
     let mut driver = resumed(Attached::default());
     driver.sends(0x82, "0001 02 0b07 <a/b> 1d");
     let (_, open) = driver.asked_open();
@@ -44,13 +44,13 @@ fn mqtt_3_8_4_a_subscription_of_a_kept_session_is_kept_with_all_it_says() {
 }
 
 #[test]
-fn mqtt_4_1_0_1_subscriptions_go_on_where_they_were() {
+fn mqtt_4_1_0_1_stored_subscriptions_are_resumed() {
     let mut driver = resumed(Attached {
         present: true,
         subscriptions: vec![kept("a/b"), kept("$share/g/a/#")],
         received: vec![],
     });
-    assert_eq!(driver.said()[2], 1);
+    assert_eq!(driver.output()[2], 1);
     let opened: Vec<_> = driver
         .asked()
         .into_iter()
@@ -65,10 +65,10 @@ fn mqtt_4_1_0_1_subscriptions_go_on_where_they_were() {
     assert_eq!(first.kept, Some(Box::new(kept("a/b"))));
     assert_eq!(first.settling, Settling::ByPacket(Qos::AtLeastOnce));
     assert_eq!(&*opened[1].1.address, "a.#");
-    // Nothing is said of it, and what was on its way comes again.
+    // Resuming sends no SUBACK, and messages in flight are delivered again.
     driver.done(Some(first.ticket));
     driver.done(Some(opened[1].1.ticket));
-    assert_eq!(driver.said(), [0_u8; 0]);
+    assert_eq!(driver.output(), [0_u8; 0]);
     driver.notify(Event::Deliver(Delivery {
         consumer: *consumer,
         delivery: DeliveryId(0),
@@ -80,8 +80,8 @@ fn mqtt_4_1_0_1_subscriptions_go_on_where_they_were() {
         message: published("x").into(),
         attempts: 0,
     }));
-    assert_eq!(driver.said(), octets("3a 0b <a/b> 0005 02 0b07 'x'"));
-    // A new subscription to the same filter is none.
+    assert_eq!(driver.output(), octets("3a 0b <a/b> 0005 02 0b07 'x'"));
+    // Subscribing to the same filter replaces the resumed subscription.
     driver.sends(0x82, "0001 00 <a/b> 10");
     let Command::Consumer(again, ConsumerCommand::Reopen(open)) = driver.asked_one() else {
         panic!("expected the same consumer");
@@ -96,16 +96,19 @@ fn mqtt_4_4_0_1_pubrel_is_sent_again_for_what_the_client_has() {
         subscriptions: vec![],
         received: vec![PacketId(3), PacketId(2)],
     });
-    let said = driver.said();
-    assert_eq!(said[0], 0x20);
-    assert!(said.ends_with(&octets("62020003 62020002")), "{said:x?}");
+    let output = driver.output();
+    assert_eq!(output[0], 0x20);
+    assert!(
+        output.ends_with(&octets("62020003 62020002")),
+        "{output:x?}"
+    );
     driver.sends(0x70, "0003");
     assert!(matches!(
-        driver.asked_of_session(),
+        driver.asked_client_session(),
         ClientSessionCommand::Complete(PacketId(3))
     ));
     driver.sends(0x50, "0002");
-    assert_eq!(driver.said(), octets("62020002"));
+    assert_eq!(driver.output(), octets("62020002"));
 }
 
 #[test]
@@ -124,29 +127,29 @@ fn mqtt_4_3_3_what_the_client_may_have_is_released_even_if_it_is_too_long_for_it
         message: published("longer than twenty bytes").into(),
         attempts: 0,
     }));
-    assert_eq!(driver.said(), [0_u8; 0]);
-    let ClientSessionCommand::Received(PacketId(5), ticket) = driver.asked_of_session() else {
+    assert_eq!(driver.output(), [0_u8; 0]);
+    let ClientSessionCommand::Received(PacketId(5), ticket) = driver.asked_client_session() else {
         panic!("the client may have it");
     };
     driver.done(Some(ticket));
-    assert_eq!(driver.said(), octets("62020005"));
+    assert_eq!(driver.output(), octets("62020005"));
     driver.sends(0x70, "0005");
     let completed = ClientSessionCommand::Complete(PacketId(5));
-    assert_eq!(driver.asked_of_session(), completed);
+    assert_eq!(driver.asked_client_session(), completed);
 }
 
 #[test]
-fn a_subscription_that_may_no_longer_be_is_gone() {
+fn a_stored_subscription_that_is_refused_is_removed() {
     let mut driver = resumed(Attached {
         present: true,
         subscriptions: vec![kept("a/b")],
         received: vec![],
     });
-    driver.said();
+    driver.output();
     let (_, open) = driver.asked_open();
     driver.refuse(Some(open.ticket), Refusal::AddressMissing("a.b".into()));
     driver.sends(0xa2, "0003 00 <a/b>");
-    assert_eq!(driver.said(), octets("b0 04 0003 00 11"));
+    assert_eq!(driver.output(), octets("b0 04 0003 00 11"));
 }
 
 #[test]
@@ -155,11 +158,11 @@ fn mqtt_4_3_3_a_message_that_was_sent_in_an_earlier_connection_can_be_released()
         present: true,
         ..Attached::default()
     });
-    driver.said();
+    driver.output();
     driver.sends(0x62, "0009");
-    let ClientSessionCommand::Release(PacketId(9), ticket) = driver.asked_of_session() else {
+    let ClientSessionCommand::Release(PacketId(9), ticket) = driver.asked_client_session() else {
         panic!("expected a release");
     };
     driver.done(Some(ticket));
-    assert_eq!(driver.said(), octets("70 02 0009"));
+    assert_eq!(driver.output(), octets("70 02 0009"));
 }

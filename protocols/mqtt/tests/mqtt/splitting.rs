@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! However the network cuts a conversation into pieces, the same is said and asked.
+//! Output and commands do not depend on how the input is split into reads.
 
 use hind_model::message::Qos;
 
 use crate::driver::{Driver, published};
 use crate::fuzz::{Random, conversation};
 
-/// Everything a conversation comes to.
+/// The output, commands and final state after a sequence of input.
 fn outcome(octets: &[u8], mut piece: impl FnMut() -> usize) -> (Vec<u8>, String, String) {
     let mut driver = Driver::v5();
     let consumer = driver.subscribed("00 <a/b> 02");
@@ -20,7 +20,7 @@ fn outcome(octets: &[u8], mut piece: impl FnMut() -> usize) -> (Vec<u8>, String,
         rest = later;
     }
     (
-        driver.said(),
+        driver.output(),
         format!("{:?}", driver.asked()),
         format!("{:?} {:?}", driver.close, driver.violation),
     )

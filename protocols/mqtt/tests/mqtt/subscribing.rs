@@ -35,9 +35,9 @@ fn mqtt_3_8_4_1_a_subscription_is_granted_when_it_is_made() {
             shared: false,
         };
         assert_eq!(open.subscription, queue);
-        assert_eq!(driver.said(), [0_u8; 0]);
+        assert_eq!(driver.output(), [0_u8; 0]);
         driver.done(Some(open.ticket));
-        assert_eq!(driver.said(), octets(suback));
+        assert_eq!(driver.output(), octets(suback));
     }
 }
 
@@ -55,13 +55,13 @@ fn mqtt_3_8_4_5_several_filters_are_answered_together_and_in_order() {
         .collect();
     driver.done(Some(tickets[0]));
     driver.refuse(Some(tickets[1]), forbidden());
-    assert_eq!(driver.said(), [0_u8; 0]);
+    assert_eq!(driver.output(), [0_u8; 0]);
     driver.done(Some(tickets[2]));
-    assert_eq!(driver.said(), octets("90 07 0001 00 00 87 02 87"));
+    assert_eq!(driver.output(), octets("90 07 0001 00 00 87 02 87"));
 }
 
 #[test]
-fn mqtt_3_9_3_2_a_refused_subscription_is_said_in_the_words_of_the_version() {
+fn mqtt_3_9_3_2_a_refused_subscription_gets_the_code_of_its_version() {
     for (mut driver, properties, suback) in [
         (Driver::v5(), "00", "90 04 0001 00 87"),
         (Driver::v3_1_1(), "", "90 03 0001 80"),
@@ -70,7 +70,7 @@ fn mqtt_3_9_3_2_a_refused_subscription_is_said_in_the_words_of_the_version() {
         driver.sends(0x82, &format!("0001 {properties} <a> 01"));
         let (_, open) = driver.asked_open();
         driver.refuse(Some(open.ticket), forbidden());
-        assert_eq!(driver.said(), octets(suback));
+        assert_eq!(driver.output(), octets(suback));
         // There is nothing to unsubscribe from.
         driver.sends(0xa2, &format!("0002 {properties} <a>"));
         assert!(driver.asked().is_empty());
@@ -113,7 +113,7 @@ fn mqtt_3_8_4_3_a_second_subscription_replaces_the_first() {
         assert_eq!((again, open.retained), (consumer, retained));
         assert_eq!(open.settling, Settling::ByPacket(Qos::AtLeastOnce));
         driver.done(Some(open.ticket));
-        assert_eq!(driver.said(), octets("90 04 0002 00 01"));
+        assert_eq!(driver.output(), octets("90 04 0002 00 01"));
     }
 }
 
@@ -139,7 +139,7 @@ fn mqtt_4_8_2_a_shared_subscription_has_the_queue_of_its_group_and_no_retained_m
 }
 
 #[test]
-fn mqtt_4_7_2_1_a_wildcard_at_the_beginning_does_not_stand_for_what_begins_with_a_dollar() {
+fn mqtt_4_7_2_1_a_leading_wildcard_does_not_match_dollar_topics() {
     for (filter, selector) in [
         ("#", "AMQAddress NOT LIKE '$%'"),
         ("+/a", "AMQAddress NOT LIKE '$%'"),
@@ -154,7 +154,7 @@ fn mqtt_4_7_2_1_a_wildcard_at_the_beginning_does_not_stand_for_what_begins_with_
 }
 
 #[test]
-fn mqtt_3_8_3_what_is_no_subscription_is_malformed() {
+fn mqtt_3_8_3_an_invalid_subscribe_is_malformed() {
     let table = [
         ("0001 00 <a> 03", 0x81),
         ("0001 00 <a> 30", 0x82),
@@ -187,32 +187,32 @@ fn mqtt_3_10_4_4_an_unsubscription_is_answered_for_each_filter() {
     let mut driver = Driver::v5();
     let consumer = driver.subscribed("00 <a> 01");
     driver.sends(0xa2, "0002 00 <a> <b>");
-    let ClientSessionCommand::Unsubscribe(closed, ticket) = driver.asked_of_session() else {
+    let ClientSessionCommand::Unsubscribe(closed, ticket) = driver.asked_client_session() else {
         panic!("expected an unsubscription");
     };
     assert_eq!(closed, consumer);
-    assert_eq!(driver.said(), [0_u8; 0]);
+    assert_eq!(driver.output(), [0_u8; 0]);
     driver.done(Some(ticket));
-    assert_eq!(driver.said(), octets("b0 05 0002 00 00 11"));
+    assert_eq!(driver.output(), octets("b0 05 0002 00 00 11"));
     driver.sends(0xa2, "0003 00 <a>");
-    assert_eq!(driver.said(), octets("b0 04 0003 00 11"));
+    assert_eq!(driver.output(), octets("b0 04 0003 00 11"));
     let mut driver = Driver::v3_1_1();
     driver.sends(0xa2, "0003 <a>");
-    assert_eq!(driver.said(), octets("b0 02 0003"));
+    assert_eq!(driver.output(), octets("b0 02 0003"));
 }
 
 #[test]
-fn mqtt_3_10_4_3_what_was_on_its_way_is_delivered_after_an_unsubscription() {
+fn mqtt_3_10_4_3_deliveries_in_flight_arrive_after_an_unsubscribe() {
     let mut driver = Driver::v5();
     let consumer = driver.subscribed("00 <a/b> 01");
     driver.sends(0xa2, "0002 00 <a/b>");
-    let ClientSessionCommand::Unsubscribe(_, ticket) = driver.asked_of_session() else {
+    let ClientSessionCommand::Unsubscribe(_, ticket) = driver.asked_client_session() else {
         panic!("expected an unsubscription");
     };
     driver.deliver_with(consumer, 9, Qos::AtLeastOnce, crate::driver::published("x"));
     driver.done(Some(ticket));
     assert_eq!(
-        driver.said(),
+        driver.output(),
         octets("32 09 <a/b> 0009 00 'x' b0 04 0002 00 00")
     );
     // Subscribed again, it is a new one.
@@ -222,7 +222,7 @@ fn mqtt_3_10_4_3_what_was_on_its_way_is_delivered_after_an_unsubscription() {
 }
 
 #[test]
-fn mqtt_3_10_3_what_is_no_unsubscription_is_malformed() {
+fn mqtt_3_10_3_an_invalid_unsubscribe_is_malformed() {
     for (body, reason) in [
         ("0001 00", 0x82),
         ("0001 00 <>", 0x81),
@@ -244,5 +244,5 @@ fn a_subscription_whose_queue_is_deleted_ends_the_connection() {
         consumer,
         Refusal::QueueMissing("c.a".into()),
     ));
-    assert_eq!(driver.given_up()[2], 0x98);
+    assert_eq!(driver.closed_with_error()[2], 0x98);
 }

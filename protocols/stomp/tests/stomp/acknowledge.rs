@@ -13,7 +13,7 @@ fn holding(version: &str, ack: &str, count: u64) -> (Driver, ConsumerId) {
     for n in 1..=count {
         driver.deliver(consumer, text(100 + n, "x"));
     }
-    driver.said();
+    driver.output();
     driver.asked();
     (driver, consumer)
 }
@@ -143,7 +143,7 @@ fn stomp_1_2_auto_counts_as_consumed_when_it_is_sent() {
     let mut driver = Driver::connected("1.2");
     let consumer = driver.subscribed("destination:q\nid:s\n");
     driver.deliver(consumer, text(101, "x"));
-    assert!(driver.said().starts_with("MESSAGE\n"));
+    assert!(driver.output().starts_with("MESSAGE\n"));
     assert_eq!(settled(&mut driver), [(UP_TO(1), Outcome::Accepted)]);
     assert!(refused(&mut driver, "ACK\nid:1,101\n\n^@").starts_with("AMQ339025: "));
 }
@@ -176,7 +176,7 @@ fn auto_settles_a_run_of_deliveries_at_once() {
 }
 
 #[test]
-fn acknowledged_again_after_redelivery() {
+fn a_redelivered_message_can_be_acknowledged() {
     let (mut driver, consumer) = holding("1.2", "client-individual", 1);
     driver.types("NACK\nid:1,101\n\n^@");
     driver.asked();
@@ -202,7 +202,7 @@ fn settled_bytes_come_back_as_credit_at_once() {
 }
 
 #[test]
-fn a_run_of_answers_gives_credit_once_behind_the_last() {
+fn consecutive_acknowledgements_return_credit_once_after_the_last() {
     let (mut driver, consumer) = holding("1.2", "client-individual", 3);
     let size = text(1, "x").size() as i64;
     driver.types("ACK\nid:1,101\n\n^@NACK\nid:1,102\n\n^@ACK\nid:1,103\n\n^@");

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A client that sends and consumes while producers wait: its SENDs wait in their order, and it goes on consuming.
+//! A client that sends and consumes while producers are blocked: its SENDs are deferred in order, and it keeps consuming.
 
 use hind_model::command::{Command, ConsumerCommand, TransactionCommand};
 use hind_model::event::{Block, Event, Refusal};
@@ -14,12 +14,12 @@ fn blocked() -> (Driver, ConsumerId) {
     let consumer = driver.subscribed("destination:q\nid:1\nack:client-individual\n");
     driver.deliver(consumer, text(5, "x"));
     driver.deliver(consumer, text(6, "y"));
-    driver.said();
+    driver.output();
     driver.notify(Event::Blocked(Block::AddressFull("out".into())));
     (driver, consumer)
 }
 
-/// What was asked since the last look, in short words.
+/// Takes the commands, each as a short description.
 fn asked(driver: &mut Driver) -> Vec<String> {
     let commands = driver.asked().into_iter();
     let words = commands.filter_map(|command| {
@@ -76,7 +76,7 @@ fn a_management_request_waits_only_behind_earlier_sends() {
 }
 
 #[test]
-fn so_much_is_held_and_then_the_client_is_read_no_further() {
+fn reading_pauses_when_the_deferred_sends_reach_their_limit() {
     let (mut driver, _) = blocked();
     let body = "x".repeat(1_000);
     for _ in 0..200 {
@@ -109,7 +109,7 @@ fn a_large_body_is_not_held_and_neither_is_what_comes_behind_it() {
 }
 
 #[test]
-fn who_only_sends_is_not_read_beyond_its_first_send() {
+fn a_client_without_subscriptions_is_not_read_beyond_its_first_send() {
     let mut driver = Driver::connected("1.2");
     driver.notify(Event::Blocked(Block::DiskFull));
     driver.types(&send("a"));
@@ -164,7 +164,7 @@ fn a_subscription_comes_after_the_sends_before_it_and_ends_after_it_began() {
 }
 
 #[test]
-fn a_good_bye_waits_for_the_sends_before_it() {
+fn a_disconnect_waits_for_the_deferred_sends() {
     let (mut driver, _) = blocked();
     driver.types(&send("a"));
     driver.types("DISCONNECT\nreceipt:r\n\n^@");
@@ -177,7 +177,7 @@ fn a_good_bye_waits_for_the_sends_before_it() {
 }
 
 #[test]
-fn sends_before_a_frame_that_is_none_are_carried_out_and_those_behind_a_refusal_are_not() {
+fn deferred_sends_are_issued_after_a_violation_but_not_after_a_refusal() {
     let (mut driver, _) = blocked();
     driver.types(&send("a"));
     driver.types("ACK\nid:1,77\n\n^@");

@@ -45,7 +45,7 @@ fn received(mut message: Message, is_large: bool, version: &str) -> (String, Vec
         }
         commands.extend(driver.asked());
     }
-    let frame = driver.said_octets();
+    let frame = driver.output_octets();
     let head = frame.windows(2).position(|two| two == b"\n\n");
     let (head, body) = frame.split_at(head.expect("a frame") + 2);
     let body = body.strip_suffix(b"\0\n").expect("a whole frame");

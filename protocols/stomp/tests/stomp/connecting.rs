@@ -8,16 +8,16 @@ use hind_stomp::Options;
 
 use crate::driver::{Driver, header, summary};
 
-fn welcomed(connect: &str) -> String {
+fn connected_frame(connect: &str) -> String {
     let mut driver = Driver::new();
     driver.types(connect);
     driver.accept_login();
-    let said = driver.said();
+    let output = driver.output();
     assert!(
-        said.starts_with("CONNECTED\n") && said.ends_with("\n\n^@\n"),
-        "{said}"
+        output.starts_with("CONNECTED\n") && output.ends_with("\n\n^@\n"),
+        "{output}"
     );
-    said
+    output
 }
 
 #[test]
@@ -31,17 +31,17 @@ fn stomp_1_2_highest_common_version_is_used() {
         ("1.2,1.0", "1.2"),
         ("1.0, 1.2", "1.2"),
     ] {
-        let said = welcomed(&format!("CONNECT\naccept-version:{accepted}\nhost:h\n\n^@"));
-        assert_eq!(header(&said, "version"), Some(agreed), "{accepted}");
+        let output = connected_frame(&format!("CONNECT\naccept-version:{accepted}\nhost:h\n\n^@"));
+        assert_eq!(header(&output, "version"), Some(agreed), "{accepted}");
     }
 }
 
 #[test]
 fn stomp_1_1_no_accept_version_means_1_0() {
-    let said = welcomed("CONNECT\n\n^@");
-    assert_eq!(header(&said, "version"), None);
-    assert_eq!(header(&said, "server"), None);
-    assert_eq!(header(&said, "session"), Some("0000002a"));
+    let output = connected_frame("CONNECT\n\n^@");
+    assert_eq!(header(&output, "version"), None);
+    assert_eq!(header(&output, "server"), None);
+    assert_eq!(header(&output, "session"), Some("0000002a"));
 }
 
 #[test]
@@ -56,20 +56,20 @@ fn stomp_1_2_no_common_version_is_an_error_with_versions_and_closes() {
 
 #[test]
 fn stomp_1_2_stomp_frame_is_handled_as_connect() {
-    let said = welcomed("STOMP\naccept-version:1.2\nhost:h\n\n^@");
-    assert_eq!(header(&said, "version"), Some("1.2"));
+    let output = connected_frame("STOMP\naccept-version:1.2\nhost:h\n\n^@");
+    assert_eq!(header(&output, "version"), Some("1.2"));
     assert_eq!(
-        header(&welcomed("STOMP\n\n^@"), "session"),
+        header(&connected_frame("STOMP\n\n^@"), "session"),
         Some("0000002a")
     );
 }
 
 #[test]
 fn stomp_1_2_connected_names_version_session_and_server() {
-    let said = welcomed("CONNECT\naccept-version:1.2\nhost:h\nrequest-id:7\n\n^@");
+    let output = connected_frame("CONNECT\naccept-version:1.2\nhost:h\nrequest-id:7\n\n^@");
     let server = concat!("Hind/", env!("CARGO_PKG_VERSION"));
     assert_eq!(
-        said,
+        output,
         format!("CONNECTED\nversion:1.2\nsession:0000002a\nserver:{server}\nresponse-id:7\n\n^@\n")
     );
 }
@@ -87,14 +87,17 @@ fn artemis_server_header_is_the_hosts_and_can_be_disabled() {
         });
         driver.types("CONNECT\naccept-version:1.1\nhost:h\n\n^@");
         driver.accept_login();
-        assert_eq!(header(&driver.said(), "server"), expected);
+        assert_eq!(header(&driver.output(), "server"), expected);
     }
 }
 
 #[test]
-fn stomp_1_2_connect_without_host_is_let_in() {
+fn stomp_1_2_connect_without_host_is_accepted() {
     assert_eq!(
-        header(&welcomed("CONNECT\naccept-version:1.2\n\n^@"), "version"),
+        header(
+            &connected_frame("CONNECT\naccept-version:1.2\n\n^@"),
+            "version"
+        ),
         Some("1.2")
     );
 }
@@ -129,7 +132,7 @@ fn stomp_1_2_rejected_connection_is_an_error_and_closes() {
             subject: None,
         },
     );
-    let error = driver.given_up();
+    let error = driver.closed_with_error();
     assert_eq!(
         header(&error, "message"),
         Some("Security Error occurred\\c User name [u] or password is invalid")
@@ -190,7 +193,7 @@ fn telnet_blank_lines_before_and_between_frames_are_passed_over() {
             "{blank}CONNECT\r\naccept-version:1.2\r\nhost:h\r\n\r\n^@{blank}"
         ));
         driver.accept_login();
-        assert_eq!(header(&driver.said(), "version"), Some("1.2"));
+        assert_eq!(header(&driver.output(), "version"), Some("1.2"));
         driver.asked();
         driver.types(&format!(
             "{blank}SEND\r\ndestination:q\r\n\r\nhello^@{blank}"
@@ -206,7 +209,7 @@ fn telnet_a_person_types_a_session_one_key_at_a_time() {
         driver.writes(&[key]);
     }
     driver.accept_login();
-    assert_eq!(driver.said(), "CONNECTED\nsession:0000002a\n\n^@\n");
+    assert_eq!(driver.output(), "CONNECTED\nsession:0000002a\n\n^@\n");
     driver.asked();
     for key in "SEND\r\ndestination:q\r\n\r\nhello\r\n^@\r\n"
         .replace("^@", "\0")
@@ -240,8 +243,8 @@ fn events_that_come_too_early_or_too_late_do_nothing() {
     let mut driver = Driver::new();
     driver.notify(Event::Done(Ticket(3)));
     driver.refuse(None, Refusal::Stopping);
-    assert!(driver.is_open() && driver.said().is_empty());
+    assert!(driver.is_open() && driver.output().is_empty());
     let mut driver = Driver::connected("1.2");
     driver.notify(Event::Done(Ticket(77)));
-    assert!(driver.is_open() && driver.said().is_empty());
+    assert!(driver.is_open() && driver.output().is_empty());
 }

@@ -40,16 +40,16 @@ impl Driver {
         Self(hind_test_driver::Driver::new(machine))
     }
 
-    /// A client of that version that was let in; nothing of how is left to be looked at.
+    /// A connected client of this version. The handshake's output and commands have been taken.
     pub fn connected(version: &str) -> Self {
         Self::new().connect(&format!("accept-version:{version}\nhost:h\n"))
     }
 
-    /// With these CONNECT headers.
+    /// Completes the handshake for a CONNECT with these headers.
     pub fn connect(mut self, headers: &str) -> Self {
         self.types(&format!("CONNECT\n{headers}\n^@"));
         self.accept_login();
-        assert!(self.said().starts_with("CONNECTED\n"));
+        assert!(self.output().starts_with("CONNECTED\n"));
         self.asked();
         self
     }
@@ -64,14 +64,14 @@ impl Driver {
         self.deliver_again(consumer, message, 0);
     }
 
-    /// What was said since the last look, NUL as `^@`.
-    pub fn said(&mut self) -> String {
-        String::from_utf8(self.said_octets())
+    /// Takes the text that the broker has sent since the last call, with NUL as `^@`.
+    pub fn output(&mut self) -> String {
+        String::from_utf8(self.output_octets())
             .expect("frames are text")
             .replace('\0', "^@")
     }
 
-    pub fn said_octets(&mut self) -> Vec<u8> {
+    pub fn output_octets(&mut self) -> Vec<u8> {
         self.output_bytes().to_vec()
     }
 
@@ -107,30 +107,30 @@ impl Driver {
         }
     }
 
-    /// Subscribes and lets the engine open the consumer; nothing of how is left to be looked at.
+    /// Subscribes, lets the engine open the consumer, and discards the output.
     pub fn subscribed(&mut self, headers: &str) -> ConsumerId {
         self.types(&format!("SUBSCRIBE\n{headers}\n^@"));
         let (consumer, open) = self.asked_open();
         self.done(Some(open.ticket));
-        self.said();
+        self.output();
         consumer
     }
 
     /// The ERROR frame that closed the connection because the client broke a clause.
     pub fn violated(&mut self) -> String {
         assert!(self.violation.is_some(), "no clause was broken");
-        self.given_up()
+        self.closed_with_error()
     }
 
     /// The ERROR frame that closed the connection.
-    pub fn given_up(&mut self) -> String {
+    pub fn closed_with_error(&mut self) -> String {
         self.assert_closed_with_error();
-        let said = self.said();
-        let at = said
+        let output = self.output();
+        let at = output
             .rfind("ERROR\n")
-            .unwrap_or_else(|| panic!("no ERROR in {said:?}"));
-        assert!(said.ends_with("^@\n"));
-        said[at..].to_owned()
+            .unwrap_or_else(|| panic!("no ERROR in {output:?}"));
+        assert!(output.ends_with("^@\n"));
+        output[at..].to_owned()
     }
 }
 
@@ -146,9 +146,10 @@ pub fn text(id: u64, body: &str) -> Message {
     message
 }
 
-/// The value of a header in what was said; of the first frame that has it.
-pub fn header<'a>(said: &'a str, name: &str) -> Option<&'a str> {
-    said.lines()
+/// The value of the first header with this name in the output.
+pub fn header<'a>(output: &'a str, name: &str) -> Option<&'a str> {
+    output
+        .lines()
         .find_map(|line| line.strip_prefix(name)?.strip_prefix(':'))
 }
 

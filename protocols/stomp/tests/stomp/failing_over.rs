@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What clients are told of a node that another broker serves. STOMP has no words for it: it is an ERROR.
+//! Failover hints for clients of a broker that is not active.
 
 use std::sync::Arc;
 
@@ -17,35 +17,35 @@ fn served_by(active: Option<&str>, is_here: bool) -> Event {
 }
 
 #[test]
-fn a_standby_names_the_active_one_in_a_header_and_in_the_body() {
+fn a_standby_names_the_active_broker_in_a_header_and_in_the_body() {
     let mut driver = Driver::new();
     driver.notify(served_by(Some("b:61616"), false));
     driver.types("CONNECT\naccept-version:1.2\nhost:x\n\n^@");
-    let error = driver.given_up();
+    let error = driver.closed_with_error();
     assert_eq!(header(&error, "message"), Some("another broker is active"));
     assert_eq!(header(&error, "server"), Some("b:61616"));
     assert!(error.contains("\n\nAnother broker is active: b:61616^@"));
 }
 
 #[test]
-fn a_standby_that_knows_of_no_active_one_says_so() {
+fn a_standby_that_knows_no_active_broker_reports_that() {
     let mut driver = Driver::new();
     driver.notify(served_by(None, false));
     driver.types("CONNECT\naccept-version:1.2\nhost:x\n\n^@");
-    let error = driver.given_up();
+    let error = driver.closed_with_error();
     assert_eq!(header(&error, "message"), Some("no broker is active"));
     assert_eq!(header(&error, "server"), None);
 }
 
 #[test]
-fn an_active_one_that_hands_over_names_the_other() {
+fn a_broker_that_hands_over_refers_its_clients_to_its_peer() {
     let mut driver = Driver::connected("1.2");
     driver.notify(served_by(Some("a:61616"), true));
     driver.notify(served_by(Some("b:61616"), false));
     driver.notify(Event::Stopping);
     assert!(
         driver
-            .given_up()
+            .closed_with_error()
             .contains("Another broker is active: b:61616^@")
     );
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What is a frame and what is not, by version.
+//! Valid and invalid frames, by version.
 
 use std::sync::Arc;
 
@@ -97,10 +97,10 @@ fn stomp_1_2_what_is_sent_is_escaped() {
         let mut driver = Driver::connected(version);
         let consumer = driver.subscribed("destination:q\nid:1\n");
         driver.deliver(consumer, Arc::unwrap_or_clone(message));
-        let said = driver.said();
+        let output = driver.output();
         assert!(
-            said.lines().any(|line| line == expected),
-            "{version}: {said}"
+            output.lines().any(|line| line == expected),
+            "{version}: {output}"
         );
     }
 }
@@ -121,15 +121,15 @@ fn no_property_can_break_a_frame_or_add_a_header() {
         builder.push("", Value::Text("nameless"));
         message.properties = builder.finish();
         driver.deliver(consumer, message);
-        let said = driver.said();
-        assert_eq!(said.matches("^@").count(), 1, "{said}");
-        assert!(said.ends_with("\n\nx^@\n"), "{said}");
+        let output = driver.output();
+        assert_eq!(output.matches("^@").count(), 1, "{output}");
+        assert!(output.ends_with("\n\nx^@\n"), "{output}");
         for name in ["destination", "subscription"] {
-            assert_eq!(said.matches(&format!("\n{name}:")).count(), 1, "{said}");
+            assert_eq!(output.matches(&format!("\n{name}:")).count(), 1, "{output}");
         }
-        assert_eq!(said.matches("\nack:").count(), 0, "{said}");
-        assert_ne!(header(&said, "content-length"), Some("9"));
-        assert_eq!(said.matches("\n:").count(), 0, "{said}");
+        assert_eq!(output.matches("\nack:").count(), 0, "{output}");
+        assert_ne!(header(&output, "content-length"), Some("9"));
+        assert_eq!(output.matches("\n:").count(), 0, "{output}");
     }
 }
 

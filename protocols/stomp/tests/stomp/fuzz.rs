@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Seeded mutation of valid conversations: no panic, bounded memory, and an ERROR is the last word.
+//! Seeded mutation of valid input: no panic, bounded memory, and no frame after an ERROR.
 //!
 //! A failure prints its seed; `HIND_STOMP_SEED=n` runs that case alone.
 
@@ -39,7 +39,7 @@ impl Random {
         (self.next() >> 11) as usize % limit.max(1)
     }
 
-    /// One of these.
+    /// A random element.
     fn one<'a, T: ?Sized>(&mut self, of: &[&'a T]) -> &'a T {
         of[self.below(of.len())]
     }
@@ -64,8 +64,8 @@ const FRAMES: [&str; 16] = [
     "DISCONNECT\nreceipt:d\n\n\0",
 ];
 
-/// What a mutation likes to put somewhere.
-const SPICES: [&[u8]; 16] = [
+/// Byte sequences that a mutation inserts.
+const INSERTIONS: [&[u8]; 16] = [
     b"\0",
     b"\n",
     b"\r",
@@ -101,7 +101,7 @@ fn mutate(octets: &mut Vec<u8>, random: &mut Random) {
     match random.below(6) {
         0 => octets.truncate(at),
         1 => {
-            let spice = random.one(&SPICES);
+            let spice = random.one(&INSERTIONS);
             octets.splice(at..at, spice.iter().copied());
         }
         2 => {
@@ -127,7 +127,7 @@ fn mutate(octets: &mut Vec<u8>, random: &mut Random) {
     }
 }
 
-/// What the cases came to, so that a fuzzer that only ever says no is noticed.
+/// Counts of the outcomes, which reveal a fuzzer whose input is always rejected.
 #[derive(Default, Debug)]
 struct Tally {
     refused: u64,
@@ -142,7 +142,7 @@ struct Tally {
 struct Case {
     machine: Connection,
     out: Outbound,
-    said: Vec<u8>,
+    output: Vec<u8>,
     tickets: Vec<Ticket>,
     seen: BTreeSet<Ticket>,
     consumers: Vec<ConsumerId>,
@@ -155,7 +155,7 @@ impl Case {
         Self {
             machine: Connection::new(Arc::clone(options), ConnectionId(1)),
             out: Outbound::default(),
-            said: Vec::new(),
+            output: Vec::new(),
             tickets: Vec::new(),
             seen: BTreeSet::new(),
             consumers: Vec::new(),
@@ -184,7 +184,7 @@ impl Case {
             self.event(Event::LoggedIn(Ticket(0), Identity::default()));
         }
         while let Some(segment) = self.out.bytes.pop() {
-            self.said.extend_from_slice(&segment);
+            self.output.extend_from_slice(&segment);
         }
         for command in std::mem::take(&mut self.out.commands) {
             self.commands += 1;
@@ -210,7 +210,7 @@ impl Case {
         }
     }
 
-    /// Something the broker may say at any time.
+    /// Hands the machine a random event that may come at any time.
     fn anything(&mut self, random: &mut Random) {
         match random.below(16) {
             0..=6 if !self.tickets.is_empty() => {
@@ -244,13 +244,13 @@ impl Case {
     }
 
     fn check(&self, tally: &mut Tally) {
-        let said = &self.said;
+        let output = &self.output;
         assert!(
-            said.is_empty() || said.ends_with(b"\0\n"),
+            output.is_empty() || output.ends_with(b"\0\n"),
             "only whole frames are said"
         );
-        let count = |what: &[u8]| memchr::memmem::find_iter(said, what).count() as u64;
-        let errors = count(b"\0\nERROR\n") + u64::from(said.starts_with(b"ERROR\n"));
+        let count = |what: &[u8]| memchr::memmem::find_iter(output, what).count() as u64;
+        let errors = count(b"\0\nERROR\n") + u64::from(output.starts_with(b"ERROR\n"));
         assert!(errors <= 1);
         match &self.out.close {
             Some(Close::Refused(_)) => {

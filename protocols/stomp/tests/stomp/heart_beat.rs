@@ -11,18 +11,18 @@ use crate::driver::{Driver, header, summary};
 
 const MS: fn(u64) -> Duration = Duration::from_millis;
 
-fn agreed(options: Options, version: &str, wish: &str) -> (Driver, Option<String>) {
+fn agreed(options: Options, version: &str, requested: &str) -> (Driver, Option<String>) {
     let mut driver = Driver::with(options);
     driver.types(&format!(
-        "CONNECT\naccept-version:{version}\nhost:h\n{wish}\n^@"
+        "CONNECT\naccept-version:{version}\nhost:h\n{requested}\n^@"
     ));
     driver.accept_login();
-    let announced = header(&driver.said(), "heart-beat").map(str::to_owned);
+    let announced = header(&driver.output(), "heart-beat").map(str::to_owned);
     (driver, announced)
 }
 
-fn announced(wish: &str) -> Option<String> {
-    agreed(Options::default(), "1.2", wish).1
+fn announced(requested: &str) -> Option<String> {
+    agreed(Options::default(), "1.2", requested).1
 }
 
 #[test]
@@ -31,12 +31,12 @@ fn stomp_1_2_a_missing_heart_beat_header_means_none_in_either_direction() {
     assert_eq!(announced, None);
     driver.passes(MS(59_999));
     assert!(driver.is_open());
-    assert_eq!(driver.said(), "");
+    assert_eq!(driver.output(), "");
 }
 
 #[test]
-fn artemis_answers_with_what_it_will_do() {
-    for (wish, answer) in [
+fn artemis_connected_announces_the_heart_beats_that_apply() {
+    for (requested, answer) in [
         ("0,0", "0,30000"),
         ("0,1000", "1000,30000"),
         ("0,100", "500,30000"),
@@ -45,9 +45,9 @@ fn artemis_answers_with_what_it_will_do() {
         ("5000, 6000", "6000,5000"),
     ] {
         assert_eq!(
-            announced(&format!("heart-beat:{wish}\n")).as_deref(),
+            announced(&format!("heart-beat:{requested}\n")).as_deref(),
             Some(answer),
-            "{wish}"
+            "{requested}"
         );
     }
     assert_eq!(
@@ -65,27 +65,30 @@ fn artemis_acceptor_parameters_bound_the_time_to_live() {
         ("heartBeatToConnectionTtlModifier", "4.0"),
     ])
     .expect("valid parameters");
-    for (wish, answer) in [
+    for (requested, answer) in [
         ("0,0", "0,5000"),
         ("100,0", "0,1250"),
         ("2000,0", "0,2000"),
         ("60000,0", "0,2500"),
     ] {
-        let (_, announced) = agreed(options.clone(), "1.1", &format!("heart-beat:{wish}\n"));
-        assert_eq!(announced.as_deref(), Some(answer), "{wish}");
+        let (_, announced) = agreed(options.clone(), "1.1", &format!("heart-beat:{requested}\n"));
+        assert_eq!(announced.as_deref(), Some(answer), "{requested}");
     }
 }
 
 #[test]
 fn stomp_1_2_a_heart_beat_header_must_contain_two_numbers() {
-    for wish in ["", "1", "1,", ",1", "a,b", "-1,0", "1,2,3", "1.5,0", "+1,0"] {
+    for requested in ["", "1", "1,", ",1", "a,b", "-1,0", "1,2,3", "1.5,0", "+1,0"] {
         let mut driver = Driver::new();
         driver.types(&format!(
-            "CONNECT\naccept-version:1.2\nhost:h\nheart-beat:{wish}\n\n^@"
+            "CONNECT\naccept-version:1.2\nhost:h\nheart-beat:{requested}\n\n^@"
         ));
-        assert!(summary(&driver.violated()).contains("heart-beat"), "{wish}");
+        assert!(
+            summary(&driver.violated()).contains("heart-beat"),
+            "{requested}"
+        );
     }
-    // Longer than anybody lives is still a number.
+    // A number that overflows is still valid.
     assert_eq!(
         announced("heart-beat:0,99999999999999999999\n").as_deref(),
         Some("4294967295,30000")
@@ -98,9 +101,9 @@ fn stomp_1_2_the_broker_sends_a_line_feed_when_it_has_nothing_else_to_send() {
     let mut beats = 0;
     for _ in 0..550 {
         driver.passes(MS(100));
-        let said = driver.said();
-        assert!(said.is_empty() || said == "\n");
-        beats += said.len();
+        let output = driver.output();
+        assert!(output.is_empty() || output == "\n");
+        beats += output.len();
     }
     assert!((55..=62).contains(&beats), "{beats} in 55 s");
     let deadline = driver.machine.deadline().expect("a beat is due");
@@ -113,17 +116,17 @@ fn stomp_1_2_any_data_sent_is_as_good_as_a_heart_beat() {
     for n in 0..20 {
         driver.passes(MS(600));
         driver.types(&format!("BEGIN\ntransaction:{n}\nreceipt:{n}\n\n^@"));
-        assert_eq!(driver.said(), format!("RECEIPT\nreceipt-id:{n}\n\n^@\n"));
+        assert_eq!(driver.output(), format!("RECEIPT\nreceipt-id:{n}\n\n^@\n"));
     }
 }
 
 #[test]
-fn stomp_1_2_a_client_that_does_not_beat_as_promised_is_given_up_with_tolerance() {
+fn stomp_1_2_a_client_that_misses_heart_beats_is_closed_after_a_tolerance() {
     let (mut driver, _) = agreed(Options::default(), "1.2", "heart-beat:1000,0\n");
     driver.passes(MS(1999));
     assert!(driver.is_open());
     driver.passes(MS(1));
-    let error = driver.given_up();
+    let error = driver.closed_with_error();
     assert!(summary(&error).contains("2000ms connection TTL"), "{error}");
     assert!(driver.violation.is_none());
 }
@@ -142,7 +145,7 @@ fn stomp_1_2_any_data_received_keeps_the_connection() {
 }
 
 #[test]
-fn being_offered_the_same_bytes_again_is_not_hearing_from_the_client() {
+fn unread_input_that_is_offered_again_does_not_reset_the_ttl() {
     let (mut driver, _) = agreed(Options::default(), "1.2", "heart-beat:1000,0\n");
     driver.types("SEND\ndestin");
     driver.passes(MS(1500));
@@ -158,7 +161,7 @@ fn artemis_a_silent_client_without_heart_beats_lives_for_the_connection_ttl() {
         driver.passes(MS(59_999));
         assert!(driver.is_open());
         driver.passes(MS(1));
-        driver.given_up();
+        driver.closed_with_error();
     }
     let (mut driver, _) = agreed(
         Options {
@@ -173,7 +176,7 @@ fn artemis_a_silent_client_without_heart_beats_lives_for_the_connection_ttl() {
 }
 
 #[test]
-fn a_client_that_is_not_read_is_not_expected_to_be_heard() {
+fn the_ttl_does_not_apply_while_reading_is_paused() {
     let (mut driver, _) = agreed(Options::default(), "1.2", "heart-beat:1000,0\n");
     driver.asked();
     driver.notify(Event::Blocked(Block::DiskFull));
@@ -190,7 +193,7 @@ fn a_client_that_is_not_read_is_not_expected_to_be_heard() {
 }
 
 #[test]
-fn no_deadline_before_the_client_is_let_in() {
+fn there_is_no_deadline_before_the_login() {
     let mut driver = Driver::new();
     assert_eq!(driver.machine.deadline(), None);
     driver.types("CONNECT\n\n^@");

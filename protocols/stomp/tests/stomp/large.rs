@@ -32,7 +32,7 @@ fn octets(size: usize) -> Vec<u8> {
     (0..size).map(|n| (n % 251) as u8).collect()
 }
 
-/// What was asked of an upload since the last look: the parts put together, and the ticket of its end.
+/// The concatenated parts of an upload among `commands`, and the ticket of its end.
 fn uploaded(commands: Vec<Command>) -> (Vec<u8>, Option<Ticket>) {
     let (mut body, mut end) = (Vec::new(), None);
     for command in commands {
@@ -111,9 +111,9 @@ fn stomp_1_2_a_large_body_is_uploaded_as_it_arrives_wherever_it_is_cut() {
                 };
                 assert_eq!(send.upload, Some(UploadId(1)));
                 assert_eq!(send.message.kind, Kind::Bytes, "{size} {sized}");
-                assert_eq!(driver.said(), "");
+                assert_eq!(driver.output(), "");
                 driver.done(send.ticket);
-                assert_eq!(driver.said(), "RECEIPT\nreceipt-id:r\n\n^@\n");
+                assert_eq!(driver.output(), "RECEIPT\nreceipt-id:r\n\n^@\n");
             }
         }
     }
@@ -186,14 +186,14 @@ fn a_client_that_sends_faster_than_the_disk_writes_is_not_read() {
 }
 
 #[test]
-fn stomp_1_2_a_refusal_comes_before_the_body_has_and_closes() {
+fn stomp_1_2_a_refusal_during_an_upload_closes_at_once() {
     let mut driver = connected();
     driver.types("SEND\ndestination:q\nreceipt:r\ncontent-length:10000000000\n\nthe beginning");
     let Command::Upload(_, UploadCommand::Begin(begin)) = driver.asked_one() else {
         panic!("not a beginning");
     };
     driver.refuse(begin.ticket, Refusal::AddressMissing("q".into()));
-    let error = driver.given_up();
+    let error = driver.closed_with_error();
     assert_eq!(
         summary(&error),
         "AMQ339001\\c Destination does not exist\\c q"
@@ -246,7 +246,7 @@ fn a_large_body_larger_than_allowed_is_refused() {
 }
 
 #[test]
-fn while_producers_wait_a_large_body_does_not_go_on() {
+fn an_upload_pauses_while_producers_are_blocked() {
     let mut driver = connected();
     driver.types("SEND\ndestination:q\ncontent-length:100000\n\n");
     driver.writes(&octets(20_000));
@@ -286,18 +286,18 @@ fn stomp_1_2_a_large_message_is_sent_window_by_window_with_its_length() {
         (open.body.id, open.body.size, open.consumer),
         (LargeId(7), 100_000, consumer)
     );
-    assert_eq!(driver.said(), "", "nothing before the body can be read");
+    assert_eq!(driver.output(), "", "nothing before the body can be read");
     let body = octets(100_000);
     window(&mut driver, 1, &body[..60_000]);
-    let said = driver.said_octets();
-    let head = String::from_utf8_lossy(&said[..said.len() - 60_000]).into_owned();
+    let output = driver.output_octets();
+    let head = String::from_utf8_lossy(&output[..output.len() - 60_000]).into_owned();
     assert!(head.starts_with("MESSAGE\nsubscription:s\n") && head.ends_with("\n\n"));
     assert_eq!(header(&head, "content-length"), Some("100000"));
-    assert_eq!(said[said.len() - 60_000..], body[..60_000]);
+    assert_eq!(output[output.len() - 60_000..], body[..60_000]);
     assert_eq!(nexts(driver.asked()), (1, vec![]));
     window(&mut driver, 1, &body[60_000..]);
-    let said = driver.said_octets();
-    assert_eq!(said, [&body[60_000..], b"\0\n"].concat());
+    let output = driver.output_octets();
+    assert_eq!(output, [&body[60_000..], b"\0\n"].concat());
     assert!(driver.asked().is_empty(), "the client answers");
     driver.types(&format!("ACK\nid:{},7\n\n^@", consumer.0));
     assert_eq!(driver.asked_settles().len(), 1);
@@ -316,7 +316,7 @@ fn in_ack_mode_auto_a_large_message_is_consumed_when_all_of_it_is_sent() {
 }
 
 #[test]
-fn nothing_stands_inside_a_large_message_and_everything_comes_after_it_in_order() {
+fn output_during_a_large_message_follows_it_in_order() {
     let mut driver = Driver::with(options()).connect("accept-version:1.2\nheart-beat:0,1000\n");
     let consumer = driver.subscribed("destination:q\nid:s\n");
     driver.types("SEND\ndestination:q\nreceipt:sent\n\nx^@");
@@ -326,15 +326,15 @@ fn nothing_stands_inside_a_large_message_and_everything_comes_after_it_in_order(
     driver.deliver(consumer, text(3, "after"));
     driver.deliver(consumer, large(4, 1000));
     driver.deliver(consumer, text(5, "last"));
-    assert!(driver.said().contains("before"));
+    assert!(driver.output().contains("before"));
     window(&mut driver, 1, b"x".repeat(1000).as_slice());
-    driver.said();
+    driver.output();
     driver.done(sent);
     driver.passes(Duration::from_secs(2));
     driver.types("BEGIN\ntransaction:t\nreceipt:begun\n\n^@");
-    assert_eq!(driver.said(), "", "nothing inside the frame");
+    assert_eq!(driver.output(), "", "nothing inside the frame");
     window(&mut driver, 1, b"y".repeat(1000).as_slice());
-    let said = driver.said();
+    let output = driver.output();
     let order: Vec<_> = [
         "yyyy",
         "^@\nRECEIPT\nreceipt-id:sent",
@@ -343,20 +343,21 @@ fn nothing_stands_inside_a_large_message_and_everything_comes_after_it_in_order(
     ]
     .into_iter()
     .map(|part| {
-        said.find(part)
-            .unwrap_or_else(|| panic!("{part} in {said}"))
+        output
+            .find(part)
+            .unwrap_or_else(|| panic!("{part} in {output}"))
     })
     .collect();
-    assert!(order.is_sorted(), "{said}");
-    assert!(!said.contains("last"), "the next large one is on its way");
+    assert!(order.is_sorted(), "{output}");
+    assert!(!output.contains("last"), "the next large one is on its way");
     window(&mut driver, 2, b"z".repeat(1000).as_slice());
-    let said = driver.said();
+    let output = driver.output();
     assert!(
-        said.find("zzz^@\nMESSAGE").is_some() && said.contains("last"),
-        "{said}"
+        output.find("zzz^@\nMESSAGE").is_some() && output.contains("last"),
+        "{output}"
     );
     driver.passes(Duration::from_secs(2));
-    assert_eq!(driver.said(), "\n", "and heart-beats go on");
+    assert_eq!(driver.output(), "\n", "and heart-beats go on");
 }
 
 #[test]
@@ -367,8 +368,8 @@ fn a_message_that_is_lost_before_it_began_is_left_out_and_its_credit_comes_back(
     driver.deliver(consumer, text(8, "next"));
     driver.asked();
     driver.notify(Event::DownloadFailed(DownloadId(1)));
-    let said = driver.said();
-    assert!(said.starts_with("MESSAGE\n") && said.contains("next^@"));
+    let output = driver.output();
+    assert!(output.starts_with("MESSAGE\n") && output.contains("next^@"));
     let credit = driver.asked_credit();
     assert_eq!(credit.len(), 1);
     assert!(
@@ -378,27 +379,27 @@ fn a_message_that_is_lost_before_it_began_is_left_out_and_its_credit_comes_back(
 }
 
 #[test]
-fn a_message_that_is_lost_in_the_middle_ends_the_connection_without_a_word() {
+fn a_download_that_fails_midway_closes_the_connection_silently() {
     let mut driver = connected();
     let consumer = driver.subscribed("destination:q\nid:s\n");
     driver.deliver(consumer, large(7, 5000));
     window(&mut driver, 1, &octets(1000));
-    driver.said_octets();
+    driver.output_octets();
     driver.notify(Event::DownloadFailed(DownloadId(1)));
-    assert_eq!(driver.said(), "", "an ERROR would be a part of the body");
+    assert_eq!(driver.output(), "", "an ERROR would be a part of the body");
     assert!(!driver.is_open());
 }
 
 #[test]
-fn a_violation_inside_a_large_message_ends_the_connection_without_a_word() {
+fn a_violation_during_a_large_message_closes_the_connection_silently() {
     let mut driver = connected();
     let consumer = driver.subscribed("destination:q\nid:s\n");
     driver.deliver(consumer, large(7, 5000));
     window(&mut driver, 1, &octets(1000));
-    driver.said_octets();
+    driver.output_octets();
     driver.types("NONSENSE\n");
     assert!(driver.violation.is_some() && !driver.is_open());
-    assert_eq!(driver.said(), "");
+    assert_eq!(driver.output(), "");
 }
 
 #[test]
@@ -411,12 +412,12 @@ fn a_refusal_waits_for_the_end_of_the_large_message() {
     window(&mut driver, 1, b"x".repeat(1000).as_slice());
     driver.refuse(ticket, Refusal::AddressMissing("other".into()));
     assert!(driver.is_open());
-    driver.said();
+    driver.output();
     window(&mut driver, 1, b"y".repeat(1000).as_slice());
-    let said = driver.said();
+    let output = driver.output();
     assert!(
-        said.starts_with("yyy") && said.contains("y^@\nERROR\n"),
-        "{said}"
+        output.starts_with("yyy") && output.contains("y^@\nERROR\n"),
+        "{output}"
     );
     assert!(!driver.is_open());
 }
@@ -438,13 +439,13 @@ fn stomp_1_2_a_disconnect_is_answered_behind_the_large_message() {
             }
             _ => None,
         });
-    driver.said();
+    driver.output();
     driver.done(ticket);
-    assert!(driver.is_open() && driver.said().is_empty());
+    assert!(driver.is_open() && driver.output().is_empty());
     window(&mut driver, 1, b"y".repeat(1000).as_slice());
     assert!(
         driver
-            .said()
+            .output()
             .ends_with("y^@\nRECEIPT\nreceipt-id:bye\n\n^@\n")
     );
     assert!(!driver.is_open());
@@ -461,7 +462,7 @@ fn a_message_for_a_subscription_that_is_closed_meanwhile_is_not_begun_but_one_th
     driver.types("UNSUBSCRIBE\nid:s\n\n^@");
     driver.asked();
     window(&mut driver, 1, &octets(1000));
-    assert_eq!(driver.said(), "");
+    assert_eq!(driver.output(), "");
     assert!(
         driver
             .asked()
@@ -473,14 +474,14 @@ fn a_message_for_a_subscription_that_is_closed_meanwhile_is_not_begun_but_one_th
     window(&mut driver, 2, b"x".repeat(1000).as_slice());
     driver.types("UNSUBSCRIBE\nid:s\n\n^@");
     driver.asked();
-    driver.said();
+    driver.output();
     window(&mut driver, 2, b"y".repeat(1000).as_slice());
-    assert!(driver.said().ends_with("y^@\n"));
+    assert!(driver.output().ends_with("y^@\n"));
     assert!(driver.asked().is_empty(), "it has gone back to the queue");
 }
 
 #[test]
-fn what_expires_while_it_waits_for_a_large_message_is_given_back() {
+fn a_delivery_that_expires_behind_a_large_message_is_released() {
     let mut driver = connected();
     let consumer = driver.subscribed("destination:q\nid:s\nack:client-individual\n");
     let expiring = |mut message: Message, wall: u64| {
@@ -495,7 +496,7 @@ fn what_expires_while_it_waits_for_a_large_message_is_given_back() {
     driver.passes(Duration::from_millis(20));
     driver.asked();
     window(&mut driver, 1, b"x".repeat(1000).as_slice());
-    assert!(!driver.said().contains("late"));
+    assert!(!driver.output().contains("late"));
     let (_, asked) = nexts(driver.asked());
     assert!(
         matches!(
@@ -517,10 +518,10 @@ fn what_expires_while_it_waits_for_a_large_message_is_given_back() {
     );
     driver.passes(Duration::from_millis(20));
     window(&mut driver, 2, &octets(1000));
-    let said = driver.said();
+    let output = driver.output();
     assert!(
-        said.starts_with("MESSAGE") && said.contains("last^@"),
-        "{said}"
+        output.starts_with("MESSAGE") && output.contains("last^@"),
+        "{output}"
     );
     assert_eq!(driver.asked_credit().len(), 1);
 }

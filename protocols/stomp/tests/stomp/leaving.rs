@@ -24,7 +24,7 @@ fn stomp_1_2_disconnect_without_receipt_closes() {
         let mut driver = Driver::connected(version);
         driver.types("BEGIN\ntransaction:t\n\n^@DISCONNECT\n\n^@");
         assert_eq!(driver.close, Some(Close::Orderly));
-        assert_eq!(driver.said(), "");
+        assert_eq!(driver.output(), "");
         // Closing the session rolls the transaction back, and gives back what was not acknowledged.
         let closed = Command::Session(SessionId(1), SessionCommand::Close(None));
         assert_eq!(driver.asked().last(), Some(&closed));
@@ -32,7 +32,7 @@ fn stomp_1_2_disconnect_without_receipt_closes() {
 }
 
 #[test]
-fn stomp_1_2_the_receipt_of_disconnect_says_that_all_before_it_is_done() {
+fn stomp_1_2_the_receipt_of_disconnect_confirms_all_earlier_frames() {
     let mut driver = Driver::connected("1.2");
     driver.types("SEND\ndestination:q\n\nx^@SEND\ndestination:q\nreceipt:1\n\ny^@DISCONNECT\nreceipt:77\n\n^@");
     let commands = driver.asked();
@@ -49,10 +49,10 @@ fn stomp_1_2_the_receipt_of_disconnect_says_that_all_before_it_is_done() {
     assert_eq!(begun, ended);
     assert!(driver.is_open() && driver.machine.paused());
     driver.done(send.ticket);
-    assert_eq!(driver.said(), "RECEIPT\nreceipt-id:1\n\n^@\n");
+    assert_eq!(driver.output(), "RECEIPT\nreceipt-id:1\n\n^@\n");
     assert!(driver.is_open());
     driver.done(*barrier);
-    assert_eq!(driver.said(), "RECEIPT\nreceipt-id:77\n\n^@\n");
+    assert_eq!(driver.output(), "RECEIPT\nreceipt-id:77\n\n^@\n");
     assert_eq!(driver.close, Some(Close::Orderly));
 }
 
@@ -63,7 +63,7 @@ fn stomp_1_2_disconnect_waits_for_receipts_that_are_owed() {
     let ticket = sent_ticket(&mut driver);
     assert!(driver.is_open());
     driver.done(ticket);
-    assert_eq!(driver.said(), "RECEIPT\nreceipt-id:1\n\n^@\n");
+    assert_eq!(driver.output(), "RECEIPT\nreceipt-id:1\n\n^@\n");
     assert_eq!(driver.close, Some(Close::Orderly));
 }
 
@@ -77,7 +77,7 @@ fn stomp_1_2_frames_after_disconnect_are_not_done() {
     let ticket = sent_ticket(&mut driver);
     assert!(driver.unread().is_empty());
     driver.deliver(consumer, text(1, "late"));
-    assert!(driver.asked().is_empty() && driver.said().is_empty());
+    assert!(driver.asked().is_empty() && driver.output().is_empty());
     driver.done(ticket);
     assert!(driver.violation.is_none());
 }
@@ -87,7 +87,7 @@ fn disconnect_succeeds_when_the_queue_of_an_unacknowledged_message_is_gone() {
     let mut driver = Driver::connected("1.2");
     let consumer = driver.subscribed("destination:q\nid:1\nack:client\n");
     driver.deliver(consumer, text(1, "x"));
-    driver.said();
+    driver.output();
     driver.types("DISCONNECT\nreceipt:77\n\n^@");
     let commands = driver.asked();
     let [
@@ -101,7 +101,7 @@ fn disconnect_succeeds_when_the_queue_of_an_unacknowledged_message_is_gone() {
     };
     driver.refuse(fail.ticket, Refusal::Unknown("consumer"));
     driver.done(*barrier);
-    assert_eq!(driver.said(), "RECEIPT\nreceipt-id:77\n\n^@\n");
+    assert_eq!(driver.output(), "RECEIPT\nreceipt-id:77\n\n^@\n");
     assert_eq!(driver.close, Some(Close::Orderly));
 }
 
@@ -110,18 +110,18 @@ fn a_refusal_after_disconnect_is_an_error() {
     let mut driver = Driver::connected("1.2");
     driver.types("SEND\ndestination:q\n\ny^@DISCONNECT\nreceipt:77\n\n^@");
     driver.refuse(None, Refusal::StorageFailure);
-    assert_eq!(header(&driver.given_up(), "receipt-id"), None);
+    assert_eq!(header(&driver.closed_with_error(), "receipt-id"), None);
 }
 
 #[test]
-fn stomp_1_2_after_an_error_the_connection_closes_and_says_nothing_more() {
+fn stomp_1_2_after_an_error_the_connection_closes_and_sends_nothing_more() {
     let mut driver = Driver::connected("1.2");
     let consumer = driver.subscribed("destination:q\nid:1\n");
     driver.types("NONSENSE\n\n^@SEND\ndestination:q\n\n^@");
     let error = driver.violated();
     assert_eq!(error.matches("ERROR\n").count(), 1);
     assert!(driver.unread().is_empty());
-    // The double asserts that nothing is said or asked from here on.
+    // The driver asserts that no output or command follows.
     driver.deliver(consumer, text(1, "x"));
     driver.types("SEND\ndestination:q\n\n^@");
     driver.notify(Event::Stopping);
@@ -142,23 +142,23 @@ fn stomp_1_2_an_error_has_a_message_and_a_body_with_its_length_and_type() {
 }
 
 #[test]
-fn a_stopping_broker_says_so_and_closes() {
+fn a_stopping_broker_sends_an_error_and_closes() {
     for version in ["1.0", "1.2"] {
         let mut driver = Driver::connected(version);
         driver.notify(Event::Stopping);
         assert_eq!(
-            header(&driver.given_up(), "message"),
+            header(&driver.closed_with_error(), "message"),
             Some("the broker is stopping")
         );
         assert!(driver.violation.is_none());
     }
     let mut driver = Driver::new();
     driver.notify(Event::Stopping);
-    driver.given_up();
+    driver.closed_with_error();
 }
 
 #[test]
-fn what_a_client_may_not_do_is_an_error_with_artemis_text() {
+fn an_unauthorized_frame_is_an_error_with_artemis_text() {
     let mut driver = Driver::connected("1.2");
     driver.types("SEND\ndestination:q\nreceipt:r\n\n^@");
     let ticket = driver.asked_send().ticket;
@@ -171,7 +171,7 @@ fn what_a_client_may_not_do_is_an_error_with_artemis_text() {
             queue: None,
         },
     );
-    let error = driver.given_up();
+    let error = driver.closed_with_error();
     assert!(
         summary(&error).starts_with("AMQ229032\\c User\\c u does not have permission='"),
         "{error}"

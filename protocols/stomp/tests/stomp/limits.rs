@@ -5,8 +5,8 @@ use hind_stomp::Options;
 
 use crate::driver::{Driver, header, summary};
 
-/// Sends endlessly until the machine gives up; how many octets it took.
-fn octets_until_given_up(driver: &mut Driver, endless: &[u8]) -> usize {
+/// Sends until the machine closes the connection, and returns the number of octets sent.
+fn octets_until_closed(driver: &mut Driver, endless: &[u8]) -> usize {
     let mut sent = 0;
     while driver.is_open() {
         driver.writes(endless);
@@ -53,7 +53,7 @@ fn stomp_1_2_more_content_length_than_allowed_is_refused_at_its_header() {
 fn stomp_1_2_a_million_headers_are_refused() {
     let mut driver = Driver::connected("1.2");
     driver.types("SEND\ndestination:q\n");
-    let sent = octets_until_given_up(&mut driver, &b"h:v\n".repeat(100));
+    let sent = octets_until_closed(&mut driver, &b"h:v\n".repeat(100));
     assert!(sent < 8 * 1024, "{sent}");
     assert!(driver.violated().contains("number of headers"));
 }
@@ -62,7 +62,7 @@ fn stomp_1_2_a_million_headers_are_refused() {
 fn stomp_1_2_an_endless_header_line_is_refused() {
     let mut driver = Driver::connected("1.2");
     driver.types("SEND\nh:");
-    let sent = octets_until_given_up(&mut driver, &[b'x'; 1000]);
+    let sent = octets_until_closed(&mut driver, &[b'x'; 1000]);
     assert!(sent <= 67_000, "{sent}");
     assert!(driver.violated().contains("header line"));
 }
@@ -72,7 +72,7 @@ fn stomp_1_2_long_headers_together_are_refused() {
     let mut driver = Driver::connected("1.2");
     driver.types("SEND\n");
     let line = format!("h:{}\n", "x".repeat(50_000));
-    let sent = octets_until_given_up(&mut driver, line.as_bytes());
+    let sent = octets_until_closed(&mut driver, line.as_bytes());
     assert!(sent <= 310_000, "{sent}");
     assert!(driver.violated().contains("all headers"));
 }
@@ -85,7 +85,7 @@ fn stomp_1_2_an_endless_body_is_refused_while_it_grows() {
     })
     .connect("accept-version:1.2\n");
     driver.types("SEND\ndestination:q\n\n");
-    let sent = octets_until_given_up(&mut driver, &[b'x'; 1000]);
+    let sent = octets_until_closed(&mut driver, &[b'x'; 1000]);
     assert_eq!(sent, 21_000);
     assert!(
         driver
@@ -112,7 +112,7 @@ fn stomp_1_2_a_body_as_large_as_allowed_is_taken() {
 }
 
 #[test]
-fn a_stranger_may_say_little() {
+fn frames_before_the_login_have_small_limits() {
     for (frame, endless) in [
         ("CONNECT\n", &b"h:v\n"[..]),
         ("CONNECT\nh:", &[b'x'; 100]),
@@ -123,7 +123,7 @@ fn a_stranger_may_say_little() {
         let mut driver = Driver::new();
         driver.types(frame);
         assert!(
-            octets_until_given_up(&mut driver, endless) <= 16_500,
+            octets_until_closed(&mut driver, endless) <= 16_500,
             "{frame:?}"
         );
     }
@@ -136,7 +136,7 @@ fn a_stranger_may_say_little() {
 fn a_stray_body_is_bounded_too() {
     let mut driver = Driver::connected("1.2");
     driver.types("BEGIN\ntransaction:t\n\n");
-    let sent = octets_until_given_up(&mut driver, &[b'x'; 1000]);
+    let sent = octets_until_closed(&mut driver, &[b'x'; 1000]);
     assert!(sent <= 67_000, "{sent}");
 }
 
@@ -158,7 +158,7 @@ fn transactions_and_subscriptions_are_bounded() {
     }
     assert!(
         driver
-            .given_up()
+            .closed_with_error()
             .contains("limit reached\\c 1000 open transactions")
     );
     let mut driver = Driver::connected("1.2");
@@ -167,7 +167,7 @@ fn transactions_and_subscriptions_are_bounded() {
     }
     assert!(
         driver
-            .given_up()
+            .closed_with_error()
             .contains("limit reached\\c 10000 subscriptions")
     );
 }

@@ -22,7 +22,7 @@ fn shown(version: &str, ack: &str, message: Message) -> String {
     let mut driver = Driver::connected(version);
     let consumer = driver.subscribed(&format!("destination:q\nid:1\nack:{ack}\n"));
     driver.deliver(consumer, message);
-    driver.said()
+    driver.output()
 }
 
 #[test]
@@ -35,7 +35,7 @@ fn stomp_1_2_a_message_names_destination_message_id_subscription_and_ack() {
 }
 
 #[test]
-fn stomp_1_2_ack_stands_only_where_an_answer_is_expected() {
+fn stomp_1_2_the_ack_header_is_sent_only_if_an_acknowledgement_is_expected() {
     assert_eq!(
         header(&shown("1.2", "client-individual", text(7, "")), "ack"),
         Some("1,7")
@@ -83,7 +83,10 @@ fn artemis_destination_type_of_the_message_or_else_of_the_subscription() {
     let mut driver = Driver::connected("1.2");
     let consumer = driver.subscribed("destination:q\nid:1\nsubscription-type:ANYCAST\n");
     driver.deliver(consumer, text(7, "x"));
-    assert_eq!(header(&driver.said(), "destination-type"), Some("ANYCAST"));
+    assert_eq!(
+        header(&driver.output(), "destination-type"),
+        Some("ANYCAST")
+    );
 }
 
 #[test]
@@ -96,7 +99,7 @@ fn stomp_1_2_destination_is_identical_to_the_senders() {
         let mut other = Driver::connected("1.0");
         let consumer = other.subscribed("destination:a\n");
         other.deliver(consumer, Arc::unwrap_or_clone(message));
-        assert_eq!(header(&other.said(), "destination"), Some(destination));
+        assert_eq!(header(&other.output(), "destination"), Some(destination));
     }
 }
 
@@ -107,7 +110,7 @@ fn stomp_1_2_user_defined_headers_pass_through() {
         "SEND\ndestination:q\nfoo:bar\nfoo:old\ncontent-type:text/x\ncorrelation-id:c\ntype:t\nreply-to:r\n\
          JMSXGroupID:g\nreceipt:9\ntransaction-like:y\n\nhello^@",
     );
-    let said = shown(
+    let output = shown(
         "1.2",
         "auto",
         Arc::unwrap_or_clone(sender.asked_send().message),
@@ -121,13 +124,13 @@ fn stomp_1_2_user_defined_headers_pass_through() {
         ("JMSXGroupID", "g"),
         ("transaction-like", "y"),
     ] {
-        assert_eq!(header(&said, name), Some(value), "{said}");
+        assert_eq!(header(&output, name), Some(value), "{output}");
     }
     for name in ["receipt", "transaction", "destination-type"] {
-        assert_eq!(header(&said, name), None);
+        assert_eq!(header(&output, name), None);
     }
-    assert_eq!(said.matches("\ndestination:").count(), 1);
-    assert_eq!(said.matches("\ncontent-length:").count(), 1);
+    assert_eq!(output.matches("\ndestination:").count(), 1);
+    assert_eq!(output.matches("\ncontent-length:").count(), 1);
 }
 
 #[test]
@@ -143,7 +146,7 @@ fn properties_of_other_protocols_are_shown_as_text() {
         ("JMSType", Value::Null),
         ("content-type", Value::Text("text/x")),
     ]);
-    let said = shown("1.2", "auto", message);
+    let output = shown("1.2", "auto", message);
     for (name, value) in [
         ("bytes", "00ff"),
         ("int", "-3"),
@@ -153,13 +156,13 @@ fn properties_of_other_protocols_are_shown_as_text() {
         ("correlation-id", "ab"),
         ("content-type", "text/x"),
     ] {
-        assert_eq!(header(&said, name), Some(value), "{said}");
+        assert_eq!(header(&output, name), Some(value), "{output}");
     }
-    assert_eq!(header(&said, "type"), None);
+    assert_eq!(header(&output, "type"), None);
 }
 
 #[test]
-fn stomp_1_2_content_length_stands_with_bytes_always_and_with_text_since_1_1() {
+fn stomp_1_2_content_length_is_sent_with_bytes_always_and_with_text_since_1_1() {
     let bytes =
         |body: &'static [u8]| Message::new(Arc::from("q"), Kind::Bytes, Bytes::from_static(body));
     for version in ["1.0", "1.1", "1.2"] {
@@ -192,13 +195,13 @@ fn stomp_1_2_content_length_stands_with_bytes_always_and_with_text_since_1_1() {
 }
 
 #[test]
-fn artemis_redelivered_messages_say_so() {
+fn artemis_a_redelivery_has_the_redelivered_header() {
     let mut driver = Driver::connected("1.2");
     let consumer = driver.subscribed("destination:q\nid:1\nack:client\n");
     driver.deliver_again(consumer, text(1, "x"), 0);
-    assert_eq!(header(&driver.said(), "redelivered"), Some("false"));
+    assert_eq!(header(&driver.output(), "redelivered"), Some("false"));
     driver.deliver_again(consumer, text(2, "x"), 1);
-    assert_eq!(header(&driver.said(), "redelivered"), Some("true"));
+    assert_eq!(header(&driver.output(), "redelivered"), Some("true"));
 }
 
 #[test]
@@ -212,13 +215,16 @@ fn a_body_of_any_size_comes_out_whole() {
             Message::new(Arc::from("q"), Kind::Bytes, Bytes::from(body.clone())),
         );
         driver.deliver(consumer, text(2, "next"));
-        let said = driver.said_octets();
-        let start = said
+        let output = driver.output_octets();
+        let start = output
             .windows(2)
             .position(|pair| pair == b"\n\n")
             .expect("a head ends")
             + 2;
-        assert_eq!(&said[start..start + size], &body);
-        assert!(said[start + size..].starts_with(b"\0\nMESSAGE\n"), "{size}");
+        assert_eq!(&output[start..start + size], &body);
+        assert!(
+            output[start + size..].starts_with(b"\0\nMESSAGE\n"),
+            "{size}"
+        );
     }
 }

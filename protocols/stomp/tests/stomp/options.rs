@@ -64,7 +64,7 @@ fn artemis_every_parameter_and_its_old_spelling() {
 }
 
 #[test]
-fn keys_of_the_transport_are_passed_over() {
+fn keys_of_the_transport_are_ignored() {
     assert_eq!(parse("protocols", "STOMP"), Options::default());
     assert_eq!(parse("useEpoll", "true"), Options::default());
 }
@@ -75,7 +75,7 @@ fn a_connection_ttl_of_minus_one_is_unlimited() {
 }
 
 #[test]
-fn every_key_that_is_listed_means_something() {
+fn every_listed_key_is_parsed() {
     for key in Options::KEYS {
         let changed = ["7", "5000", "true", "3.5"]
             .into_iter()

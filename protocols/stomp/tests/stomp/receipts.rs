@@ -30,7 +30,7 @@ fn stomp_1_2_every_frame_but_connect_may_ask_for_a_receipt() {
         let consumer = driver.subscribed("destination:q\nid:0\nack:client-individual\n");
         driver.deliver(consumer, text(7, "x"));
         driver.deliver(consumer, text(8, "x"));
-        driver.said();
+        driver.output();
         let id = if version == "1.2" {
             "id:1,7\n"
         } else {
@@ -54,12 +54,12 @@ fn stomp_1_2_every_frame_but_connect_may_ask_for_a_receipt() {
             driver.types(&format!("{frame}receipt:r{n}\n\n^@"));
             for command in driver.asked() {
                 if let Some(ticket) = ticket(&command) {
-                    assert_eq!(driver.said(), "", "{frame}");
+                    assert_eq!(driver.output(), "", "{frame}");
                     driver.done(Some(ticket));
                 }
             }
             assert_eq!(
-                driver.said(),
+                driver.output(),
                 format!("RECEIPT\nreceipt-id:r{n}\n\n^@\n"),
                 "{frame}"
             );
@@ -72,12 +72,12 @@ fn stomp_1_2_a_receipt_comes_when_the_frame_has_been_processed() {
     let mut driver = Driver::connected("1.2");
     driver.types("SEND\ndestination:q\nreceipt:1\n\n^@SEND\ndestination:q\n\n^@SEND\ndestination:q\nreceipt:2\n\n^@");
     let tickets: Vec<_> = driver.asked().iter().map(ticket).collect();
-    assert_eq!(driver.said(), "");
+    assert_eq!(driver.output(), "");
     assert_eq!(tickets[1], None);
     driver.done(tickets[0]);
-    assert_eq!(driver.said(), "RECEIPT\nreceipt-id:1\n\n^@\n");
+    assert_eq!(driver.output(), "RECEIPT\nreceipt-id:1\n\n^@\n");
     driver.done(tickets[2]);
-    assert_eq!(driver.said(), "RECEIPT\nreceipt-id:2\n\n^@\n");
+    assert_eq!(driver.output(), "RECEIPT\nreceipt-id:2\n\n^@\n");
 }
 
 #[test]
@@ -86,18 +86,18 @@ fn stomp_1_2_a_receipt_id_is_the_receipt_with_its_escapes() {
     driver.types("SEND\ndestination:q\nreceipt:a\\cb\\nc ü\n\n^@");
     let ticket = driver.asked_send().ticket;
     driver.done(ticket);
-    assert_eq!(driver.said(), "RECEIPT\nreceipt-id:a\\cb\\nc ü\n\n^@\n");
+    assert_eq!(driver.output(), "RECEIPT\nreceipt-id:a\\cb\\nc ü\n\n^@\n");
 }
 
 #[test]
 fn a_receipt_of_begin_does_not_overtake_earlier_ones() {
     let mut driver = Driver::connected("1.2");
     driver.types("SEND\ndestination:q\nreceipt:1\n\n^@BEGIN\ntransaction:t\nreceipt:2\n\n^@");
-    assert_eq!(driver.said(), "");
+    assert_eq!(driver.output(), "");
     let ticket = ticket(&driver.asked()[0]);
     driver.done(ticket);
     assert_eq!(
-        driver.said(),
+        driver.output(),
         "RECEIPT\nreceipt-id:1\n\n^@\nRECEIPT\nreceipt-id:2\n\n^@\n"
     );
 }
@@ -143,7 +143,7 @@ fn stomp_1_2_an_error_carries_the_receipt_id_of_its_frame() {
 }
 
 #[test]
-fn what_comes_after_a_frame_is_not_held_against_its_receipt() {
+fn an_error_after_a_frame_does_not_carry_its_receipt() {
     for junk in ["\rX", "NONSENSE\n", "SEND\nbad\n"] {
         let mut driver = Driver::connected("1.2");
         driver.types(&format!("SEND\ndestination:q\nreceipt:good\n\n^@{junk}"));

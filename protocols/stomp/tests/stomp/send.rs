@@ -178,7 +178,7 @@ fn artemis_prefixes_are_cut_off_and_remembered() {
 }
 
 #[test]
-fn stomp_1_2_a_header_value_that_makes_no_sense_is_an_error() {
+fn stomp_1_2_an_invalid_header_value_is_an_error() {
     for header in [
         "priority:10",
         "priority:-1",
@@ -243,7 +243,7 @@ fn a_small_body_does_not_pin_the_read_buffer_and_a_large_one_is_not_copied() {
         },
         other => panic!("{other:?}"),
     });
-    // Nobody else holds its memory, and there is no more of it than it needs.
+    // The body has an exact-size allocation of its own.
     let small = bodies.next().and_then(|body| body.try_into_mut().ok());
     let small = small.expect("memory of its own");
     assert_eq!((small.len(), small.capacity()), (5, 5));
@@ -278,7 +278,7 @@ fn a_blocked_producer_waits_and_a_blocked_consumer_goes_on() {
 }
 
 #[test]
-fn a_blocked_stranger_is_refused_all_the_same() {
+fn a_send_before_connect_is_an_error_even_while_producers_are_blocked() {
     let mut driver = Driver::new();
     driver.notify(Event::Blocked(Block::DiskFull));
     driver.types("SEND\ndestination:q\n\na^@");
@@ -302,12 +302,12 @@ fn stomp_1_2_a_send_that_cannot_be_processed_is_an_error_and_closes() {
         driver.types("SEND\ndestination:q\nreceipt:r-1\n\n^@");
         let ticket = driver.asked_send().ticket;
         driver.refuse(ticket, refusal.clone());
-        let error = driver.given_up();
+        let error = driver.closed_with_error();
         assert_eq!(header(&error, "message"), Some(message));
         assert_eq!(header(&error, "receipt-id"), Some("r-1"));
         let mut driver = Driver::connected("1.2");
         driver.types("SEND\ndestination:q\n\n^@");
         driver.refuse(None, refusal);
-        assert_eq!(header(&driver.given_up(), "receipt-id"), None);
+        assert_eq!(header(&driver.closed_with_error(), "receipt-id"), None);
     }
 }

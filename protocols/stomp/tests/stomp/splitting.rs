@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! However the network cuts a conversation into pieces, the same is said and asked.
+//! Output and commands do not depend on how the input is split into reads.
 
 use std::collections::BTreeMap;
 
@@ -9,10 +9,10 @@ use hind_model::id::ConsumerId;
 use crate::driver::{Driver, text};
 use crate::fuzz::Random;
 
-/// Everything a conversation comes to.
+/// The output, commands and final state after a sequence of input.
 #[derive(PartialEq, Debug)]
 struct Outcome {
-    said: Vec<u8>,
+    output: Vec<u8>,
     asked: String,
     /// Given to each consumer in all: one read may give it at once or in parts.
     credit: BTreeMap<ConsumerId, (i64, i64)>,
@@ -42,7 +42,7 @@ fn outcome(version: &str, octets: &[u8], mut piece: impl FnMut() -> usize) -> Ou
         _ => true,
     });
     Outcome {
-        said: driver.said_octets(),
+        output: driver.output_octets(),
         asked: format!("{asked:?}"),
         credit,
         close: format!("{:?} {:?}", driver.close, driver.violation),

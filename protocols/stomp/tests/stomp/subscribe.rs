@@ -146,7 +146,7 @@ fn artemis_subscribe_without_id_gets_one_of_its_destination() {
         let consumer = driver.subscribed("destination:q\n");
         driver.deliver(consumer, text(1, "x"));
         assert_eq!(
-            header(&driver.said(), "subscription"),
+            header(&driver.output(), "subscription"),
             Some("subscription/q")
         );
     }
@@ -199,7 +199,7 @@ fn stomp_1_2_a_subscription_that_cannot_be_created_is_an_error_and_closes() {
     driver.types("SUBSCRIBE\ndestination:q\nid:1\nselector:!\nreceipt:s\n\n^@");
     let ticket = driver.asked_open().1.ticket;
     driver.refuse(Some(ticket), Refusal::InvalidSelector("!".to_owned()));
-    let error = driver.given_up();
+    let error = driver.closed_with_error();
     assert!(summary(&error).starts_with("AMQ339016\\c "), "{error}");
     assert_eq!(header(&error, "receipt-id"), Some("s"));
     for header in ["subscription-type:QUEUE", "consumer-window-size:big"] {
@@ -215,13 +215,13 @@ fn artemis_the_receipt_of_subscribe_comes_before_the_first_message() {
     let mut driver = Driver::connected("1.2");
     driver.types("SUBSCRIBE\ndestination:q\nid:1\nreceipt:s\n\n^@");
     let (consumer, open) = driver.asked_open();
-    assert_eq!(driver.said(), "");
+    assert_eq!(driver.output(), "");
     driver.done(Some(open.ticket));
     driver.deliver(consumer, text(1, "x"));
-    let said = driver.said();
+    let output = driver.output();
     assert!(
-        said.starts_with("RECEIPT\nreceipt-id:s\n\n^@\nMESSAGE\n"),
-        "{said}"
+        output.starts_with("RECEIPT\nreceipt-id:s\n\n^@\nMESSAGE\n"),
+        "{output}"
     );
 }
 
@@ -236,10 +236,10 @@ fn stomp_1_2_unsubscribe_by_id_ends_the_messages() {
     assert_eq!(closed, consumer);
     // What the engine had already on its way.
     driver.deliver(consumer, text(1, "late"));
-    assert_eq!(driver.said(), "");
+    assert_eq!(driver.output(), "");
     assert!(driver.asked().is_empty());
     driver.done(ticket);
-    assert_eq!(driver.said(), "RECEIPT\nreceipt-id:u\n\n^@\n");
+    assert_eq!(driver.output(), "RECEIPT\nreceipt-id:u\n\n^@\n");
 }
 
 #[test]
@@ -276,7 +276,7 @@ fn artemis_unsubscribe_by_durable_name_deletes_the_subscription() {
             [Command::Consumer(consumer, ConsumerCommand::Close(None))]
         );
         driver.done(Some(ticket));
-        assert_eq!(driver.said(), "RECEIPT\nreceipt-id:u\n\n^@\n");
+        assert_eq!(driver.output(), "RECEIPT\nreceipt-id:u\n\n^@\n");
     }
 }
 
@@ -289,7 +289,7 @@ fn artemis_a_durable_subscription_of_an_earlier_connection_can_be_deleted() {
         panic!("expected a deletion");
     };
     driver.refuse(Some(ticket), Refusal::QueueMissing(queue));
-    assert!(summary(&driver.given_up()).contains("c.n"));
+    assert!(summary(&driver.closed_with_error()).contains("c.n"));
 }
 
 #[test]
@@ -314,5 +314,5 @@ fn a_consumer_whose_queue_is_deleted_is_an_error_and_closes() {
     assert!(driver.is_open());
     let consumer = driver.subscribed("destination:q\nid:1\n");
     driver.notify(Event::Detached(consumer, Refusal::QueueMissing("q".into())));
-    assert!(summary(&driver.given_up()).starts_with("AMQ229017"));
+    assert!(summary(&driver.closed_with_error()).starts_with("AMQ229017"));
 }

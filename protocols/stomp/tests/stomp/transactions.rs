@@ -149,14 +149,14 @@ fn a_commit_that_is_refused_is_an_error_and_closes() {
         panic!("expected a commit");
     };
     driver.refuse(ticket, Refusal::DuplicateId("q".into()));
-    let error = driver.given_up();
+    let error = driver.closed_with_error();
     let message = header(&error, "message").expect("an ERROR has one");
     assert!(message.starts_with("AMQ339013\\c Error committing\\c Duplicate message detected"));
     assert_eq!(header(&error, "receipt-id"), Some("c"));
 }
 
 #[test]
-fn an_answer_whose_transaction_is_unknown_settles_nothing() {
+fn an_acknowledgement_in_an_unknown_transaction_settles_nothing() {
     let (mut driver, _) = begun("1.2");
     let consumer = driver.subscribed("destination:q\nid:s\nack:client\n");
     driver.deliver(consumer, text(1, "x"));
