@@ -58,8 +58,8 @@ impl Session {
         match reply {
             Some(reply) => self.replies.enqueue(reply, Reason::Success, 2),
             None => {
-                let nothing = Reply::Silent(ConsumerId(0));
-                self.replies.enqueue(nothing, Reason::Success, 1);
+                let silent = Reply::Silent(ConsumerId(0));
+                self.replies.enqueue(silent, Reason::Success, 1);
             }
         }
         if let Some(send) = &mut send {

@@ -21,7 +21,7 @@ fn released() -> Driver {
     let mut driver = sent(Qos::ExactlyOnce);
     driver.sends(0x50, "0001");
     let ClientSessionCommand::Received(PacketId(1), ticket) = driver.asked_client_session() else {
-        panic!("expected the engine to be told");
+        panic!("expected a Received command");
     };
     assert_eq!(driver.output(), [0_u8; 0]);
     driver.done(Some(ticket));
@@ -80,7 +80,7 @@ fn a_pubrec_that_the_engine_refuses_still_gets_a_pubrel() {
     let mut driver = sent(Qos::ExactlyOnce);
     driver.sends(0x50, "0001");
     let ClientSessionCommand::Received(_, ticket) = driver.asked_client_session() else {
-        panic!("expected the engine to be told");
+        panic!("expected a Received command");
     };
     driver.refuse(Some(ticket), Refusal::Unknown("packet id"));
     assert_eq!(driver.output(), octets("62 02 0001"));

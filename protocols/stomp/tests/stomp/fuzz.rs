@@ -247,14 +247,14 @@ impl Case {
         let output = &self.output;
         assert!(
             output.is_empty() || output.ends_with(b"\0\n"),
-            "only whole frames are said"
+            "only whole frames are sent"
         );
         let count = |what: &[u8]| memchr::memmem::find_iter(output, what).count() as u64;
         let errors = count(b"\0\nERROR\n") + u64::from(output.starts_with(b"ERROR\n"));
         assert!(errors <= 1);
         match &self.out.close {
             Some(Close::Refused(_)) => {
-                assert_eq!(errors, 1, "who is refused is told");
+                assert_eq!(errors, 1, "a refused client gets one ERROR");
                 tally.refused += 1;
             }
             Some(Close::Orderly) => tally.left += 1,
@@ -308,7 +308,7 @@ fn seeds(count: u64) -> std::ops::Range<u64> {
     }
 }
 
-/// Runs a case; a failure says which.
+/// Runs a case, and prints its seed if it fails.
 fn replayable(seed: u64, case: impl FnOnce() + std::panic::UnwindSafe) {
     if let Err(panic) = std::panic::catch_unwind(case) {
         eprintln!("seed {seed}: replay with HIND_STOMP_SEED={seed}");
