@@ -3,5 +3,5 @@
 
 use hind_model::id::{ConnectionId, ConsumerId};
 
-/// A consumer's name in the whole broker.
+/// Identifies a consumer across all connections.
 pub type ConsumerKey = (ConnectionId, ConsumerId);

@@ -88,23 +88,23 @@ impl Engine {
         }
     }
 
-    /// A record read back from the log.
+    /// Applies a record that was read from the journal.
     pub fn replay(&mut self, record: &Record, live: &mut Liveness) {
         self.router.cx.state.apply(record, live);
     }
 
-    /// The last intact record of a damaged log has been read back: see [`State::restore_bindings`].
+    /// Call after the last intact record of a damaged journal was replayed: see [`State::restore_bindings`].
     pub fn salvaged(&mut self, removed: &std::collections::BTreeSet<QueueId>) {
         self.router.cx.state.restore_bindings(removed, |_| None);
     }
 
-    /// The last record has been read back: what the log still says of things that are gone is forgotten.
+    /// Call after the last record was replayed: drops records that refer to deleted resources.
     pub fn replayed(&mut self, live: &mut Liveness) {
         self.router.cx.state.forget_strays(live);
     }
 
-    /// The log has been read back and is durable up to `durable`: deploys what the configuration names and lets
-    /// messages be delivered.
+    /// Starts to serve from a replayed journal that is durable up to `durable`: deploys the configured addresses, queues
+    /// and diverts, and makes the recovered messages deliverable.
     pub fn start(&mut self, durable: Position, turn: &mut Turn<'_>) {
         self.router.cx.gate.open_to(durable);
         self.management.record_start(turn.now.wall);
@@ -117,7 +117,7 @@ impl Engine {
         self.router.pages.start_paging(&mut self.router.cx, turn);
         for queue in self.router.cx.state.queues.ids() {
             self.router.cx.set_alarm(queue);
-            // Of a last-value queue something may have been replaced and not been removed.
+            // A last-value queue may still hold messages that were replaced before the restart.
             if self
                 .router
                 .cx
@@ -148,7 +148,7 @@ impl Engine {
             .map(|period| turn.now.monotonic.after(period));
     }
 
-    /// A command of a client.
+    /// Handles a client's command.
     pub fn command(&mut self, from: ConnectionId, command: Command, turn: &mut Turn<'_>) {
         if self.failed || !self.router.cx.clients.contains_key(from) {
             return;
@@ -275,7 +275,7 @@ impl Engine {
         }
     }
 
-    /// Everything up to `position` is durable: what waited for it becomes visible.
+    /// Reports that the journal is durable up to `position`, and carries out the effects that waited for it.
     pub fn durable(&mut self, position: Position, turn: &mut Turn<'_>) {
         self.router.cx.gate.open_to(position);
         while let Some(held) = self.router.cx.gate.release() {
@@ -297,7 +297,7 @@ impl Engine {
         }
     }
 
-    /// The disk has failed: nothing more is acknowledged or delivered.
+    /// Reports a disk failure: nothing more is acknowledged or delivered.
     pub fn storage_failed(&mut self, turn: &mut Turn<'_>) {
         self.failed = true;
         self.router.cx.gate.shut_for_ever();
@@ -309,12 +309,12 @@ impl Engine {
         &self.router.cx.state
     }
 
-    /// What is held back until it is durable.
+    /// The effects that wait for durability.
     pub fn gate(&self) -> &Gate {
         &self.router.cx.gate
     }
 
-    /// A consumer says what became of deliveries.
+    /// Applies a consumer's outcome to deliveries, or adds it to a transaction.
     fn settle(&mut self, from: ConnectionId, id: ConsumerId, settle: Settle, turn: &mut Turn<'_>) {
         let end = match settle.transaction {
             Some(transaction) => self.transactions.settle_in_transaction(
@@ -329,7 +329,7 @@ impl Engine {
         self.router.cx.answer(from, settle.ticket, end, turn);
     }
 
-    /// A command about the terminus of a link.
+    /// Handles a command for the terminus of a link.
     fn terminus_command(
         &mut self,
         link: ConsumerKey,

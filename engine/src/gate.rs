@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What stays invisible until its position is durable: journal group commit and client acknowledgement in one place.
+//! The gate: holds replies and deliveries until their journal position is durable.
 
 use std::collections::VecDeque;
 
@@ -10,24 +10,24 @@ use crate::consumer_key::ConsumerKey;
 use crate::storage::Position;
 use crate::storage::record::PagePlace;
 
-/// Something that has happened but may not be seen yet.
+/// An effect that waits at the [`Gate`].
 #[derive(Clone, Debug)]
 pub enum Held {
-    /// An answer for a client.
+    /// An event for a client.
     Reply(ConnectionId, Event),
-    /// A message that may be delivered from then on.
+    /// Makes a message on a queue deliverable.
     Enqueue(QueueId, MessageId),
-    /// A message of a page, which may be seen from then on.
+    /// Makes a paged message visible to its queues.
     Paged(PagePlace),
-    /// A consumer that may be given messages from then on.
+    /// Activates a consumer.
     Consumer(ConsumerKey, QueueId),
-    /// A consumer that wants to hear when it has been given what there is by then.
+    /// Starts a consumer's flush, which is answered once the messages available at that point have been delivered.
     Flush(ConsumerKey, Ticket),
-    /// The body of a large message, which may be deleted from then on.
+    /// Deletes the body of a large message.
     LargeMessage(LargeId),
 }
 
-/// Holds what depends on a position until that position is durable, in the order it was held.
+/// A FIFO queue of effects, each of which waits until a journal position is durable.
 ///
 /// *Invariants*: `durable` never falls; positions in `held` never fall from front to back, and all lie above `durable`.
 #[derive(Debug, Default)]
@@ -38,23 +38,23 @@ pub struct Gate {
 }
 
 impl Gate {
-    /// Up to where everything may be seen.
+    /// The highest durable position.
     pub fn durable(&self) -> Position {
         self.durable
     }
 
-    /// How many things wait.
+    /// The number of held effects.
     pub fn waiting(&self) -> usize {
         self.held.len()
     }
 
-    /// Whether something that depends on `position` may be seen now. Things held earlier keep their place before it.
+    /// Whether an effect that depends on `position` may take place now. Effects that were held earlier still precede it.
     pub fn is_open(&self, position: Position) -> bool {
         !self.shut && position <= self.durable
     }
 
-    /// Holds `what` until `position` is durable, and behind everything held before it. Returns the position it then
-    /// waits for: whatever has to come after it has to wait for that as well.
+    /// Holds `what` until `position` is durable, behind all effects that are already held. Returns the position that it
+    /// waits for; an effect that must follow it must wait for that position too.
     pub fn hold(&mut self, position: Position, what: Held) -> Position {
         debug_assert!(!self.is_open(position), "what may be seen is not held");
         let position = self
@@ -65,13 +65,13 @@ impl Gate {
         position
     }
 
-    /// Everything up to `durable` may be seen. Call [`Gate::release`] until it gives nothing.
+    /// Marks everything up to `durable` as durable. Call [`Gate::release`] afterwards until it returns `None`.
     pub fn open_to(&mut self, durable: Position) {
         assert!(durable >= self.durable, "durability never falls");
         self.durable = durable;
     }
 
-    /// The next thing that has become visible.
+    /// Removes and returns the next effect whose position is durable.
     pub fn release(&mut self) -> Option<Held> {
         if self.shut || self.held.front()?.0 > self.durable {
             return None;
@@ -79,7 +79,7 @@ impl Gate {
         self.held.pop_front().map(|(_, held)| held)
     }
 
-    /// The disk failed: nothing held is ever seen.
+    /// Discards all held effects and releases no more, after a disk failure.
     pub fn shut_for_ever(&mut self) {
         self.shut = true;
         self.held.clear();

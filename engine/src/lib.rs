@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The message engine: what a broker *means*, with no I/O.
+//! The message engine: the broker's semantics, without I/O. Start at [`engine::Engine`].
 #![forbid(unsafe_code)]
 
 pub mod address;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A map for what one message touches many times in a row: its queue and its address.
+//! A hash map that caches its last lookup, because one message looks up the same queue and address many times in a row.
 
 use std::cell::Cell;
 use std::fmt;
@@ -7,13 +7,14 @@ use std::hash::Hash;
 
 use rustc_hash::FxHashMap;
 
-/// A map that finds what was looked up last without a search. Iterated in an order that only depends on what was done to it.
+/// A map that finds the most recently used key without hashing. Its iteration order depends only on the sequence of
+/// operations, so it is deterministic.
 ///
-/// *Invariant*: `places` says for each key where in `entries` it stands, and of nothing else.
+/// *Invariant*: `places` maps exactly the keys in `entries` to their indexes.
 pub struct RecentMap<K, V> {
     places: FxHashMap<K, usize>,
     entries: Vec<(K, V)>,
-    /// Where the last one was found that was there; it may have gone.
+    /// The index of the last successful lookup; stale after a removal.
     last: Cell<usize>,
 }
 
@@ -46,13 +47,13 @@ impl<K: Copy + Eq + Hash, V> RecentMap<K, V> {
         }
     }
 
-    /// The same, to be changed.
+    /// The value of a key, mutably.
     pub fn get_mut(&mut self, key: K) -> Option<&mut V> {
         let place = self.place(key)?;
         Some(&mut self.entries[place].1)
     }
 
-    /// Gives a key a value; returns the one it had.
+    /// Sets the value of a key, and returns the previous one.
     pub fn insert(&mut self, key: K, value: V) -> Option<V> {
         if let Some(old) = self.get_mut(key) {
             return Some(std::mem::replace(old, value));
@@ -62,7 +63,7 @@ impl<K: Copy + Eq + Hash, V> RecentMap<K, V> {
         None
     }
 
-    /// Takes a key out.
+    /// Removes a key, and returns its value.
     pub fn remove(&mut self, key: K) -> Option<V> {
         let place = self.places.remove(&key)?;
         let (_, value) = self.entries.swap_remove(place);
@@ -72,12 +73,12 @@ impl<K: Copy + Eq + Hash, V> RecentMap<K, V> {
         Some(value)
     }
 
-    /// Whether there is something for a key.
+    /// Whether the key is present.
     pub fn contains_key(&self, key: K) -> bool {
         self.place(key).is_some()
     }
 
-    /// Everything, by key. For scans, not for the turn: it sorts.
+    /// All entries, sorted by key. Allocates and sorts, so it is not for the message path.
     pub fn sorted(&self) -> Vec<(K, &V)>
     where
         K: Ord,
@@ -87,7 +88,7 @@ impl<K: Copy + Eq + Hash, V> RecentMap<K, V> {
         all
     }
 
-    /// All keys, in their order.
+    /// All keys, sorted.
     pub fn keys(&self) -> Vec<K>
     where
         K: Ord,
@@ -95,7 +96,7 @@ impl<K: Copy + Eq + Hash, V> RecentMap<K, V> {
         self.sorted().into_iter().map(|(key, _)| key).collect()
     }
 
-    /// All values, to be changed.
+    /// All values, mutably.
     pub fn values_mut(&mut self) -> impl Iterator<Item = &mut V> {
         self.entries.iter_mut().map(|(_, value)| value)
     }
@@ -105,12 +106,12 @@ impl<K: Copy + Eq + Hash, V> RecentMap<K, V> {
         self.entries.iter().map(|(_, value)| value)
     }
 
-    /// How many there are.
+    /// The number of entries.
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// There are none.
+    /// Whether the map has no entries.
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What one call of the engine may touch besides the engine itself.
+//! The per-call context of the engine: time, storage and output buffers.
 
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
@@ -10,19 +10,19 @@ use crate::notice::Notice;
 use crate::storage::Storage;
 use crate::storage::record::Record;
 
-/// What a step of the engine may touch besides itself: the time, the storage (owned by the node, so that live operation,
-/// recovery and a standby change durable state in one place), and where to put consequences.
+/// The context of one call of the engine: the time, the storage and the output buffers. The node owns the storage, so that
+/// normal operation, recovery and a backup change durable state in one place.
 #[derive(Debug)]
 pub struct Turn<'a> {
-    /// When this happens.
+    /// The time of this turn.
     pub now: Now,
-    /// Where records go.
+    /// The journal, to which the engine appends records.
     pub storage: &'a mut Storage,
-    /// What clients are told.
+    /// Output: replies and deliveries for clients.
     pub events: &'a mut Vec<(ConnectionId, Event)>,
-    /// What the log is told.
+    /// Output: log events for the host to format.
     pub notices: &'a mut Vec<Notice>,
 }
 
-/// Records that become durable together; almost always one or two.
+/// Records that become durable atomically; almost always one or two.
 pub(crate) type Unit = SmallVec<[Record; 2]>;

@@ -18,7 +18,7 @@ use crate::notice::Notice;
 use crate::turn::Turn;
 
 impl Context {
-    /// Has a logger say what somebody does, if it is on: `User WHO what`.
+    /// Writes the audit line `AMQ<number>: User <caller> <what>`, if the logger is enabled.
     pub(crate) fn audit(
         &self,
         logger: AuditLogger,
@@ -33,7 +33,7 @@ impl Context {
         }
     }
 
-    /// `user(role,role)@host:port`, as the client that has connected so is known now.
+    /// The current identity of a connection, as `user(role,role)@host:port`.
     fn caller_of(&self, client: ConnectionId) -> String {
         let client = self.clients.get(client);
         let session = client.and_then(|client| client.sessions.values().next());
@@ -41,7 +41,7 @@ impl Context {
         caller(session.map(|session| &session.identity), remote.as_deref())
     }
 
-    /// Says what a client asks for, before it is known what becomes of it.
+    /// Audits a command before it is executed, whatever its outcome.
     pub(crate) fn audit_command(&self, from: ConnectionId, command: &Command, turn: &mut Turn<'_>) {
         match command {
             Command::Session(id, SessionCommand::Open { identity, .. }) => {
@@ -123,7 +123,7 @@ impl Context {
         self.audit(AuditLogger::Base, number, from, what, turn);
     }
 
-    /// A client has connected, or has gone.
+    /// Audits the opening or closing of a connection.
     pub(crate) fn audit_connection(&self, client: ConnectionId, came: bool, turn: &mut Turn<'_>) {
         let Some(of) = self.clients.get(client) else {
             return;
@@ -147,7 +147,7 @@ impl Context {
     }
 }
 
-/// `user(role,role)@host:port`.
+/// Formats an identity as `user(role,role)@host:port`.
 fn caller(identity: Option<&Identity>, remote: Option<&str>) -> String {
     let (mut user, mut roles) = ("anonymous", String::new());
     if let Some(identity) = identity {
@@ -163,7 +163,7 @@ fn caller(identity: Option<&Identity>, remote: Option<&str>) -> String {
     format!("{user}{roles}@{}", remote.unwrap_or("unknown"))
 }
 
-/// The session that something is asked in.
+/// The session as the "target resource" of an audit line.
 fn source(client: ConnectionId, session: SessionId) -> impl fmt::Display {
     fmt::from_fn(move |f| write!(f, "session {client}-{session}"))
 }

@@ -15,17 +15,17 @@ use crate::turn::Turn;
 
 const LOGGER: AuditLogger = AuditLogger::Message;
 
-/// A part of what is done in a transaction.
+/// What happened to an operation of a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Part {
-    /// It has been added to it.
+    /// It was added to the transaction.
     Added(TransactionId),
-    /// It was undone with it.
+    /// It was rolled back with the transaction.
     RolledBack(TransactionId),
 }
 
 impl Context {
-    /// A message has been sent, and has its number.
+    /// Audits a sent message, after it has got its id.
     pub(crate) fn audit_sent(&self, from: ConnectionId, message: &Message, turn: &mut Turn<'_>) {
         let what = || {
             let address = &message.address;
@@ -35,7 +35,7 @@ impl Context {
         self.audit(LOGGER, 601_500, from, what, turn);
     }
 
-    /// Consumers of a queue are given messages: those among the events from `since` on, and those whose packets wait.
+    /// Audits the deliveries of one dispatch: the events from index `since` on, and the `packets` that wait for the gate.
     pub(crate) fn audit_delivered(
         &self,
         queue: QueueId,
@@ -62,7 +62,7 @@ impl Context {
         }
     }
 
-    /// A consumer acknowledges messages of a queue, which are still there.
+    /// Audits acknowledgements. Call it before the messages are removed from the queue.
     pub(crate) fn audit_acknowledged(
         &self,
         from: ConnectionId,
@@ -76,7 +76,7 @@ impl Context {
         }
     }
 
-    /// What is done in a transaction, and what becomes of it with that.
+    /// Audits a send or acknowledgement in a transaction.
     pub(crate) fn audit_part(
         &self,
         from: ConnectionId,
@@ -112,7 +112,7 @@ impl Context {
         }
     }
 
-    /// `QUEUE: MESSAGE` of each of them that is there.
+    /// `<queue>: <message>` for each of the messages that is still on the queue.
     fn describe_entries(
         &self,
         queue: QueueId,
@@ -127,7 +127,7 @@ impl Context {
     }
 }
 
-/// A message without its body.
+/// Formats a message without its body.
 fn shown(message: &Message) -> impl fmt::Display {
     fmt::from_fn(move |f| {
         let id = message.user_id.as_deref().unwrap_or("null");

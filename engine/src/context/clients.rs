@@ -13,7 +13,7 @@ use crate::consumer_key::ConsumerKey;
 use crate::queue::Queue;
 use crate::queue::consumer::Consumer;
 
-/// So many things that were not allowed are notified of in one turn.
+/// The maximum number of denied permissions that one turn reports.
 const DENIED_MAX: usize = 1_000;
 
 impl Context {
@@ -25,19 +25,19 @@ impl Context {
         session.map_or_else(|| "".into(), |session| session.identity.user.clone())
     }
 
-    /// The client session of a connection.
+    /// The MQTT session of a connection.
     pub(crate) fn client_session_of(&self, from: ConnectionId) -> Option<ClientSessionId> {
         self.clients.get(from)?.client_session
     }
 
-    /// Where notifications go, if anybody wants them.
+    /// The notification address, if it has a queue.
     pub(crate) fn notification_address(&self) -> Option<AddressId> {
         let name = &self.settings.management.notification_address;
         let address = self.state.addresses.named(name)?;
         (!address.queues.is_empty()).then_some(address.record.id)
     }
 
-    /// Somebody was not allowed to do something: it is notified of at the end of the turn.
+    /// Records a denied permission, to be audited and notified at the end of the turn.
     fn note_denied(&mut self, user: Arc<str>, permission: Permission, name: &Arc<str>) {
         let is_heard = self.settings.audit.base || self.notification_address().is_some();
         if self.denied.len() < DENIED_MAX && is_heard {
@@ -46,24 +46,24 @@ impl Context {
         }
     }
 
-    /// The queue a consumer is on.
+    /// The queue of a consumer.
     pub(crate) fn queue_of(&self, (client, consumer): ConsumerKey) -> Option<QueueId> {
         let client = self.clients.get(client)?;
         client.consumers.get(&consumer).copied()
     }
 
-    /// A consumer, unless it only browses.
+    /// A consumer by its key; `None` for a browser.
     pub(crate) fn consumer_mut(&mut self, key: ConsumerKey) -> Option<&mut Consumer> {
         let queue = self.queue_of(key)?;
         self.state.queues.get_mut(queue)?.consumers.get_mut(&key)
     }
 
-    /// Clients connected.
+    /// The number of client connections.
     pub(crate) fn client_count(&self) -> usize {
         self.clients.len()
     }
 
-    /// Whether a user may do something, by the session's name.
+    /// Checks that the session's user has a permission on an address or FQQN.
     pub(crate) fn authorize(
         &mut self,
         from: ConnectionId,
@@ -84,7 +84,7 @@ impl Context {
         end
     }
 
-    /// Whether a user may do something with a queue: what the security settings say of its FQQN, else of its address.
+    /// Checks a permission on a queue: by the security settings of its FQQN, or else of its address.
     pub(crate) fn authorize_queue(
         &mut self,
         from: ConnectionId,
@@ -117,7 +117,7 @@ impl Context {
         all.filter(move |(_, _, consumer)| consumer.session == session)
     }
 
-    /// What sessions were allowed is looked up again.
+    /// Clears the permissions that sessions have cached.
     pub(crate) fn forget_grants(&mut self) {
         let sessions = self
             .clients

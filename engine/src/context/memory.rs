@@ -9,34 +9,34 @@ use crate::address::ledger::Ledger;
 use crate::address::registry::Address;
 use crate::notice::Fill;
 
-/// Sixteenths of the global limits that addresses which page share; the rest is left to those that cannot.
+/// Sixteenths of the global limits that addresses with policy `PAGE` share. The rest is left to addresses that cannot page.
 const SHARED: u64 = 12;
-/// With so much of it in use, or less, one that pages may stop: not at the very limit, so that it does not begin again at once.
+/// Paging stops only below this many sixteenths. The gap to [`SHARED`] keeps it from starting again at once.
 const SHARED_TO_STOP: u64 = 11;
 
 impl Context {
-    /// Whether an address has as much in memory as it may, or all addresses together have.
+    /// Whether the address or the broker has reached its memory limit.
     pub(crate) fn is_full(&self, address: &Address) -> bool {
         address.has_reached_limit() || self.is_globally_full()
     }
 
-    /// Whether all addresses together have as much in memory as they may.
+    /// Whether the broker has reached `global-max-size` or `global-max-messages`.
     pub(crate) fn is_globally_full(&self) -> bool {
         let fill = self.global_fill();
         reached(fill.global_bytes_max, fill.global_bytes)
             || reached(fill.global_messages_max, fill.global_messages)
     }
 
-    /// Whether an address with policy PAGE begins to page: it has reached a limit of its own, or has as much in memory as
-    /// all addresses together leave of three quarters of the global limits.
+    /// Whether an address with policy `PAGE` must start paging: it has reached its own limit, or it uses as much memory as
+    /// is still free of three quarters of the global limits.
     ///
-    /// So what nobody reads takes no more than half of what is left, those whose messages are read go on in memory beside
-    /// it, and who sends to an address that cannot page never waits for messages that could be in pages.
+    /// So an address without consumers takes at most half of what is left, addresses with consumers stay in memory beside
+    /// it, and a producer on an address that cannot page never waits for messages that could be paged.
     pub(crate) fn begins_to_page(&self, address: &Address) -> bool {
         address.has_reached_limit() || self.has_reached_share(address.memory, SHARED)
     }
 
-    /// Whether an address that pages has so much room that it need not, once its pages are read.
+    /// Whether a paging address has enough free memory to stop paging once its pages are read.
     pub(crate) fn may_stop_paging(&self, address: &Address) -> bool {
         !address.has_reached_limit() && !self.has_reached_share(address.memory, SHARED_TO_STOP)
     }
@@ -49,7 +49,7 @@ impl Context {
             || reached(most(fill.global_messages_max), messages)
     }
 
-    /// Bytes that are left of what addresses which page share.
+    /// The free bytes in the share of the addresses that page.
     pub(crate) fn left_for_pages(&self) -> u64 {
         let fill = self.global_fill();
         let most = |limit: u64| sixteenths(limit, SHARED);
@@ -60,7 +60,7 @@ impl Context {
         fill.global_bytes_max.map_or(u64::MAX, left)
     }
 
-    /// Whether all addresses together have so little in memory that the limit is not about to be reached again.
+    /// Whether memory use is below three quarters of the global limits, so that they will not be reached again at once.
     pub(crate) fn is_well_below_global_limit(&self) -> bool {
         let fill = self.global_fill();
         let roomy = |limit: Option<u64>, value| limit.is_none_or(|limit| value < limit - limit / 4);
@@ -68,7 +68,7 @@ impl Context {
             && roomy(fill.global_messages_max, fill.global_messages)
     }
 
-    /// How full an address is, for the log.
+    /// The memory use and limits of an address and of the broker, for log lines.
     pub(crate) fn fill(&self, id: AddressId) -> Fill {
         let of_all = self.global_fill();
         let Some(address) = self.state.addresses.get(id) else {
@@ -83,7 +83,7 @@ impl Context {
         }
     }
 
-    /// How full all addresses together are.
+    /// The memory use and limits of the broker.
     pub(crate) fn global_fill(&self) -> Fill {
         let memory = self.state.memory();
         Fill {
@@ -95,7 +95,7 @@ impl Context {
         }
     }
 
-    /// A part of what all messages may take, but no more than `most`.
+    /// `global-max-size` divided by `part`, but at most `most` bytes.
     pub(crate) fn share_of_memory(&self, part: u64, most: u64) -> u64 {
         let all = self.settings.global_max_bytes;
         all.map_or(most, |all| most.min(all / part))

@@ -28,7 +28,7 @@ use crate::storage::Position;
 use crate::storage::record::Record;
 use crate::turn::Turn;
 
-/// How many ids are reserved in the log at a time.
+/// The number of ids that one journal record reserves.
 const ID_BLOCK: u64 = 1 << 20;
 
 /// The state that all subsystems share, and the only way to change its durable part: [`Context::commit`].
@@ -85,7 +85,7 @@ impl Context {
         self.next_id = self.state.next_free_id();
     }
 
-    /// What rules an address, whether it is there or not.
+    /// The settings that apply to an address, which need not exist.
     pub(crate) fn settings_for(&self, address: &str) -> Arc<AddressSettings> {
         match self.state.addresses.named(address) {
             Some(address) => address.settings.clone(),
@@ -93,7 +93,7 @@ impl Context {
         }
     }
 
-    /// A number nothing has had before. Reserves a block in the log when the last one is used up.
+    /// Allocates an id that has never been used. Reserves a new block in the journal when the last one is used up.
     pub(crate) fn new_id(&mut self, turn: &mut Turn<'_>) -> u64 {
         if self.next_id >= self.state.id_counter {
             let record = Record::IdCounter(self.next_id + ID_BLOCK);
@@ -105,12 +105,12 @@ impl Context {
         id
     }
 
-    /// No message has a higher id yet.
+    /// An upper bound of all message ids so far.
     pub(crate) fn last_id(&self) -> MessageId {
         MessageId(self.next_id - 1)
     }
 
-    /// Appends records as one unit and applies them. `sync`: whether their durability needs the disk's word.
+    /// Appends records as one unit and applies them. With `sync`, they are durable only after a disk sync.
     pub(crate) fn commit(
         &mut self,
         from: Option<ConnectionId>,
@@ -132,27 +132,27 @@ impl Context {
         }
     }
 
-    /// What `client` is told next depends on all that was appended so far, whoever caused it: somebody else's send, say,
-    /// that made this one a duplicate.
+    /// Holds the client's next events until all appended records are durable, including those of other clients: for
+    /// example, the send that made this client's send a duplicate.
     pub(crate) fn wait_for_everything(&mut self, client: ConnectionId, turn: &Turn<'_>) {
         self.wait_for(client, turn.storage.appended());
     }
 
-    /// What `client` is told next, and what it sends next, is not seen before `position` is durable.
+    /// Holds the client's next events, and the messages that it sends next, until `position` is durable.
     pub(crate) fn wait_for(&mut self, client: ConnectionId, position: Position) {
         if let Some(client) = self.clients.get_mut(client) {
             client.last = client.last.max(position);
         }
     }
 
-    /// The position after which something caused by `client` may be seen.
+    /// The position that must be durable before the effects of the client's commands are visible.
     pub(crate) fn last_position(&self, client: ConnectionId) -> Position {
         self.clients
             .get(client)
             .map_or(Position(0), |client| client.last)
     }
 
-    /// Tells a client how its command ended, when everything it caused is durable.
+    /// Replies to a command through [`Self::send_event`]. A success without a ticket needs no reply.
     pub(crate) fn answer(
         &mut self,
         to: ConnectionId,
@@ -168,7 +168,7 @@ impl Context {
         self.send_event(to, event, turn);
     }
 
-    /// Tells a client something, when everything it caused is durable.
+    /// Sends an event to a client, once all records that the client has caused are durable.
     pub(crate) fn send_event(&mut self, to: ConnectionId, event: Event, turn: &mut Turn<'_>) {
         let position = self.last_position(to);
         if self.gate.is_open(position) {
@@ -179,7 +179,7 @@ impl Context {
         }
     }
 
-    /// Lets a message on a queue be delivered once `position` is durable; what its sender sends next comes after it.
+    /// Makes a message deliverable once `position` is durable. Later messages of its producer stay behind it.
     pub(crate) fn enqueue(
         &mut self,
         from: Option<ConnectionId>,
@@ -198,7 +198,7 @@ impl Context {
         }
     }
 
-    /// Lets a message on a queue be delivered: now, or at its time.
+    /// Makes a message deliverable, now or at its scheduled time.
     pub(crate) fn make_ready(&mut self, id: QueueId, message: MessageId, now: Now) {
         let Some(queue) = self.state.queues.get_mut(id) else {
             return;
@@ -209,9 +209,9 @@ impl Context {
         }
     }
 
-    /// The queue is looked at again when the turn ends.
+    /// Marks a queue for dispatch at the end of the turn.
     pub(crate) fn mark_dirty(&mut self, queue: QueueId) {
-        // Often it was the last to be marked.
+        // Fast path: the same queue is often marked many times in a row.
         if self.dirty.last() != Some(&queue) {
             self.dirty.insert(queue);
         }

@@ -6,7 +6,7 @@ use hind_model::time::Now;
 
 use super::Context;
 
-/// How many scheduled messages of one queue are made ready in one go.
+/// The maximum number of scheduled messages that one turn releases per queue.
 const SCHEDULE_PORTION: usize = 4_096;
 
 impl Context {
@@ -15,7 +15,7 @@ impl Context {
         self.alarms.first().map(|(at, _)| *at)
     }
 
-    /// Looks at the queue again when its next scheduled message is due.
+    /// Sets the queue's timer to its next scheduled message.
     pub(crate) fn set_alarm(&mut self, id: QueueId) {
         let Some(queue) = self.state.queues.get_mut(id) else {
             return;
@@ -30,7 +30,7 @@ impl Context {
         self.alarms.extend(next.map(|at| (at, id)));
     }
 
-    /// The queue is about to go: nothing is due on it any more.
+    /// Cancels the timer of a queue that is about to be deleted.
     pub(crate) fn clear_alarm(&mut self, id: QueueId) {
         let queue = self.state.queues.get_mut(id);
         if let Some(at) = queue.and_then(|queue| queue.alarm.take()) {
@@ -38,12 +38,12 @@ impl Context {
         }
     }
 
-    /// How many queues wait for a time.
+    /// The number of queues that have a timer.
     pub(crate) fn alarm_count(&self) -> usize {
         self.alarms.len()
     }
 
-    /// Lets scheduled messages whose time has come be delivered, a portion of each queue; the next is due at once.
+    /// Makes due scheduled messages deliverable, one portion per queue. If more are due, the timer fires again at once.
     pub(crate) fn release_scheduled(&mut self, now: Now) {
         let due = self.alarms.range(..=(now.wall, QueueId(u64::MAX)));
         let queues: Vec<QueueId> = due.map(|(_, queue)| *queue).collect();

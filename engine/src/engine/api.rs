@@ -24,93 +24,93 @@ use crate::transaction::conclude::end_branch_heuristically;
 use crate::turn::Turn;
 
 impl Engine {
-    /// Makes a divert, in place of one of the same name. It is in no log: whoever makes it makes it again after a restart,
-    /// as the configuration does.
+    /// Creates a divert, replacing any of the same name. It is not journalled: the caller must create it again after a
+    /// restart.
     ///
     /// # Errors
-    /// [`Refusal::InvalidSelector`] if its filter is none.
+    /// [`Refusal::InvalidSelector`] if its filter does not parse.
     pub fn create_divert(&mut self, deployment: DivertDeployment) -> Result<(), Refusal> {
         self.router.create_divert(deployment)
     }
 
-    /// Ends a divert; whether there was one of that name.
+    /// Removes a divert, and returns whether it existed.
     pub fn destroy_divert(&mut self, name: &str) -> bool {
         self.router.destroy_divert(name)
     }
 
-    /// The diverts there are.
+    /// All diverts.
     pub fn diverts(&self) -> &Diverts {
         self.router.diverts()
     }
 
-    /// Bytes of pages given to the disk and not yet written.
+    /// Bytes of pages that were submitted to the disk and are not yet written.
     pub fn pages_under_way(&self) -> u64 {
         self.router.pages.bytes_under_way()
     }
 
-    /// How often queues were looked at for something to read in pages.
+    /// How often a queue was checked for messages to depage.
     pub fn page_looks(&self) -> u64 {
         self.depager.page_looks()
     }
 
-    /// How many queues wait for a time.
+    /// The number of queues that have a timer for a scheduled message.
     pub fn alarms(&self) -> usize {
         self.router.cx.alarm_count()
     }
 
-    /// Bytes of memory that unfinished chunks of uploads take, for as long as their clients like: they count as messages
-    /// in memory do.
+    /// Bytes of memory in the unfinished chunks of uploads. A client can hold them indefinitely, so they count against
+    /// `global-max-size`.
     pub fn collecting(&self) -> u64 {
         self.router.cx.upload_buffers
     }
 
-    /// Bytes of bodies on their way to the disk: for back-pressure.
+    /// Bytes of large bodies that were submitted to the disk and are not yet written. The host uses it for back-pressure.
     pub fn large_backlog(&self) -> u64 {
         self.large.unwritten_bytes()
     }
 
-    /// Tells the engine how it stands with a lock. Acceptors open with it, also if an operator had stopped them before.
+    /// Records the state of a named lock. This cancels an operator's stop of the acceptors that depend on the lock.
     pub fn hear_of_lock(&mut self, name: Arc<str>, state: LockState) {
         self.management.set_lock_state(&self.router.cx, name, state);
     }
 
-    /// Tells the engine the NodeID that management shows.
+    /// Sets the node id that management reports.
     pub fn identify(&mut self, node_id: String) {
         self.router.cx.node_id = node_id.into();
     }
 
-    /// Tells the engine what clients are told of where the node is served.
+    /// Sets the topology that is announced to clients.
     pub fn learn(&mut self, topology: &Topology) {
         self.management.set_topology(topology);
     }
 
-    /// What it was told last.
+    /// The topology from the last [`Engine::set_topology`].
     pub fn topology(&self) -> Option<&Topology> {
         self.management.topology()
     }
 
-    /// Tells the engine how the other broker of its pair is.
+    /// Records the state of the other broker of the pair, for management.
     pub fn see(&mut self, backup: Backup) {
         self.management.set_backup_state(backup);
     }
 
-    /// What operators have asked for and somebody else has to do.
+    /// Takes the pending requests that the node or the host must carry out.
     pub fn errands(&mut self) -> Vec<NodeRequest> {
         self.management.take_node_requests()
     }
 
-    /// Begins to take over a tail, or goes on with it. With `parks` its messages are not delivered with the others, but wait for
-    /// an operator on queues whose names begin with [`PARKED`].
+    /// Starts or resumes the merge of a peer's journal tail. With `parks`, its messages are not delivered: they wait for an
+    /// operator on queues whose names begin with [`PARKED`](crate::merge::PARKED).
     pub fn begin_merging(&self, tail: Tail, parks: bool) -> (Taking, Progress) {
         begin_merging(&self.router.cx, tail, parks)
     }
 
-    /// A number for the body of a large message that comes with a tail.
+    /// Allocates an id for the body of a large message that is being merged.
     pub fn body_to_merge(&mut self, turn: &mut Turn<'_>) -> LargeId {
         body_to_merge(&mut self.router.cx, turn)
     }
 
-    /// Takes over what the other broker says; its large body, if it has one, is on the disk here under that number.
+    /// Merges one item from the peer. If it has a large body, that must already be stored locally under the id `body`.
     pub fn merge(
         &mut self,
         taking: &mut Taking,
@@ -121,50 +121,51 @@ impl Engine {
         merge_item(&mut self.router, taking, item, body, turn);
     }
 
-    /// The next message of a group goes to whichever consumer is in turn; `None`: of every group.
+    /// Unpins a message group from its consumer, or all groups if `group` is `None`.
     pub fn reset_group(&mut self, id: QueueId, group: Option<&str>, _turn: &mut Turn<'_>) {
         reset_group(&mut self.router.cx, id, group);
     }
 
-    /// A page in which an intact entry of an unknown form was read. The broker has to stop, or it would lose that message.
+    /// The page, if any, in which an intact entry of an unknown format was read. The broker must stop, or it would lose
+    /// that message.
     pub fn unknown_format(&mut self) -> Option<PageId> {
         self.depager.unknown_format()
     }
 
-    /// Nothing is delivered from the queue until [`Engine::resume_queue`]. `persist`: nor after a restart.
+    /// Stops delivery from a queue until [`Engine::resume_queue`]. With `persist`, the pause survives a restart.
     pub fn pause_queue(&mut self, id: QueueId, persist: bool, turn: &mut Turn<'_>) {
         pause_queue(&mut self.router.cx, id, persist, turn);
     }
 
-    /// The queue delivers again, unless its address is paused, too.
+    /// Resumes delivery from a queue, unless its address is paused too.
     pub fn resume_queue(&mut self, id: QueueId, turn: &mut Turn<'_>) {
         resume_queue(&mut self.router.cx, id, turn);
     }
 
-    /// Nothing is delivered from any queue of the address, those to come included, until [`Engine::resume_address`].
-    /// `persist`: nor after a restart.
+    /// Stops delivery from all present and future queues of an address until [`Engine::resume_address`]. With `persist`,
+    /// the pause survives a restart.
     pub fn pause_address(&mut self, id: AddressId, persist: bool, turn: &mut Turn<'_>) {
         pause_address(&mut self.router.cx, id, persist, turn);
     }
 
-    /// Queues of the address deliver again, unless they are paused themselves.
+    /// Resumes delivery from the queues of an address, except those that are paused themselves.
     pub fn resume_address(&mut self, id: AddressId, turn: &mut Turn<'_>) {
         resume_address(&mut self.router.cx, id, turn);
     }
 
-    /// Takes everything off a queue that is with no consumer, and counts it as killed. Nothing is delivered until that is
-    /// done, which takes a turn for every few thousand messages; what comes meanwhile stays. How many messages go.
+    /// Removes all messages of a queue that are not in delivery, counts them as killed, and returns their number. The purge
+    /// takes one turn per few thousand messages, and delivery pauses until it ends. Messages that arrive meanwhile stay.
     pub fn purge_queue(&mut self, id: QueueId, turn: &mut Turn<'_>) -> u64 {
         self.router
             .purges
             .purge_queue(&mut self.router.cx, id, turn)
     }
 
-    /// Changes a queue; messages and consumers stay. Refused, nothing has changed.
+    /// Updates a queue, keeping its messages and consumers. A refused update changes nothing.
     ///
     /// # Errors
-    /// [`Refusal::QueueMissing`], [`Refusal::InvalidSelector`], [`Refusal::RoutingTypeMismatch`] if the address does not
-    /// have the routing type, [`Refusal::MaxConsumers`] if it has more consumers than it is to have.
+    /// [`Refusal::QueueMissing`], [`Refusal::InvalidSelector`], [`Refusal::RoutingTypeMismatch`] if the address lacks the
+    /// routing type, or [`Refusal::MaxConsumers`] if the queue has more consumers than the new limit.
     pub fn update_queue(
         &mut self,
         id: QueueId,
@@ -174,12 +175,13 @@ impl Engine {
         update_queue(&mut self.router.cx, id, update, turn)
     }
 
-    /// Clients connected.
+    /// The number of client connections.
     pub fn client_count(&self) -> usize {
         self.router.cx.client_count()
     }
 
-    /// Files that nothing in the log needs any more since the last look: for a replica, which has nothing but its log.
+    /// Takes the page and body files that no record has needed since the last call. A backup, which only applies records,
+    /// deletes its files this way.
     pub fn files_let_go(&mut self) -> Vec<File> {
         let pages = self.router.cx.state.pages.take_done().into_iter();
         let bodies = self.router.cx.state.take_unneeded_bodies().into_iter();
@@ -187,11 +189,12 @@ impl Engine {
         pages.chain(bodies.map(File::Body)).collect()
     }
 
-    /// An operator ends a branch whose transaction manager does not come back. It stays among those to be recovered, and
-    /// whoever commits it or rolls it back is told, until it is forgotten. Durable when everything appended is.
+    /// Commits or rolls back a prepared XA branch on an operator's request. Until the branch is forgotten, XA recovery
+    /// lists it, and a commit or rollback returns the heuristic outcome. The decision is durable once all appended records
+    /// are.
     ///
     /// # Errors
-    /// There is no such branch, or it has been ended so before.
+    /// The branch is unknown or already has a heuristic outcome.
     pub fn end_branch_heuristically(
         &mut self,
         xid: &Xid,

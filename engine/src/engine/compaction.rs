@@ -6,7 +6,7 @@ use crate::storage::record::Key;
 use crate::turn::Turn;
 
 impl Engine {
-    /// Writes again, a little at a time, what is still alive in the oldest part of the log.
+    /// Rewrites one portion of the live records of the oldest segment.
     pub(super) fn compact(&mut self, turn: &mut Turn<'_>) {
         const BYTES_PER_TURN: u64 = 64 * 1024;
         for key in turn.storage.cleaning(BYTES_PER_TURN) {

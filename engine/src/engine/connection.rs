@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Connections: opening, and closing in every subsystem that holds something of theirs.
+//! Opens connections, and closes them in every subsystem that holds state for them.
 
 use std::sync::Arc;
 
@@ -13,18 +13,18 @@ use crate::session::facts::ConnectionFacts;
 use crate::turn::Turn;
 
 impl Engine {
-    /// No login module lets a client in.
+    /// Reports that no login module authenticated a client, for the audit log and notifications.
     pub fn rejected(&mut self, client: ConnectionId, user: Option<&str>, turn: &mut Turn<'_>) {
         self.router.notify_of_failed_login(client, user, turn);
     }
 
-    /// A client has connected.
+    /// Registers a new connection.
     pub fn connected(&mut self, client: ConnectionId) {
         self.router.cx.clients.insert(client, Box::default());
         self.management.count_connection();
     }
 
-    /// What the host knows of a client that has connected.
+    /// Records what the host knows about a connection, such as its protocol and remote address.
     pub fn introduced(
         &mut self,
         client: ConnectionId,
@@ -38,7 +38,7 @@ impl Engine {
         self.router.cx.audit_connection(client, true, turn);
     }
 
-    /// A client is gone: what it held goes back, what it had open is undone.
+    /// Removes a connection: rolls back its open transactions and returns its unsettled deliveries to their queues.
     pub fn disconnected(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
         self.mqtt_sessions
             .disconnect_session(&mut self.router, client, turn);
@@ -85,7 +85,7 @@ impl Engine {
         self.router.cx.blocks.forget(client);
     }
 
-    /// The broker is stopping: clients are told.
+    /// Notifies all clients that the broker is stopping.
     pub fn stop(&mut self, turn: &mut Turn<'_>) {
         turn.events.extend(
             self.router

@@ -26,8 +26,8 @@ impl Engine {
         );
     }
 
-    /// How full the disk is. From `max-disk-usage` or `min-disk-free` on, every address follows its
-    /// `disk-full-policy`.
+    /// Reports the size of the disk and its free space, in bytes. Once `max-disk-usage` or `min-disk-free` is reached,
+    /// every address follows its `disk-full-policy`.
     pub fn disk_usage(&mut self, total: u64, free: u64, turn: &mut Turn<'_>) {
         self.management.record_disk_usage(total, free);
         self.router
@@ -35,7 +35,7 @@ impl Engine {
             .set_disk_usage(&mut self.router.cx, &self.router.pages, total, free, turn);
     }
 
-    /// The disk has answered about a page.
+    /// Handles the completion of a page request.
     pub fn page_answered(&mut self, completion: PageCompletion, turn: &mut Turn<'_>) {
         match completion {
             PageCompletion::Pages(files) => {
@@ -61,13 +61,13 @@ impl Engine {
         }
     }
 
-    /// The disk has answered about the body of a large message.
+    /// Handles the completion of a request for the body of a large message.
     pub fn large_answered(&mut self, completion: LargeCompletion, turn: &mut Turn<'_>) {
         self.large
             .handle_completion(&mut self.router.cx, completion, turn);
     }
 
-    /// A part of a page cannot be read. It is retried; after the last attempt, the rest of the file is given up.
+    /// Retries a failed read of a page chunk. After the last attempt, the rest of the file is skipped.
     fn page_unreadable(&mut self, page: PageId, offset: u64, why: &str, turn: &mut Turn<'_>) {
         let read = self.depager.finish_read(page, offset);
         let Some(read) =
@@ -86,7 +86,7 @@ impl Engine {
         }
     }
 
-    /// A part of a page has been read.
+    /// Passes a page chunk to the browsers, bulk operation and queues that wait for it.
     fn page_read(&mut self, page: PageId, offset: u64, bytes: &Bytes, turn: &mut Turn<'_>) {
         let read = self.depager.finish_read(page, offset);
         let cut_short = offset + (bytes.len() as u64) < read.until;

@@ -34,7 +34,7 @@ impl Engine {
         self.consumers.browser_reads() + self.management.bulk_reads()
     }
 
-    /// Gives what is ready to those who want it, a portion per queue.
+    /// Delivers ready messages to consumers with credit, one portion per queue.
     fn dispatch(&mut self, turn: &mut Turn<'_>) {
         let limit = self.router.cx.settings.limits.unsettled;
         for id in std::mem::take(&mut self.router.cx.dirty) {

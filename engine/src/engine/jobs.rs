@@ -124,7 +124,7 @@ const JOBS: &[Job] = &[
                 .browse(&mut engine.router.cx, &mut engine.depager, turn)
         },
     },
-    // Replies to consumers that have asked for all that is there.
+    // Replies to consumer flushes.
     Job {
         trigger: Trigger::EndOfTurn(|engine| engine.consumers.has_flushes()),
         deadline: |_, _| None,
@@ -176,7 +176,7 @@ const JOBS: &[Job] = &[
 enum Trigger {
     /// In [`Engine::expire`], after any deadline has passed. The job checks its own.
     Timer,
-    /// In [`Engine::finish`], if the function says that it has work.
+    /// In [`Engine::finish`], if the function returns true.
     EndOfTurn(fn(&Engine) -> bool),
 }
 

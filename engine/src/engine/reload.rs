@@ -9,14 +9,14 @@ use crate::settings::reload::Reloadable;
 use crate::turn::Turn;
 
 impl Engine {
-    /// Takes what is configured now for when the node serves: nothing is made or deleted.
+    /// Stores a new configuration for when the node becomes active. Creates and deletes nothing.
     pub fn configure(&mut self, anew: Reloadable) {
         self.router.cx.state.configure(anew);
         self.router.cx.settings = self.router.cx.state.settings();
     }
 
-    /// Acts by what is configured now, as a restart would: what is new is made, and what is gone goes if its address
-    /// settings say so.
+    /// Applies a new configuration as a restart would: creates the new resources, and deletes the removed ones if their
+    /// address settings allow it.
     pub fn reconfigure(&mut self, anew: Reloadable, turn: &mut Turn<'_>) {
         turn.notices.push(Notice::Reconfiguring);
         let before = Arc::clone(&self.router.cx.settings);

@@ -7,7 +7,7 @@ use super::Engine;
 use crate::paging::depage::scan_expired_pages;
 use crate::turn::Turn;
 
-/// How many expired messages of one queue are dealt with in one go.
+/// The maximum number of messages that one scan expires per queue.
 const EXPIRY_PORTION: usize = 256;
 
 impl Engine {
@@ -47,7 +47,7 @@ impl Engine {
             };
             let expired = queue.expired(turn.now.wall, EXPIRY_PORTION, sessions);
             if expired.len() == EXPIRY_PORTION {
-                // More may be due: go on in the next turn instead of in the next period.
+                // More may have expired: continue in the next turn instead of the next period.
                 self.expiry_scan = Some(turn.now.monotonic.after(Duration::from_millis(1)));
             }
             for message in expired {

@@ -17,8 +17,8 @@ use crate::management::Close;
 use crate::turn::{Turn, Unit};
 
 impl Engine {
-    /// A client sends while the disk is full. What is on its way when an address has its senders wait is taken: they
-    /// wait after it.
+    /// Applies `disk-full-policy` to a send. Under `BLOCK`, a message that is already in flight is accepted, and its
+    /// producer is blocked afterwards.
     fn send_on_full_disk(
         &mut self,
         from: ConnectionId,
@@ -28,7 +28,7 @@ impl Engine {
     ) -> Result<(), Refusal> {
         let target = self.router.target(from, session, &send, turn);
         let Some(target) = target.ok().filter(|_| self.has_transaction_of(from, &send)) else {
-            // Refused for another reason, which has its own answer.
+            // The normal path produces the refusal for the other cause.
             return self.send_to_address(from, session, send, turn);
         };
         match self
@@ -111,7 +111,7 @@ impl Engine {
             .conclude(&mut self.router, from, session, executed, turn)
     }
 
-    /// A client sends a message.
+    /// Handles a send and replies to it.
     pub(super) fn send(
         &mut self,
         from: ConnectionId,
@@ -121,17 +121,17 @@ impl Engine {
     ) {
         let (ticket, routing) = (send.ticket, send.routing);
         let end = self.try_send(from, session, send, turn);
-        // A sender that waits for no answer may never learn that its anycast address has no queue.
+        // A producer that requests no reply may never learn that its anycast address has no queue, so log it.
         if let (None, Err(Refusal::AddressMissing(name))) = (ticket, &end)
             && let Some(address) = self.router.cx.state.addresses.id(name)
         {
             self.router.note_unrouted(address, routing, false, turn);
         }
-        // Inside a transaction the answer promises nothing yet; it only keeps its place among the client's answers.
+        // Inside a transaction the reply guarantees nothing yet; it only keeps the client's replies in order.
         self.router.cx.answer(from, ticket, end, turn);
     }
 
-    /// The same without the answer.
+    /// Handles a send without replying.
     fn try_send(
         &mut self,
         from: ConnectionId,
@@ -151,7 +151,7 @@ impl Engine {
         }
     }
 
-    /// The same for a message that the disk has room for.
+    /// Passes a send that the disk has space for to its transaction or to the router.
     fn send_to_address(
         &mut self,
         from: ConnectionId,
@@ -162,7 +162,7 @@ impl Engine {
         if let Some(upload) = send.upload {
             match self.large.take_upload(&mut self.router.cx, from, upload)? {
                 Some(body) => Arc::make_mut(&mut send.message).body = body,
-                // It was dropped as it came.
+                // The upload was dropped on arrival.
                 None => return Ok(()),
             }
         }

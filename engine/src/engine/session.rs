@@ -12,9 +12,9 @@ use crate::flow_control::producer_credit::Asked;
 use crate::session::Session;
 use crate::turn::Turn;
 
-/// Under this key a session says its client id.
+/// The metadata key of a session's client id.
 const CLIENT_ID: &str = "jms-client-id";
-/// Bytes that a session may say of itself, keys included.
+/// The maximum size of a session's metadata in bytes, keys included.
 const SIZE_MAX: usize = 64 * 1024;
 
 impl Engine {
@@ -50,7 +50,7 @@ impl Engine {
         Ok(())
     }
 
-    /// A client begins a session.
+    /// Opens a session.
     pub(super) fn open_session(
         &mut self,
         from: ConnectionId,
@@ -69,7 +69,7 @@ impl Engine {
         self.router.notify_of_session(from, id, true, turn);
     }
 
-    /// A session ends: its open transactions are rolled back, its consumers close, its uploads are given up.
+    /// Closes a session: rolls back its open transactions, closes its consumers and aborts its uploads.
     pub(super) fn close_session(
         &mut self,
         from: ConnectionId,
@@ -122,7 +122,7 @@ impl Engine {
         }
     }
 
-    /// A client steers a session that is open.
+    /// Handles a command for an open session.
     pub(super) fn session_command(
         &mut self,
         from: ConnectionId,

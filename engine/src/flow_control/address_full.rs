@@ -17,7 +17,7 @@ use crate::notice::{Fill, Notice};
 use crate::paging::PageStore;
 use crate::turn::Turn;
 
-/// A limit that is reached again and again is spoken of once in so long: of an address, and of all together.
+/// The minimum interval between log lines about one blocked address.
 const SAID_EVERY: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(60));
 
 impl FlowControl {
@@ -80,7 +80,7 @@ impl FlowControl {
         Ok(Verdict::Accept)
     }
 
-    /// Why the address would take no message now and tell its sender so, if so: before the message is there.
+    /// The refusal that a send to the address would get now, if any. It can be checked before the message has arrived.
     pub(crate) fn refuses_at_once(
         &self,
         cx: &Context,
@@ -94,7 +94,7 @@ impl FlowControl {
         (fails || disk_fails).then(|| full(address))
     }
 
-    /// End of a turn: the log is told that all addresses together have reached a limit, or are well below it again.
+    /// Logs that the broker has reached a global memory limit, or is well below it again.
     pub(crate) fn note_global_limit(&mut self, cx: &Context, turn: &mut Turn<'_>) {
         if cx.is_globally_full() {
             if self.global_limit.begins(turn.now.monotonic, SAID_EVERY.1) {
@@ -105,7 +105,7 @@ impl FlowControl {
         }
     }
 
-    /// The client waits until the address has room.
+    /// Blocks the connection's producers until the address has capacity.
     fn block(&mut self, cx: &mut Context, from: ConnectionId, id: AddressId, turn: &mut Turn<'_>) {
         let Some(address) = cx.state.addresses.get(id) else {
             return;
@@ -115,7 +115,7 @@ impl FlowControl {
         turn.events.extend(cx.blocks.begin(from, block));
     }
 
-    /// Somebody waits for room on the address.
+    /// Records and logs that a producer waits for the address.
     pub(super) fn note_waiting(
         &mut self,
         cx: &mut Context,
@@ -128,7 +128,7 @@ impl FlowControl {
         };
         self.blocking.insert(id, address.clone());
         let known = cx.state.addresses.get_mut(id);
-        // Who is refused messages has heard of it.
+        // Under `FAIL`, producers learn of the full address from their refusals.
         let known = known.filter(|known| {
             known.shut || known.settings.address_full_policy != AddressFullPolicy::Fail
         });
@@ -138,7 +138,7 @@ impl FlowControl {
         }
     }
 
-    /// End of a turn: whoever waited for an address that has room again goes on.
+    /// Resumes the producers of all addresses that have capacity again.
     pub(crate) fn unblock(&mut self, cx: &mut Context, pages: &PageStore, turn: &mut Turn<'_>) {
         let addresses = &cx.state.addresses;
         let waits = |one: &Address| one.shut || cx.is_full(one);
@@ -154,7 +154,7 @@ impl FlowControl {
         }
     }
 
-    /// The address has room, or is gone: whoever waited for it goes on.
+    /// Resumes the producers of an address that has capacity or was deleted.
     fn unblock_address(
         &mut self,
         cx: &mut Context,
@@ -177,7 +177,7 @@ impl FlowControl {
     }
 }
 
-/// Says that an address drops what is sent to it; once.
+/// Counts a dropped message, and logs the first of an address.
 pub(crate) fn note_dropped(
     cx: &mut Context,
     id: AddressId,

@@ -14,9 +14,9 @@ use crate::turn::Turn;
 /// How many more bytes the broker may write for producers, as the host has measured it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct DiskSpace {
-    /// After so many bytes, addresses follow their `disk-full-policy`.
+    /// After this many bytes, addresses follow their `disk-full-policy`.
     pub until_blocked: u64,
-    /// After so many, sends that were already in flight are refused too. The rest of the disk is the reserve for
+    /// After this many bytes, sends that were already in flight are refused too. The rest of the disk is the reserve for
     /// acknowledgements, compaction and restarts.
     pub until_refused: u64,
 }
@@ -30,7 +30,7 @@ pub(crate) struct DiskBudget {
     written: u64,
     /// Rises with writes, and falls only with a report.
     pub scarcity: Scarcity,
-    /// The configured limit that the disk had reached at the last [`Engine::disk_usage`].
+    /// The configured limit that the disk had reached at the last [`FlowControl::set_disk_usage`].
     pub configured: Option<DiskLimit>,
 }
 

@@ -19,7 +19,7 @@ use crate::turn::Turn;
 #[derive(Debug)]
 pub(crate) struct FullDisk {
     limit: DiskLimit,
-    /// Addresses whose senders are known to wait for it.
+    /// The addresses that have been logged as blocked by the disk.
     held: BTreeSet<AddressId>,
 }
 
@@ -76,7 +76,7 @@ impl FlowControl {
         }
     }
 
-    /// Says of an address, once while the disk is full, that its senders wait.
+    /// Logs that the producers of an address are blocked, once for each time that the disk is full.
     pub(crate) fn note_blocked_by_disk(
         &mut self,
         cx: &mut Context,
@@ -92,7 +92,7 @@ impl FlowControl {
         }
     }
 
-    /// Says that they go on, unless the address is full, too.
+    /// Logs that the producers of an address resume, unless the address itself is full.
     fn note_unblocked_by_disk(&mut self, cx: &mut Context, id: AddressId, turn: &mut Turn<'_>) {
         let address = cx.state.addresses.get(id);
         if let Some(address) = address.filter(|_| !self.blocking.contains_key(&id)) {
@@ -103,8 +103,8 @@ impl FlowControl {
         }
     }
 
-    /// The disk may be full: the client's producers wait, if the address it sends to has them wait. Where it will send
-    /// is not known before it has: then it waits unless there are addresses that refuse or drop instead.
+    /// If the disk is full, blocks a connection whose last address has the policy `BLOCK`. A connection that has not sent
+    /// yet is blocked unless some address setting has `FAIL` or `DROP`.
     pub(crate) fn block_on_full_disk(
         &mut self,
         cx: &mut Context,
@@ -155,7 +155,7 @@ fn policy_on_full_disk(cx: &Context, address: AddressId) -> DiskFullPolicy {
         .unwrap_or(DiskFullPolicy::Block)
 }
 
-/// The limit of the disk that is reached; `total` and `free` in bytes.
+/// The configured limit that the disk has reached, if any. `total` and `free` are in bytes.
 fn reached_limit(settings: &Settings, total: u64, free: u64) -> Option<DiskLimit> {
     let used = u128::from(total.saturating_sub(free)) * 100;
     let too_used = |max: u8| used >= u128::from(total) * u128::from(max) && total > 0;

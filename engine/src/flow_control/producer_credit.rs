@@ -15,7 +15,7 @@ use crate::context::Context;
 use crate::paging::PageStore;
 use crate::turn::Turn;
 
-/// Who waits for room.
+/// The waiting credit requests, grouped by what blocks them.
 ///
 /// *Invariant*: no list is empty.
 #[derive(Debug, Default)]
@@ -23,12 +23,12 @@ pub(crate) struct CreditRequests {
     waiting: BTreeMap<Block, BTreeMap<(ConnectionId, Ticket), Asked>>,
 }
 
-/// What was asked.
+/// A producer's request for credit on an address.
 #[derive(Debug)]
 pub(crate) struct Asked {
     pub session: SessionId,
     pub address: Arc<str>,
-    /// An address that refuses messages while it is full is waited for, too.
+    /// Wait for a full address with the policy `FAIL` too, instead of being refused.
     pub patient: bool,
 }
 
@@ -37,7 +37,7 @@ impl CreditRequests {
         self.waiting.remove(block).unwrap_or_default()
     }
 
-    /// How many a client has waiting.
+    /// The number of waiting requests of a connection.
     fn count(&self, client: ConnectionId) -> usize {
         let of_client = (client, Ticket(0))..=(client, Ticket(u64::MAX));
         let lists = self.waiting.values();
@@ -46,7 +46,7 @@ impl CreditRequests {
             .sum()
     }
 
-    /// The client is gone, or (`Some`) one of its sessions. What it had asked.
+    /// Removes the requests of a connection, or of one of its sessions, and returns their tickets.
     pub fn forget(&mut self, client: ConnectionId, session: Option<SessionId>) -> Vec<Ticket> {
         let of_client = (client, Ticket(0))..=(client, Ticket(u64::MAX));
         let mut forgotten = Vec::new();
@@ -65,7 +65,7 @@ impl CreditRequests {
 }
 
 impl FlowControl {
-    /// A producer asks for room on an address.
+    /// Grants or refuses a request for credit, or queues it until the address has capacity.
     pub(crate) fn request_credit(
         &mut self,
         cx: &mut Context,
@@ -93,8 +93,7 @@ impl FlowControl {
                 } else {
                     Event::Done(ticket)
                 };
-                // It says nothing of what the client has sent, so it does not wait until that is stored: a producer goes on
-                // sending while the disk works.
+                // A grant confirms no send, so it bypasses the gate: the producer keeps sending while the disk syncs.
                 turn.events.push((from, event));
                 return;
             }
@@ -103,7 +102,7 @@ impl FlowControl {
         cx.answer(from, Some(ticket), Err(refusal), turn);
     }
 
-    /// A reason has ended: whoever waited for that asks again.
+    /// Evaluates again the requests that waited for a block that has ended.
     pub(super) fn grant_waiting_credit(
         &mut self,
         cx: &mut Context,
@@ -116,7 +115,7 @@ impl FlowControl {
         }
     }
 
-    /// A session has ended: what it waits for does not come.
+    /// Refuses the waiting requests of a session that has closed.
     pub(crate) fn refuse_credit_requests(
         &mut self,
         cx: &mut Context,
@@ -135,7 +134,7 @@ impl FlowControl {
         self.credit_requests.forget(client, None);
     }
 
-    /// What senders to an address have to wait for now, if anything.
+    /// What currently blocks the request, if anything.
     fn blocking_reason(
         &self,
         cx: &Context,
@@ -170,7 +169,7 @@ impl FlowControl {
     }
 }
 
-/// Whether senders to an address are neither held back nor refused for what it holds.
+/// Whether the address's policy never blocks or refuses a producer, however full the address is.
 fn is_ample(cx: &Context, name: &str) -> bool {
     let settings = cx.settings_for(split_fqqn(name).0);
     match settings.address_full_policy {

@@ -13,7 +13,7 @@ use crate::queue::dispatch::Guarded;
 use crate::storage::record::{Flight, Record};
 use crate::turn::{Turn, Unit};
 
-/// Whether the client has sent a message under that id and not released it; without a client session none has an id.
+/// Whether the client has already sent a message with this packet id and not released it. Refused without an MQTT session.
 pub(crate) fn is_duplicate_packet(
     cx: &mut Context,
     from: ConnectionId,
@@ -31,7 +31,7 @@ pub(crate) fn is_duplicate_packet(
     Ok(is_known)
 }
 
-/// The client has sent a message under that id.
+/// Records the packet id of a received message: in `unit` if the session is persistent, or else in memory.
 pub(crate) fn record_packet(
     cx: &mut Context,
     from: ConnectionId,
@@ -53,7 +53,7 @@ pub(crate) fn record_packet(
     }
 }
 
-/// Deliveries that have packet ids become seen when those are durable, and in order.
+/// Sends deliveries that have packet ids, in order, once the records of those ids are durable.
 pub(crate) fn deliver_packets(cx: &mut Context, given: Vec<Guarded>, turn: &mut Turn<'_>) {
     let sync = cx.settings.sync_non_transactional;
     for guarded in given {
@@ -76,7 +76,8 @@ pub(crate) fn deliver_packets(cx: &mut Context, given: Vec<Guarded>, turn: &mut 
     }
 }
 
-/// Delivers what only this consumer's client may be given: messages of a shared queue that it may have already.
+/// Redelivers the messages of a shared subscription that are reserved for this consumer's client, which may already have
+/// received them.
 pub(crate) fn deliver_reserved(
     cx: &mut Context,
     key: ConsumerKey,
@@ -107,8 +108,8 @@ pub(crate) fn deliver_reserved(
     }
 }
 
-/// Sends a reserved message to the client it is reserved for, if it is there and not with the client. `false`: the
-/// client takes no more for now.
+/// Redelivers a reserved message under its packet id, if it is in memory and not in delivery. Returns `false` if the client
+/// has reached its Receive Maximum.
 fn send_again(
     cx: &mut Context,
     key: ConsumerKey,
@@ -126,7 +127,7 @@ fn send_again(
     };
     if let Some(session) = sessions.get_mut(owner) {
         if !session.packets.has_open_room() {
-            // [MQTT-3.3.4-9] The rest when the client has answered for what is open.
+            // [MQTT-3.3.4-9] The rest follows when the client acknowledges its open packets.
             session.stalled.push((flight.queue, key));
             return false;
         }
@@ -153,8 +154,8 @@ fn send_again(
     true
 }
 
-/// A message has come back from a page. Whether it is reserved for a client that may have it already: then it waits
-/// for that client, or goes to it.
+/// Reserves a depaged message for the client that may already have received it, and redelivers it if that client is
+/// connected. Returns whether it was reserved.
 pub(crate) fn reserve_again(
     cx: &mut Context,
     queue_id: QueueId,
@@ -181,7 +182,7 @@ pub(crate) fn reserve_again(
     true
 }
 
-/// Whether the message waits for this session's client and goes to no other.
+/// Whether only this session's client may receive the message: QoS 2 on a shared subscription.
 pub(crate) fn is_reserved(queue: &Queue, flight: Flight) -> bool {
     flight.qos == Qos::ExactlyOnce && queue.is_shared_subscription()
 }

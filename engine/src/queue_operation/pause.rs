@@ -7,7 +7,7 @@ use crate::context::Context;
 use crate::storage::record::Record;
 use crate::turn::Turn;
 
-/// Nothing is delivered from the queue until [`Engine::resume_queue`]. `persist`: nor after a restart.
+/// Stops delivery from a queue until [`resume_queue`]. With `persist`, the pause survives a restart.
 pub(crate) fn pause_queue(cx: &mut Context, id: QueueId, persist: bool, turn: &mut Turn<'_>) {
     if let Some(queue) = cx.state.queues.get_mut(id) {
         queue.pauses.queue = true;
@@ -17,7 +17,7 @@ pub(crate) fn pause_queue(cx: &mut Context, id: QueueId, persist: bool, turn: &m
     }
 }
 
-/// The queue delivers again, unless its address is paused, too.
+/// Resumes delivery from a queue, unless its address is paused too.
 pub(crate) fn resume_queue(cx: &mut Context, id: QueueId, turn: &mut Turn<'_>) {
     if let Some(queue) = cx.state.queues.get_mut(id) {
         queue.pauses.queue = false;
@@ -36,8 +36,8 @@ fn record_pause_of_queue(cx: &mut Context, id: QueueId, paused: bool, turn: &mut
     }
 }
 
-/// Nothing is delivered from any queue of the address, those to come included, until [`Engine::resume_address`].
-/// `persist`: nor after a restart.
+/// Stops delivery from all present and future queues of an address until [`resume_address`]. With `persist`, the pause
+/// survives a restart.
 pub(crate) fn pause_address(cx: &mut Context, id: AddressId, persist: bool, turn: &mut Turn<'_>) {
     if let Some(address) = cx.state.addresses.get_mut(id) {
         address.paused = true;
@@ -48,7 +48,7 @@ pub(crate) fn pause_address(cx: &mut Context, id: AddressId, persist: bool, turn
     cx.state.spread_pause(id);
 }
 
-/// Queues of the address deliver again, unless they are paused themselves.
+/// Resumes delivery from the queues of an address, except those that are paused themselves.
 pub(crate) fn resume_address(cx: &mut Context, id: AddressId, turn: &mut Turn<'_>) {
     if let Some(address) = cx.state.addresses.get_mut(id) {
         address.paused = false;

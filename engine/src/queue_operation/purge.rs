@@ -12,7 +12,7 @@ use crate::queue::tally::Departure;
 use crate::storage::record::{PagePlace, Record};
 use crate::turn::{Turn, Unit};
 
-/// Messages taken off in one turn, for all queues together.
+/// The maximum number of messages that one turn removes, over all queues.
 const PORTION: usize = 2_048;
 
 /// The purges under way.
@@ -28,8 +28,8 @@ impl Purges {
         !self.up_to.is_empty()
     }
 
-    /// Takes everything off a queue that is with no consumer, and counts it as killed. Nothing is delivered until that is
-    /// done, which takes a turn for every few thousand messages; what comes meanwhile stays. How many messages go.
+    /// Starts to remove all messages of a queue that are not in delivery, and returns their number. They count as killed.
+    /// Delivery pauses until the purge ends; messages that arrive meanwhile stay.
     pub(crate) fn purge_queue(
         &mut self,
         cx: &mut Context,
@@ -52,7 +52,7 @@ impl Purges {
         count.saturating_sub(delivering.len() as u64)
     }
 
-    /// Takes off the next portion of what is to go.
+    /// Removes the next portion of messages.
     pub(crate) fn continue_purges(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
         let mut left = PORTION;
         while left > 0
@@ -88,7 +88,7 @@ pub(crate) fn purge_returned(
     }
 }
 
-/// Nothing that pages before this one have for the queue is left, but for what stands in these places.
+/// Removes the queue's messages from all pages before `before`, except those at the `kept` places.
 pub(super) fn purge_pages(
     cx: &mut Context,
     id: QueueId,
@@ -133,7 +133,7 @@ fn purge_part_of_page(
     let places: Vec<PagePlace> = places.filter(|place| !kept.contains(place)).collect();
     let mut unit = Unit::new();
     for place in places {
-        // What of it is in memory leaves that with the rest.
+        // If the message is also in memory, the purge of the queue removes that entry.
         remove_paged(cx, id, place, MessageId(0), &mut unit, turn);
     }
     cx.commit(None, &unit, false, turn);

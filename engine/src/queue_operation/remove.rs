@@ -8,7 +8,7 @@ use crate::queue::tally::Departure;
 use crate::storage::record::{PagePlace, Record};
 use crate::turn::{Turn, Unit};
 
-/// Takes messages off a queue in one unit.
+/// Removes messages from a queue atomically.
 pub(crate) fn remove_messages(
     cx: &mut Context,
     from: Option<ConnectionId>,
@@ -26,7 +26,7 @@ pub(crate) fn remove_messages(
     cx.commit(from, &unit, sync, turn);
 }
 
-/// Takes a message off a queue, and counts it: by a record if it stands in the log, else at once.
+/// Removes a message from a queue and counts it: with a record in `unit` if it is journalled, or else at once.
 pub(crate) fn remove_message(
     cx: &mut Context,
     queue_id: QueueId,
@@ -48,7 +48,7 @@ pub(crate) fn remove_message(
         unit.push(Record::PacketCompleted { session, packet });
     }
     if let Some(place) = paged {
-        // There is room for more.
+        // This frees capacity for depaging.
         cx.to_depage.insert(queue_id);
         remove_paged(cx, queue_id, place, message, unit, turn);
     } else if logs {
@@ -61,7 +61,7 @@ pub(crate) fn remove_message(
     }
 }
 
-/// Takes a message of a page off a queue: by a record if the log knows of it, else at once.
+/// Removes a paged message from a queue: with a record in `unit` if it is durable, or else at once.
 pub(crate) fn remove_paged(
     cx: &mut Context,
     queue: QueueId,

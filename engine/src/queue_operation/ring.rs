@@ -9,8 +9,8 @@ use super::purge::purge_pages;
 use crate::context::Context;
 use crate::turn::Turn;
 
-/// A page of the address takes no more: of the pages before it, those go that ring queues need no more, because what
-/// came after them fills the ring. So an address that pages without consumers does not fill the disk.
+/// After a page was closed, purges from each ring queue the older pages whose messages newer ones have displaced. This
+/// keeps an address that pages without consumers from filling the disk.
 pub(crate) fn trim_ring_pages(cx: &mut Context, address: AddressId, turn: &mut Turn<'_>) {
     let Some(of) = cx.state.addresses.get(address) else {
         return;
@@ -22,7 +22,7 @@ pub(crate) fn trim_ring_pages(cx: &mut Context, address: AddressId, turn: &mut T
         if let Some(size) = queue.options.ring_size
             && let Some(before) = first_needed(cx, address, id, size)
         {
-            // What has been read already goes in its turn.
+            // The queue itself displaces the messages that are already depaged.
             let read = queue.entries.values();
             let kept: BTreeSet<_> = read.filter_map(|entry| entry.paged).collect();
             let count = cx.state.message_count(id);

@@ -10,7 +10,7 @@ use crate::queue::update::QueueUpdate;
 use crate::storage::record::Record;
 use crate::turn::Turn;
 
-/// The next message of a group goes to whichever consumer is in turn; `None`: of every group.
+/// Unpins a message group from its consumer, or all groups if `group` is `None`.
 pub(crate) fn reset_group(cx: &mut Context, id: QueueId, group: Option<&str>) {
     let Some(queue) = cx.state.queues.get_mut(id) else {
         return;
@@ -26,11 +26,10 @@ pub(crate) fn reset_group(cx: &mut Context, id: QueueId, group: Option<&str>) {
     cx.mark_dirty(id);
 }
 
-/// Changes a queue; messages and consumers stay. Refused, nothing has changed.
+/// Updates a queue, keeping its messages and consumers. A refused update changes nothing.
 ///
 /// # Errors
-/// [`Refusal::QueueMissing`], [`Refusal::InvalidSelector`], [`Refusal::RoutingTypeMismatch`] if the address does not
-/// have the routing type, [`Refusal::MaxConsumers`] if it has more consumers than it is to have.
+/// See [`Engine::update_queue`](crate::engine::Engine::update_queue).
 pub(crate) fn update_queue(
     cx: &mut Context,
     id: QueueId,

@@ -8,7 +8,7 @@ use crate::queue::Queue;
 use crate::turn::Turn;
 
 impl Router {
-    /// Deletes queues and addresses that nobody uses any more, if their settings say so (manual, chapter Address Settings).
+    /// Deletes the unused queues and addresses whose auto-delete settings allow it.
     pub(crate) fn delete_unused(&mut self, turn: &mut Turn<'_>) {
         let wall = turn.now.wall;
         let lasts = |queue: &Queue| !queue.temporary && queue.owner.is_none();
@@ -69,7 +69,7 @@ impl Router {
         wanted
             && !queue.configured
             && queue.is_deserted()
-            // Whoever looks at it would lose it.
+            // A browser counts as a use.
             && queue.browsers.is_empty()
             && few
             && since.is_some_and(|since| since.saturating_add(delay) <= wall)

@@ -15,14 +15,14 @@ use crate::state::State;
 use crate::storage::record::{AddressRecord, QueueRecord, Record};
 use crate::turn::Turn;
 
-/// The longest address or queue name, in bytes: what an MQTT topic of full length comes to with every character escaped,
-/// behind a client id of full length.
+/// The maximum length of an address or queue name, in bytes: an MQTT client id of maximum length, a separator, and a topic
+/// of maximum length with every character escaped.
 const NAME_MAX: usize = 65_535 + 1 + 2 * 65_535;
-/// Artemis keeps retained messages and sessions at addresses that begin so; nobody is to send there what another broker
-/// would take for one.
+/// The prefix of the addresses where Artemis stores retained messages and MQTT sessions. It is reserved, because Artemis
+/// would mistake a client's messages there for its own.
 const RESERVED: &str = "$sys.mqtt.";
 
-/// A queue to be made.
+/// The definition of a queue to create.
 #[derive(Debug)]
 pub(crate) struct NewQueue {
     pub name: Arc<str>,
@@ -36,10 +36,10 @@ pub(crate) struct NewQueue {
 }
 
 impl Router {
-    /// Whether somebody may make an address or a queue of that name.
+    /// Checks that an address or queue of this name may be created.
     ///
     /// # Errors
-    /// It is no name, or those that are there take as much memory as they may.
+    /// The name is invalid, or the existing addresses and queues have reached their memory limit.
     pub(crate) fn check_new(&self, name: &str) -> Result<(), Refusal> {
         let weight = self.cx.state.queues.weight() + self.cx.state.addresses.weight();
         if weight >= self.cx.settings.limits.binding_bytes {
@@ -48,7 +48,7 @@ impl Router {
         check_name(name)
     }
 
-    /// The address a message is sent to: as it is, with the routing type added, or made.
+    /// Like [`Self::address_for_use`], and also auto-creates the queue of an anycast address that has none.
     pub(super) fn address_for_send(
         &mut self,
         from: ConnectionId,
@@ -81,8 +81,8 @@ impl Router {
         Ok(id)
     }
 
-    /// The address, with the routing type asked for (or its own) settled; made or widened if settings and
-    /// permissions allow it.
+    /// Resolves an address and the routing type to use on it: the requested one, or else the address's own. Creates the
+    /// address or adds the routing type if settings and permissions allow it.
     pub(crate) fn address_for_use(
         &mut self,
         from: ConnectionId,
@@ -126,7 +126,7 @@ impl Router {
         ))
     }
 
-    /// Makes an address with these routing types, or adds them to it.
+    /// Creates an address with these routing types, or adds them to the existing one.
     pub(crate) fn ensure_address(
         &mut self,
         from: Option<ConnectionId>,
@@ -257,10 +257,10 @@ impl Router {
         Ok(self.create_queue(Some(from), new, turn))
     }
 
-    /// Whether the session's user may make one more queue (manual, chapter Resource Limits).
+    /// Checks that the session's user may create another queue (manual, chapter Resource Limits).
     ///
     /// # Errors
-    /// He has made as many as he may have.
+    /// The user has reached `max-queues`.
     pub(crate) fn check_queue_limit(
         &self,
         from: ConnectionId,
@@ -281,7 +281,7 @@ impl Router {
         }
     }
 
-    /// Makes a queue; a non-durable one is in no log.
+    /// Creates a queue. A non-durable one is not journalled.
     pub(crate) fn create_queue(
         &mut self,
         from: Option<ConnectionId>,
@@ -310,7 +310,7 @@ impl Router {
         id
     }
 
-    /// Deletes a queue with everything on it; its consumers are told.
+    /// Deletes a queue with its messages, and detaches its consumers.
     pub(crate) fn delete_queue(
         &mut self,
         from: Option<ConnectionId>,
@@ -379,7 +379,7 @@ impl Router {
         Ok(())
     }
 
-    /// Deletes an address that has no queues any more; whoever waited to send there goes on.
+    /// Deletes an address that has no queues. Its blocked producers resume at the end of the turn.
     pub(crate) fn delete_address(
         &mut self,
         from: Option<ConnectionId>,
@@ -396,7 +396,7 @@ impl Router {
     }
 }
 
-/// A name that every protocol can carry and no log line or file can be broken by.
+/// Accepts only names that every protocol can carry and that cannot corrupt a log line or file.
 fn check_name(name: &str) -> Result<(), Refusal> {
     let why = if name.is_empty() {
         "it is empty"

@@ -62,8 +62,8 @@ impl Router {
         chosen
     }
 
-    /// The next in turn among anycast queues of one address. As in Artemis, queues without a consumer for the message are
-    /// skipped if another queue has one.
+    /// Picks among the anycast queues of one address, round-robin. As in Artemis, queues without a consumer for the message
+    /// are skipped if another queue has one.
     fn next_anycast(
         &mut self,
         candidates: &[(AddressId, QueueId)],

@@ -18,7 +18,7 @@ use crate::storage::record::{AddressRecord, Record};
 use crate::turn::Turn;
 
 impl Router {
-    /// A client makes a queue; its name or its address may be an FQQN, which then says both.
+    /// Creates a queue on a client's request. If its name or address is an FQQN, that supplies both names.
     pub(super) fn create_queue_for(
         &mut self,
         from: ConnectionId,
@@ -33,7 +33,7 @@ impl Router {
         });
         let exists = existing.is_some();
         if create.shared && is_same {
-            // Whoever made it may not have been told yet that it is there to stay.
+            // Another client may have created it, and its record may not be durable yet.
             self.cx.wait_for_everything(from, turn);
             return Ok(());
         }
@@ -77,7 +77,8 @@ impl Router {
         Ok(())
     }
 
-    /// The address of a queue to be made. That of a temporary one is made whatever the settings say, and goes with it.
+    /// Resolves the address of a new queue. For a temporary queue, a missing address is created regardless of the settings,
+    /// and is deleted with the queue.
     fn address_for_queue(
         &mut self,
         from: ConnectionId,

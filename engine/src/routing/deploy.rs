@@ -20,7 +20,7 @@ use crate::storage::record::Record;
 use crate::turn::Turn;
 
 impl Router {
-    /// Makes what the configuration names and is not there yet.
+    /// Creates the configured diverts, addresses and queues that do not exist yet.
     fn deploy(&mut self, turn: &mut Turn<'_>) {
         let settings = self.cx.settings.clone();
         for divert in &settings.diverts {
@@ -99,7 +99,7 @@ impl Router {
         });
     }
 
-    /// The configuration's filter and options win over what the log remembers.
+    /// Overwrites the journalled filter and options of a queue with the configured ones.
     fn redeploy(&mut self, id: QueueId, queue: &QueueDeployment, turn: &mut Turn<'_>) {
         let Some(existing) = self.cx.state.queues.get(id) else {
             return;
@@ -113,8 +113,8 @@ impl Router {
         }
     }
 
-    /// Deletes, with all messages, what an earlier configuration named and this one does not; and addresses that were not
-    /// made by being used, whoever made them, as Artemis does.
+    /// Deletes, with their messages, the queues and addresses that have left the configuration. As in Artemis, that
+    /// includes addresses that an operator or client created explicitly.
     fn undeploy(&mut self, turn: &mut Turn<'_>) {
         let addresses = self.cx.state.addresses.iter();
         let gone: Vec<AddressId> = addresses
@@ -145,7 +145,7 @@ impl Router {
         }
     }
 
-    /// Queues of the addresses that go, and those that the configuration has made and names no more.
+    /// The queues of the `gone` addresses, and the configuration-managed queues that have left the configuration.
     fn undeployed_queues(&self, gone: &BTreeSet<AddressId>) -> Vec<QueueId> {
         let queues = self.cx.state.queues.iter().filter(|queue| {
             let of = self.cx.state.addresses.get(queue.address_id());
@@ -157,7 +157,8 @@ impl Router {
         queues.map(|queue| queue.id()).collect()
     }
 
-    /// Makes what the configuration and operators name and is not there, and deletes what has left the configuration.
+    /// Creates the configured resources and the diverts that operators have stored, and deletes what has left the
+    /// configuration.
     pub(crate) fn deploy_all(&mut self, turn: &mut Turn<'_>) {
         self.deploy(turn);
         self.restore_diverts(turn);
@@ -169,7 +170,7 @@ impl Router {
 
     /// Deploys a reloaded configuration as a restart would.
     pub(crate) fn redeploy_all(&mut self, turn: &mut Turn<'_>) {
-        // They are in no log, and are all made again.
+        // Deployment creates all diverts again.
         self.diverts = Diverts::new(self.cx.settings.wildcard);
         for id in self.cx.state.addresses.ids() {
             if let Some(address) = self.cx.state.addresses.get_mut(id) {
@@ -185,7 +186,7 @@ impl Router {
     }
 }
 
-/// The options of a queue of the configuration.
+/// The options of a configured queue.
 fn managed(queue: &QueueDeployment) -> QueueOptions {
     QueueOptions {
         configuration_managed: true,

@@ -22,31 +22,31 @@ use crate::settings::divert_json;
 use crate::storage::record::{SettingKind, SettingRecord};
 use crate::turn::Turn;
 
-/// So many copies diverts may make of one message; what is beyond stays on the queues of the address it has come to.
+/// The maximum number of copies that diverts make of one message. Beyond it, a copy stays on the queues of the address that
+/// it has reached.
 const COPIES_MAX: usize = 1_000;
 
-/// What diverts have made of a message.
+/// The result of applying diverts to a message.
 #[derive(Debug, Default)]
 pub(crate) struct Diverted {
     pub copies: Vec<Routed>,
     /// At least one divert accepts it.
     pub applies: bool,
-    /// It does not go to the queues of its own address.
+    /// An exclusive divert took it, so the queues of its own address do not get it.
     pub exclusive: bool,
 }
 
-/// A message on its way through a divert.
+/// The message that a divert copies.
 struct Original<'a> {
     message: &'a Message,
-    /// Where it is.
+    /// The address that it has reached.
     address: &'a str,
     routing: Option<RoutingType>,
     from: Option<ConnectionId>,
 }
 
 impl Router {
-    /// Those that operators have made while the broker ran are there again, but for one whose name the configuration has
-    /// given to another.
+    /// Restores the diverts that operators created at run time, unless a configured divert has taken the name.
     pub(super) fn restore_diverts(&mut self, turn: &mut Turn<'_>) {
         let made = self.cx.state.made.of(SettingKind::Divert);
         let made = made.filter(|record| self.diverts.named(&record.name).is_none());
@@ -62,11 +62,11 @@ impl Router {
         }
     }
 
-    /// Makes a divert, in place of one of the same name. It is in no log: whoever makes it makes it again after a restart,
-    /// as the configuration does.
+    /// Creates a divert, replacing any of the same name. It is not journalled: the caller must create it again after a
+    /// restart.
     ///
     /// # Errors
-    /// [`Refusal::InvalidSelector`] if its filter is none.
+    /// [`Refusal::InvalidSelector`] if its filter does not parse.
     pub(crate) fn create_divert(&mut self, deployment: DivertDeployment) -> Result<(), Refusal> {
         let filter = Selector::parse(&deployment.filter)
             .map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
@@ -75,18 +75,19 @@ impl Router {
         Ok(())
     }
 
-    /// Ends a divert; whether there was one of that name.
+    /// Removes a divert, and returns whether it existed.
     pub(crate) fn destroy_divert(&mut self, name: &str) -> bool {
         self.diverts.remove(name)
     }
 
-    /// The diverts there are.
+    /// All diverts.
     pub(crate) fn diverts(&self) -> &Diverts {
         &self.diverts
     }
 
-    /// Sends a message where the diverts of its address say. Exclusive ones come first: if one diverts it, the others do
-    /// not. No message passes twice through the same divert, nor comes back to an address where it is on queues already.
+    /// Routes copies of a message through the diverts of its address. If an exclusive divert matches, the non-exclusive
+    /// ones are skipped. A message never passes the same divert twice, and never returns to an address whose queues already
+    /// have it.
     pub(super) fn divert(
         &mut self,
         message: &Message,
@@ -169,7 +170,7 @@ impl Router {
         self.diverts.copies += 1;
         let copy = copy_of(original, divert, forwarding.clone());
         let routed = self.route(copy.into(), target, routing, original.from, turn);
-        // Its id is remembered where it was sent.
+        // The duplicate id is recorded only for the original address.
         Some(Routed {
             duplicate: None,
             ..routed
@@ -298,7 +299,7 @@ impl Router {
     }
 }
 
-/// The routing type of the copy that a divert makes of a message with this one.
+/// The routing type of the divert's copy of a message that has `routing`.
 fn routing_after(divert: &Divert, routing: Option<RoutingType>) -> Option<RoutingType> {
     match divert.deployment.routing {
         DivertRouting::Strip => None,
@@ -307,8 +308,7 @@ fn routing_after(divert: &Divert, routing: Option<RoutingType>) -> Option<Routin
     }
 }
 
-/// A message as it stands at the forwarding address: the same, with where it came from (manual, chapter Copied Message
-/// Properties).
+/// The copy for the forwarding address, with properties that name its origin (manual, chapter Copied Message Properties).
 fn copy_of(original: &Original<'_>, divert: &Divert, forwarding: Arc<str>) -> Message {
     let headers = &divert.deployment.headers;
     let gathered = (!headers.is_empty()).then(|| original.message.gathered());

@@ -67,7 +67,7 @@ pub(crate) struct Router {
     retroactive: VecDeque<Kept>,
 }
 
-/// Where a message is to go: an address, and with an FQQN one queue of it.
+/// The destination of a message: an address and, for an FQQN, one of its queues.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Target {
     pub address: AddressId,
@@ -97,7 +97,7 @@ impl Router {
         }
     }
 
-    /// Sends a message, in one unit with the records given. Refused, nothing has happened.
+    /// Checks, routes and stores a message, atomically with the records in `unit`. A refused message is not stored.
     pub(crate) fn send_with(
         &mut self,
         from: ConnectionId,
@@ -134,7 +134,7 @@ impl Router {
         Ok(())
     }
 
-    /// Takes a message for an address that has room for it, in one unit with the records given.
+    /// Routes and stores an admitted message, atomically with the records in `unit`.
     pub(crate) fn accept(
         &mut self,
         from: ConnectionId,
@@ -159,13 +159,13 @@ impl Router {
         self.arrive(Some(from), routed, turn);
     }
 
-    /// Whether the address has seen the message's duplicate id.
+    /// Whether the message's duplicate id is in the cache of its address.
     pub(crate) fn is_duplicate(&self, message: &Message) -> bool {
         duplicate_id(message)
             .is_some_and(|id| self.cx.state.duplicates.contains(address_of(message), &id))
     }
 
-    /// Gives a message its id and decides where it goes; if nowhere, perhaps to the dead-letter address.
+    /// Assigns an id to a message and selects its queues. Without any, `send-to-dla-on-no-route` applies.
     pub(crate) fn route(
         &mut self,
         message: Arc<Message>,
@@ -189,7 +189,7 @@ impl Router {
         routed
     }
 
-    /// Gives a message its id and decides where it goes, which may be nowhere.
+    /// Assigns an id to a message that the broker itself places, and selects its queues, which may be none.
     pub(crate) fn route_to(
         &mut self,
         message: Arc<Message>,
@@ -265,7 +265,7 @@ impl Router {
         }
     }
 
-    /// Gives a message its id and puts it on exactly these queues: another broker had decided so.
+    /// Assigns an id to a message and routes it to exactly these queues, without filters or diverts.
     pub(crate) fn route_onto(
         &mut self,
         mut message: Message,
@@ -288,7 +288,7 @@ impl Router {
         }
     }
 
-    /// What the log is told of the message's duplicate id.
+    /// The journal record of the message's duplicate id, if it has one and `persist-id-cache` is set.
     fn duplicate_record(&self, message: &Message) -> Option<DuplicateIdRecord> {
         let id = duplicate_id(message).filter(|_| self.cx.settings.persist_id_cache)?;
         Some(DuplicateIdRecord {
@@ -298,8 +298,8 @@ impl Router {
         })
     }
 
-    /// After the records of a routed message are in the log: puts it on its other queues and lets it be delivered when
-    /// what its sender caused is durable.
+    /// Completes a send after [`Routed::records`] were committed: adds the message to its pages and volatile queues, and
+    /// makes it deliverable once its producer's records are durable.
     pub(crate) fn arrive(
         &mut self,
         from: Option<ConnectionId>,
@@ -345,7 +345,7 @@ impl Router {
         }
     }
 
-    /// Remembers a duplicate id for as long as the broker runs (`persist-id-cache` is false).
+    /// Caches a duplicate id in memory only (`persist-id-cache` is false).
     fn remember_duplicate(&mut self, message: &Message, id: Bytes, turn: &mut Turn<'_>) {
         let address = address_of(message).into();
         let record = Record::DuplicateId(DuplicateIdRecord {
@@ -397,7 +397,7 @@ pub(crate) fn duplicate_id(message: &Message) -> Option<Bytes> {
     }
 }
 
-/// Expiry as the address settings bound it: a delay rules alone, without one the maximum and the minimum do (manual,
+/// Applies the expiry settings of an address. `expiry-delay` overrides `min-expiry-delay` and `max-expiry-delay` (manual,
 /// chapter Message Expiry).
 fn limit_expiration(message: &mut Message, settings: &AddressSettings, wall: u64) {
     let after = |delay: std::time::Duration| {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Messages whose sender names the queues they are for: `artemis data imp` puts each back on the queues it was exported
-//! from, and on no other queue of the address.
+//! Messages that name their queues in the [`ROUTE_TO`] property. `artemis data imp` uses it to restore a message only to
+//! the queues that it was exported from.
 
 use hind_model::id::{AddressId, QueueId};
 use hind_model::message::Message;
@@ -9,11 +9,11 @@ use smallvec::SmallVec;
 
 use super::{Chosen, Router};
 
-/// Queues by their numbers.
+/// The queue ids in a [`ROUTE_TO`] property.
 pub(super) type Named = SmallVec<[QueueId; 4]>;
 
 impl Router {
-    /// Those of the named queues that the address has. As in Artemis their filters are not asked.
+    /// Selects the named queues that belong to the address. As in Artemis, their filters do not apply.
     pub(super) fn choose_named(
         &self,
         message: &Message,
@@ -29,7 +29,7 @@ impl Router {
     }
 }
 
-/// Takes out what the sender says of queues; `None`: nothing.
+/// Removes the [`ROUTE_TO`] property from a message, and returns its queue ids.
 pub(super) fn take_named(message: &mut Message) -> Option<Named> {
     if message.properties.is_empty() {
         return None;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The resource `acceptor.NAME`: Artemis's `AcceptorControl`. Doors are opened and closed by the host: here is remembered
-//! what an operator wants.
+//! Management notifications: messages about broker events, sent to `management-notification-address` (manual, chapter
+//! Management).
 
 use bytes::Bytes;
 use hind_model::event::Refusal;
@@ -15,14 +15,14 @@ use crate::queue::Queue;
 use crate::queue::consumer::Consumer;
 use crate::turn::{Turn, Unit};
 
-/// What consoles look for to know that it is a socket.
+/// The acceptor factory class by which management consoles recognise a TCP acceptor.
 pub(crate) const FACTORY: &str =
     "org.apache.activemq.artemis.core.remoting.impl.netty.NettyAcceptorFactory";
 const TYPE: &str = "_AMQ_NotifType";
 const TIMESTAMP: &str = "_AMQ_NotifTimestamp";
 
 impl Router {
-    /// A queue has been bound to its address, or is about to be unbound.
+    /// Sends `BINDING_ADDED` after a queue was created, or `BINDING_REMOVED` before it is deleted.
     pub(super) fn notify_of_binding(&mut self, id: QueueId, added: bool, turn: &mut Turn<'_>) {
         let (Some(to), Some(queue)) =
             (self.cx.notification_address(), self.cx.state.queues.get(id))
@@ -45,7 +45,7 @@ impl Router {
         self.notify(to, kind, properties, turn);
     }
 
-    /// A consumer has come to a queue, or has left it.
+    /// Sends `CONSUMER_CREATED`, or `CONSUMER_CLOSED` if the removed `consumer` is given.
     pub(crate) fn notify_of_consumer(
         &mut self,
         (client, id): ConsumerKey,
@@ -80,7 +80,7 @@ impl Router {
         self.notify(to, kind, properties, turn);
     }
 
-    /// A session has been opened, or is about to close.
+    /// Sends `SESSION_CREATED` after a session has opened, or `SESSION_CLOSED` before it is removed.
     pub(crate) fn notify_of_session(
         &mut self,
         client: ConnectionId,
@@ -111,7 +111,7 @@ impl Router {
         self.notify(to, kind, properties, turn);
     }
 
-    /// End of a turn: who was not allowed to do something in it.
+    /// Audits the permissions denied in this turn, and sends `SECURITY_PERMISSION_VIOLATION` for each.
     pub(crate) fn notify_of_denied(&mut self, turn: &mut Turn<'_>) {
         for (user, permission, address) in std::mem::take(&mut self.cx.denied) {
             if self.cx.settings.audit.base {
@@ -132,7 +132,7 @@ impl Router {
         }
     }
 
-    /// No login module lets a client in.
+    /// Audits a failed login, and sends `SECURITY_AUTHENTICATION_VIOLATION`.
     pub(crate) fn notify_of_failed_login(
         &mut self,
         client: ConnectionId,
@@ -160,7 +160,7 @@ impl Router {
         self.notify(to, "SECURITY_AUTHENTICATION_VIOLATION", properties, turn);
     }
 
-    /// An operator has started an acceptor, or has stopped it.
+    /// Sends `ACCEPTOR_STARTED` or `ACCEPTOR_STOPPED` for the configured acceptor with index `place`.
     pub(crate) fn notify_of_acceptor(&mut self, place: usize, started: bool, turn: &mut Turn<'_>) {
         let acceptors = &self.cx.settings.management.acceptors;
         let (Some(to), Some(acceptor)) = (self.cx.notification_address(), acceptors.get(place))
@@ -181,7 +181,7 @@ impl Router {
         self.notify(to, kind, properties, turn);
     }
 
-    /// A consumer settles fewer messages than it is to.
+    /// Sends `CONSUMER_SLOW`.
     pub(crate) fn notify_of_slow(
         &mut self,
         (client, id): ConsumerKey,
@@ -208,7 +208,7 @@ impl Router {
         self.notify(to, "CONSUMER_SLOW", properties, turn);
     }
 
-    /// What every notification about a queue says of it.
+    /// The properties that notifications about a queue have in common.
     fn queue_properties(&self, queue: &Queue) -> PropertiesBuilder {
         let mut properties = PropertiesBuilder::default();
         let cluster_name = format!("{}{}", queue.name(), self.cx.node_id);

@@ -10,7 +10,7 @@ const EXECUTOR: ConnectionId = ConnectionId(u64::MAX);
 const SESSION: SessionId = SessionId(0);
 
 impl Router {
-    /// Does something as a connection that has this session and lasts as long as that takes.
+    /// Runs `act` on a temporary internal connection that has only this session.
     pub(crate) fn on_behalf<T>(
         &mut self,
         session: Session,

@@ -18,7 +18,7 @@ use crate::queue::Queue;
 use crate::turn::Turn;
 
 impl Router {
-    /// A client asks about or changes an address or queue. Asking needs no permission, as in Artemis.
+    /// Handles a command that queries or changes an address or queue. As in Artemis, a query needs no permission.
     pub(crate) fn resource(
         &mut self,
         from: ConnectionId,
@@ -76,7 +76,7 @@ impl Router {
             ticket: None,
         };
         if self.is_request(&probe) {
-            // Nothing is ever put on the address that management is asked at.
+            // The management address stores no messages, so it needs no queue.
             return Ok(());
         }
         let target = self.target(from, session, &probe, turn)?;
@@ -107,7 +107,7 @@ impl Router {
         };
         self.ensure_address(Some(from), name, routing, auto_created, turn);
         if exists {
-            // Whoever made it may not have been told yet that it is there to stay.
+            // Another client may have created it, and its record may not be durable yet.
             self.cx.wait_for_everything(from, turn);
         }
         Ok(())
@@ -166,7 +166,7 @@ impl Router {
             queues.extend(matching.flat_map(|address| &address.queues));
         }
         let queues = queues.iter().filter_map(|id| self.cx.state.queues.get(*id));
-        // Clients of JMS ask before they send there; it is no address, and takes requests all the same.
+        // JMS clients query an address before they send to it. The management address accepts requests without existing.
         let is_management = *name == *self.cx.settings.management.address;
         let routing = match is_management {
             true => vec![RoutingType::Multicast, RoutingType::Anycast],

@@ -11,11 +11,11 @@ use super::Router;
 use crate::storage::record::{MessageRecord, Record};
 use crate::turn::{Turn, Unit};
 
-/// How many expired ones are dropped in one go.
+/// The maximum number of retained messages that one scan expires.
 const EXPIRY_PORTION: usize = 256;
 
 impl Router {
-    /// Whether one more message may be retained: they take memory and go to no page, so there is a limit to them.
+    /// Checks the limit on the bytes of retained messages, which stay in memory and are never paged.
     pub(crate) fn admit_retained(&self, message: &Message) -> Result<(), Refusal> {
         let address = split_fqqn(&message.address).0;
         let replaced = self
@@ -38,8 +38,8 @@ impl Router {
         Ok(())
     }
 
-    /// Appends what makes a message the retained one of its address, or, if it has no body, the last one none. `message`
-    /// is as it was sent, with the id and the expiration it was routed with.
+    /// Adds to `unit` the record that makes a message the retained message of its address or, if its body is empty, removes
+    /// the current one. `message` is the original, with the id and expiration that routing gave it.
     pub(crate) fn retain(&mut self, message: Arc<Message>, unit: &mut Unit) {
         let address = split_fqqn(&message.address).0;
         if self.cx.settings.wildcard.is_wildcard(address) {
@@ -56,7 +56,7 @@ impl Router {
         }));
     }
 
-    /// Drops retained messages whose time is over. Whether there may be more of them.
+    /// Removes one portion of expired retained messages. Returns whether there may be more.
     pub(crate) fn expire_retained(&mut self, turn: &mut Turn<'_>) -> bool {
         let expired = self
             .cx

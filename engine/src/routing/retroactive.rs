@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Retroactive addresses: the last messages of an address are kept for queues that are made on it later (manual, chapter
-//! Retroactive Addresses).
+//! Retroactive addresses, which keep their last messages for queues that are created later (manual, chapter Retroactive
+//! Addresses).
 //!
 //! As in Artemis, and under the same names, a divert copies what is sent into two ring queues, one for each routing type.
 
@@ -20,20 +20,20 @@ use crate::queue_operation::update::update_queue;
 use crate::state::State;
 use crate::turn::{Turn, Unit};
 
-/// How the names of what an address needs for this begin (`internal-naming-prefix`).
+/// The name prefix of the internal resources (`internal-naming-prefix`).
 const PREFIX: &str = "$.artemis.internal.";
-/// Messages given in one turn.
+/// The maximum number of messages that are copied at a time.
 const PORTION: usize = 1_024;
 
-/// What a new queue is still to be given.
+/// The retroactive messages that a new queue is still to receive.
 #[derive(Debug)]
 pub(crate) struct Kept {
     queue: QueueId,
-    /// As they were kept, in their order.
+    /// The diverted copies, oldest first.
     messages: VecDeque<Arc<Message>>,
 }
 
-/// The names of what one address needs.
+/// The names of the internal resources of one retroactive address.
 struct Names {
     divert: Arc<str>,
     address: Arc<str>,
@@ -69,7 +69,7 @@ impl Router {
         !self.retroactive.is_empty()
     }
 
-    /// An address is there, anew or since before a restart: if it is retroactive, its messages are kept from now on.
+    /// Creates the divert, address and ring queues of a new or recovered address, if it is retroactive.
     pub(crate) fn deploy_retroactive(&mut self, id: AddressId, turn: &mut Turn<'_>) {
         let Some(address) = self.cx.state.addresses.get(id) else {
             return;
@@ -121,7 +121,7 @@ impl Router {
                     options,
                     ..QueueUpdate::default()
                 };
-                // Nobody consumes from it, so that nothing can be in the way.
+                // The queue has no consumers, so the update cannot be refused.
                 let _ = update_queue(&mut self.cx, id, update, turn);
                 id
             }
@@ -145,7 +145,7 @@ impl Router {
         }
     }
 
-    /// A queue has been made: it is given what its address has kept.
+    /// Starts to copy the messages of a retroactive address to a new queue.
     pub(super) fn start_retroactive_copy(&mut self, id: QueueId, turn: &mut Turn<'_>) {
         let Some(queue) = self.cx.state.queues.get(id) else {
             return;
@@ -171,7 +171,7 @@ impl Router {
         self.copy_retroactive(turn);
     }
 
-    /// The next portion of what queues that have been made are still to be given: nobody waits for all of it.
+    /// Copies the next portion of retroactive messages to one queue, so that a long backlog does not stall the turn.
     pub(crate) fn copy_retroactive(&mut self, turn: &mut Turn<'_>) {
         let Some(mut kept) = self.retroactive.pop_front() else {
             return;
@@ -197,7 +197,7 @@ impl Router {
         }
     }
 
-    /// An address has gone, and so does what was kept of it.
+    /// Deletes the internal resources of a deleted retroactive address.
     pub(super) fn undeploy_retroactive(&mut self, address: &str, turn: &mut Turn<'_>) {
         let names = Names::of(address, self.cx.settings.wildcard.delimiter);
         if !self.destroy_divert(&names.divert) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A message on its way to its queues: which of them the log knows of, and which are reached through a page.
+//! The result of routing a message: its journalled, volatile and paged queues.
 
 use std::sync::Arc;
 
@@ -18,12 +18,12 @@ use crate::storage::record::{
 };
 use crate::turn::{Turn, Unit};
 
-/// From so many events of a turn on messages wait on their queues: a thousand messages for a thousand subscribers are a
-/// million deliveries.
+/// Direct delivery stops at this many events in one turn, and messages are queued instead: a thousand messages for a
+/// thousand subscribers would be a million events.
 const EVENTS: usize = 65_536;
 
 impl Routed {
-    /// A message for one queue, also if the queue's address is paging.
+    /// A message for one queue, kept in memory even if the address is paging.
     pub(crate) fn in_memory(message: Message, queue: QueueId, logs: bool) -> Self {
         Self {
             message: Arc::new(message),
@@ -37,35 +37,35 @@ impl Routed {
     }
 }
 
-/// A message with its id and the queues it goes to; nothing has changed yet.
+/// A message with its id and its queues, before it is stored or enqueued.
 #[derive(Debug)]
 pub(crate) struct Routed {
     pub message: Arc<Message>,
-    /// Queues on which it stands in the log.
+    /// Queues for which the message is journalled.
     pub logged: SmallVec<[QueueId; 1]>,
-    /// Queues on which it does not.
+    /// Queues for which it is kept in memory only.
     pub volatile: SmallVec<[QueueId; 1]>,
-    /// Pages in which it stands for other queues.
+    /// Queues that receive it through a page, grouped by address.
     pub paged: Vec<PagedTo>,
     pub scheduled: u64,
     pub duplicate: Option<DuplicateIdRecord>,
-    /// Copies that diverts have made.
+    /// The copies made by diverts.
     pub diverted: Vec<Routed>,
 }
 
-/// The queues for a message, before it is known which of them are reached through a page.
+/// The queues selected for a message, before those of paging addresses are split off.
 #[derive(Debug, Default)]
 pub(super) struct Chosen {
-    /// Queues on which it stands in the log.
+    /// Queues for which the message is journalled.
     pub logged: SmallVec<[QueueId; 1]>,
-    /// Queues on which it does not.
+    /// Queues for which it is kept in memory only.
     pub volatile: SmallVec<[QueueId; 1]>,
-    /// The addresses of all of them.
+    /// The distinct addresses of these queues.
     addresses: SmallVec<[AddressId; 2]>,
 }
 
 impl Chosen {
-    /// One more.
+    /// Adds a queue.
     pub fn add(&mut self, queue: &Queue, message: &Message) {
         match queue.logs(message) {
             true => self.logged.push(queue.id()),
@@ -77,22 +77,22 @@ impl Chosen {
         }
     }
 
-    /// No queue wants it.
+    /// Whether no queue was selected.
     pub fn is_empty(&self) -> bool {
         self.addresses.is_empty()
     }
 }
 
-/// The message as a page of this address has it.
+/// The place of a message in a page of one address, and the queues that read it from there.
 #[derive(Clone, Debug)]
 pub(crate) struct PagedTo {
-    /// Where it goes.
+    /// The page and the index in it.
     pub place: PagePlace,
-    /// The address.
+    /// The paging address.
     pub address: AddressId,
-    /// Durable queues it is for, if it is durable.
+    /// Queues for which the message is journalled: both are durable.
     pub logged: SmallVec<[QueueId; 1]>,
-    /// Other queues it is for.
+    /// The other queues.
     pub volatile: SmallVec<[QueueId; 1]>,
 }
 
@@ -121,7 +121,7 @@ impl Routed {
         }
     }
 
-    /// The message as it was sent to its address, wherever it has gone instead.
+    /// The message for its original address with its new id, even if it was dead-lettered instead.
     pub fn original(&self, mut sent: Arc<Message>) -> Arc<Message> {
         if sent.address == self.message.address {
             return self.message.clone();
@@ -148,9 +148,9 @@ impl Routed {
 }
 
 impl Router {
-    /// Gives a message to the one consumer of a queue on which nothing stands, if nobody will ask for it again: it is
-    /// settled by sending, or under a packet id of a session that ends with its connection, as its queue does. Whether it
-    /// has been given.
+    /// Delivers a message straight to the only consumer of an empty queue, if it can never be redelivered: it is
+    /// pre-settled, or has a packet id of a session that ends with its connection, as its queue does. Returns whether it
+    /// was delivered.
     pub(super) fn deliver_directly(
         &mut self,
         queue: QueueId,
@@ -176,7 +176,7 @@ impl Router {
         is_given
     }
 
-    /// Takes from a message's queues those whose address pages: a place in a page for each such address.
+    /// Moves the queues of paging addresses out of `chosen`, and allocates a place in a page for each such address.
     pub(super) fn take_paged(&mut self, chosen: &mut Chosen, turn: &mut Turn<'_>) -> Vec<PagedTo> {
         let mut paged = Vec::new();
         for address in std::mem::take(&mut chosen.addresses) {
@@ -203,8 +203,8 @@ impl Router {
         paged
     }
 
-    /// After its record is in the log: puts a message into a page for the queues that the log says nothing of, and lets
-    /// it be seen when `position` is durable.
+    /// Adds a message to a page after its records were committed, including the routes to volatile queues. It becomes
+    /// visible once `position` is durable.
     pub(super) fn put_in_page(
         &mut self,
         from: Option<ConnectionId>,

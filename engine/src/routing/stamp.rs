@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the broker says of a message itself: who sent it, and when it came.
+//! Properties that the broker adds to a message: the validated user and the ingress timestamp.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use smallvec::SmallVec;
 use super::{Router, Target};
 
 impl Router {
-    /// Whether it will be known who sent a message: its session is somebody's and the broker says so, or the message does.
+    /// Whether the message will have a validated user: the broker adds the session's user, or the message already has one.
     pub(super) fn has_validated_user(
         &self,
         from: ConnectionId,
@@ -23,8 +23,8 @@ impl Router {
             || message.properties.get(properties::VALIDATED_USER).is_some()
     }
 
-    /// The message with what the broker says of it: who sent it (`populate-validated-user`) and when it came
-    /// (`enable-ingress-timestamp`), whatever its sender said of that.
+    /// Adds the user (`populate-validated-user`) and the arrival time (`enable-ingress-timestamp`) to a message, replacing
+    /// any values that the producer set.
     pub(crate) fn stamp(
         &self,
         mut message: Arc<Message>,

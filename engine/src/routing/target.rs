@@ -15,7 +15,7 @@ use crate::address::full_policy::Verdict;
 use crate::turn::Turn;
 
 impl Router {
-    /// Whether a message is for management, and for no queue.
+    /// Whether a message is sent to the management address.
     pub(crate) fn is_request(&self, send: &Send) -> bool {
         send.message.address == self.cx.settings.management.address
     }

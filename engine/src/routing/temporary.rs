@@ -7,7 +7,7 @@ use super::Router;
 use crate::turn::Turn;
 
 impl Router {
-    /// The queue goes with the connection.
+    /// Marks a queue for deletion when the connection closes.
     pub(super) fn end_with_connection(&mut self, client: ConnectionId, queue: QueueId) {
         if let Some(of) = self.cx.state.queues.get_mut(queue) {
             of.owner = Some(client);
@@ -17,7 +17,7 @@ impl Router {
         }
     }
 
-    /// The queue goes with its last consumer; if nobody ever consumes, with the connection.
+    /// Marks a queue for deletion when its last consumer closes or, if it never has one, the connection.
     pub(super) fn end_with_last_consumer(&mut self, client: ConnectionId, queue: QueueId) {
         self.end_with_connection(client, queue);
         if let Some(of) = self.cx.state.queues.get_mut(queue) {
@@ -25,7 +25,7 @@ impl Router {
         }
     }
 
-    /// The connection has closed, its consumers, too: its queues go.
+    /// Deletes the temporary queues of a closed connection. Call it after the connection's consumers have closed.
     pub(crate) fn delete_temporary(&mut self, client: ConnectionId, turn: &mut Turn<'_>) {
         let client_of = self.cx.clients.get_mut(client);
         let queues = client_of.map(|client| std::mem::take(&mut client.temporary));
@@ -37,7 +37,7 @@ impl Router {
         }
     }
 
-    /// Nothing is bound to the address any more: if it was made for temporary queues, it goes.
+    /// Deletes an address if it was created for temporary queues and has none left.
     pub(super) fn delete_temporary_address(
         &mut self,
         from: Option<ConnectionId>,
@@ -53,7 +53,7 @@ impl Router {
         }
     }
 
-    /// After a restart: the connections of temporary queues are gone, their addresses may still be in the log.
+    /// Deletes the temporary addresses that the journal still holds after a restart.
     pub(crate) fn delete_temporary_addresses(&mut self, turn: &mut Turn<'_>) {
         let all = self
             .cx

@@ -21,7 +21,7 @@ pub(crate) enum Cause {
     Expired,
 }
 
-/// Names and switches for the queues that are made as messages die or expire.
+/// The settings of a dead-letter or expiry address and its auto-created queues.
 struct Undelivered<'a> {
     pub(crate) address: Option<&'a str>,
     auto_create: bool,
@@ -61,7 +61,7 @@ impl Cause {
 }
 
 impl Router {
-    /// For a message that reached no queue and whose address sends such messages to its dead-letter address.
+    /// Routes a message that reached no queue to the dead-letter address (`send-to-dla-on-no-route`).
     pub(super) fn dead_letter_of(
         &mut self,
         message: &Message,
@@ -161,10 +161,10 @@ impl Router {
     }
 }
 
-/// A message as it stands in a dead-letter or expiry address, or wherever else it was put, `expired` being when: the same, with where it came from (manual, chapter
-/// Copied Message Properties), and without an expiry or a routing type of its own. What is said of the routing type and
-/// the expiry of an earlier copy stays unless there is something newer to say; a duplicate id does not, because the same
-/// message may die on several queues.
+/// The copy of a message that is dead-lettered, expired (at the time `expired`) or moved. It has properties that name its
+/// origin (manual, chapter Copied Message Properties), and no expiration or routing type. The original routing type and
+/// actual expiry of an earlier copy stay unless there are newer values. The duplicate id is removed, because several queues
+/// may dead-letter the same message.
 pub(crate) fn copy_of(message: &Message, queue: Option<&str>, expired: Option<u64>) -> Message {
     let asked = message.asked_routing().map(Value::Byte);
     let mut replaced = vec![

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A link takes up its terminus: from nobody, or from a link whose connection is not known to be dead yet [AMQP 2.6.1].
+//! Attaches a link to its terminus, stealing it from a link whose connection is not yet known to be dead [AMQP 2.6.1].
 
 use std::collections::BTreeSet;
 
@@ -29,7 +29,7 @@ impl Termini {
             Ok(resumed) => Event::Answer(attach.ticket, Box::new(Answer::Terminus(resumed))),
             Err(refusal) => Event::Refused(Some(attach.ticket), refusal),
         };
-        // The answer confirms what another connection has sent or settled, and that may be on its way to the disk.
+        // The reply confirms sends and settlements of another connection, which may not be durable yet.
         router.cx.wait_for_everything(link.0, turn);
         router.cx.send_event(link.0, event, turn);
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A terminus without its link: it waits for what its expiry policy names, then for its time-out [AMQP 3.5.6].
+//! Detaches a link from its terminus, which then waits for the event in its expiry policy and for its timeout [AMQP 3.5.6].
 
 use hind_model::id::{ConnectionId, ConsumerId, SessionId};
 use hind_model::terminus::ExpiryPolicy;
@@ -13,11 +13,11 @@ use crate::delivery::consumer::close_consumer;
 use crate::routing::Router;
 use crate::turn::Turn;
 
-/// So many expire in one turn; the next is due at once.
+/// The maximum number of termini that one turn expires. If more are due, the timer fires again at once.
 const PORTION: usize = 64;
 
 impl Termini {
-    /// A link goes, with its consumer, and its terminus stays. `lost`: its client has not said so.
+    /// Detaches a link and closes its consumer, but keeps its terminus. `lost` means that the client sent no detach.
     pub(crate) fn suspend(
         &mut self,
         router: &mut Router,
@@ -40,7 +40,7 @@ impl Termini {
         self.put(terminus);
     }
 
-    /// A link goes with its terminus, if it has one that is kept.
+    /// Ends the terminus of a closed link, if it has one.
     pub(crate) fn close_terminus(
         &mut self,
         router: &mut Router,
@@ -56,7 +56,8 @@ impl Termini {
         self.take(self.of(link)?)
     }
 
-    /// A session ends, or (`None`) a connection; its consumers have not closed yet.
+    /// Detaches the links of a session, or of the whole connection if `session` is `None`, and starts the timeouts that
+    /// waited for its end. Call it before its consumers are closed.
     pub(crate) fn leave_termini(
         &mut self,
         router: &mut Router,
@@ -83,7 +84,7 @@ impl Termini {
         }
     }
 
-    /// Ends those whose time is over.
+    /// Ends the termini that have timed out.
     pub(crate) fn expire_termini(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
         let stages = Stage::Expiring(Instant::from_nanos(0))..=Stage::Expiring(turn.now.monotonic);
         let due = self.within(stages).take(PORTION);

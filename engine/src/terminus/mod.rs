@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Termini that outlive their links for a while, with the deliveries that are not settled there [AMQP 2.6.13, 3.5.6].
+//! Termini that outlive their links until they expire, with their unsettled deliveries [AMQP 2.6.13, 3.5.6].
 //!
-//! They are in no log. A client that resumes after a restart or a fail-over is told that nothing is unsettled: then it sends
-//! again what was in doubt, and is sent again what it had, so that nothing is lost.
+//! They are not journalled. A client that resumes a link after a restart or failover finds nothing unsettled. It then
+//! resends its in-doubt messages and receives its unsettled ones again, so nothing is lost.
 
 mod attach;
 mod detach;

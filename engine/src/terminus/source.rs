@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A source keeps from others what its consumer had not settled, and keeps a queue that would go with that consumer.
+//! A source terminus: reserves its consumer's unsettled deliveries, and keeps alive a queue that would end with that
+//! consumer.
 
 use std::collections::BTreeMap;
 
@@ -17,18 +18,18 @@ use crate::queue::consumer::Unsettled;
 use crate::routing::Router;
 use crate::turn::Turn;
 
-/// What is kept for a consumer.
+/// The state that a source keeps between consumers.
 #[derive(Debug)]
 pub(super) struct Source {
     queue: QueueId,
     tags: Tags,
-    /// While there is no consumer, which has them otherwise.
+    /// The unsettled deliveries while no consumer is attached; otherwise the consumer holds them.
     unsettled: Unsettled,
-    /// What becomes of them if nobody asks: an attempt has failed if the connection broke.
+    /// Their outcome if the link is not resumed: a failed attempt if the connection was lost.
     outcome: Outcome,
 }
 
-/// Opens the consumer: on the subscription that was kept for it, if that has no name to be found by.
+/// Opens the link's consumer. A resumed temporary subscription has no name to look up, so it reuses the source's queue.
 pub(super) fn open_source(
     router: &mut Router,
     consumers: &mut Consumers,
@@ -52,7 +53,7 @@ pub(super) fn open_source(
     Ok(queue)
 }
 
-/// The source from before if it was on that queue, else a new one.
+/// The previous source if it is on this queue, or else a new one.
 pub(super) fn source_on(
     router: &mut Router,
     queue: QueueId,
@@ -75,8 +76,8 @@ pub(super) fn source_on(
     }
 }
 
-/// Compares what both ends hold unsettled [AMQP 3.4.6]. Outcomes that the client has given are carried out; what it holds
-/// without one it is sent again, as the same delivery; what it has never seen goes back to the queue.
+/// Reconciles the unsettled deliveries of both ends [AMQP 3.4.6]. The client's outcomes are applied, deliveries that it
+/// holds without an outcome are resent under the same tag, and those that it never received return to the queue.
 pub(super) fn resume_source(
     router: &mut Router,
     link: ConsumerKey,
@@ -94,7 +95,7 @@ pub(super) fn resume_source(
     if let Some(queue) = router.cx.state.queues.get_mut(source.queue) {
         queue.resume(link, unsettled);
     }
-    // A client that remembers nothing may have died of one of them.
+    // A client that lists no deliveries may have crashed on one of them.
     let unseen = if named.is_empty() {
         source.outcome
     } else {
@@ -134,14 +135,14 @@ fn settle_resumed(
         deliveries: Deliveries::One(delivery),
         outcome,
         transaction: None,
-        // The answer to the attach confirms it.
+        // The reply to the attach confirms it.
         ticket: Some(attach.ticket),
     };
     let end = try_settle(router, link.0, link.1, settle, turn);
     debug_assert_eq!(end, Ok(()), "the consumer has just been given it");
 }
 
-/// The consumer is about to close.
+/// Takes over the unsettled deliveries of a consumer that is about to close.
 pub(super) fn suspend_source(cx: &mut Context, link: ConsumerKey, source: &mut Source, lost: bool) {
     source.outcome = if lost {
         Outcome::Failed
@@ -153,7 +154,7 @@ pub(super) fn suspend_source(cx: &mut Context, link: ConsumerKey, source: &mut S
     }
 }
 
-/// Nobody comes back: now happens what would have when the consumer closed.
+/// Ends a source that was not resumed, with the effects that closing its consumer would have had.
 pub(super) fn end_source(router: &mut Router, mut source: Source, turn: &mut Turn<'_>) {
     let Some(queue) = router.cx.state.queues.get_mut(source.queue) else {
         return;

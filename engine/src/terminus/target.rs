@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A target remembers what it has accepted until the sender knows, so that nothing is sent twice for want of an answer.
+//! A target terminus: remembers accepted deliveries until the sender settles them, so that a lost reply causes no
+//! duplicate.
 
 use std::collections::BTreeSet;
 
@@ -12,7 +13,7 @@ use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
 
 impl Terminus {
-    /// What the sender does not name any more it has settled [AMQP 2.6.13].
+    /// Forgets the deliveries that the sender no longer lists, which it has settled [AMQP 2.6.13], and reports the rest.
     pub(super) fn resume_target(&mut self, attach: &TerminusAttach) -> Resumed {
         if !attach.is_incomplete {
             let named: BTreeSet<&Tag> = attach.unsettled.iter().map(|(tag, _)| tag).collect();

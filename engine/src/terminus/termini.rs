@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! All termini that are kept: by their names, and by what each waits for.
+//! The registry of termini, indexed by name and by stage.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::RangeInclusive;
@@ -12,11 +12,11 @@ use hind_model::time::Instant;
 use super::source::Source;
 use crate::consumer_key::ConsumerKey;
 
-/// About so many bytes a terminus takes beside its texts, and so many a tag.
+/// The approximate size in bytes of a terminus without its strings, and of a delivery tag.
 const TERMINUS_WEIGHT: u64 = 1024;
 const TAG_WEIGHT: u64 = 80;
 
-/// What a terminus is found by. The user belongs to it: anybody can name any container.
+/// The key of a terminus. It includes the user, because any client can claim any container id.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) struct Name {
     pub user: Arc<str>,
@@ -28,27 +28,27 @@ pub(super) struct Name {
 /// What a terminus waits for.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub(super) enum Stage {
-    /// For this time, when it goes. First in the order, so that the next of them is the first of all.
+    /// Expires at this time. This variant sorts first, so the next expiry is the first entry of the index.
     Expiring(Instant),
-    /// For the end of this session, or (`None`) of the connection.
+    /// Waits for the end of this session, or of the connection if `None`.
     Detached(ConnectionId, Option<SessionId>),
-    /// For the end of this link.
+    /// Waits for this link to detach.
     Attached(ConsumerKey),
 }
 
-/// One terminus.
+/// A source or target that can outlive its link.
 #[derive(Debug)]
 pub(super) struct Terminus {
     pub name: Name,
     /// Address and selector.
     pub node: (Arc<str>, String),
     pub expiry: Expiry,
-    /// That of its last link.
+    /// The session of its last link.
     pub session: SessionId,
     pub stage: Stage,
-    /// `None`: it is a target.
+    /// `None` for a target.
     pub source: Option<Source>,
-    /// What a target has accepted and its sender has not settled.
+    /// The deliveries that a target has accepted and its sender has not settled.
     pub accepted: BTreeSet<Tag>,
 }
 
@@ -60,12 +60,12 @@ impl Terminus {
     }
 }
 
-/// Where a terminus stands among the others until it is taken out.
+/// The index key of a terminus, valid until [`Termini::take`].
 pub(super) type Place = (Stage, u64);
 
-/// All of them. One is changed by taking it out and putting it back.
+/// All termini. To change one, take it out and put it back.
 ///
-/// *Invariants*: both maps have the same termini; a link has one at most; `weight` is the sum of theirs.
+/// *Invariants*: both maps hold the same termini; a link has at most one; `weight` is the sum of their weights.
 #[derive(Debug, Default)]
 pub(crate) struct Termini {
     by_stage: BTreeMap<Place, Box<Terminus>>,
@@ -95,7 +95,7 @@ impl Termini {
         self.by_name.get(name).copied()
     }
 
-    /// Those in these stages.
+    /// The termini in this range of stages.
     pub(super) fn within(
         &self,
         stages: RangeInclusive<Stage>,
@@ -106,25 +106,25 @@ impl Termini {
         all.map(|(place, terminus)| (*place, &**terminus))
     }
 
-    /// The one that a link is attached to.
+    /// The terminus that a link is attached to.
     pub(super) fn of(&self, link: ConsumerKey) -> Option<Place> {
         let stage = Stage::Attached(link);
         self.within(stage..=stage).next().map(|(place, _)| place)
     }
 
-    /// About so many bytes they take.
+    /// The approximate size of all termini in bytes.
     pub(super) fn weight(&self) -> u64 {
         self.weight
     }
 
-    /// The target of a link has accepted a delivery.
+    /// Records that the target of a link has accepted a delivery.
     pub(crate) fn accept(&mut self, link: ConsumerKey, tag: Tag) {
         if self.accepted(link).is_some_and(|all| all.insert(tag)) {
             self.weight += TAG_WEIGHT;
         }
     }
 
-    /// Its sender has settled that.
+    /// Forgets an accepted delivery that its sender has settled.
     pub(crate) fn settle(&mut self, link: ConsumerKey, tag: &[u8]) {
         if self.accepted(link).is_some_and(|all| all.remove(tag)) {
             self.weight -= TAG_WEIGHT;
@@ -136,7 +136,7 @@ impl Termini {
         Some(&mut self.by_stage.get_mut(&place)?.accepted)
     }
 
-    /// When the next one goes.
+    /// When the next terminus expires.
     pub fn deadline(&self) -> Option<Instant> {
         match self.by_stage.first_key_value()? {
             ((Stage::Expiring(at), _), _) => Some(*at),

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Branches that are not prepared: which there are, and which sessions are at work on them.
+//! XA branches that are not prepared, and their association with sessions.
 //!
 //! ```text
-//!   Start ─▶ at work ◀─ Resume ─ suspended      a session is at work on one branch, a branch may have several at work
-//!   Join  ─▶    │ └───── Suspend ────▶┘
+//!   Start ─▶ active ◀─ Resume ─ suspended      a session is associated with one branch, a branch with several sessions
+//!   Join  ─▶    │ └──── Suspend ────▶┘
 //!              End ─▶ idle ─▶ Prepare, Commit in one phase, Rollback
 //! ```
 
@@ -27,13 +27,13 @@ use crate::turn::Turn;
 #[derive(Debug)]
 struct Branch {
     transaction: Transaction,
-    /// A session has let go of it and said that somebody will take it up again.
+    /// A session has suspended the branch, which must be resumed or ended.
     suspended: bool,
-    /// Sessions that have worked on it and have not been closed since: if one of them is lost, so is the branch.
+    /// The open sessions that have been associated with the branch. If one of them is lost, the branch is rolled back.
     workers: BTreeSet<(ConnectionId, SessionId)>,
 }
 
-/// All of them.
+/// All branches that are not prepared.
 ///
 /// *Invariant*: `deadlines` has one entry for each branch.
 #[derive(Debug, Default)]
@@ -43,17 +43,17 @@ pub(crate) struct Branches {
 }
 
 impl Branches {
-    /// How many there are.
+    /// The number of branches.
     pub fn len(&self) -> usize {
         self.by_xid.len()
     }
 
-    /// When the next one has been open for too long.
+    /// When the next branch times out.
     pub fn deadline(&self) -> Option<Instant> {
         self.deadlines.first().map(|(at, _)| *at)
     }
 
-    /// What a session at work does becomes part of this.
+    /// The transaction that collects the operations of an associated session.
     pub(super) fn at_work(&mut self, at_work: &AtWork) -> Result<&mut Transaction, Refusal> {
         let over = at_work.over.unwrap_or(XaError::Protocol);
         let branch = self.by_xid.get_mut(&at_work.xid);
@@ -66,19 +66,19 @@ impl Branches {
         self.by_xid.get_mut(xid).ok_or(XaError::Unknown)
     }
 
-    /// Whether there is one of that name.
+    /// Whether the branch exists.
     pub(super) fn contains(&self, xid: &Xid) -> bool {
         self.by_xid.contains_key(xid)
     }
 
-    /// Whether it is suspended.
+    /// Whether the branch exists and is suspended.
     pub(super) fn is_suspended(&self, xid: &Xid) -> bool {
         self.by_xid.get(xid).is_some_and(|branch| branch.suspended)
     }
 }
 
 impl Transactions {
-    /// The session goes to work on a branch under a number that is free.
+    /// Associates a session with a branch, under a transaction id that must be unused on its connection.
     fn associate(
         &mut self,
         cx: &mut Context,
@@ -102,7 +102,8 @@ impl Transactions {
         Ok(())
     }
 
-    /// A session begins a branch. What it was at work on until now is undone: its client has lost track of it.
+    /// Starts a branch. A branch that the session is still associated with is rolled back, because its client has lost
+    /// track of it.
     pub(super) fn start_branch(
         &mut self,
         router: &mut Router,
@@ -150,7 +151,7 @@ impl Transactions {
         begun
     }
 
-    /// A session joins in the work on a branch (`resumes` = false), or takes up one that was suspended.
+    /// Joins a branch or, with `resumes`, resumes a suspended one.
     pub(super) fn join_branch(
         &mut self,
         cx: &mut Context,
@@ -168,7 +169,7 @@ impl Transactions {
         self.associate(cx, from, session, id, xid)
     }
 
-    /// Refuses what cannot be done to a branch that is prepared or not there.
+    /// Refuses a branch that is unknown or already prepared.
     fn check_known(&self, cx: &Context, xid: &Xid) -> Result<(), Refusal> {
         if self.branches.contains(xid) {
             return Ok(());
@@ -180,7 +181,7 @@ impl Transactions {
         }))
     }
 
-    /// A session lets go of its branch for now.
+    /// Suspends a session's branch.
     pub(super) fn suspend_branch(
         &mut self,
         cx: &mut Context,
@@ -197,8 +198,8 @@ impl Transactions {
         Ok(())
     }
 
-    /// The work on a branch is done. A transaction manager may say so through another session than the one at work, and of
-    /// a branch that is suspended (JTA 1.1, 3.4.4).
+    /// Ends the work on a branch. A transaction manager may end it through a session other than the associated one, and may
+    /// end a suspended branch (JTA 1.1, 3.4.4).
     pub(super) fn end_branch(
         &mut self,
         cx: &mut Context,
@@ -221,7 +222,7 @@ impl Transactions {
         Ok(())
     }
 
-    /// Takes a branch away from all who are at work on it; they are told `why` when they say that they are done.
+    /// Removes a branch. Its associated sessions get the error `why` when they next use or end it.
     pub(super) fn take_branch(
         &mut self,
         cx: &mut Context,
@@ -242,14 +243,15 @@ impl Transactions {
         Some(branch.transaction)
     }
 
-    /// Nothing of the branch happens.
+    /// Removes a branch and rolls it back.
     fn undo_branch(&mut self, router: &mut Router, xid: &Xid, why: XaError, turn: &mut Turn<'_>) {
         if let Some(transaction) = self.take_branch(&mut router.cx, xid, why) {
             undo_operations(router, None, transaction.operations, turn);
         }
     }
 
-    /// A session has been closed in order: its branches stay until their time is over, for others to end.
+    /// Dissociates a session that closed normally. Its branches stay until they time out, so that other sessions can end
+    /// them.
     pub(crate) fn leave_branches(
         &mut self,
         cx: &mut Context,
@@ -270,7 +272,7 @@ impl Transactions {
         }
     }
 
-    /// A client is lost with sessions that were not closed, or with that one: so is what they have worked on.
+    /// Rolls back the branches in which a lost session, or any open session of a lost connection, has taken part.
     pub(crate) fn lose_branches(
         &mut self,
         router: &mut Router,
@@ -305,7 +307,7 @@ impl Transactions {
     }
 }
 
-/// What the session is at work on.
+/// The session's association with a branch, if any.
 fn association_of(
     cx: &Context,
     from: ConnectionId,
@@ -316,7 +318,7 @@ fn association_of(
     Some((*id, at_work))
 }
 
-/// Whether the session is at work on that branch.
+/// Whether the session is associated with this branch.
 pub(super) fn is_associated(
     cx: &Context,
     from: ConnectionId,

@@ -66,7 +66,7 @@ impl Transactions {
         Ok(())
     }
 
-    /// A client begins a transaction, which is rolled back after `timeout`, if there is one.
+    /// Begins a local transaction, which is rolled back after `timeout` if one is given.
     pub(crate) fn begin(
         &mut self,
         cx: &mut Context,
@@ -99,7 +99,7 @@ impl Transactions {
         cx.answer(from, None, Err(refusal), turn);
     }
 
-    /// Takes an open transaction out of its client's hands.
+    /// Removes a local transaction from its connection.
     fn take_transaction(
         &mut self,
         cx: &mut Context,
@@ -114,7 +114,7 @@ impl Transactions {
         Some(transaction)
     }
 
-    /// The transaction that a client calls so: one of its own, or the branch that one of its sessions is at work on.
+    /// The transaction with this id on a connection: a local one, or the XA branch that a session is associated with.
     fn open_transaction<'a>(
         &'a mut self,
         cx: &'a mut Context,
@@ -129,7 +129,7 @@ impl Transactions {
         open.ok_or(Refusal::Unknown("transaction"))
     }
 
-    /// A client sends a message inside a transaction: checked now, carried out at commit.
+    /// Adds a send to a transaction. It is checked now and routed at commit.
     pub(crate) fn send_in_transaction(
         &mut self,
         router: &mut Router,
@@ -172,7 +172,7 @@ impl Transactions {
         Ok(())
     }
 
-    /// The open transaction, if one more operation with so many bytes of messages fits into it; else it has failed.
+    /// The open transaction, if another operation with `bytes` of messages fits into it. Otherwise marks it as failed.
     fn reserve_operation<'a>(
         &'a mut self,
         cx: &'a mut Context,
@@ -192,7 +192,7 @@ impl Transactions {
         Ok(open)
     }
 
-    /// A transaction that lost one of its messages must not commit the others.
+    /// Marks a transaction as failed: after losing one of its messages, it must not commit the others.
     pub(crate) fn fail_transaction(
         &mut self,
         cx: &mut Context,
@@ -205,7 +205,7 @@ impl Transactions {
         }
     }
 
-    /// A client commits: all or nothing.
+    /// Commits a local transaction, or rolls it back if the commit is refused.
     pub(crate) fn commit_transaction(
         &mut self,
         router: &mut Router,
@@ -220,7 +220,7 @@ impl Transactions {
                 .answer(from, ticket, Err(Refusal::Unknown("transaction")), turn);
             return;
         };
-        // The addresses were there when it sent; those deleted since are made again, or nothing of the transaction happens.
+        // Addresses that were deleted since the sends are created again; if that fails, the transaction is rolled back.
         let targets = match commit_refusal(router, &transaction, super::COPIES_AT_COMMIT, turn) {
             Some(refusal) => Err(refusal),
             None => targets_of(
@@ -245,7 +245,7 @@ impl Transactions {
         router.cx.answer(from, ticket, end, turn);
     }
 
-    /// A client rolls back, or its transaction ends with its session or its time.
+    /// Rolls back a local transaction: on request, when its session closes, or on timeout.
     pub(crate) fn rollback_transaction(
         &mut self,
         router: &mut Router,
@@ -270,7 +270,7 @@ impl Transactions {
         router.cx.answer(from, ticket, end, turn);
     }
 
-    /// Rolls back what has been open for too long; its commit will be refused.
+    /// Rolls back the transactions and branches that have timed out. A later commit is refused.
     pub(crate) fn time_out_transactions(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
         while let Some((deadline, client, id)) = self.deadlines.first().copied() {
             if deadline > turn.now.monotonic {
@@ -286,7 +286,7 @@ impl Transactions {
     }
 }
 
-/// A transaction ends: whoever takes its large messages needs their bodies before this turn does.
+/// Releases a transaction's references to large bodies. A new owner must acquire them before the turn ends.
 pub(super) fn release_bodies(cx: &mut Context, transaction: &Transaction) {
     for operation in &transaction.operations {
         if let Operation::Send(send) = operation {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What ends a branch, prepared or not: its transaction manager, or an operator who has waited long enough for it.
+//! Commit and rollback of XA branches, by the transaction manager or heuristically by an operator.
 
 use hind_model::id::{ConnectionId, PreparedId, SessionId, Xid};
 use hind_model::xa::XaError;
@@ -15,7 +15,7 @@ use crate::storage::record::{Heuristic, PreparedRecord, Record};
 use crate::turn::{Turn, Unit};
 
 impl Transactions {
-    /// Refuses to end a branch that the session is at work on, or that is suspended.
+    /// Refuses a branch that is suspended or still associated with this session.
     pub(super) fn check_idle(
         &self,
         cx: &Context,
@@ -29,7 +29,7 @@ impl Transactions {
         }
     }
 
-    /// Carries a branch out, prepared or not (`one_phase`).
+    /// Commits a prepared branch or, with `one_phase`, one that is not prepared.
     pub(super) fn commit_branch(
         &mut self,
         router: &mut Router,
@@ -80,7 +80,7 @@ impl Transactions {
         }
     }
 
-    /// Nothing of the branch happens, prepared or not.
+    /// Rolls back a branch, prepared or not.
     pub(super) fn rollback_branch(
         &mut self,
         router: &mut Router,
@@ -108,7 +108,7 @@ impl Transactions {
     }
 }
 
-/// The number of a branch that is prepared and waits for its transaction manager.
+/// The id of a prepared branch that has no heuristic outcome.
 pub(super) fn prepared_id(cx: &Context, xid: &Xid) -> Result<PreparedId, XaError> {
     let (record, _) = cx.state.prepared.named(xid).ok_or(XaError::Unknown)?;
     match record.heuristic {
@@ -118,8 +118,8 @@ pub(super) fn prepared_id(cx: &Context, xid: &Xid) -> Result<PreparedId, XaError
     }
 }
 
-/// Where the sends of a branch go; `None` if one of them can go nowhere any more. Its sessions may be gone; what they
-/// were allowed to do was looked up when they did it.
+/// The targets of a branch's sends, or `None` if one of them has none any more. Permissions were checked at the send, and
+/// the branch's sessions may have closed, so this uses the broker's own session.
 pub(super) fn targets_of_branch(
     router: &mut Router,
     operations: &[Operation],
@@ -130,7 +130,7 @@ pub(super) fn targets_of_branch(
     })
 }
 
-/// The transaction manager knows that an operator has ended the branch.
+/// Forgets a branch that has a heuristic outcome.
 pub(super) fn forget_branch(
     cx: &mut Context,
     from: ConnectionId,
@@ -146,11 +146,11 @@ pub(super) fn forget_branch(
     Ok(())
 }
 
-/// An operator ends a branch whose transaction manager does not come back. It stays among those to be recovered, and
-/// whoever commits it or rolls it back is told, until it is forgotten. Durable when everything appended is.
+/// Commits or rolls back a prepared branch on an operator's request, and keeps the heuristic outcome until the branch is
+/// forgotten.
 ///
 /// # Errors
-/// There is no such branch, or it has been ended so before.
+/// The branch is unknown or already has a heuristic outcome.
 pub(crate) fn end_branch_heuristically(
     router: &mut Router,
     xid: &Xid,
@@ -173,7 +173,7 @@ pub(crate) fn end_branch_heuristically(
     Ok(())
 }
 
-/// Carries out or undoes what is prepared, in one unit with the record that says so.
+/// Commits or rolls back a prepared branch, atomically with the record `last`.
 fn end_prepared(
     router: &mut Router,
     from: Option<ConnectionId>,
@@ -194,8 +194,8 @@ fn end_prepared(
     }
 }
 
-/// What is prepared commits whatever has happened since, but for messages whose address or queue somebody has deleted
-/// that may not be made again, and those that somebody has sent meanwhile under the same duplicate id.
+/// The operations of a prepared branch and the targets of its sends. The commit cannot be refused, so this drops a message
+/// whose destination was deleted and cannot be auto-created, or whose duplicate id was used meanwhile.
 fn locate_prepared(
     router: &mut Router,
     operations: Vec<Operation>,

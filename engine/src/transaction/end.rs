@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The end of any transaction: everything that it did becomes one unit of the log, or nothing of it happens.
+//! Commit and rollback of the operations of any transaction. A commit is one atomic unit in the journal.
 
 use std::collections::BTreeSet;
 
@@ -15,8 +15,8 @@ use crate::routing::{Routed, Router, Target};
 use crate::session::transaction::{Operation, Transaction};
 use crate::turn::{Turn, Unit};
 
-/// Why a transaction cannot be committed, if so: it has failed already, or carries a duplicate id the address (or
-/// itself) has seen, or the disk has no space for so many `copies` of its messages.
+/// Why a transaction cannot be committed, if it cannot: it has already failed, the disk lacks space for `copies` copies of
+/// its messages, or a duplicate id is known to the address or occurs twice in the transaction.
 pub(super) fn commit_refusal(
     router: &Router,
     transaction: &Transaction,
@@ -48,7 +48,7 @@ pub(super) fn commit_refusal(
     None
 }
 
-/// Where the sends among some operations go, in their order.
+/// The targets of the sends among `operations`, in order.
 pub(super) fn targets_of(
     router: &mut Router,
     from: ConnectionId,
@@ -65,7 +65,7 @@ pub(super) fn targets_of(
         .collect()
 }
 
-/// Does everything, with one target for each send, in one unit that begins with the records given.
+/// Applies the operations, atomically with the records already in `unit`. `targets` has one entry for each send.
 pub(super) fn apply_operations(
     router: &mut Router,
     from: Option<ConnectionId>,
@@ -118,7 +118,7 @@ pub(super) fn apply_operations(
     }
 }
 
-/// Nothing of it happens: what was delivered and settled in it counts as a failed attempt.
+/// Discards the operations. Each delivery that they settled counts as a failed attempt.
 pub(crate) fn undo_operations(
     router: &mut Router,
     from: Option<ConnectionId>,

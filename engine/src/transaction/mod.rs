@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Transactions: operations in order, carried out together at commit. Local ones belong to a connection; branches of
-//! distributed ones (X/Open XA) to nobody but their name.
+//! Transactions: ordered operations that are applied together at commit. A local transaction belongs to a connection; a
+//! branch of a distributed one (X/Open XA) is identified only by its Xid.
 
 mod branches;
 mod commit;

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Preparing a branch. From then on it holds its messages itself: they get their places when it commits. What it has
-//! acknowledged stays on its queue and is given to nobody.
+//! Prepares XA branches. A prepared branch stores its sends, which are routed at commit. The messages that it acknowledges
+//! stay on their queues, reserved.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -20,17 +20,17 @@ use crate::session::transaction::{Operation, Transaction};
 use crate::storage::record::{MessageRecord, PreparedRecord, PreparedSendRecord, Record, Route};
 use crate::turn::{Turn, Unit};
 
-/// What preparing a branch collects.
+/// The records and operations collected during a prepare.
 #[derive(Debug, Default)]
 struct Preparation {
     unit: Unit,
-    /// What the log says that it acknowledges.
+    /// The acknowledgements that are journalled.
     acknowledged: Vec<(QueueId, MessageId)>,
-    /// What it settles that is in no log, or otherwise than by an acknowledgement.
+    /// The settlements that are not: those of non-durable messages, and outcomes other than acceptance.
     volatile: Vec<Operation>,
-    /// Messages that come from pages to the log, so that no page has to stay for them.
+    /// Messages that move from pages to the journal, so that the branch keeps no page alive.
     unpaged: BTreeMap<MessageId, MessageRecord>,
-    /// Their places, with whoever sent them.
+    /// The queue and the producer's connection of each moved message.
     moved: Vec<(QueueId, MessageId, ConnectionId)>,
 }
 
@@ -48,7 +48,7 @@ impl Preparation {
         }));
     }
 
-    /// A message that came from a page goes to the log, for one queue more than the log has it for already.
+    /// Moves a paged message to the journal. If it already has a record there (`known`), adds this queue to it.
     fn unpage(&mut self, queue: QueueId, entry: &Entry, known: Option<MessageRecord>) {
         let id = entry.message.id;
         let record = self.unpaged.entry(id).or_insert_with(|| {
@@ -67,7 +67,7 @@ impl Preparation {
 }
 
 impl Transactions {
-    /// Makes a branch durable without carrying it out. Refused as rolled back, it has been, and is forgotten.
+    /// Makes a branch durable without applying it. After [`XaError::RolledBack`], the branch no longer exists.
     pub(super) fn prepare_branch(
         &mut self,
         router: &mut Router,
@@ -76,7 +76,7 @@ impl Transactions {
         xid: &Xid,
         turn: &mut Turn<'_>,
     ) -> Result<Prepared, XaError> {
-        // Somebody else may have prepared or ended it, and that may not be durable.
+        // Another session may have prepared or ended the branch, and that may not be durable yet.
         router.cx.wait_for_everything(from, turn);
         self.check_idle(&router.cx, from, session, xid)?;
         let Some(transaction) = self.take_branch(&mut router.cx, xid, XaError::Protocol) else {
@@ -97,7 +97,7 @@ impl Transactions {
     }
 }
 
-/// Whether everything of the branch can be done now.
+/// Whether a commit of the branch would succeed now.
 fn can_commit(router: &mut Router, transaction: &Transaction, turn: &mut Turn<'_>) -> bool {
     // The prepare itself writes the messages once.
     let copies = 1 + super::COPIES_AT_COMMIT;
@@ -155,7 +155,7 @@ fn write_prepared(
     }
 }
 
-/// An acknowledgement that stands in the log survives with the branch; any other lasts as long as the broker runs.
+/// Adds an acknowledgement to the branch. It survives a restart only if the message is durable.
 fn prepare_acknowledgement(
     cx: &Context,
     queue_id: QueueId,
@@ -192,14 +192,14 @@ fn prepare_acknowledgement(
     }
 }
 
-/// A message that has come from its page to the log is with the branch, as it was before.
+/// Reserves a message for the branch again after it has moved from its page to the journal.
 fn reserve_unpaged(cx: &mut Context, id: QueueId, message: MessageId, origin: ConnectionId) {
     cx.to_depage.insert(id);
     let Some(queue) = cx.state.queues.get_mut(id) else {
         return;
     };
     queue.reserve(message);
-    // It was counted when it came.
+    // It was already counted on arrival.
     queue.counters.added -= 1;
     if let Some(entry) = queue.entry_mut(message) {
         entry.origin = origin;

@@ -9,7 +9,7 @@ use hind_model::id::{ConnectionId, ConsumerId, DeliveryId, MessageId, Transactio
 use crate::context::Context;
 use crate::session::transaction::Operation;
 
-/// Gives back to their consumers those of `deliveries` that a local transaction holds.
+/// Returns to their consumers those of `deliveries` that a local transaction holds.
 pub(crate) fn withdraw_deliveries(
     cx: &mut Context,
     from: ConnectionId,
@@ -27,7 +27,7 @@ pub(crate) fn withdraw_deliveries(
     let Some(transaction) = client.and_then(|client| client.transactions.get_mut(&id)) else {
         return;
     };
-    // The latest first: each then comes to stand before the others, and nothing has to be moved.
+    // Newest first: each delivery is then restored at the front, and no others have to move.
     for operation in transaction.operations.iter_mut().rev() {
         let Operation::Settle {
             queue,

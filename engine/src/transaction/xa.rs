@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Branches of distributed transactions (X/Open XA): what a client may ask, and how it is answered.
+//! Dispatches the commands for branches of distributed transactions (X/Open XA), and replies to them.
 
 use hind_model::command::XaCommand;
 use hind_model::event::{Answer, Event, Refusal};
@@ -14,7 +14,7 @@ use crate::turn::Turn;
 pub use crate::compat::xa::*;
 
 impl Transactions {
-    /// A client works on a branch.
+    /// Handles an XA command and replies to it.
     pub(crate) fn xa(
         &mut self,
         router: &mut Router,
