@@ -1,7 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Deprecated paths of what has moved to [`hind_model`] or was renamed, so that programs written for version 0.1.0 still compile.
 //!
-//! Each module here is re-exported by the engine's module of the same name. The workspace itself uses the new paths.
+//! Each `pub(crate)` module here is re-exported by the engine's module of the same name.
+//! The workspace itself uses the new paths.
 
 pub(crate) mod root {
     #[deprecated(note = "use the same path in hind_model")]
@@ -11,6 +12,110 @@ pub(crate) mod root {
 
     #[deprecated(note = "use hind_engine::storage::index_set")]
     pub use crate::storage::index_set;
+}
+
+mod engine_methods {
+    use std::sync::Arc;
+
+    use hind_model::id::ConnectionId;
+    use hind_model::topology::Topology;
+
+    use crate::engine::{Engine, Turn};
+    use crate::management::facts::{Backup, LockState, NodeRequest};
+    use crate::session::facts::ConnectionFacts;
+    use crate::storage::file::File;
+    use crate::storage::request::{LargeCompletion, PageCompletion};
+
+    impl Engine {
+        /// The former name of [`Engine::take_node_requests`].
+        #[deprecated(note = "use take_node_requests")]
+        pub fn errands(&mut self) -> Vec<NodeRequest> {
+            self.take_node_requests()
+        }
+
+        /// The former name of [`Engine::set_lock_state`].
+        #[deprecated(note = "use set_lock_state")]
+        pub fn hear_of_lock(&mut self, name: Arc<str>, state: LockState) {
+            self.set_lock_state(name, state);
+        }
+
+        /// The former name of [`Engine::set_topology`].
+        #[deprecated(note = "use set_topology")]
+        pub fn learn(&mut self, topology: &Topology) {
+            self.set_topology(topology);
+        }
+
+        /// The former name of [`Engine::set_backup_state`].
+        #[deprecated(note = "use set_backup_state")]
+        pub fn see(&mut self, backup: Backup) {
+            self.set_backup_state(backup);
+        }
+
+        /// The former name of [`Engine::set_connection_facts`].
+        #[deprecated(note = "use set_connection_facts")]
+        pub fn introduced(
+            &mut self,
+            client: ConnectionId,
+            facts: Arc<ConnectionFacts>,
+            turn: &mut Turn<'_>,
+        ) {
+            self.set_connection_facts(client, facts, turn);
+        }
+
+        /// The former name of [`Engine::take_unneeded_files`].
+        #[deprecated(note = "use take_unneeded_files")]
+        pub fn files_let_go(&mut self) -> Vec<File> {
+            self.take_unneeded_files()
+        }
+
+        /// The former name of [`Engine::upload_buffer_bytes`].
+        #[deprecated(note = "use upload_buffer_bytes")]
+        pub fn collecting(&self) -> u64 {
+            self.upload_buffer_bytes()
+        }
+
+        /// The former name of [`Engine::schedule_timer_count`].
+        #[deprecated(note = "use schedule_timer_count")]
+        pub fn alarms(&self) -> usize {
+            self.schedule_timer_count()
+        }
+
+        /// The former name of [`Engine::depage_checks`].
+        #[deprecated(note = "use depage_checks")]
+        pub fn page_looks(&self) -> u64 {
+            self.depage_checks()
+        }
+
+        /// The former name of [`Engine::set_node_id`].
+        #[deprecated(note = "use set_node_id")]
+        pub fn identify(&mut self, node_id: String) {
+            self.set_node_id(node_id);
+        }
+
+        /// The former name of [`Engine::login_failed`].
+        #[deprecated(note = "use login_failed")]
+        pub fn rejected(&mut self, client: ConnectionId, user: Option<&str>, turn: &mut Turn<'_>) {
+            self.login_failed(client, user, turn);
+        }
+
+        /// The former name of [`Engine::page_completed`].
+        #[deprecated(note = "use page_completed")]
+        pub fn page_answered(&mut self, completion: PageCompletion, turn: &mut Turn<'_>) {
+            self.page_completed(completion, turn);
+        }
+
+        /// The former name of [`Engine::large_completed`].
+        #[deprecated(note = "use large_completed")]
+        pub fn large_answered(&mut self, completion: LargeCompletion, turn: &mut Turn<'_>) {
+            self.large_completed(completion, turn);
+        }
+
+        /// The former name of [`Engine::page_backlog`].
+        #[deprecated(note = "use page_backlog")]
+        pub fn pages_under_way(&self) -> u64 {
+            self.page_backlog()
+        }
+    }
 }
 
 pub(crate) mod address {

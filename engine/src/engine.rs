@@ -12,6 +12,8 @@ mod scan;
 mod send;
 mod session;
 
+use std::collections::BTreeSet;
+
 use hind_model::command::{Command, ConsumerCommand, SessionCommand, Settle, TransactionCommand};
 use hind_model::id::{ConnectionId, ConsumerId, QueueId, TransactionId};
 use hind_model::terminus::TerminusCommand;
@@ -94,7 +96,7 @@ impl Engine {
     }
 
     /// Call after the last intact record of a damaged journal was replayed: see [`State::restore_bindings`].
-    pub fn salvaged(&mut self, removed: &std::collections::BTreeSet<QueueId>) {
+    pub fn salvaged(&mut self, removed: &BTreeSet<QueueId>) {
         self.router.cx.state.restore_bindings(removed, |_| None);
     }
 
@@ -109,43 +111,30 @@ impl Engine {
         self.router.cx.gate.open_to(durable);
         self.management.record_start(turn.now.wall);
         self.replayed(turn.storage.live());
-        self.router.cx.resume_ids();
-        find_large_files(&mut self.router.cx, turn);
-        self.router.cx.state.recount();
-        self.router.cx.state.reserve_acknowledged();
-        self.router.cx.state.release_all(turn.now.wall);
-        self.router.pages.start_paging(&mut self.router.cx, turn);
-        for queue in self.router.cx.state.queues.ids() {
-            self.router.cx.set_alarm(queue);
+        let cx = &mut self.router.cx;
+        cx.resume_ids();
+        find_large_files(cx, turn);
+        cx.state.recount();
+        cx.state.reserve_acknowledged();
+        cx.state.release_all(turn.now.wall);
+        self.router.pages.start_paging(cx, turn);
+        for queue in cx.state.queues.ids() {
+            cx.set_alarm(queue);
             // A last-value queue may still hold messages that were replaced before the restart.
-            if self
-                .router
-                .cx
-                .state
-                .queues
-                .get(queue)
-                .is_some_and(|of| of.options.last_value)
-            {
-                self.router.cx.mark_dirty(queue);
+            let found = cx.state.queues.get(queue);
+            if found.is_some_and(|queue| queue.options.last_value) {
+                cx.mark_dirty(queue);
             }
         }
-        restart_client_sessions(&mut self.router.cx, turn);
-        self.consumers.resume_copies(&mut self.router.cx);
+        restart_client_sessions(cx, turn);
+        self.consumers.resume_copies(cx);
         self.router.delete_temporary_addresses(turn);
         self.router.cx.settings = self.router.cx.state.settings();
         self.router.deploy_all(turn);
-        self.expiry_scan = self
-            .router
-            .cx
-            .settings
-            .expiry_scan_period
-            .map(|period| turn.now.monotonic.after(period));
-        self.address_scan = self
-            .router
-            .cx
-            .settings
-            .address_queue_scan_period
-            .map(|period| turn.now.monotonic.after(period));
+        let settings = &self.router.cx.settings;
+        let after = |period| turn.now.monotonic.after(period);
+        self.expiry_scan = settings.expiry_scan_period.map(after);
+        self.address_scan = settings.address_queue_scan_period.map(after);
     }
 
     /// Handles a client's command.
@@ -198,101 +187,20 @@ impl Engine {
         }
     }
 
-    fn consumer_command(
-        &mut self,
-        from: ConnectionId,
-        id: ConsumerId,
-        command: ConsumerCommand,
-        turn: &mut Turn<'_>,
-    ) {
-        match command {
-            ConsumerCommand::Open(open) => {
-                self.consumers
-                    .open_consumer(&mut self.router, from, id, &open, turn)
-            }
-            ConsumerCommand::Reopen(open) => {
-                self.consumers
-                    .reopen_consumer(&mut self.router.cx, from, id, &open, turn)
-            }
-            ConsumerCommand::Credit(credit) => {
-                self.consumers
-                    .add_credit(&mut self.router.cx, from, id, credit, turn)
-            }
-            ConsumerCommand::SetCredit(credit) => {
-                self.consumers
-                    .set_credit(&mut self.router.cx, from, id, credit, turn)
-            }
-            ConsumerCommand::Flush(ticket) => {
-                self.consumers
-                    .flush_consumer(&mut self.router.cx, from, id, ticket, turn)
-            }
-            ConsumerCommand::Settle(settle) => self.settle(from, id, settle, turn),
-            ConsumerCommand::Decline(delivery) => {
-                decline_delivery(&mut self.router.cx, from, id, delivery)
-            }
-            ConsumerCommand::SettleByDelivery => {
-                settle_by_delivery(&mut self.router.cx, (from, id))
-            }
-            ConsumerCommand::Close(ticket) => {
-                close_consumer(&mut self.router, (from, id), false, turn);
-                self.router.cx.answer(from, ticket, Ok(()), turn);
-            }
-        }
-    }
-
-    fn transaction_command(
-        &mut self,
-        from: ConnectionId,
-        id: TransactionId,
-        command: TransactionCommand,
-        turn: &mut Turn<'_>,
-    ) {
-        let timeout = Some(self.router.cx.settings.transaction_timeout);
-        match command {
-            TransactionCommand::Begin(session) => {
-                self.transactions
-                    .begin(&mut self.router.cx, from, id, session, timeout, turn)
-            }
-            TransactionCommand::BeginUntimed(session) => {
-                self.transactions
-                    .begin(&mut self.router.cx, from, id, session, None, turn)
-            }
-            TransactionCommand::Fail(why) => {
-                self.transactions
-                    .fail_transaction(&mut self.router.cx, from, id, why)
-            }
-            TransactionCommand::Withdraw(deliveries) => {
-                withdraw_deliveries(&mut self.router.cx, from, id, &deliveries)
-            }
-            TransactionCommand::Commit(ticket) => {
-                self.transactions
-                    .commit_transaction(&mut self.router, from, id, ticket, turn)
-            }
-            TransactionCommand::Rollback(ticket) => {
-                self.transactions
-                    .rollback_transaction(&mut self.router, from, id, ticket, turn)
-            }
-        }
-    }
-
     /// Reports that the journal is durable up to `position`, and carries out the effects that waited for it.
     pub fn durable(&mut self, position: Position, turn: &mut Turn<'_>) {
-        self.router.cx.gate.open_to(position);
-        while let Some(held) = self.router.cx.gate.release() {
+        let cx = &mut self.router.cx;
+        cx.gate.open_to(position);
+        while let Some(held) = cx.gate.release() {
             match held {
                 Held::Reply(to, event) => turn.events.push((to, event)),
-                Held::Enqueue(queue, message) => {
-                    self.router.cx.make_ready(queue, message, turn.now)
-                }
-                Held::Paged(place) => make_visible(&mut self.router.cx, place),
+                Held::Enqueue(queue, message) => cx.make_ready(queue, message, turn.now),
+                Held::Paged(place) => make_visible(cx, place),
                 Held::Consumer(key, queue) => {
-                    self.consumers
-                        .activate_consumer(&mut self.router.cx, key, queue, turn)
+                    self.consumers.activate_consumer(cx, key, queue, turn)
                 }
-                Held::Flush(key, ticket) => {
-                    self.consumers.begin_flush(&mut self.router.cx, key, ticket)
-                }
-                Held::LargeMessage(body) => delete_large(&mut self.router.cx, body, turn),
+                Held::Flush(key, ticket) => self.consumers.begin_flush(cx, key, ticket),
+                Held::LargeMessage(body) => delete_large(cx, body, turn),
             }
         }
     }
@@ -314,9 +222,43 @@ impl Engine {
         &self.router.cx.gate
     }
 
+    fn consumer_command(
+        &mut self,
+        from: ConnectionId,
+        id: ConsumerId,
+        command: ConsumerCommand,
+        turn: &mut Turn<'_>,
+    ) {
+        let (router, consumers) = (&mut self.router, &mut self.consumers);
+        match command {
+            ConsumerCommand::Open(open) => consumers.open_consumer(router, from, id, &open, turn),
+            ConsumerCommand::Reopen(open) => {
+                consumers.reopen_consumer(&mut router.cx, from, id, &open, turn)
+            }
+            ConsumerCommand::Credit(credit) => {
+                consumers.add_credit(&mut router.cx, from, id, credit, turn)
+            }
+            ConsumerCommand::SetCredit(credit) => {
+                consumers.set_credit(&mut router.cx, from, id, credit, turn)
+            }
+            ConsumerCommand::Flush(ticket) => {
+                consumers.flush_consumer(&mut router.cx, from, id, ticket, turn)
+            }
+            ConsumerCommand::Settle(settle) => self.settle(from, id, settle, turn),
+            ConsumerCommand::Decline(delivery) => {
+                decline_delivery(&mut router.cx, from, id, delivery)
+            }
+            ConsumerCommand::SettleByDelivery => settle_by_delivery(&mut router.cx, (from, id)),
+            ConsumerCommand::Close(ticket) => {
+                close_consumer(router, (from, id), false, turn);
+                router.cx.answer(from, ticket, Ok(()), turn);
+            }
+        }
+    }
+
     /// Applies a consumer's outcome to deliveries, or adds it to a transaction.
     fn settle(&mut self, from: ConnectionId, id: ConsumerId, settle: Settle, turn: &mut Turn<'_>) {
-        let end = match settle.transaction {
+        let result = match settle.transaction {
             Some(transaction) => self.transactions.settle_in_transaction(
                 &mut self.router,
                 (from, id),
@@ -326,7 +268,7 @@ impl Engine {
             ),
             None => try_settle(&mut self.router, from, id, settle, turn),
         };
-        self.router.cx.answer(from, settle.ticket, end, turn);
+        self.router.cx.answer(from, settle.ticket, result, turn);
     }
 
     /// Handles a command for the terminus of a link.
@@ -336,23 +278,47 @@ impl Engine {
         command: TerminusCommand,
         turn: &mut Turn<'_>,
     ) {
+        let (router, termini) = (&mut self.router, &mut self.termini);
         match command {
-            TerminusCommand::Attach(attach) => self.termini.attach_terminus(
-                &mut self.router,
-                &mut self.consumers,
-                link,
-                &attach,
-                turn,
-            ),
+            TerminusCommand::Attach(attach) => {
+                termini.attach_terminus(router, &mut self.consumers, link, &attach, turn)
+            }
             TerminusCommand::Send(session, tag, send) => {
                 self.send_to_target(link, session, tag, *send, turn)
             }
-            TerminusCommand::Settle(tag) => self.termini.settle(link, &tag),
-            TerminusCommand::Detach { closed: true } => {
-                self.termini.close_terminus(&mut self.router, link, turn)
+            TerminusCommand::Settle(tag) => termini.settle(link, &tag),
+            TerminusCommand::Detach { closed: true } => termini.close_terminus(router, link, turn),
+            TerminusCommand::Detach { closed: false } => termini.suspend(router, link, false, turn),
+        }
+    }
+
+    fn transaction_command(
+        &mut self,
+        from: ConnectionId,
+        id: TransactionId,
+        command: TransactionCommand,
+        turn: &mut Turn<'_>,
+    ) {
+        let (router, transactions) = (&mut self.router, &mut self.transactions);
+        let timeout = Some(router.cx.settings.transaction_timeout);
+        match command {
+            TransactionCommand::Begin(session) => {
+                transactions.begin(&mut router.cx, from, id, session, timeout, turn)
             }
-            TerminusCommand::Detach { closed: false } => {
-                self.termini.suspend(&mut self.router, link, false, turn)
+            TransactionCommand::BeginUntimed(session) => {
+                transactions.begin(&mut router.cx, from, id, session, None, turn)
+            }
+            TransactionCommand::Fail(why) => {
+                transactions.fail_transaction(&mut router.cx, from, id, why)
+            }
+            TransactionCommand::Withdraw(deliveries) => {
+                withdraw_deliveries(&mut router.cx, from, id, &deliveries)
+            }
+            TransactionCommand::Commit(ticket) => {
+                transactions.commit_transaction(router, from, id, ticket, turn)
+            }
+            TransactionCommand::Rollback(ticket) => {
+                transactions.rollback_transaction(router, from, id, ticket, turn)
             }
         }
     }

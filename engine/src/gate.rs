@@ -56,7 +56,7 @@ impl Gate {
     /// Holds `what` until `position` is durable, behind all effects that are already held. Returns the position that it
     /// waits for; an effect that must follow it must wait for that position too.
     pub fn hold(&mut self, position: Position, what: Held) -> Position {
-        debug_assert!(!self.is_open(position), "what may be seen is not held");
+        debug_assert!(!self.is_open(position), "the position is already durable");
         let position = self
             .held
             .back()
@@ -95,7 +95,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_is_seen_before_its_position_is_durable_and_order_is_kept() {
+    fn held_effects_are_released_in_order_once_their_position_is_durable() {
         let mut gate = Gate::default();
         gate.hold(Position(2), reply(1));
         gate.hold(Position(1), reply(2)); // of another session, behind the first
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn a_failed_disk_shuts_it_for_ever() {
+    fn a_shut_gate_releases_nothing_even_when_durability_rises() {
         let mut gate = Gate::default();
         gate.hold(Position(1), reply(1));
         gate.shut_for_ever();

@@ -131,7 +131,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn it_says_what_any_map_says() {
+    fn random_operations_give_the_same_results_as_a_btree_map() {
         let (mut map, mut model) = (RecentMap::default(), BTreeMap::new());
         let mut random = 1_u64;
         for step in 0..10_000 {

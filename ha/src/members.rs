@@ -98,7 +98,7 @@ impl Node {
     pub(crate) fn complete(&mut self, effects: &mut Effects) {
         if let Some(topology) = &mut effects.topology {
             topology.members = self.members.present();
-            self.engine.learn(topology);
+            self.engine.set_topology(topology);
         }
     }
 }

@@ -123,7 +123,7 @@ impl Node {
         }
         self.repair_on(now, effects);
         self.finish(now, effects);
-        let errands = self.engine.errands();
+        let errands = self.engine.take_node_requests();
         if !errands.is_empty() {
             self.run(errands, now, effects);
             self.finish(now, effects);
@@ -178,7 +178,7 @@ impl Node {
                 self.decide(now, effects, |pair, view| pair.propose(seats, view));
             }
             Input::Member(member) => self.meet(member, effects),
-            Input::Lock(name, state) => self.engine.hear_of_lock(name, state),
+            Input::Lock(name, state) => self.engine.set_lock_state(name, state),
             Input::Reached(address, is_there) => self.reach(address, is_there, effects),
             Input::Connected(_)
             | Input::Introduced(..)
@@ -315,8 +315,8 @@ impl Node {
                     turn.events.push((client, Event::Stopping));
                 }
             }
-            Input::Introduced(client, facts) => engine.introduced(client, facts, turn),
-            Input::Rejected(client, user) => engine.rejected(client, user.as_deref(), turn),
+            Input::Introduced(client, facts) => engine.set_connection_facts(client, facts, turn),
+            Input::Rejected(client, user) => engine.login_failed(client, user.as_deref(), turn),
             Input::Client(client, commands) => {
                 commands
                     .into_iter()
@@ -455,8 +455,8 @@ impl Node {
         }
         let turn = &mut turn(now, &mut self.storage, effects);
         match completion {
-            Completion::Page(completion) => self.engine.page_answered(completion, turn),
-            Completion::Large(completion) => self.engine.large_answered(completion, turn),
+            Completion::Page(completion) => self.engine.page_completed(completion, turn),
+            Completion::Large(completion) => self.engine.large_completed(completion, turn),
             _ => {}
         }
         if let Some(page) = self.engine.unknown_format() {
@@ -535,7 +535,7 @@ impl Node {
             forced: entry.is_some_and(|entry| entry.forced),
         });
         self.activation = Stage::Serving;
-        self.engine.identify(identity.node_id.to_string());
+        self.engine.set_node_id(identity.node_id.to_string());
         self.engine
             .start(durable, &mut turn(now, &mut self.storage, effects));
         self.sign(effects);

@@ -226,7 +226,7 @@ impl Node {
                 let may_serve = store.may_serve(signature.legacy, &other, now.monotonic);
                 store.other = other.address.or(store.other.take());
                 if other.waits {
-                    self.engine.see(Backup::Waiting);
+                    self.engine.set_backup_state(Backup::Waiting);
                 }
                 if !may_serve {
                     effects.store.push(StoreRequest::LetGo);
@@ -243,7 +243,7 @@ impl Node {
             }
             StoreEvent::Other(other) => {
                 store.other = other.address.or(store.other.take());
-                self.engine.see(if other.waits {
+                self.engine.set_backup_state(if other.waits {
                     Backup::Waiting
                 } else {
                     Backup::Absent

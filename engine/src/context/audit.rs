@@ -23,12 +23,12 @@ impl Context {
         &self,
         logger: AuditLogger,
         number: u32,
-        who: ConnectionId,
+        client: ConnectionId,
         what: impl FnOnce() -> String,
         turn: &mut Turn<'_>,
     ) {
         if self.settings.audit.is_enabled(logger) {
-            let text = format!("AMQ{number}: User {} {}", self.caller_of(who), what());
+            let text = format!("AMQ{number}: User {} {}", self.caller_of(client), what());
             turn.notices.push(Notice::Audit(logger, text));
         }
     }
@@ -82,18 +82,18 @@ impl Context {
     ) {
         let remote = self.clients.get(from).map(|client| client.facts.remote());
         let caller = caller(Some(identity), remote.as_deref());
-        let mut say = |logger, text: String| {
+        let mut log = |logger, text: String| {
             if self.settings.audit.is_enabled(logger) {
                 turn.notices.push(Notice::Audit(logger, text));
             }
         };
         let text =
             format!("AMQ601715: User {caller} successfully authenticated on connection {from}");
-        say(AuditLogger::Resource, text);
+        log(AuditLogger::Resource, text);
         let on = source(from, id);
         let text =
             format!("AMQ601267: User {caller} is creating a core session on target resource {on}");
-        say(AuditLogger::Base, text);
+        log(AuditLogger::Base, text);
     }
 
     fn audit_resource(
@@ -107,10 +107,14 @@ impl Context {
             ResourceCommand::CreateAddress { address, .. } => {
                 (601_262, "is creating address", address.to_string())
             }
-            ResourceCommand::CreateQueue(create) if create.shared => {
-                (601_266, "is creating a shared queue", shown(create))
+            ResourceCommand::CreateQueue(create) if create.shared => (
+                601_266,
+                "is creating a shared queue",
+                describe_queue(create),
+            ),
+            ResourceCommand::CreateQueue(create) => {
+                (601_065, "is creating a queue", describe_queue(create))
             }
-            ResourceCommand::CreateQueue(create) => (601_065, "is creating a queue", shown(create)),
             ResourceCommand::DeleteQueue { queue } => {
                 (601_072, "is deleting a queue", queue.to_string())
             }
@@ -124,7 +128,7 @@ impl Context {
     }
 
     /// Audits the opening or closing of a connection.
-    pub(crate) fn audit_connection(&self, client: ConnectionId, came: bool, turn: &mut Turn<'_>) {
+    pub(crate) fn audit_connection(&self, client: ConnectionId, opened: bool, turn: &mut Turn<'_>) {
         let Some(of) = self.clients.get(client) else {
             return;
         };
@@ -132,7 +136,7 @@ impl Context {
             return;
         }
         let protocol = of.facts.protocol;
-        let text = match came {
+        let text = match opened {
             true => {
                 let remote = of.facts.remote();
                 format!("AMQ601767: {protocol} connection {client} from {remote} created")
@@ -168,7 +172,7 @@ fn source(client: ConnectionId, session: SessionId) -> impl fmt::Display {
     fmt::from_fn(move |f| write!(f, "session {client}-{session}"))
 }
 
-fn shown(create: &CreateQueue) -> String {
+fn describe_queue(create: &CreateQueue) -> String {
     let CreateQueue {
         queue,
         address,

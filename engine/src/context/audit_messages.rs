@@ -17,7 +17,7 @@ const LOGGER: AuditLogger = AuditLogger::Message;
 
 /// What happened to an operation of a transaction.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Part {
+pub(crate) enum TransactionStep {
     /// It was added to the transaction.
     Added(TransactionId),
     /// It was rolled back with the transaction.
@@ -29,7 +29,7 @@ impl Context {
     pub(crate) fn audit_sent(&self, from: ConnectionId, message: &Message, turn: &mut Turn<'_>) {
         let what = || {
             let address = &message.address;
-            let message = shown(message);
+            let message = describe_message(message);
             format!("sent a message {message}, context: {address}, transaction: null")
         };
         self.audit(LOGGER, 601_500, from, what, turn);
@@ -47,7 +47,7 @@ impl Context {
             return;
         };
         let what = |given: &Delivery| {
-            let message = shown(&given.message);
+            let message = describe_message(&given.message);
             format!("is consuming a message from {}: {message}", queue.name())
         };
         let events = turn.events[since..].iter();
@@ -77,15 +77,15 @@ impl Context {
     }
 
     /// Audits a send or acknowledgement in a transaction.
-    pub(crate) fn audit_part(
+    pub(crate) fn audit_operation(
         &self,
         from: ConnectionId,
         operation: &Operation,
-        part: Part,
+        step: TransactionStep,
         turn: &mut Turn<'_>,
     ) {
         let parts = match operation {
-            Operation::Send(send) => vec![(601_760, shown(&send.message).to_string())],
+            Operation::Send(send) => vec![(601_760, describe_message(&send.message).to_string())],
             Operation::Settle {
                 queue, messages, ..
             } => {
@@ -94,16 +94,16 @@ impl Context {
             }
         };
         for (added, text) in parts {
-            let (number, what) = match part {
-                Part::Added(id) if added == 601_760 => (
+            let (number, what) = match step {
+                TransactionStep::Added(id) if added == 601_760 => (
                     added,
                     format!("added a message send for: {text} to transaction: {id}"),
                 ),
-                Part::Added(id) => (
+                TransactionStep::Added(id) => (
                     added,
                     format!("added acknowledgement of a message from {text} to transaction: {id}"),
                 ),
-                Part::RolledBack(id) => (
+                TransactionStep::RolledBack(id) => (
                     601_761,
                     format!("rolled back transaction {id} involving {text}"),
                 ),
@@ -122,13 +122,13 @@ impl Context {
         messages.iter().filter_map(move |id| {
             let queue = queue?;
             let message = &queue.entry(*id)?.message;
-            Some(format!("{}: {}", queue.name(), shown(message)))
+            Some(format!("{}: {}", queue.name(), describe_message(message)))
         })
     }
 }
 
 /// Formats a message without its body.
-fn shown(message: &Message) -> impl fmt::Display {
+fn describe_message(message: &Message) -> impl fmt::Display {
     fmt::from_fn(move |f| {
         let id = message.user_id.as_deref().unwrap_or("null");
         write!(

@@ -39,8 +39,8 @@ impl Context {
 
     /// Records a denied permission, to be audited and notified at the end of the turn.
     fn note_denied(&mut self, user: Arc<str>, permission: Permission, name: &Arc<str>) {
-        let is_heard = self.settings.audit.base || self.notification_address().is_some();
-        if self.denied.len() < DENIED_MAX && is_heard {
+        let is_reported = self.settings.audit.base || self.notification_address().is_some();
+        if self.denied.len() < DENIED_MAX && is_reported {
             let address = split_fqqn(name).0.into();
             self.denied.push((user, permission, address));
         }
@@ -76,12 +76,12 @@ impl Context {
             .get_mut(from)
             .and_then(|client| client.sessions.get_mut(&session));
         let session = session.ok_or(Refusal::Unknown("session"))?;
-        let end = session.check(&self.settings, permission, name);
-        if end.is_err() {
+        let result = session.check(&self.settings, permission, name);
+        if result.is_err() {
             let user = session.identity.user.clone();
             self.note_denied(user, permission, name);
         }
-        end
+        result
     }
 
     /// Checks a permission on a queue: by the security settings of its FQQN, or else of its address.

@@ -63,9 +63,10 @@ impl Context {
     /// Whether memory use is below three quarters of the global limits, so that they will not be reached again at once.
     pub(crate) fn is_well_below_global_limit(&self) -> bool {
         let fill = self.global_fill();
-        let roomy = |limit: Option<u64>, value| limit.is_none_or(|limit| value < limit - limit / 4);
-        roomy(fill.global_bytes_max, fill.global_bytes)
-            && roomy(fill.global_messages_max, fill.global_messages)
+        let is_below =
+            |limit: Option<u64>, value| limit.is_none_or(|limit| value < limit - limit / 4);
+        is_below(fill.global_bytes_max, fill.global_bytes)
+            && is_below(fill.global_messages_max, fill.global_messages)
     }
 
     /// The memory use and limits of an address and of the broker, for log lines.

@@ -17,8 +17,7 @@ use hind_model::random::Random;
 use hind_model::security::permissions::Permission;
 use hind_model::time::Now;
 
-use crate::gate::Gate;
-use crate::gate::Held;
+use crate::gate::{Gate, Held};
 use crate::recent_map::RecentMap;
 use crate::session::Client;
 use crate::session::blocks::Blocks;
@@ -157,10 +156,10 @@ impl Context {
         &mut self,
         to: ConnectionId,
         ticket: Option<Ticket>,
-        end: Result<(), Refusal>,
+        result: Result<(), Refusal>,
         turn: &mut Turn<'_>,
     ) {
-        let event = match (end, ticket) {
+        let event = match (result, ticket) {
             (Ok(()), None) => return,
             (Ok(()), Some(ticket)) => Event::Done(ticket),
             (Err(refusal), ticket) => Event::Refused(ticket, refusal),

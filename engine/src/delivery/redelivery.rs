@@ -213,7 +213,7 @@ fn move_undelivered(
         return Some(Fate::Dropped(named.map(Arc::from)));
     };
     let reached = routed.reaches_a_queue();
-    router.arrive(from, routed, turn);
+    router.enqueue_routed(from, routed, turn);
     Some(if reached {
         Fate::Copied(name)
     } else {

@@ -133,7 +133,7 @@ fn copy_to(
     }
     router.cx.commit(None, &unit, false, turn);
     for copy in copies {
-        router.arrive(None, copy, turn);
+        router.enqueue_routed(None, copy, turn);
     }
 }
 

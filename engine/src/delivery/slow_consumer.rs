@@ -74,7 +74,9 @@ impl Consumers {
                 match settings.slow_consumer_policy {
                     // Every protocol closes the connection then, and its client may come back.
                     SlowConsumerPolicy::Kill => turn.events.push((consumer.0, Event::Stopping)),
-                    SlowConsumerPolicy::Notify => router.notify_of_slow(consumer, id, turn),
+                    SlowConsumerPolicy::Notify => {
+                        router.notify_of_slow_consumer(consumer, id, turn)
+                    }
                 }
             }
             let at = now.after(settings.slow_consumer_check_period);

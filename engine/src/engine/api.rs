@@ -44,23 +44,23 @@ impl Engine {
     }
 
     /// Bytes of pages that were submitted to the disk and are not yet written.
-    pub fn pages_under_way(&self) -> u64 {
+    pub fn page_backlog(&self) -> u64 {
         self.router.pages.bytes_under_way()
     }
 
     /// How often a queue was checked for messages to depage.
-    pub fn page_looks(&self) -> u64 {
+    pub fn depage_checks(&self) -> u64 {
         self.depager.page_looks()
     }
 
     /// The number of queues that have a timer for a scheduled message.
-    pub fn alarms(&self) -> usize {
+    pub fn schedule_timer_count(&self) -> usize {
         self.router.cx.alarm_count()
     }
 
     /// Bytes of memory in the unfinished chunks of uploads. A client can hold them indefinitely, so they count against
     /// `global-max-size`.
-    pub fn collecting(&self) -> u64 {
+    pub fn upload_buffer_bytes(&self) -> u64 {
         self.router.cx.upload_buffers
     }
 
@@ -70,17 +70,17 @@ impl Engine {
     }
 
     /// Records the state of a named lock. This cancels an operator's stop of the acceptors that depend on the lock.
-    pub fn hear_of_lock(&mut self, name: Arc<str>, state: LockState) {
+    pub fn set_lock_state(&mut self, name: Arc<str>, state: LockState) {
         self.management.set_lock_state(&self.router.cx, name, state);
     }
 
     /// Sets the node id that management reports.
-    pub fn identify(&mut self, node_id: String) {
+    pub fn set_node_id(&mut self, node_id: String) {
         self.router.cx.node_id = node_id.into();
     }
 
     /// Sets the topology that is announced to clients.
-    pub fn learn(&mut self, topology: &Topology) {
+    pub fn set_topology(&mut self, topology: &Topology) {
         self.management.set_topology(topology);
     }
 
@@ -90,12 +90,12 @@ impl Engine {
     }
 
     /// Records the state of the other broker of the pair, for management.
-    pub fn see(&mut self, backup: Backup) {
+    pub fn set_backup_state(&mut self, backup: Backup) {
         self.management.set_backup_state(backup);
     }
 
     /// Takes the pending requests that the node or the host must carry out.
-    pub fn errands(&mut self) -> Vec<NodeRequest> {
+    pub fn take_node_requests(&mut self) -> Vec<NodeRequest> {
         self.management.take_node_requests()
     }
 
@@ -182,7 +182,7 @@ impl Engine {
 
     /// Takes the page and body files that no record has needed since the last call. A backup, which only applies records,
     /// deletes its files this way.
-    pub fn files_let_go(&mut self) -> Vec<File> {
+    pub fn take_unneeded_files(&mut self) -> Vec<File> {
         let pages = self.router.cx.state.pages.take_done().into_iter();
         let bodies = self.router.cx.state.take_unneeded_bodies().into_iter();
         let pages = pages.map(|(id, _)| File::Page(id));

@@ -13,11 +13,6 @@ use crate::session::facts::ConnectionFacts;
 use crate::turn::Turn;
 
 impl Engine {
-    /// Reports that no login module authenticated a client, for the audit log and notifications.
-    pub fn rejected(&mut self, client: ConnectionId, user: Option<&str>, turn: &mut Turn<'_>) {
-        self.router.notify_of_failed_login(client, user, turn);
-    }
-
     /// Registers a new connection.
     pub fn connected(&mut self, client: ConnectionId) {
         self.router.cx.clients.insert(client, Box::default());
@@ -25,7 +20,7 @@ impl Engine {
     }
 
     /// Records what the host knows about a connection, such as its protocol and remote address.
-    pub fn introduced(
+    pub fn set_connection_facts(
         &mut self,
         client: ConnectionId,
         facts: Arc<ConnectionFacts>,
@@ -36,6 +31,11 @@ impl Engine {
             client.since = turn.now.wall;
         }
         self.router.cx.audit_connection(client, true, turn);
+    }
+
+    /// Reports that no login module authenticated a client, for the audit log and notifications.
+    pub fn login_failed(&mut self, client: ConnectionId, user: Option<&str>, turn: &mut Turn<'_>) {
+        self.router.notify_of_failed_login(client, user, turn);
     }
 
     /// Removes a connection: rolls back its open transactions and returns its unsettled deliveries to their queues.
@@ -69,12 +69,8 @@ impl Engine {
         close_downloads(&mut self.router.cx, client);
         self.router.delete_temporary(client, turn);
         self.router.flow.forget_credit_requests(client);
-        let sessions = self
-            .router
-            .cx
-            .clients
-            .get(client)
-            .map(|it| it.sessions.keys().copied());
+        let state = self.router.cx.clients.get(client);
+        let sessions = state.map(|state| state.sessions.keys().copied());
         for session in sessions.map(Vec::from_iter).unwrap_or_default() {
             self.router.notify_of_session(client, session, false, turn);
         }
@@ -87,13 +83,8 @@ impl Engine {
 
     /// Notifies all clients that the broker is stopping.
     pub fn stop(&mut self, turn: &mut Turn<'_>) {
-        turn.events.extend(
-            self.router
-                .cx
-                .clients
-                .keys()
-                .into_iter()
-                .map(|client| (client, Event::Stopping)),
-        );
+        let clients = self.router.cx.clients.keys().into_iter();
+        turn.events
+            .extend(clients.map(|client| (client, Event::Stopping)));
     }
 }

@@ -8,45 +8,38 @@ use super::Engine;
 use crate::flow_control::DiskSpace;
 use crate::notice::Notice;
 use crate::paging::damage::skip_unreadable;
+use crate::routing::Router;
 use crate::storage::request::{LargeCompletion, PageCompletion};
 use crate::turn::Turn;
 
 impl Engine {
     /// The host has measured the disk. Writes that it has not completed count against the new figures.
     pub fn disk_space(&mut self, space: DiskSpace, turn: &mut Turn<'_>) {
-        let under_way = turn.storage.backlog()
-            + self.large.unwritten_bytes()
-            + self.router.pages.bytes_under_way();
-        self.router.flow.set_disk_space(
-            &mut self.router.cx,
-            &self.router.pages,
-            space,
-            under_way,
-            turn,
-        );
+        let Router {
+            cx, pages, flow, ..
+        } = &mut self.router;
+        let under_way =
+            turn.storage.backlog() + self.large.unwritten_bytes() + pages.bytes_under_way();
+        flow.set_disk_space(cx, pages, space, under_way, turn);
     }
 
     /// Reports the size of the disk and its free space, in bytes. Once `max-disk-usage` or `min-disk-free` is reached,
     /// every address follows its `disk-full-policy`.
     pub fn disk_usage(&mut self, total: u64, free: u64, turn: &mut Turn<'_>) {
         self.management.record_disk_usage(total, free);
-        self.router
-            .flow
-            .set_disk_usage(&mut self.router.cx, &self.router.pages, total, free, turn);
+        let Router {
+            cx, pages, flow, ..
+        } = &mut self.router;
+        flow.set_disk_usage(cx, pages, total, free, turn);
     }
 
     /// Handles the completion of a page request.
-    pub fn page_answered(&mut self, completion: PageCompletion, turn: &mut Turn<'_>) {
+    pub fn page_completed(&mut self, completion: PageCompletion, turn: &mut Turn<'_>) {
+        let Router { cx, pages, .. } = &mut self.router;
         match completion {
-            PageCompletion::Pages(files) => {
-                self.router
-                    .pages
-                    .delete_unknown(&mut self.router.cx, &files, turn)
-            }
-            PageCompletion::Appended(_, bytes) => self.router.pages.page_appended(bytes),
-            PageCompletion::Sealed(id) => {
-                self.router.pages.page_sealed(&mut self.router.cx, id, turn)
-            }
+            PageCompletion::Pages(files) => pages.delete_unknown(cx, &files, turn),
+            PageCompletion::Appended(_, bytes) => pages.page_appended(bytes),
+            PageCompletion::Sealed(id) => pages.page_sealed(cx, id, turn),
             PageCompletion::Read {
                 page,
                 offset,
@@ -62,55 +55,44 @@ impl Engine {
     }
 
     /// Handles the completion of a request for the body of a large message.
-    pub fn large_answered(&mut self, completion: LargeCompletion, turn: &mut Turn<'_>) {
+    pub fn large_completed(&mut self, completion: LargeCompletion, turn: &mut Turn<'_>) {
         self.large
             .handle_completion(&mut self.router.cx, completion, turn);
-    }
-
-    /// Retries a failed read of a page chunk. After the last attempt, the rest of the file is skipped.
-    fn page_unreadable(&mut self, page: PageId, offset: u64, why: &str, turn: &mut Turn<'_>) {
-        let read = self.depager.finish_read(page, offset);
-        let Some(read) =
-            self.depager
-                .schedule_retry(&mut self.router.cx, (page, offset), read, why, turn)
-        else {
-            return;
-        };
-        self.consumers.finish_browser_reads(read.browsers.len());
-        self.consumers
-            .browse_past(&mut self.router.cx, page, &read.browsers);
-        self.management
-            .skip_unreadable_chunk(&mut self.router.cx, page, offset);
-        for (id, purpose) in read.readers {
-            skip_unreadable(&mut self.router.cx, id, purpose, (page, offset), why, turn);
-        }
     }
 
     /// Passes a page chunk to the browsers, bulk operation and queues that wait for it.
     fn page_read(&mut self, page: PageId, offset: u64, bytes: &Bytes, turn: &mut Turn<'_>) {
         let read = self.depager.finish_read(page, offset);
         let cut_short = offset + (bytes.len() as u64) < read.until;
+        let chunk = (page, offset, cut_short);
         self.consumers.finish_browser_reads(read.browsers.len());
         for browser in read.browsers {
-            self.consumers.browse_chunk(
-                &mut self.router.cx,
-                browser,
-                (page, offset, cut_short),
-                bytes,
-                turn,
-            );
+            self.consumers
+                .browse_chunk(&mut self.router.cx, browser, chunk, bytes, turn);
         }
         self.management
-            .scan_chunk(&mut self.router, (page, offset, cut_short), bytes, turn);
+            .scan_chunk(&mut self.router, chunk, bytes, turn);
         for (id, purpose) in read.readers {
-            self.depager.read_chunk(
-                &mut self.router.cx,
-                id,
-                purpose,
-                (page, offset, cut_short),
-                bytes,
-                turn,
-            );
+            self.depager
+                .read_chunk(&mut self.router.cx, id, purpose, chunk, bytes, turn);
+        }
+    }
+
+    /// Retries a failed read of a page chunk. After the last attempt, the rest of the file is skipped.
+    fn page_unreadable(&mut self, page: PageId, offset: u64, why: &str, turn: &mut Turn<'_>) {
+        let cx = &mut self.router.cx;
+        let read = self.depager.finish_read(page, offset);
+        let Some(read) = self
+            .depager
+            .schedule_retry(cx, (page, offset), read, why, turn)
+        else {
+            return;
+        };
+        self.consumers.finish_browser_reads(read.browsers.len());
+        self.consumers.browse_past(cx, page, &read.browsers);
+        self.management.skip_unreadable_chunk(cx, page, offset);
+        for (id, purpose) in read.readers {
+            skip_unreadable(cx, id, purpose, (page, offset), why, turn);
         }
     }
 }

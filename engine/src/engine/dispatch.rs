@@ -19,8 +19,8 @@ impl Engine {
         for _ in 0..ROUNDS {
             self.dispatch(turn);
             let other_reads = self.other_page_reads();
-            let given = self.depager.depage(&mut self.router.cx, other_reads, turn);
-            if self.router.cx.expired.is_empty() && !given {
+            let depaged = self.depager.depage(&mut self.router.cx, other_reads, turn);
+            if self.router.cx.expired.is_empty() && !depaged {
                 break;
             }
             for (queue, message) in std::mem::take(&mut self.router.cx.expired) {
@@ -36,60 +36,38 @@ impl Engine {
 
     /// Delivers ready messages to consumers with credit, one portion per queue.
     fn dispatch(&mut self, turn: &mut Turn<'_>) {
-        let limit = self.router.cx.settings.limits.unsettled;
-        for id in std::mem::take(&mut self.router.cx.dirty) {
+        let cx = &mut self.router.cx;
+        let limit = cx.settings.limits.unsettled;
+        for id in std::mem::take(&mut cx.dirty) {
             let State {
                 queues,
                 client_sessions,
                 ..
-            } = &mut self.router.cx.state;
+            } = &mut cx.state;
             let Some(queue) = queues.get_mut(id) else {
                 continue;
             };
             let before = turn.events.len();
             let dispatched = queue.dispatch(turn.now.wall, limit, client_sessions, turn.events);
-            if self.router.cx.settings.audit.message {
-                self.router
-                    .cx
-                    .audit_delivered(id, before, &dispatched.packets, turn);
+            if cx.settings.audit.message {
+                cx.audit_delivered(id, before, &dispatched.packets, turn);
             }
             let expired = dispatched.expired.into_iter();
-            self.router
-                .cx
-                .expired
-                .extend(expired.map(|message| (id, message)));
-            self.router
-                .cx
-                .commit(None, &dispatched.records, false, turn);
-            deliver_packets(&mut self.router.cx, dispatched.packets, turn);
+            cx.expired.extend(expired.map(|message| (id, message)));
+            cx.commit(None, &dispatched.records, false, turn);
+            deliver_packets(cx, dispatched.packets, turn);
             if !dispatched.sent.is_empty() {
                 let why = Departure::Acknowledged;
-                remove_messages(
-                    &mut self.router.cx,
-                    None,
-                    id,
-                    &dispatched.sent,
-                    why,
-                    false,
-                    turn,
-                );
+                remove_messages(cx, None, id, &dispatched.sent, why, false, turn);
             }
             if !dispatched.replaced.is_empty() {
                 let why = Departure::Replaced;
-                remove_messages(
-                    &mut self.router.cx,
-                    None,
-                    id,
-                    &dispatched.replaced,
-                    why,
-                    false,
-                    turn,
-                );
+                remove_messages(cx, None, id, &dispatched.replaced, why, false, turn);
             }
             if dispatched.unfinished {
-                self.router.cx.dirty.insert(id);
-            } else if !self.router.cx.state.pages.is_empty() {
-                self.router.cx.to_depage.insert(id);
+                cx.dirty.insert(id);
+            } else if !cx.state.pages.is_empty() {
+                cx.to_depage.insert(id);
             }
         }
     }

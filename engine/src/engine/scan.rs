@@ -15,12 +15,8 @@ impl Engine {
     pub(super) fn run_expiry_scan(&mut self, turn: &mut Turn<'_>) {
         let now = turn.now.monotonic;
         if self.expiry_scan.is_some_and(|at| at <= now) {
-            self.expiry_scan = self
-                .router
-                .cx
-                .settings
-                .expiry_scan_period
-                .map(|period| now.after(period));
+            let period = self.router.cx.settings.expiry_scan_period;
+            self.expiry_scan = period.map(|period| now.after(period));
             self.scan_expired(turn);
         }
     }
@@ -29,12 +25,8 @@ impl Engine {
     pub(super) fn run_address_scan(&mut self, turn: &mut Turn<'_>) {
         let now = turn.now.monotonic;
         if self.address_scan.is_some_and(|at| at <= now) {
-            self.address_scan = self
-                .router
-                .cx
-                .settings
-                .address_queue_scan_period
-                .map(|period| now.after(period));
+            let period = self.router.cx.settings.address_queue_scan_period;
+            self.address_scan = period.map(|period| now.after(period));
             self.router.delete_unused(turn);
         }
     }

@@ -14,9 +14,100 @@ use crate::consumer_key::ConsumerKey;
 use crate::delivery::consumer::close_consumer;
 use crate::flow_control::address_full::note_dropped;
 use crate::management::Close;
+use crate::routing::Router;
 use crate::turn::{Turn, Unit};
 
 impl Engine {
+    /// Handles a send and replies to it.
+    pub(super) fn send(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        send: Send,
+        turn: &mut Turn<'_>,
+    ) {
+        let (ticket, routing) = (send.ticket, send.routing);
+        let result = self.try_send(from, session, send, turn);
+        // A producer that requests no reply may never learn that its anycast address has no queue, so log it.
+        if let (None, Err(Refusal::AddressMissing(name))) = (ticket, &result)
+            && let Some(address) = self.router.cx.state.addresses.id(name)
+        {
+            self.router.note_unrouted(address, routing, false, turn);
+        }
+        // Inside a transaction the reply guarantees nothing yet; it only keeps the client's replies in order.
+        self.router.cx.answer(from, ticket, result, turn);
+    }
+
+    /// Handles a send on a resumable link, and records its tag at the target terminus.
+    pub(super) fn send_to_target(
+        &mut self,
+        link: ConsumerKey,
+        session: SessionId,
+        tag: Tag,
+        send: Send,
+        turn: &mut Turn<'_>,
+    ) {
+        debug_assert!(send.transaction.is_none());
+        let (from, ticket) = (link.0, send.ticket);
+        let admitted = self.termini.admit_transfer(&self.router.cx, link);
+        if admitted.is_err() {
+            self.large
+                .abort_upload_of(&mut self.router.cx, from, &send, turn);
+        }
+        let result = admitted.and_then(|()| self.try_send(from, session, send, turn));
+        if result.is_ok() {
+            self.termini.accept(link, tag);
+        }
+        self.router.cx.answer(from, ticket, result, turn);
+    }
+
+    /// Handles a send without replying.
+    fn try_send(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        send: Send,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        let Router {
+            cx, pages, flow, ..
+        } = &mut self.router;
+        flow.check_disk_budget(cx, pages, turn);
+        if self.router.is_management_request(&send) {
+            self.manage(from, session, &send, turn)
+        } else if self.router.flow.is_disk_full() {
+            self.send_on_full_disk(from, session, send, turn)
+        } else {
+            self.send_to_address(from, session, send, turn)
+        }
+    }
+
+    /// Passes a send that the disk has space for to its transaction or to the router.
+    fn send_to_address(
+        &mut self,
+        from: ConnectionId,
+        session: SessionId,
+        mut send: Send,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        if let Some(upload) = send.upload {
+            match self.large.take_upload(&mut self.router.cx, from, upload)? {
+                Some(body) => Arc::make_mut(&mut send.message).body = body,
+                // The upload was dropped on arrival.
+                None => return Ok(()),
+            }
+        }
+        match send.transaction {
+            Some(_) => {
+                self.transactions
+                    .send_in_transaction(&mut self.router, from, session, send, turn)
+            }
+            None => self
+                .router
+                .send_with(from, session, send, Unit::new(), turn),
+        }
+    }
+
     /// Applies `disk-full-policy` to a send. Under `BLOCK`, a message that is already in flight is accepted, and its
     /// producer is blocked afterwards.
     fn send_on_full_disk(
@@ -31,31 +122,22 @@ impl Engine {
             // The normal path produces the refusal for the other cause.
             return self.send_to_address(from, session, send, turn);
         };
-        match self
-            .router
-            .flow
-            .policy_for_send_in_flight(&self.router.cx, target.address)
-        {
+        let Router { cx, flow, .. } = &self.router;
+        match flow.policy_for_send_in_flight(cx, target.address) {
             DiskFullPolicy::Block => {
-                let end = self.send_to_address(from, session, send, turn);
-                turn.events
-                    .extend(self.router.cx.blocks.begin(from, Block::DiskFull));
-                self.router
-                    .flow
-                    .note_blocked_by_disk(&mut self.router.cx, target.address, turn);
-                end
+                let result = self.send_to_address(from, session, send, turn);
+                let Router { cx, flow, .. } = &mut self.router;
+                turn.events.extend(cx.blocks.begin(from, Block::DiskFull));
+                flow.note_blocked_by_disk(cx, target.address, turn);
+                result
             }
             DiskFullPolicy::Fail => {
-                self.large
-                    .abort_upload_of(&mut self.router.cx, from, &send, turn);
+                let cx = &mut self.router.cx;
+                self.large.abort_upload_of(cx, from, &send, turn);
                 let refusal = Refusal::AddressFull(send.message.address.clone());
                 if let Some(transaction) = send.transaction {
-                    self.transactions.fail_transaction(
-                        &mut self.router.cx,
-                        from,
-                        transaction,
-                        refusal.clone(),
-                    );
+                    self.transactions
+                        .fail_transaction(cx, from, transaction, refusal.clone());
                 }
                 Err(refusal)
             }
@@ -100,102 +182,13 @@ impl Engine {
                     self.termini.close_terminus(&mut self.router, key, turn);
                     close_consumer(&mut self.router, key, false, turn);
                     let refusal = Refusal::Unknown("consumer: it was closed by management");
-                    self.router
-                        .cx
-                        .send_event(key.0, Event::Detached(key.1, refusal), turn);
+                    let event = Event::Detached(key.1, refusal);
+                    self.router.cx.send_event(key.0, event, turn);
                 }
                 Close::Session(client, id) => self.close_session(client, id, false, turn),
             }
         }
         self.management
             .conclude(&mut self.router, from, session, executed, turn)
-    }
-
-    /// Handles a send and replies to it.
-    pub(super) fn send(
-        &mut self,
-        from: ConnectionId,
-        session: SessionId,
-        send: Send,
-        turn: &mut Turn<'_>,
-    ) {
-        let (ticket, routing) = (send.ticket, send.routing);
-        let end = self.try_send(from, session, send, turn);
-        // A producer that requests no reply may never learn that its anycast address has no queue, so log it.
-        if let (None, Err(Refusal::AddressMissing(name))) = (ticket, &end)
-            && let Some(address) = self.router.cx.state.addresses.id(name)
-        {
-            self.router.note_unrouted(address, routing, false, turn);
-        }
-        // Inside a transaction the reply guarantees nothing yet; it only keeps the client's replies in order.
-        self.router.cx.answer(from, ticket, end, turn);
-    }
-
-    /// Handles a send without replying.
-    fn try_send(
-        &mut self,
-        from: ConnectionId,
-        session: SessionId,
-        send: Send,
-        turn: &mut Turn<'_>,
-    ) -> Result<(), Refusal> {
-        self.router
-            .flow
-            .check_disk_budget(&mut self.router.cx, &self.router.pages, turn);
-        if self.router.is_request(&send) {
-            self.manage(from, session, &send, turn)
-        } else if self.router.flow.is_disk_full() {
-            self.send_on_full_disk(from, session, send, turn)
-        } else {
-            self.send_to_address(from, session, send, turn)
-        }
-    }
-
-    /// Passes a send that the disk has space for to its transaction or to the router.
-    fn send_to_address(
-        &mut self,
-        from: ConnectionId,
-        session: SessionId,
-        mut send: Send,
-        turn: &mut Turn<'_>,
-    ) -> Result<(), Refusal> {
-        if let Some(upload) = send.upload {
-            match self.large.take_upload(&mut self.router.cx, from, upload)? {
-                Some(body) => Arc::make_mut(&mut send.message).body = body,
-                // The upload was dropped on arrival.
-                None => return Ok(()),
-            }
-        }
-        match send.transaction {
-            Some(_) => {
-                self.transactions
-                    .send_in_transaction(&mut self.router, from, session, send, turn)
-            }
-            None => self
-                .router
-                .send_with(from, session, send, Unit::new(), turn),
-        }
-    }
-
-    pub(super) fn send_to_target(
-        &mut self,
-        link: ConsumerKey,
-        session: SessionId,
-        tag: Tag,
-        send: Send,
-        turn: &mut Turn<'_>,
-    ) {
-        debug_assert!(send.transaction.is_none());
-        let (from, ticket) = (link.0, send.ticket);
-        let admitted = self.termini.admit_transfer(&self.router.cx, link);
-        if admitted.is_err() {
-            self.large
-                .abort_upload_of(&mut self.router.cx, from, &send, turn);
-        }
-        let end = admitted.and_then(|()| self.try_send(from, session, send, turn));
-        if end.is_ok() {
-            self.termini.accept(link, tag);
-        }
-        self.router.cx.answer(from, ticket, end, turn);
     }
 }

@@ -8,48 +8,17 @@ use hind_model::id::{ConnectionId, ConsumerId, QueueId, SessionId};
 use super::Engine;
 use crate::delivery::consumer::close_consumer;
 use crate::delivery::credit::stop_consumers;
-use crate::flow_control::producer_credit::Asked;
+use crate::flow_control::producer_credit::CreditRequest;
+use crate::routing::Router;
 use crate::session::Session;
 use crate::turn::Turn;
 
 /// The metadata key of a session's client id.
 const CLIENT_ID: &str = "jms-client-id";
 /// The maximum size of a session's metadata in bytes, keys included.
-const SIZE_MAX: usize = 64 * 1024;
+const METADATA_BYTES_MAX: usize = 64 * 1024;
 
 impl Engine {
-    fn set_metadata(
-        &mut self,
-        from: ConnectionId,
-        id: SessionId,
-        said: &Metadata,
-    ) -> Result<(), Refusal> {
-        let client = self.router.cx.clients.get_mut(from);
-        let session = client.and_then(|client| client.sessions.get_mut(&id));
-        let session = session.ok_or(Refusal::Unknown("session"))?;
-        let before = session.metadata.get(&said.key);
-        let is_own = before == Some(&said.value);
-        if said.unique && self.metadata.count(&said.key, &said.value) > usize::from(is_own) {
-            return Err(Refusal::MetadataInUse(said.value.clone()));
-        }
-        let others = session.metadata.iter().filter(|(key, _)| **key != said.key);
-        let size: usize = others.map(|(key, value)| key.len() + value.len()).sum();
-        if size + said.key.len() + said.value.len() > SIZE_MAX {
-            return Err(Refusal::LimitReached("metadata of one session"));
-        }
-        let before = session
-            .metadata
-            .insert(said.key.clone(), said.value.clone());
-        if let Some(before) = before {
-            self.metadata.subtract(said.key.clone(), before);
-        }
-        self.metadata.add(said.key.clone(), said.value.clone());
-        if *said.key == *CLIENT_ID {
-            session.client_id = Some(said.value.clone());
-        }
-        Ok(())
-    }
-
     /// Opens a session.
     pub(super) fn open_session(
         &mut self,
@@ -137,30 +106,60 @@ impl Engine {
                 self.router.cx.answer(from, ticket, Ok(()), turn);
             }
             SessionCommand::Metadata(metadata) => {
-                let end = self.set_metadata(from, id, &metadata);
-                self.router.cx.answer(from, metadata.ticket, end, turn);
+                let result = self.set_metadata(from, id, &metadata);
+                self.router.cx.answer(from, metadata.ticket, result, turn);
             }
             SessionCommand::Room {
                 address,
                 patient,
                 ticket,
             } => {
-                let session = id;
-                let asked = Asked {
-                    session,
+                let request = CreditRequest {
+                    session: id,
                     address,
-                    patient,
+                    waits_on_fail: patient,
                 };
-                self.router.flow.request_credit(
-                    &mut self.router.cx,
-                    &self.router.pages,
-                    from,
-                    asked,
-                    ticket,
-                    turn,
-                );
+                let Router {
+                    cx, pages, flow, ..
+                } = &mut self.router;
+                flow.request_credit(cx, pages, from, request, ticket, turn);
             }
             SessionCommand::Open { .. } | SessionCommand::Close(_) | SessionCommand::Lose => {}
         }
+    }
+
+    fn set_metadata(
+        &mut self,
+        from: ConnectionId,
+        id: SessionId,
+        entry: &Metadata,
+    ) -> Result<(), Refusal> {
+        let client = self.router.cx.clients.get_mut(from);
+        let session = client.and_then(|client| client.sessions.get_mut(&id));
+        let session = session.ok_or(Refusal::Unknown("session"))?;
+        let before = session.metadata.get(&entry.key);
+        let is_own = before == Some(&entry.value);
+        if entry.unique && self.metadata.count(&entry.key, &entry.value) > usize::from(is_own) {
+            return Err(Refusal::MetadataInUse(entry.value.clone()));
+        }
+        let others = session
+            .metadata
+            .iter()
+            .filter(|(key, _)| **key != entry.key);
+        let size: usize = others.map(|(key, value)| key.len() + value.len()).sum();
+        if size + entry.key.len() + entry.value.len() > METADATA_BYTES_MAX {
+            return Err(Refusal::LimitReached("metadata of one session"));
+        }
+        let before = session
+            .metadata
+            .insert(entry.key.clone(), entry.value.clone());
+        if let Some(before) = before {
+            self.metadata.subtract(entry.key.clone(), before);
+        }
+        self.metadata.add(entry.key.clone(), entry.value.clone());
+        if *entry.key == *CLIENT_ID {
+            session.client_id = Some(entry.value.clone());
+        }
+        Ok(())
     }
 }

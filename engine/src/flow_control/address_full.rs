@@ -1,7 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Applies the [policy](crate::address::full_policy) of a full address, and resumes its producers.
 
-use std::sync::Arc;
 use std::time::Duration;
 
 use hind_model::address::settings::{AddressFullPolicy, DiskFullPolicy};
@@ -18,7 +17,9 @@ use crate::paging::PageStore;
 use crate::turn::Turn;
 
 /// The minimum interval between log lines about one blocked address.
-const SAID_EVERY: (Duration, Duration) = (Duration::from_secs(10), Duration::from_secs(60));
+const ADDRESS_LOG_INTERVAL: Duration = Duration::from_secs(10);
+/// The minimum interval between log lines about the global limits.
+const GLOBAL_LOG_INTERVAL: Duration = Duration::from_secs(60);
 
 impl FlowControl {
     /// Applies the address's policy and its `max-size-bytes-reject-threshold` to a message.
@@ -97,7 +98,8 @@ impl FlowControl {
     /// Logs that the broker has reached a global memory limit, or is well below it again.
     pub(crate) fn note_global_limit(&mut self, cx: &Context, turn: &mut Turn<'_>) {
         if cx.is_globally_full() {
-            if self.global_limit.begins(turn.now.monotonic, SAID_EVERY.1) {
+            let now = turn.now.monotonic;
+            if self.global_limit.begins(now, GLOBAL_LOG_INTERVAL) {
                 turn.notices.push(Notice::GlobalFull(cx.global_fill()));
             }
         } else if cx.is_well_below_global_limit() && self.global_limit.ends() {
@@ -132,7 +134,8 @@ impl FlowControl {
         let known = known.filter(|known| {
             known.shut || known.settings.address_full_policy != AddressFullPolicy::Fail
         });
-        if known.is_some_and(|known| known.blocked.begins(turn.now.monotonic, SAID_EVERY.0)) {
+        let now = turn.now.monotonic;
+        if known.is_some_and(|known| known.blocked.begins(now, ADDRESS_LOG_INTERVAL)) {
             let (address, fill) = (address.clone(), cx.fill(id));
             turn.notices.push(Notice::AddressBlocked { address, fill });
         }
@@ -210,6 +213,5 @@ pub(crate) fn drops(cx: &Context, pages: &PageStore, id: AddressId) -> bool {
 }
 
 fn full(address: &Address) -> Refusal {
-    let name: Arc<str> = address.record.name.clone();
-    Refusal::AddressFull(name)
+    Refusal::AddressFull(address.record.name.clone())
 }

@@ -23,7 +23,7 @@ pub struct DiskSpace {
 
 /// The last [`DiskSpace`], and the point from which writes count against it.
 #[derive(Debug, Default)]
-pub(crate) struct DiskBudget {
+pub(super) struct DiskBudget {
     /// `None` before the first report: nothing is limited.
     space: Option<DiskSpace>,
     /// The part of [`Storage::issued`] that the disk had written when `space` was reported.

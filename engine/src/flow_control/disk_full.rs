@@ -17,10 +17,10 @@ use crate::turn::Turn;
 
 /// A disk that has reached a limit.
 #[derive(Debug)]
-pub(crate) struct FullDisk {
+pub(super) struct FullDisk {
     limit: DiskLimit,
     /// The addresses that have been logged as blocked by the disk.
-    held: BTreeSet<AddressId>,
+    blocked_addresses: BTreeSet<AddressId>,
 }
 
 impl FlowControl {
@@ -57,8 +57,11 @@ impl FlowControl {
             .set_scarcity(self.disk_budget.scarcity.max(blocked));
         match (self.disk_full.take(), reached) {
             (None, Some(limit)) => {
-                let held = BTreeSet::new();
-                self.disk_full = Some(FullDisk { limit, held });
+                let blocked_addresses = BTreeSet::new();
+                self.disk_full = Some(FullDisk {
+                    limit,
+                    blocked_addresses,
+                });
                 turn.notices.push(Notice::DiskFull(limit));
                 for client in cx.clients.keys() {
                     self.block_on_full_disk(cx, client, turn);
@@ -68,7 +71,7 @@ impl FlowControl {
                 turn.notices.push(Notice::DiskFree(full.limit));
                 turn.events.extend(cx.blocks.end(&Block::DiskFull));
                 self.grant_waiting_credit(cx, pages, &Block::DiskFull, turn);
-                for address in full.held {
+                for address in full.blocked_addresses {
                     self.note_unblocked_by_disk(cx, address, turn);
                 }
             }
@@ -79,13 +82,13 @@ impl FlowControl {
     /// Logs that the producers of an address are blocked, once for each time that the disk is full.
     pub(crate) fn note_blocked_by_disk(
         &mut self,
-        cx: &mut Context,
+        cx: &Context,
         id: AddressId,
         turn: &mut Turn<'_>,
     ) {
         let address = cx.state.addresses.get(id);
         if let (Some(full), Some(address)) = (&mut self.disk_full, address)
-            && full.held.insert(id)
+            && full.blocked_addresses.insert(id)
         {
             let address = address.record.name.clone();
             turn.notices.push(Notice::AddressBlockedByDisk { address });
@@ -93,7 +96,7 @@ impl FlowControl {
     }
 
     /// Logs that the producers of an address resume, unless the address itself is full.
-    fn note_unblocked_by_disk(&mut self, cx: &mut Context, id: AddressId, turn: &mut Turn<'_>) {
+    fn note_unblocked_by_disk(&self, cx: &Context, id: AddressId, turn: &mut Turn<'_>) {
         let address = cx.state.addresses.get(id);
         if let Some(address) = address.filter(|_| !self.blocking.contains_key(&id)) {
             let address = address.record.name.clone();
@@ -173,7 +176,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_limit_is_reached_at_its_value() {
+    fn a_disk_limit_is_reached_exactly_at_its_value() {
         let table = [
             (Some(90), None, 100, 10, Some(DiskLimit::MaxDiskUsage)),
             (Some(90), None, 100, 11, None),

@@ -19,21 +19,21 @@ use crate::turn::Turn;
 ///
 /// *Invariant*: no list is empty.
 #[derive(Debug, Default)]
-pub(crate) struct CreditRequests {
-    waiting: BTreeMap<Block, BTreeMap<(ConnectionId, Ticket), Asked>>,
+pub(super) struct CreditRequests {
+    waiting: BTreeMap<Block, BTreeMap<(ConnectionId, Ticket), CreditRequest>>,
 }
 
 /// A producer's request for credit on an address.
 #[derive(Debug)]
-pub(crate) struct Asked {
+pub(crate) struct CreditRequest {
     pub session: SessionId,
     pub address: Arc<str>,
     /// Wait for a full address with the policy `FAIL` too, instead of being refused.
-    pub patient: bool,
+    pub waits_on_fail: bool,
 }
 
 impl CreditRequests {
-    fn take(&mut self, block: &Block) -> BTreeMap<(ConnectionId, Ticket), Asked> {
+    fn take(&mut self, block: &Block) -> BTreeMap<(ConnectionId, Ticket), CreditRequest> {
         self.waiting.remove(block).unwrap_or_default()
     }
 
@@ -47,13 +47,13 @@ impl CreditRequests {
     }
 
     /// Removes the requests of a connection, or of one of its sessions, and returns their tickets.
-    pub fn forget(&mut self, client: ConnectionId, session: Option<SessionId>) -> Vec<Ticket> {
+    fn forget(&mut self, client: ConnectionId, session: Option<SessionId>) -> Vec<Ticket> {
         let of_client = (client, Ticket(0))..=(client, Ticket(u64::MAX));
         let mut forgotten = Vec::new();
         self.waiting.retain(|_, list| {
-            let asked = list.range(of_client.clone());
-            let asked = asked.filter(|(_, asked)| session.is_none_or(|id| asked.session == id));
-            let keys: Vec<_> = asked.map(|(key, _)| *key).collect();
+            let all = list.range(of_client.clone());
+            let ended = all.filter(|(_, it)| session.is_none_or(|id| it.session == id));
+            let keys: Vec<_> = ended.map(|(key, _)| *key).collect();
             for key in keys {
                 list.remove(&key);
                 forgotten.push(key.1);
@@ -71,24 +71,24 @@ impl FlowControl {
         cx: &mut Context,
         pages: &PageStore,
         from: ConnectionId,
-        asked: Asked,
+        request: CreditRequest,
         ticket: Ticket,
         turn: &mut Turn<'_>,
     ) {
-        let refusal = match self.blocking_reason(cx, pages, &asked) {
+        let refusal = match self.blocking_reason(cx, pages, &request) {
             Ok(Some(_)) if self.credit_requests.count(from) >= cx.settings.limits.rooms => {
-                Refusal::LimitReached("producers that wait for room")
+                Refusal::LimitReached("producers that wait for credit")
             }
             Ok(Some(block)) => {
-                if let Some(id) = cx.state.addresses.id(split_fqqn(&asked.address).0) {
+                if let Some(id) = cx.state.addresses.id(split_fqqn(&request.address).0) {
                     self.note_waiting(cx, id, &block, turn);
                 }
                 let list = self.credit_requests.waiting.entry(block).or_default();
-                list.insert((from, ticket), asked);
+                list.insert((from, ticket), request);
                 return;
             }
             Ok(None) => {
-                let event = if is_ample(cx, &asked.address) {
+                let event = if is_ample(cx, &request.address) {
                     Event::Answer(ticket, Box::new(Answer::AmpleRoom))
                 } else {
                     Event::Done(ticket)
@@ -110,8 +110,8 @@ impl FlowControl {
         block: &Block,
         turn: &mut Turn<'_>,
     ) {
-        for ((client, ticket), asked) in self.credit_requests.take(block) {
-            self.request_credit(cx, pages, client, asked, ticket, turn);
+        for ((client, ticket), request) in self.credit_requests.take(block) {
+            self.request_credit(cx, pages, client, request, ticket, turn);
         }
     }
 
@@ -139,9 +139,9 @@ impl FlowControl {
         &self,
         cx: &Context,
         pages: &PageStore,
-        asked: &Asked,
+        request: &CreditRequest,
     ) -> Result<Option<Block>, Refusal> {
-        let (name, _) = split_fqqn(&asked.address);
+        let (name, _) = split_fqqn(&request.address);
         let settings = cx.settings_for(name);
         // An operator must be able to inspect and purge the queues that fill the disk.
         if self.disk_full.is_some() && name != &*cx.settings.management.address {
@@ -156,7 +156,7 @@ impl FlowControl {
         };
         let waits = match settings.address_full_policy {
             AddressFullPolicy::Block => true,
-            AddressFullPolicy::Fail => asked.patient,
+            AddressFullPolicy::Fail => request.waits_on_fail,
             AddressFullPolicy::Page | AddressFullPolicy::Drop => false,
         };
         if address.shut || waits && cx.is_full(address) {

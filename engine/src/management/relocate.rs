@@ -155,7 +155,7 @@ pub(super) fn change_priority(
         turn,
     );
     router.cx.commit(Some(subject.from), &unit, true, turn);
-    router.arrive(Some(subject.from), routed, turn);
+    router.enqueue_routed(Some(subject.from), routed, turn);
     if let Some(queue) = router.cx.state.queues.get_mut(queue) {
         // Artemis counts it as added again, unless it was paged.
         queue.counters.added = queue.counters.added.saturating_sub(was_paged.into());
@@ -336,6 +336,6 @@ fn put_copy(
         );
     }
     router.cx.commit(Some(subject.from), &unit, true, turn);
-    router.arrive(Some(subject.from), routed, turn);
+    router.enqueue_routed(Some(subject.from), routed, turn);
     true
 }

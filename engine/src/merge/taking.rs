@@ -267,7 +267,7 @@ fn take_message(
     unit.push(progress);
     drop_body(&mut router.cx, body);
     router.cx.commit(None, &unit, true, turn);
-    router.arrive(None, routed, turn);
+    router.enqueue_routed(None, routed, turn);
     taking.taken.messages += 1;
 }
 

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Purges queues, a bounded number of messages per turn.
 
-use std::collections::BTreeMap;
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use hind_model::id::{MessageId, PageId, QueueId};
 

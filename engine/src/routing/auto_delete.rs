@@ -13,14 +13,8 @@ impl Router {
         let wall = turn.now.wall;
         let lasts = |queue: &Queue| !queue.temporary && queue.owner.is_none();
         let unused = |queue: &&Queue| lasts(queue) && self.queue_is_unused(queue, wall);
-        let queues: Vec<QueueId> = self
-            .cx
-            .state
-            .queues
-            .iter()
-            .filter(unused)
-            .map(Queue::id)
-            .collect();
+        let queues = self.cx.state.queues.iter().filter(unused);
+        let queues: Vec<QueueId> = queues.map(Queue::id).collect();
         for queue in queues {
             self.delete_queue(None, queue, turn);
         }

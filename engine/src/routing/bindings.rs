@@ -6,7 +6,7 @@ use std::sync::Arc;
 use hind_model::address::name::split_fqqn;
 use hind_model::address::queue_options::{QueueOptions, QueueOptionsOverrides};
 use hind_model::address::routing_type::RoutingType;
-use hind_model::event::Refusal;
+use hind_model::event::{Event, Refusal};
 use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
 use hind_model::security::permissions::Permission;
 
@@ -40,7 +40,7 @@ impl Router {
     ///
     /// # Errors
     /// The name is invalid, or the existing addresses and queues have reached their memory limit.
-    pub(crate) fn check_new(&self, name: &str) -> Result<(), Refusal> {
+    pub(crate) fn check_new_binding(&self, name: &str) -> Result<(), Refusal> {
         let weight = self.cx.state.queues.weight() + self.cx.state.addresses.weight();
         if weight >= self.cx.settings.limits.binding_bytes {
             return Err(Refusal::LimitReached("addresses and queues"));
@@ -59,18 +59,11 @@ impl Router {
     ) -> Result<AddressId, Refusal> {
         let (id, routing) = self.address_for_use(from, session, name, routing, turn)?;
         let has_queue = |id: &QueueId| {
-            self.cx
-                .state
-                .queues
-                .get(*id)
-                .is_some_and(|queue| queue.routing() == RoutingType::Anycast)
+            let queue = self.cx.state.queues.get(*id);
+            queue.is_some_and(|queue| queue.routing() == RoutingType::Anycast)
         };
-        let address = self
-            .cx
-            .state
-            .addresses
-            .get(id)
-            .ok_or_else(|| Refusal::AddressMissing(name.clone()))?;
+        let address = self.cx.state.addresses.get(id);
+        let address = address.ok_or_else(|| Refusal::AddressMissing(name.clone()))?;
         let lacks_queue = routing == RoutingType::Anycast && !address.queues.iter().any(has_queue);
         if lacks_queue
             && address.settings.auto_create_queues
@@ -112,7 +105,7 @@ impl Router {
                 wanted,
             ));
         }
-        self.check_new(name)?;
+        self.check_new_binding(name)?;
         let settings = State::settings_of(&self.cx.settings, name);
         if !settings.auto_create_addresses {
             return Err(Refusal::AddressMissing(name.clone()));
@@ -135,12 +128,8 @@ impl Router {
         auto_created: bool,
         turn: &mut Turn<'_>,
     ) -> AddressId {
-        let existing = self
-            .cx
-            .state
-            .addresses
-            .named(name)
-            .map(|address| address.record.clone());
+        let existing = self.cx.state.addresses.named(name);
+        let existing = existing.map(|address| address.record.clone());
         let mut record = match existing.clone() {
             Some(record) => record,
             None => AddressRecord {
@@ -232,7 +221,7 @@ impl Router {
         filter: &str,
         turn: &mut Turn<'_>,
     ) -> Result<QueueId, Refusal> {
-        self.check_new(&name)?;
+        self.check_new_binding(&name)?;
         let Some(of) = self.cx.state.addresses.get(address) else {
             return Err(Refusal::AddressMissing(name));
         };
@@ -273,9 +262,9 @@ impl Router {
         let Some(allowed) = self.cx.settings.max_queues.get(&user).copied() else {
             return Ok(());
         };
-        let his = self.cx.state.queues.iter();
-        let his = his.filter(|queue| queue.record.user == user);
-        match his.take(allowed as usize).count() < allowed as usize {
+        let owned = self.cx.state.queues.iter();
+        let owned = owned.filter(|queue| queue.record.user == user);
+        match owned.take(allowed as usize).count() < allowed as usize {
             true => Ok(()),
             false => Err(Refusal::QueueLimit { user, allowed }),
         }
@@ -327,10 +316,8 @@ impl Router {
             if let Some(state) = self.cx.clients.get_mut(client) {
                 state.consumers.remove(&consumer);
             }
-            turn.events.push((
-                client,
-                hind_model::event::Event::Detached(consumer, refusal.clone()),
-            ));
+            let event = Event::Detached(consumer, refusal.clone());
+            turn.events.push((client, event));
         }
         self.cx.clear_alarm(id);
         self.notify_of_binding(id, false, turn);
@@ -351,6 +338,7 @@ impl Router {
         self.delete_temporary_address(from, address, turn);
     }
 
+    /// Deletes a queue on a client's request, unless it has consumers.
     pub(super) fn delete_queue_of(
         &mut self,
         from: ConnectionId,
@@ -358,12 +346,8 @@ impl Router {
         name: &Arc<str>,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        let queue = self
-            .cx
-            .state
-            .queues
-            .named(name)
-            .ok_or_else(|| Refusal::QueueMissing(name.clone()))?;
+        let queue = self.cx.state.queues.named(name);
+        let queue = queue.ok_or_else(|| Refusal::QueueMissing(name.clone()))?;
         let (id, address, durable) = (queue.id(), queue.address.clone(), queue.durable);
         if !queue.consumers.is_empty() {
             return Err(Refusal::QueueInUse(name.clone()));

@@ -50,7 +50,7 @@ impl Router {
                 false => Refusal::QueueExists(name),
             });
         }
-        self.check_new(&name)?;
+        self.check_new_binding(&name)?;
         self.check_queue_limit(from, session)?;
         Selector::parse(&create.filter)
             .map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
@@ -111,7 +111,7 @@ impl Router {
         routing: Option<RoutingType>,
         turn: &mut Turn<'_>,
     ) -> Result<(AddressId, RoutingType), Refusal> {
-        self.check_new(name)?;
+        self.check_new_binding(name)?;
         let settings = State::settings_of(&self.cx.settings, name);
         if settings.auto_create_addresses {
             self.cx

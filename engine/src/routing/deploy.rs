@@ -20,6 +20,34 @@ use crate::storage::record::Record;
 use crate::turn::Turn;
 
 impl Router {
+    /// Creates the configured resources and the diverts that operators have stored, and deletes what has left the
+    /// configuration.
+    pub(crate) fn deploy_all(&mut self, turn: &mut Turn<'_>) {
+        self.deploy(turn);
+        self.restore_diverts(turn);
+        for address in self.cx.state.addresses.ids() {
+            self.deploy_retroactive(address, turn);
+        }
+        self.undeploy(turn);
+    }
+
+    /// Deploys a reloaded configuration as a restart would.
+    pub(crate) fn redeploy_all(&mut self, turn: &mut Turn<'_>) {
+        // Deployment creates all diverts again.
+        self.diverts = Diverts::new(self.cx.settings.wildcard);
+        for id in self.cx.state.addresses.ids() {
+            if let Some(address) = self.cx.state.addresses.get_mut(id) {
+                address.configured = false;
+            }
+        }
+        for id in self.cx.state.queues.ids() {
+            if let Some(queue) = self.cx.state.queues.get_mut(id) {
+                queue.configured = false;
+            }
+        }
+        self.deploy_all(turn);
+    }
+
     /// Creates the configured diverts, addresses and queues that do not exist yet.
     fn deploy(&mut self, turn: &mut Turn<'_>) {
         let settings = self.cx.settings.clone();
@@ -123,12 +151,8 @@ impl Router {
             .collect();
         let queues: Vec<QueueId> = self.undeployed_queues(&gone.iter().copied().collect());
         for id in queues {
-            let queue = self
-                .cx
-                .state
-                .queues
-                .get(id)
-                .map(|queue| queue.name().clone());
+            let queue = self.cx.state.queues.get(id);
+            let queue = queue.map(|queue| queue.name().clone());
             turn.notices
                 .extend(queue.map(|queue| Notice::QueueUndeployed { queue }));
             self.delete_queue(None, id, turn);
@@ -155,34 +179,6 @@ impl Router {
             left || gone.contains(&queue.address_id())
         });
         queues.map(|queue| queue.id()).collect()
-    }
-
-    /// Creates the configured resources and the diverts that operators have stored, and deletes what has left the
-    /// configuration.
-    pub(crate) fn deploy_all(&mut self, turn: &mut Turn<'_>) {
-        self.deploy(turn);
-        self.restore_diverts(turn);
-        for address in self.cx.state.addresses.ids() {
-            self.deploy_retroactive(address, turn);
-        }
-        self.undeploy(turn);
-    }
-
-    /// Deploys a reloaded configuration as a restart would.
-    pub(crate) fn redeploy_all(&mut self, turn: &mut Turn<'_>) {
-        // Deployment creates all diverts again.
-        self.diverts = Diverts::new(self.cx.settings.wildcard);
-        for id in self.cx.state.addresses.ids() {
-            if let Some(address) = self.cx.state.addresses.get_mut(id) {
-                address.configured = false;
-            }
-        }
-        for id in self.cx.state.queues.ids() {
-            if let Some(queue) = self.cx.state.queues.get_mut(id) {
-                queue.configured = false;
-            }
-        }
-        self.deploy_all(turn);
     }
 }
 

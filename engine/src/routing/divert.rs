@@ -28,7 +28,7 @@ const COPIES_MAX: usize = 1_000;
 
 /// The result of applying diverts to a message.
 #[derive(Debug, Default)]
-pub(crate) struct Diverted {
+pub(super) struct Diverted {
     pub copies: Vec<Routed>,
     /// At least one divert accepts it.
     pub applies: bool,
@@ -54,8 +54,8 @@ impl Router {
         for record in made {
             let made = divert_json::parse(&record.text);
             let made = made.map_err(|failure| failure.0.unwrap_or_default());
-            let end = made.and_then(|it| self.create_divert(it).map_err(|it| it.to_string()));
-            if let Err(why) = end {
+            let result = made.and_then(|it| self.create_divert(it).map_err(|it| it.to_string()));
+            if let Err(why) = result {
                 let queue = record.name;
                 turn.notices.push(Notice::BadFilter { queue, why });
             }

@@ -21,6 +21,7 @@ pub(crate) mod undelivered;
 
 use std::collections::VecDeque;
 use std::sync::Arc;
+use std::time::Duration;
 
 use bytes::Bytes;
 use hind_model::address::name::split_fqqn;
@@ -45,7 +46,7 @@ use crate::storage::record::{DuplicateIdRecord, Record};
 use crate::turn::{Turn, Unit};
 use divert::Diverted;
 use named::take_named;
-use retroactive::Kept;
+use retroactive::RetroactiveCopy;
 use routed::Chosen;
 
 pub(crate) use routed::Routed;
@@ -64,7 +65,7 @@ pub(crate) struct Router {
     pub purges: Purges,
     diverts: Diverts,
     /// New queues that are still to receive the messages of their retroactive address.
-    retroactive: VecDeque<Kept>,
+    retroactive: VecDeque<RetroactiveCopy>,
 }
 
 /// The destination of a message: an address and, for an FQQN, one of its queues.
@@ -156,7 +157,7 @@ impl Router {
         if self.cx.settings.audit.message {
             self.cx.audit_sent(from, &routed.message, turn);
         }
-        self.arrive(Some(from), routed, turn);
+        self.enqueue_routed(Some(from), routed, turn);
     }
 
     /// Whether the message's duplicate id is in the cache of its address.
@@ -300,7 +301,7 @@ impl Router {
 
     /// Completes a send after [`Routed::records`] were committed: adds the message to its pages and volatile queues, and
     /// makes it deliverable once its producer's records are durable.
-    pub(crate) fn arrive(
+    pub(crate) fn enqueue_routed(
         &mut self,
         from: Option<ConnectionId>,
         routed: Routed,
@@ -324,13 +325,8 @@ impl Router {
                 .put_on(*queue, &routed.message, 0, routed.scheduled);
         }
         for queue in routed.logged.into_iter().chain(volatile) {
-            if let Some(entry) = self
-                .cx
-                .state
-                .queues
-                .get_mut(queue)
-                .and_then(|queue| queue.entry_mut(id))
-            {
+            let found = self.cx.state.queues.get_mut(queue);
+            if let Some(entry) = found.and_then(|queue| queue.entry_mut(id)) {
                 entry.origin = from.unwrap_or_default();
             }
             self.cx.enqueue(from, queue, id, position, turn.now);
@@ -341,7 +337,7 @@ impl Router {
             self.remember_duplicate(&routed.message, duplicate, turn);
         }
         for copy in routed.diverted {
-            self.arrive(from, copy, turn);
+            self.enqueue_routed(from, copy, turn);
         }
     }
 
@@ -400,9 +396,8 @@ pub(crate) fn duplicate_id(message: &Message) -> Option<Bytes> {
 /// Applies the expiry settings of an address. `expiry-delay` overrides `min-expiry-delay` and `max-expiry-delay` (manual,
 /// chapter Message Expiry).
 fn limit_expiration(message: &mut Message, settings: &AddressSettings, wall: u64) {
-    let after = |delay: std::time::Duration| {
-        wall.saturating_add(u64::try_from(delay.as_millis()).unwrap_or(u64::MAX))
-    };
+    let after =
+        |delay: Duration| wall.saturating_add(u64::try_from(delay.as_millis()).unwrap_or(u64::MAX));
     let mut expiration = message.expiration;
     if settings.no_expiry {
         expiration = 0;

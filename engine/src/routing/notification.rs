@@ -96,11 +96,8 @@ impl Router {
         properties.push("_AMQ_Address", Value::Text(address));
         properties.push("_AMQ_Distance", Value::Int(0));
         properties.push("_AMQ_ConnectionName", Value::Text(&client.to_string()));
-        let protocol = self
-            .cx
-            .clients
-            .get(client)
-            .map_or("", |it| it.facts.protocol);
+        let connection = self.cx.clients.get(client);
+        let protocol = connection.map_or("", |it| it.facts.protocol);
         properties.push("_AMQ_Protocol_Name", Value::Text(protocol));
         self.add_client_properties(client, session, &mut properties);
         let kind = if opened {
@@ -182,7 +179,7 @@ impl Router {
     }
 
     /// Sends `CONSUMER_SLOW`.
-    pub(crate) fn notify_of_slow(
+    pub(crate) fn notify_of_slow_consumer(
         &mut self,
         (client, id): ConsumerKey,
         queue: QueueId,
@@ -268,6 +265,6 @@ impl Router {
         let mut unit = Unit::new();
         routed.records(&mut unit);
         self.cx.commit(None, &unit, false, turn);
-        self.arrive(None, routed, turn);
+        self.enqueue_routed(None, routed, turn);
     }
 }

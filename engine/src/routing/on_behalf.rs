@@ -19,9 +19,9 @@ impl Router {
         let mut client = Client::default();
         client.sessions.insert(SESSION, Box::new(session));
         self.cx.clients.insert(EXECUTOR, Box::new(client));
-        let end = act(self, EXECUTOR, SESSION);
+        let result = act(self, EXECUTOR, SESSION);
         self.cx.clients.remove(EXECUTOR);
         self.cx.blocks.forget(EXECUTOR);
-        end
+        result
     }
 }

@@ -27,7 +27,7 @@ impl Router {
         ticket: Ticket,
         turn: &mut Turn<'_>,
     ) {
-        let end = match command {
+        let result = match command {
             ResourceCommand::CreateAddress {
                 address,
                 routing,
@@ -44,18 +44,16 @@ impl Router {
             }
             ResourceCommand::QueryQueue { queue } => {
                 let answer = Answer::Queue(self.queue_facts(queue));
-                return self
-                    .cx
-                    .send_event(from, Event::Answer(ticket, Box::new(answer)), turn);
+                let event = Event::Answer(ticket, Box::new(answer));
+                return self.cx.send_event(from, event, turn);
             }
             ResourceCommand::QueryAddress { address } => {
                 let answer = Answer::Address(self.address_facts(address));
-                return self
-                    .cx
-                    .send_event(from, Event::Answer(ticket, Box::new(answer)), turn);
+                let event = Event::Answer(ticket, Box::new(answer));
+                return self.cx.send_event(from, event, turn);
             }
         };
-        self.cx.answer(from, Some(ticket), end, turn);
+        self.cx.answer(from, Some(ticket), result, turn);
     }
 
     fn make_target(
@@ -75,7 +73,7 @@ impl Router {
             upload: None,
             ticket: None,
         };
-        if self.is_request(&probe) {
+        if self.is_management_request(&probe) {
             // The management address stores no messages, so it needs no queue.
             return Ok(());
         }
@@ -98,7 +96,7 @@ impl Router {
     ) -> Result<(), Refusal> {
         self.cx
             .authorize(from, session, Permission::CreateAddress, name)?;
-        self.check_new(name)?;
+        self.check_new_binding(name)?;
         let exists = self.cx.state.addresses.named(name).is_some();
         let default = [self.cx.settings_for(name).default_address_routing_type];
         let routing = match routing {

@@ -18,19 +18,9 @@ impl Router {
     /// Checks the limit on the bytes of retained messages, which stay in memory and are never paged.
     pub(crate) fn admit_retained(&self, message: &Message) -> Result<(), Refusal> {
         let address = split_fqqn(&message.address).0;
-        let replaced = self
-            .cx
-            .state
-            .retained
-            .of(address)
-            .map_or(0, |one| one.size());
-        let bytes = self
-            .cx
-            .state
-            .retained
-            .memory()
-            .bytes
-            .saturating_sub(replaced);
+        let retained = &self.cx.state.retained;
+        let replaced = retained.of(address).map_or(0, |one| one.size());
+        let bytes = retained.memory().bytes.saturating_sub(replaced);
         let is_removal = message.body.is_empty();
         if !is_removal && bytes + message.size() > self.cx.settings.limits.retained_bytes {
             return Err(Refusal::LimitReached("bytes of retained messages"));
@@ -40,7 +30,7 @@ impl Router {
 
     /// Adds to `unit` the record that makes a message the retained message of its address or, if its body is empty, removes
     /// the current one. `message` is the original, with the id and expiration that routing gave it.
-    pub(crate) fn retain(&mut self, message: Arc<Message>, unit: &mut Unit) {
+    pub(crate) fn retain(&self, message: Arc<Message>, unit: &mut Unit) {
         let address = split_fqqn(&message.address).0;
         if self.cx.settings.wildcard.is_wildcard(address) {
             return;
@@ -58,11 +48,8 @@ impl Router {
 
     /// Removes one portion of expired retained messages. Returns whether there may be more.
     pub(crate) fn expire_retained(&mut self, turn: &mut Turn<'_>) -> bool {
-        let expired = self
-            .cx
-            .state
-            .retained
-            .expired(turn.now.wall, EXPIRY_PORTION);
+        let retained = &self.cx.state.retained;
+        let expired = retained.expired(turn.now.wall, EXPIRY_PORTION);
         let unit: Unit = expired
             .iter()
             .copied()

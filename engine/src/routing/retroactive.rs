@@ -18,6 +18,7 @@ use crate::address::divert::{DivertDeployment, DivertRouting};
 use crate::queue::QueueUpdate;
 use crate::queue_operation::update::update_queue;
 use crate::state::State;
+use crate::storage::record::Record;
 use crate::turn::{Turn, Unit};
 
 /// The name prefix of the internal resources (`internal-naming-prefix`).
@@ -27,7 +28,7 @@ const PORTION: usize = 1_024;
 
 /// The retroactive messages that a new queue is still to receive.
 #[derive(Debug)]
-pub(crate) struct Kept {
+pub(super) struct RetroactiveCopy {
     queue: QueueId,
     /// The diverted copies, oldest first.
     messages: VecDeque<Arc<Message>>,
@@ -98,7 +99,8 @@ impl Router {
             headers: Vec::new(),
             routing_name: None,
         };
-        self.create_divert(divert).expect("an empty filter is one");
+        self.create_divert(divert)
+            .expect("an empty filter is valid");
     }
 
     fn deploy_ring(
@@ -164,7 +166,7 @@ impl Router {
         }
         let messages = kept.iter().map(|(_, entry)| entry.message.clone());
         let messages = messages.collect();
-        self.retroactive.push_back(Kept {
+        self.retroactive.push_back(RetroactiveCopy {
             queue: id,
             messages,
         });
@@ -190,7 +192,7 @@ impl Router {
             let mut unit = Unit::new();
             routed.records(&mut unit);
             self.cx.commit(None, &unit, false, turn);
-            self.arrive(None, routed, turn);
+            self.enqueue_routed(None, routed, turn);
         }
         if !kept.messages.is_empty() {
             self.retroactive.push_back(kept);
@@ -209,7 +211,7 @@ impl Router {
             }
         }
         if let Some(id) = self.cx.state.addresses.id(&names.address) {
-            let removed = crate::storage::record::Record::AddressRemoved(id);
+            let removed = Record::AddressRemoved(id);
             self.cx.commit(None, &[removed], false, turn);
         }
     }

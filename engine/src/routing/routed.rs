@@ -20,22 +20,7 @@ use crate::turn::{Turn, Unit};
 
 /// Direct delivery stops at this many events in one turn, and messages are queued instead: a thousand messages for a
 /// thousand subscribers would be a million events.
-const EVENTS: usize = 65_536;
-
-impl Routed {
-    /// A message for one queue, kept in memory even if the address is paging.
-    pub(crate) fn in_memory(message: Message, queue: QueueId, logs: bool) -> Self {
-        Self {
-            message: Arc::new(message),
-            logged: logs.then_some(queue).into_iter().collect(),
-            volatile: (!logs).then_some(queue).into_iter().collect(),
-            paged: Vec::new(),
-            scheduled: 0,
-            duplicate: None,
-            diverted: Vec::new(),
-        }
-    }
-}
+const DIRECT_EVENTS_MAX: usize = 65_536;
 
 /// A message with its id and its queues, before it is stored or enqueued.
 #[derive(Debug)]
@@ -97,6 +82,19 @@ pub(crate) struct PagedTo {
 }
 
 impl Routed {
+    /// A message for one queue, kept in memory even if the address is paging.
+    pub(crate) fn in_memory(message: Message, queue: QueueId, logs: bool) -> Self {
+        Self {
+            message: Arc::new(message),
+            logged: logs.then_some(queue).into_iter().collect(),
+            volatile: (!logs).then_some(queue).into_iter().collect(),
+            paged: Vec::new(),
+            scheduled: 0,
+            duplicate: None,
+            diverted: Vec::new(),
+        }
+    }
+
     /// Appends the records that make it durable.
     pub fn records(&self, unit: &mut Unit) {
         if let Some(duplicate) = &self.duplicate {
@@ -165,9 +163,9 @@ impl Router {
         let Some(queue) = queues.get_mut(queue) else {
             return false;
         };
-        let has_room = turn.events.len() < EVENTS;
+        let has_capacity = turn.events.len() < DIRECT_EVENTS_MAX;
         let is_ready = message.body.large().is_none() && !message.is_expired(turn.now.wall);
-        let is_ready = is_ready && has_room;
+        let is_ready = is_ready && has_capacity;
         let given = is_ready
             .then(|| queue.pass(message, turn.now.wall, client_sessions))
             .flatten();

@@ -18,8 +18,8 @@ impl Router {
         session: SessionId,
         message: &Message,
     ) -> bool {
-        let said_here = self.cx.settings.populate_validated_user;
-        said_here && !self.cx.user_of(from, session).is_empty()
+        let populates = self.cx.settings.populate_validated_user;
+        populates && !self.cx.user_of(from, session).is_empty()
             || message.properties.get(properties::VALIDATED_USER).is_some()
     }
 

@@ -16,7 +16,7 @@ use crate::turn::Turn;
 
 impl Router {
     /// Whether a message is sent to the management address.
-    pub(crate) fn is_request(&self, send: &Send) -> bool {
+    pub(crate) fn is_management_request(&self, send: &Send) -> bool {
         send.message.address == self.cx.settings.management.address
     }
 

@@ -45,23 +45,16 @@ impl Router {
         turn: &mut Turn<'_>,
     ) {
         let address = self.cx.state.addresses.get(id);
-        let is_done = |address: &&crate::address::registry::Address| {
-            address.record.temporary && address.queues.is_empty()
-        };
-        if address.filter(is_done).is_some() {
+        if address.is_some_and(|address| address.record.temporary && address.queues.is_empty()) {
             self.delete_address(from, id, turn);
         }
     }
 
     /// Deletes the temporary addresses that the journal still holds after a restart.
     pub(crate) fn delete_temporary_addresses(&mut self, turn: &mut Turn<'_>) {
-        let all = self
-            .cx
-            .state
-            .addresses
-            .iter()
-            .map(|address| address.record.id);
-        for id in all.collect::<Vec<_>>() {
+        let addresses = self.cx.state.addresses.iter();
+        let ids: Vec<_> = addresses.map(|address| address.record.id).collect();
+        for id in ids {
             self.delete_temporary_address(None, id, turn);
         }
     }

@@ -22,8 +22,8 @@ pub(crate) enum Cause {
 }
 
 /// The settings of a dead-letter or expiry address and its auto-created queues.
-struct Undelivered<'a> {
-    pub(crate) address: Option<&'a str>,
+struct UndeliveredSettings<'a> {
+    address: Option<&'a str>,
     auto_create: bool,
     prefix: &'a str,
     suffix: &'a str,
@@ -42,15 +42,15 @@ impl Cause {
         self.of(settings).address.filter(|name| !name.is_empty())
     }
 
-    fn of(self, settings: &AddressSettings) -> Undelivered<'_> {
+    fn of(self, settings: &AddressSettings) -> UndeliveredSettings<'_> {
         match self {
-            Self::Dead => Undelivered {
+            Self::Dead => UndeliveredSettings {
                 address: settings.dead_letter_address.as_deref(),
                 auto_create: settings.auto_create_dead_letter_resources,
                 prefix: &settings.dead_letter_queue_prefix,
                 suffix: &settings.dead_letter_queue_suffix,
             },
-            Self::Expired => Undelivered {
+            Self::Expired => UndeliveredSettings {
                 address: settings.expiry_address.as_deref(),
                 auto_create: settings.auto_create_expiry_resources,
                 prefix: &settings.expiry_queue_prefix,

@@ -17,6 +17,7 @@ use crate::routing::Router;
 use crate::turn::Turn;
 
 impl Termini {
+    /// Attaches a link to a new or resumed terminus, and replies with its unsettled deliveries.
     pub(crate) fn attach_terminus(
         &mut self,
         router: &mut Router,
@@ -110,9 +111,8 @@ impl Termini {
     fn steal(&mut self, router: &mut Router, name: &Name, turn: &mut Turn<'_>) {
         if let Some((Stage::Attached(link), _)) = self.named(name) {
             self.suspend(router, link, true, turn);
-            router
-                .cx
-                .send_event(link.0, Event::Detached(link.1, Refusal::LinkStolen), turn);
+            let event = Event::Detached(link.1, Refusal::LinkStolen);
+            router.cx.send_event(link.0, event, turn);
         }
     }
 

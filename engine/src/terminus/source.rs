@@ -138,8 +138,8 @@ fn settle_resumed(
         // The reply to the attach confirms it.
         ticket: Some(attach.ticket),
     };
-    let end = try_settle(router, link.0, link.1, settle, turn);
-    debug_assert_eq!(end, Ok(()), "the consumer has just been given it");
+    let result = try_settle(router, link.0, link.1, settle, turn);
+    debug_assert_eq!(result, Ok(()), "the consumer has just been given it");
 }
 
 /// Takes over the unsettled deliveries of a consumer that is about to close.

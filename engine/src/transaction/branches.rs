@@ -30,7 +30,7 @@ struct Branch {
     /// A session has suspended the branch, which must be resumed or ended.
     suspended: bool,
     /// The open sessions that have been associated with the branch. If one of them is lost, the branch is rolled back.
-    workers: BTreeSet<(ConnectionId, SessionId)>,
+    participants: BTreeSet<(ConnectionId, SessionId)>,
 }
 
 /// All branches that are not prepared.
@@ -44,17 +44,17 @@ pub(crate) struct Branches {
 
 impl Branches {
     /// The number of branches.
-    pub fn len(&self) -> usize {
+    fn len(&self) -> usize {
         self.by_xid.len()
     }
 
     /// When the next branch times out.
-    pub fn deadline(&self) -> Option<Instant> {
+    pub(super) fn deadline(&self) -> Option<Instant> {
         self.deadlines.first().map(|(at, _)| *at)
     }
 
     /// The transaction that collects the operations of an associated session.
-    pub(super) fn at_work(&mut self, at_work: &AtWork) -> Result<&mut Transaction, Refusal> {
+    pub(super) fn transaction_of(&mut self, at_work: &AtWork) -> Result<&mut Transaction, Refusal> {
         let over = at_work.over.unwrap_or(XaError::Protocol);
         let branch = self.by_xid.get_mut(&at_work.xid);
         let branch = branch.filter(|_| at_work.over.is_none());
@@ -95,7 +95,7 @@ impl Transactions {
         }
         let branch = self.branches.get_mut(&xid).map_err(Refusal::Xa)?;
         branch.suspended = false;
-        branch.workers.insert((from, session));
+        branch.participants.insert((from, session));
         let over = None;
         client.at_work.insert(id, AtWork { session, xid, over });
         client.has_branches = true;
@@ -140,7 +140,7 @@ impl Transactions {
         let branch = Branch {
             transaction: Transaction::new(session, deadline),
             suspended: false,
-            workers: BTreeSet::new(),
+            participants: BTreeSet::new(),
         };
         self.branches.by_xid.insert(xid.clone(), branch);
         self.branches.deadlines.insert((deadline, xid.clone()));
@@ -232,7 +232,7 @@ impl Transactions {
         let branch = self.branches.by_xid.remove(xid)?;
         let deadline = branch.transaction.deadline;
         self.branches.deadlines.remove(&(deadline, xid.clone()));
-        for (client, _) in &branch.workers {
+        for (client, _) in &branch.participants {
             let client = cx.clients.get_mut(*client).into_iter();
             let at_work = client.flat_map(|client| client.at_work.values_mut());
             for at_work in at_work.filter(|at_work| at_work.xid == *xid) {
@@ -268,7 +268,7 @@ impl Transactions {
             .at_work
             .retain(|_, at_work| at_work.session != session);
         for branch in self.branches.by_xid.values_mut() {
-            branch.workers.remove(&(from, session));
+            branch.participants.remove(&(from, session));
         }
     }
 
@@ -287,7 +287,7 @@ impl Transactions {
         let is_lost = |(client, of): &(ConnectionId, SessionId)| {
             *client == from && session.is_none_or(|session| session == *of)
         };
-        let has_worked = |branch: &Branch| branch.workers.iter().any(is_lost);
+        let has_worked = |branch: &Branch| branch.participants.iter().any(is_lost);
         let branches = self.branches.by_xid.iter();
         let lost = branches.filter(|(_, branch)| has_worked(branch));
         let lost: Vec<Xid> = lost.map(|(xid, _)| xid.clone()).collect();

@@ -13,7 +13,7 @@ use super::end::{apply_operations, commit_refusal, targets_of, undo_operations};
 use crate::address::full_policy::Verdict;
 use crate::consumer_key::ConsumerKey;
 use crate::context::Context;
-use crate::context::audit_messages::Part;
+use crate::context::audit_messages::TransactionStep;
 use crate::delivery::settle::{consumer_queue, settle_too_late, take_deliveries};
 use crate::notice::Notice;
 use crate::routing::Router;
@@ -21,51 +21,6 @@ use crate::session::transaction::{Operation, Transaction};
 use crate::turn::{Turn, Unit};
 
 impl Transactions {
-    /// Adds a consumer's outcome to an open transaction.
-    ///
-    /// # Errors
-    /// The consumer, its deliveries or the transaction are unknown, or the transaction is full.
-    pub(crate) fn settle_in_transaction(
-        &mut self,
-        router: &mut Router,
-        key: ConsumerKey,
-        transaction: TransactionId,
-        settle: Settle,
-        turn: &mut Turn<'_>,
-    ) -> Result<(), Refusal> {
-        let (from, queue) = (key.0, consumer_queue(&router.cx, key)?);
-        // Checked first, so that refused deliveries stay with the consumer.
-        if let Some(refusal) = self
-            .reserve_operation(&mut router.cx, from, transaction, 0)
-            .err()
-        {
-            if let Refusal::Xa(_) = refusal {
-                settle_too_late(router, key, queue, settle.deliveries, turn);
-            }
-            return Err(refusal);
-        }
-        let Some(messages) = take_deliveries(&mut router.cx, key, queue, settle, turn.now.wall)?
-        else {
-            return Ok(());
-        };
-        let operation = Operation::Settle {
-            queue,
-            messages: messages.into_vec(),
-            outcome: settle.outcome,
-        };
-        if router.cx.settings.audit.message {
-            router
-                .cx
-                .audit_part(from, &operation, Part::Added(transaction), turn);
-        }
-        self.reserve_operation(&mut router.cx, from, transaction, 0)?
-            .operations
-            .push(operation);
-        // The limit of unsettled deliveries may have held the consumer back.
-        router.cx.mark_dirty(queue);
-        Ok(())
-    }
-
     /// Begins a local transaction, which is rolled back after `timeout` if one is given.
     pub(crate) fn begin(
         &mut self,
@@ -99,36 +54,6 @@ impl Transactions {
         cx.answer(from, None, Err(refusal), turn);
     }
 
-    /// Removes a local transaction from its connection.
-    fn take_transaction(
-        &mut self,
-        cx: &mut Context,
-        from: ConnectionId,
-        id: TransactionId,
-    ) -> Option<Transaction> {
-        let client = cx.clients.get_mut(from)?;
-        let transaction = client.transactions.remove(&id)?;
-        let deadline = (transaction.deadline, from, id);
-        self.deadlines.remove(&deadline);
-        release_bodies(cx, &transaction);
-        Some(transaction)
-    }
-
-    /// The transaction with this id on a connection: a local one, or the XA branch that a session is associated with.
-    fn open_transaction<'a>(
-        &'a mut self,
-        cx: &'a mut Context,
-        from: ConnectionId,
-        id: TransactionId,
-    ) -> Result<&'a mut Transaction, Refusal> {
-        let client = cx.clients.get_mut(from).ok_or(Refusal::Unknown("client"))?;
-        if let Some(at_work) = client.at_work.get(&id) {
-            return self.branches.at_work(at_work);
-        }
-        let open = client.transactions.get_mut(&id);
-        open.ok_or(Refusal::Unknown("transaction"))
-    }
-
     /// Adds a send to a transaction. It is checked now and routed at commit.
     pub(crate) fn send_in_transaction(
         &mut self,
@@ -154,17 +79,16 @@ impl Transactions {
             }
         };
         send.message = router.stamp(send.message, from, session, target, turn.now.wall);
-        let heard = router.cx.settings.audit.message;
-        let heard = heard.then(|| Operation::Send(send.clone()));
+        let audited = router.cx.settings.audit.message;
+        let audited = audited.then(|| Operation::Send(send.clone()));
         let size = send.message.size();
         let open = self.reserve_operation(&mut router.cx, from, transaction, size)?;
         open.bytes += size;
         let body = send.message.body.large();
         open.operations.push(Operation::Send(send));
-        if let Some(heard) = heard {
-            router
-                .cx
-                .audit_part(from, &heard, Part::Added(transaction), turn);
+        if let Some(audited) = audited {
+            let step = TransactionStep::Added(transaction);
+            router.cx.audit_operation(from, &audited, step, turn);
         }
         if let Some(large) = body {
             router.cx.state.large.acquire(large.id);
@@ -172,24 +96,45 @@ impl Transactions {
         Ok(())
     }
 
-    /// The open transaction, if another operation with `bytes` of messages fits into it. Otherwise marks it as failed.
-    fn reserve_operation<'a>(
-        &'a mut self,
-        cx: &'a mut Context,
-        from: ConnectionId,
-        id: TransactionId,
-        bytes: u64,
-    ) -> Result<&'a mut Transaction, Refusal> {
-        let limits = cx.settings.limits;
-        let open = self.open_transaction(cx, from, id)?;
-        let full = open.operations.len() >= limits.transaction_operations
-            || open.bytes + bytes > limits.transaction_bytes;
-        if full {
-            let refusal = Refusal::LimitReached("size of one transaction");
-            open.failed = Some(refusal.clone());
+    /// Adds a consumer's outcome to an open transaction.
+    ///
+    /// # Errors
+    /// The consumer, its deliveries or the transaction are unknown, or the transaction is full.
+    pub(crate) fn settle_in_transaction(
+        &mut self,
+        router: &mut Router,
+        key: ConsumerKey,
+        transaction: TransactionId,
+        settle: Settle,
+        turn: &mut Turn<'_>,
+    ) -> Result<(), Refusal> {
+        let (from, queue) = (key.0, consumer_queue(&router.cx, key)?);
+        // Checked first, so that refused deliveries stay with the consumer.
+        if let Err(refusal) = self.reserve_operation(&mut router.cx, from, transaction, 0) {
+            if let Refusal::Xa(_) = refusal {
+                settle_too_late(router, key, queue, settle.deliveries, turn);
+            }
             return Err(refusal);
         }
-        Ok(open)
+        let Some(messages) = take_deliveries(&mut router.cx, key, queue, settle, turn.now.wall)?
+        else {
+            return Ok(());
+        };
+        let operation = Operation::Settle {
+            queue,
+            messages: messages.into_vec(),
+            outcome: settle.outcome,
+        };
+        if router.cx.settings.audit.message {
+            let step = TransactionStep::Added(transaction);
+            router.cx.audit_operation(from, &operation, step, turn);
+        }
+        self.reserve_operation(&mut router.cx, from, transaction, 0)?
+            .operations
+            .push(operation);
+        // The limit of unsettled deliveries may have held the consumer back.
+        router.cx.mark_dirty(queue);
+        Ok(())
     }
 
     /// Marks a transaction as failed: after losing one of its messages, it must not commit the others.
@@ -215,9 +160,8 @@ impl Transactions {
         turn: &mut Turn<'_>,
     ) {
         let Some(transaction) = self.take_transaction(&mut router.cx, from, id) else {
-            router
-                .cx
-                .answer(from, ticket, Err(Refusal::Unknown("transaction")), turn);
+            let refusal = Refusal::Unknown("transaction");
+            router.cx.answer(from, ticket, Err(refusal), turn);
             return;
         };
         // Addresses that were deleted since the sends are created again; if that fails, the transaction is rolled back.
@@ -231,7 +175,7 @@ impl Transactions {
                 turn,
             ),
         };
-        let end = match targets {
+        let result = match targets {
             Ok(targets) => {
                 let operations = transaction.operations;
                 apply_operations(router, Some(from), operations, targets, Unit::new(), turn);
@@ -242,7 +186,7 @@ impl Transactions {
                 Err(refusal)
             }
         };
-        router.cx.answer(from, ticket, end, turn);
+        router.cx.answer(from, ticket, result, turn);
     }
 
     /// Rolls back a local transaction: on request, when its session closes, or on timeout.
@@ -254,20 +198,19 @@ impl Transactions {
         ticket: Option<Ticket>,
         turn: &mut Turn<'_>,
     ) {
-        let end = self
+        let result = self
             .take_transaction(&mut router.cx, from, id)
             .map(|transaction| {
                 if router.cx.settings.audit.message {
                     for operation in &transaction.operations {
-                        router
-                            .cx
-                            .audit_part(from, operation, Part::RolledBack(id), turn);
+                        let step = TransactionStep::RolledBack(id);
+                        router.cx.audit_operation(from, operation, step, turn);
                     }
                 }
                 undo_operations(router, Some(from), transaction.operations, turn);
             })
             .ok_or(Refusal::Unknown("transaction"));
-        router.cx.answer(from, ticket, end, turn);
+        router.cx.answer(from, ticket, result, turn);
     }
 
     /// Rolls back the transactions and branches that have timed out. A later commit is refused.
@@ -283,6 +226,56 @@ impl Transactions {
             self.rollback_transaction(router, client, id, None, turn);
         }
         self.time_out_branches(router, turn);
+    }
+
+    /// The transaction with this id on a connection: a local one, or the XA branch that a session is associated with.
+    fn open_transaction<'a>(
+        &'a mut self,
+        cx: &'a mut Context,
+        from: ConnectionId,
+        id: TransactionId,
+    ) -> Result<&'a mut Transaction, Refusal> {
+        let client = cx.clients.get_mut(from).ok_or(Refusal::Unknown("client"))?;
+        if let Some(at_work) = client.at_work.get(&id) {
+            return self.branches.transaction_of(at_work);
+        }
+        let open = client.transactions.get_mut(&id);
+        open.ok_or(Refusal::Unknown("transaction"))
+    }
+
+    /// The open transaction, if another operation with `bytes` of messages fits into it. Otherwise marks it as failed.
+    fn reserve_operation<'a>(
+        &'a mut self,
+        cx: &'a mut Context,
+        from: ConnectionId,
+        id: TransactionId,
+        bytes: u64,
+    ) -> Result<&'a mut Transaction, Refusal> {
+        let limits = cx.settings.limits;
+        let open = self.open_transaction(cx, from, id)?;
+        let full = open.operations.len() >= limits.transaction_operations
+            || open.bytes + bytes > limits.transaction_bytes;
+        if full {
+            let refusal = Refusal::LimitReached("size of one transaction");
+            open.failed = Some(refusal.clone());
+            return Err(refusal);
+        }
+        Ok(open)
+    }
+
+    /// Removes a local transaction from its connection.
+    fn take_transaction(
+        &mut self,
+        cx: &mut Context,
+        from: ConnectionId,
+        id: TransactionId,
+    ) -> Option<Transaction> {
+        let client = cx.clients.get_mut(from)?;
+        let transaction = client.transactions.remove(&id)?;
+        let deadline = (transaction.deadline, from, id);
+        self.deadlines.remove(&deadline);
+        release_bodies(cx, &transaction);
+        Some(transaction)
     }
 }
 

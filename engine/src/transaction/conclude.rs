@@ -158,11 +158,8 @@ pub(crate) fn end_branch_heuristically(
     turn: &mut Turn<'_>,
 ) -> Result<(), XaError> {
     let id = prepared_id(&router.cx, xid)?;
-    let record = router
-        .cx
-        .state
-        .prepared_record(id)
-        .ok_or(XaError::Unknown)?;
+    let record = router.cx.state.prepared_record(id);
+    let record = record.ok_or(XaError::Unknown)?;
     let record = PreparedRecord {
         heuristic: Some(how),
         acknowledged: Vec::new(),

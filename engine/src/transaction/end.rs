@@ -111,7 +111,7 @@ pub(super) fn apply_operations(
     let sync = router.cx.settings.sync_transactional;
     router.cx.commit(from, &unit, sync, turn);
     for one in routed {
-        router.arrive(from, one, turn);
+        router.enqueue_routed(from, one, turn);
     }
     for (queue, messages, outcome) in other {
         settle_messages(router, from, queue, &messages, outcome, true, turn);

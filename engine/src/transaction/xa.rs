@@ -24,12 +24,11 @@ impl Transactions {
         ticket: Ticket,
         turn: &mut Turn<'_>,
     ) {
-        let end = self.try_xa(router, from, session, command, turn);
-        match end {
+        let result = self.try_xa(router, from, session, command, turn);
+        match result {
             Ok(Some(answer)) => {
-                router
-                    .cx
-                    .send_event(from, Event::Answer(ticket, Box::new(answer)), turn)
+                let event = Event::Answer(ticket, Box::new(answer));
+                router.cx.send_event(from, event, turn);
             }
             Ok(None) => router.cx.answer(from, Some(ticket), Ok(()), turn),
             Err(refusal) => router.cx.answer(from, Some(ticket), Err(refusal), turn),
@@ -63,12 +62,12 @@ impl Transactions {
                 return prepared.map(Answer::Xa).map(Some).map_err(Refusal::Xa);
             }
             XaCommand::Commit { xid, one_phase } => {
-                let end = self.commit_branch(router, from, session, &xid, one_phase, turn);
-                end.map_err(Refusal::Xa)?;
+                let result = self.commit_branch(router, from, session, &xid, one_phase, turn);
+                result.map_err(Refusal::Xa)?;
             }
             XaCommand::Rollback(xid) => {
-                let end = self.rollback_branch(router, from, session, &xid, turn);
-                end.map_err(Refusal::Xa)?;
+                let result = self.rollback_branch(router, from, session, &xid, turn);
+                result.map_err(Refusal::Xa)?;
             }
             XaCommand::Forget(xid) => {
                 forget_branch(&mut router.cx, from, &xid, turn).map_err(Refusal::Xa)?

@@ -149,7 +149,7 @@ impl Node {
             orders: &mut orders,
         };
         act(&mut half.machine, &mut view);
-        self.engine.see(half.machine.backup());
+        self.engine.set_backup_state(half.machine.backup());
         if let Some(topology) = half.machine.news(state) {
             effects.topology = Some(topology);
         }

@@ -170,7 +170,7 @@ impl Node {
             Phase::Looking { lists: 2, found } => {
                 let (found, needed) = (std::mem::take(found), self.engine.state().files());
                 stream.copies.begin(&found, &needed, effects);
-                self.engine.files_let_go();
+                self.engine.take_unneeded_files();
                 stream.phase = Phase::Filling;
             }
             _ => {}
@@ -205,7 +205,7 @@ impl Node {
             self.storage
                 .take(stretch, &mut |live, _, record| engine.replay(&record, live));
             let end = self.storage.appended();
-            let gone = self.engine.files_let_go().into_iter();
+            let gone = self.engine.take_unneeded_files().into_iter();
             stream.going.extend(gone.map(|file| (end, file)));
             return true;
         }

@@ -236,8 +236,8 @@ fn pages_at_rest(
             return broken(format!("the file of page {id} is left"));
         }
     }
-    if engine.pages_under_way() > 0 {
-        let bytes = engine.pages_under_way();
+    if engine.page_backlog() > 0 {
+        let bytes = engine.page_backlog();
         return broken(format!("{bytes} bytes count as not written to pages"));
     }
     Ok(())

@@ -55,7 +55,7 @@ impl Call<'_, '_> {
                 "AMQ229204: Address already exists: {name}"
             )));
         }
-        self.router.check_new(&name)?;
+        self.router.check_new_binding(&name)?;
         let from = Some(self.from);
         self.router
             .ensure_address(from, &name, &routing, false, self.turn);

@@ -261,7 +261,7 @@ impl Call<'_, '_> {
                 "AMQ229019: Queue {name} already exists on address {address}"
             )));
         }
-        self.router.check_new(&plan.name)?;
+        self.router.check_new_binding(&plan.name)?;
         let filter = plan.filter.as_deref().unwrap_or_default();
         Selector::parse(filter).map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
         let settings = State::settings_of(&self.router.cx.settings, &plan.address());
@@ -334,7 +334,7 @@ impl Call<'_, '_> {
             return Ok(address.record.id);
         }
         if make {
-            self.router.check_new(&name)?;
+            self.router.check_new_binding(&name)?;
             let from = Some(self.from);
             return Ok(self
                 .router

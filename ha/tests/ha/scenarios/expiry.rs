@@ -163,7 +163,7 @@ fn a_schedule_does_not_outlive_its_queue() {
             ),
         );
     }
-    assert_eq!(broker.node.engine().alarms(), 0);
+    assert_eq!(broker.node.engine().schedule_timer_count(), 0);
 }
 
 #[test]

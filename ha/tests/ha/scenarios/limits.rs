@@ -296,7 +296,7 @@ fn what_uploads_collect_counts_as_memory_until_it_is_written_or_given_up() {
         broker.connect(client, "a");
         large_messages::begin(&mut broker, client, 1, "q");
         assert_eq!(
-            broker.node.engine().collecting(),
+            broker.node.engine().upload_buffer_bytes(),
             (client - 1) * CHUNK as u64
         );
         large_messages::append(&mut broker, client, 1, b"the beginning");
@@ -305,7 +305,7 @@ fn what_uploads_collect_counts_as_memory_until_it_is_written_or_given_up() {
     assert_eq!(broker.limits_noticed(), ["all full with 0"]);
     assert_eq!((broker.count("other"), broker.pages_left()), (1, 1));
     broker.input(Input::Disconnected(ConnectionId(1)));
-    assert_eq!(broker.node.engine().collecting(), 0);
+    assert_eq!(broker.node.engine().upload_buffer_bytes(), 0);
     assert_eq!(broker.limits_noticed().len(), 1, "there is room again");
 }
 
@@ -320,7 +320,7 @@ fn uploads_that_stall_hold_a_sixteenth_of_the_memory_together_and_the_rest_is_wr
         broker.connect(client, "a");
         large_messages::begin(&mut broker, client, 1, "q");
         large_messages::append(&mut broker, client, 1, &body[..100]);
-        let held = broker.node.engine().collecting();
+        let held = broker.node.engine().upload_buffer_bytes();
         assert_eq!(held, client.min(2) * CHUNK as u64);
     }
     assert_eq!(broker.large.files.len(), 48);
@@ -344,7 +344,7 @@ fn uploads_that_stall_hold_a_sixteenth_of_the_memory_together_and_the_rest_is_wr
         files.all(|file| body_of(file) == body),
         "the files are whole"
     );
-    assert_eq!(broker.node.engine().collecting(), 0);
+    assert_eq!(broker.node.engine().upload_buffer_bytes(), 0);
 }
 
 #[test]
@@ -413,9 +413,9 @@ fn ten_thousand_queues_with_a_message_each_are_looked_at_a_few_times_each() {
     let all: Vec<_> = (0..queues)
         .map(|queue| open(&mut broker, queue, &format!("q{queue}")))
         .collect();
-    let before = broker.node.engine().page_looks();
+    let before = broker.node.engine().depage_checks();
     broker.input(Input::Client(ConnectionId(1), all));
-    let looks = broker.node.engine().page_looks() - before;
+    let looks = broker.node.engine().depage_checks() - before;
     let told = broker.told(1);
     let delivered = told.iter().filter(|it| it.ends_with(" x #1")).count() as u64;
     assert_eq!(delivered, queues);
