@@ -12,10 +12,12 @@ pub mod identity;
 pub mod input;
 pub mod integrity;
 mod late_tail;
+pub mod lease;
 pub mod members;
 pub mod node;
 pub mod pair;
 pub mod peer;
+pub mod quorum;
 pub mod replication;
 pub mod shared_store;
 

@@ -24,19 +24,19 @@ pub struct Members {
 
 impl Members {
     /// News of a node; whether it is any. A backup that tells of itself leaves the active one where it was.
-    pub fn hear(&mut self, mut news: Member) -> bool {
-        let known = self.nodes.get(&news.node_id);
-        let is_old = known.is_some_and(|known| known.event >= news.event);
+    pub fn update(&mut self, mut update: Member) -> bool {
+        let known = self.nodes.get(&update.node_id);
+        let is_old = known.is_some_and(|known| known.event >= update.event);
         if is_old || known.is_none() && self.nodes.len() >= MEMBERS_MAX {
             return false;
         }
         if let Some(known) = known
-            && news.active.is_none()
-            && news.backup.is_some()
+            && update.active.is_none()
+            && update.backup.is_some()
         {
-            news.active.clone_from(&known.active);
+            update.active.clone_from(&known.active);
         }
-        self.nodes.insert(Arc::clone(&news.node_id), news);
+        self.nodes.insert(Arc::clone(&update.node_id), update);
         true
     }
 
@@ -58,9 +58,9 @@ impl Members {
 
 impl Node {
     /// A node of the cluster is heard of.
-    pub(crate) fn meet(&mut self, member: Member, effects: &mut Effects) {
+    pub(crate) fn on_member(&mut self, member: Member, effects: &mut Effects) {
         let own = self.identity.as_ref().map(|it| it.node_id.to_string());
-        if own.as_deref() == Some(&*member.node_id) || !self.members.hear(member) {
+        if own.as_deref() == Some(&*member.node_id) || !self.members.update(member) {
             return;
         }
         if effects.topology.is_none() {
@@ -69,7 +69,12 @@ impl Node {
     }
 
     /// There is a link to a broker of the cluster, or none any more.
-    pub(crate) fn reach(&mut self, address: Arc<str>, is_there: bool, effects: &mut Effects) {
+    pub(crate) fn on_reachability(
+        &mut self,
+        address: Arc<str>,
+        is_there: bool,
+        effects: &mut Effects,
+    ) {
         let has_changed = match is_there {
             true => self.members.reached.insert(address),
             false => self.members.reached.remove(&address),
@@ -80,8 +85,8 @@ impl Node {
     }
 
     /// A node without a peer serves: the others are to find it.
-    pub(crate) fn present_itself(&mut self, epoch: u64, effects: &mut Effects) {
-        let is_alone = self.half.is_none() && self.store.is_none();
+    pub(crate) fn announce_standalone(&mut self, epoch: u64, effects: &mut Effects) {
+        let is_alone = self.replication.is_none() && self.store.is_none();
         let address = self.settings.address.as_ref().filter(|_| is_alone);
         if let (Some(address), Some(identity)) = (address, &self.identity) {
             effects.topology = Some(Topology {
@@ -95,7 +100,7 @@ impl Node {
     }
 
     /// Clients are about to be told something of this node: members hear of the others, too.
-    pub(crate) fn complete(&mut self, effects: &mut Effects) {
+    pub(crate) fn publish_topology(&mut self, effects: &mut Effects) {
         if let Some(topology) = &mut effects.topology {
             topology.members = self.members.present();
             self.engine.set_topology(topology);
@@ -120,20 +125,20 @@ mod tests {
     #[test]
     fn what_is_not_newer_changes_nothing_whoever_repeats_it() {
         let mut members = Members::default();
-        assert!(members.hear(member(5, Some("a:1"), None)));
-        assert!(!members.hear(member(5, Some("b:1"), None)));
-        assert!(members.hear(member(7, None, None)), "it leaves");
+        assert!(members.update(member(5, Some("a:1"), None)));
+        assert!(!members.update(member(5, Some("b:1"), None)));
+        assert!(members.update(member(7, None, None)), "it leaves");
         assert!(members.present().is_empty());
-        assert!(!members.hear(member(6, Some("a:1"), None)), "heard late");
-        assert!(members.hear(member(8, Some("a:1"), None)), "it is back");
+        assert!(!members.update(member(6, Some("a:1"), None)), "heard late");
+        assert!(members.update(member(8, Some("a:1"), None)), "it is back");
         assert_eq!(*members.present(), [member(8, Some("a:1"), None)]);
     }
 
     #[test]
     fn a_backup_that_tells_of_itself_leaves_the_active_one_where_it_was() {
         let mut members = Members::default();
-        members.hear(member(1, Some("a:1"), None));
-        members.hear(member(2, None, Some("b:1")));
+        members.update(member(1, Some("a:1"), None));
+        members.update(member(2, None, Some("b:1")));
         assert_eq!(*members.present(), [member(2, Some("a:1"), Some("b:1"))]);
     }
 }

@@ -46,7 +46,7 @@ pub struct Node {
     /// Who waits for `node.state` to be written, in order.
     writers: VecDeque<Writer>,
     /// What it has if it is half of a pair.
-    pub(crate) half: Option<Replication>,
+    pub(crate) replication: Option<Replication>,
     /// What it has if it shares its disk with another one.
     pub(crate) store: Option<Store>,
     /// The other nodes of its cluster.
@@ -80,7 +80,7 @@ impl Node {
             identity: None,
             activation: Stage::Idle,
             writers: VecDeque::new(),
-            half: settings.pair.clone().map(|pair| {
+            replication: settings.pair.clone().map(|pair| {
                 Replication::new(
                     Pair::new(pair).with_network_check(settings.fails_over_by_network_check),
                 )
@@ -114,18 +114,19 @@ impl Node {
         effects: &mut Effects,
     ) {
         // A process that was held up may have lost its right to serve meanwhile: nothing is done before that is known.
-        let is_over = |half: &Replication| half.machine.is_over(now.monotonic);
-        if self.half.as_ref().is_some_and(is_over) {
+        let is_lease_expired =
+            |replication: &Replication| replication.pair.is_lease_expired(now.monotonic);
+        if self.replication.as_ref().is_some_and(is_lease_expired) {
             self.decide(now, effects, Pair::tick);
         }
         for input in inputs {
             self.step(now, input, effects);
         }
-        self.repair_on(now, effects);
+        self.advance_repairs(now, effects);
         self.finish(now, effects);
-        let errands = self.engine.take_node_requests();
-        if !errands.is_empty() {
-            self.run(errands, now, effects);
+        let requests = self.engine.take_node_requests();
+        if !requests.is_empty() {
+            self.run_requests(requests, now, effects);
             self.finish(now, effects);
         }
         self.checkpoint_if_due(now.monotonic, effects);
@@ -133,20 +134,20 @@ impl Node {
     }
 
     /// Does what operators have asked of the engine, and is not the engine's to do.
-    fn run(&mut self, errands: Vec<NodeRequest>, now: Now, effects: &mut Effects) {
-        for errand in errands {
-            match errand {
+    fn run_requests(&mut self, requests: Vec<NodeRequest>, now: Now, effects: &mut Effects) {
+        for request in requests {
+            match request {
                 NodeRequest::StartAcceptor(name) => effects.doors.push(HostCommand::Start(name)),
                 NodeRequest::StopAcceptor(name) => effects.doors.push(HostCommand::Stop(name)),
                 NodeRequest::StartLock(name) => effects.doors.push(HostCommand::Lock(name, true)),
                 NodeRequest::StopLock(name) => effects.doors.push(HostCommand::Lock(name, false)),
                 NodeRequest::FailOver => {
                     if let Some(store) = &mut self.store {
-                        store.leave_to_other();
+                        store.enable_failover_on_shutdown();
                     }
                     self.stop(now, effects);
                 }
-                NodeRequest::Meet(member) => self.meet(member, effects),
+                NodeRequest::Meet(member) => self.on_member(member, effects),
             }
         }
     }
@@ -159,27 +160,27 @@ impl Node {
             Input::Operator(Operation::Force) => match &mut self.store {
                 Some(store) => store.force(),
                 None if self
-                    .half
+                    .replication
                     .as_mut()
-                    .is_some_and(|half| half.repairs.abandon()) =>
+                    .is_some_and(|replication| replication.repairs.abandon()) =>
                 {
                     Integrity::RepairsAbandoned.log(effects);
                 }
                 None => self.decide(now, effects, Pair::force),
             },
-            Input::Store(event) => self.at_store(now, event, effects),
+            Input::Store(event) => self.on_store_event(now, event, effects),
             Input::Peer(link, event) => self.peer(now, link, event, effects),
             Input::Arbiter(asked, answer) => {
                 self.decide(now, effects, |pair, view| {
                     pair.arbitrated(asked, answer, view)
                 });
             }
-            Input::Voters(seats) => {
-                self.decide(now, effects, |pair, view| pair.propose(seats, view));
+            Input::Voters(voters) => {
+                self.decide(now, effects, |pair, view| pair.propose(voters, view));
             }
-            Input::Member(member) => self.meet(member, effects),
+            Input::Member(member) => self.on_member(member, effects),
             Input::Lock(name, state) => self.engine.set_lock_state(name, state),
-            Input::Reached(address, is_there) => self.reach(address, is_there, effects),
+            Input::Reached(address, is_there) => self.on_reachability(address, is_there, effects),
             Input::Connected(_)
             | Input::Introduced(..)
             | Input::Rejected(..)
@@ -192,25 +193,25 @@ impl Node {
                 if matches!(input, Input::Time) {
                     self.decide(now, effects, Pair::tick);
                 }
-                let input = match &mut self.half {
-                    Some(half) => half.keep(input),
+                let input = match &mut self.replication {
+                    Some(replication) => replication.defer_if_frozen(input),
                     None => Some(input),
                 };
                 if let Some(input) = input {
-                    self.hear(now, input, effects);
+                    self.client_input(now, input, effects);
                 }
             }
         }
     }
 
-    pub(crate) fn hear(&mut self, now: Now, input: Input, effects: &mut Effects) {
+    pub(crate) fn client_input(&mut self, now: Now, input: Input, effects: &mut Effects) {
         match input {
             input if self.activation.serves() => self.serve(now, input, effects),
             // Whoever leaves has to be known to have left.
             input @ Input::Disconnected(_) if self.activation.has_ceased() => {
                 self.serve(now, input, effects);
             }
-            Input::Configuration(anew) => self.engine.configure(*anew),
+            Input::Configuration(settings) => self.engine.configure(*settings),
             // It has come a moment too late.
             Input::Connected(client) => effects.events.push((client, Event::Stopping)),
             _ => {}
@@ -234,11 +235,20 @@ impl Node {
 
     /// When [`Input::Time`] is due at the latest, as things stand at `now`.
     pub fn deadline(&self, now: Now) -> Option<Instant> {
-        let frozen = self.half.as_ref().is_some_and(Replication::is_frozen);
+        let frozen = self
+            .replication
+            .as_ref()
+            .is_some_and(Replication::is_frozen);
         let serves = self.activation.serves() && !frozen;
         let engine = serves.then(|| self.engine.deadline(now)).flatten();
-        let pair = self.half.as_ref().and_then(|half| half.machine.deadline());
-        let repair = self.half.as_ref().and_then(|half| half.repairs.retry_at);
+        let pair = self
+            .replication
+            .as_ref()
+            .and_then(|replication| replication.pair.deadline());
+        let repair = self
+            .replication
+            .as_ref()
+            .and_then(|replication| replication.repairs.retry_at);
         let all = [engine, pair, repair, self.checkpoint.due, self.scrub.due];
         all.into_iter().flatten().min()
     }
@@ -247,15 +257,15 @@ impl Node {
     pub fn served_elsewhere(&self) -> Option<Instant> {
         match &self.store {
             Some(store) => store.held_elsewhere(),
-            None => self.half.as_ref()?.machine.served_elsewhere(),
+            None => self.replication.as_ref()?.pair.served_elsewhere(),
         }
     }
 
     /// It may serve in a moment, so that it is worth a client's while to wait here.
     pub fn may_serve_soon(&self) -> bool {
-        match (&self.activation, &self.store, &self.half) {
+        match (&self.activation, &self.store, &self.replication) {
             (Stage::AwaitingLock, Some(store), _) => store.may_take_over(),
-            (Stage::Standing, _, Some(half)) => half.machine.may_take_over(),
+            (Stage::Standing, _, Some(replication)) => replication.pair.may_take_over(),
             _ => true,
         }
     }
@@ -263,7 +273,10 @@ impl Node {
     /// Bytes not yet stored, here or by the replica: a host stops reading from clients while they are too many.
     pub fn backlog(&self) -> u64 {
         let here = self.storage.backlog() + self.engine.large_backlog();
-        let feed = self.half.as_ref().and_then(|half| half.feed.as_ref());
+        let feed = self
+            .replication
+            .as_ref()
+            .and_then(|replication| replication.feed.as_ref());
         // It is the same memory that waits for both disks.
         feed.map_or(here, |feed| here.max(feed.backlog()))
     }
@@ -285,7 +298,9 @@ impl Node {
 
     /// Its part in its replicated pair, if it is in one.
     pub fn role(&self) -> Option<&Role> {
-        self.half.as_ref().map(|half| half.machine.role())
+        self.replication
+            .as_ref()
+            .map(|replication| replication.pair.role())
     }
 
     /// What it waits for.
@@ -300,7 +315,7 @@ impl Node {
             self.activation = Stage::ReadingState;
             effects.disk.push(Request::ReadState);
         } else {
-            self.assume(self.first_identity(), effects);
+            self.set_identity(self.first_identity(), effects);
             self.claim(now, effects);
         }
     }
@@ -325,7 +340,7 @@ impl Node {
             Input::Disconnected(client) => engine.disconnected(client, turn),
             Input::DiskUsage(usage) => engine.disk_usage(usage.total, usage.free, turn),
             Input::DiskSpace(space) => engine.disk_space(space, turn),
-            Input::Configuration(anew) => engine.reconfigure(*anew, turn),
+            Input::Configuration(settings) => engine.reconfigure(*settings, turn),
             Input::Time => engine.expire(turn),
             Input::Start
             | Input::Disk(_)
@@ -342,16 +357,19 @@ impl Node {
 
     /// The end of every step: deliveries, the batch for the disk, and what an immediate store makes visible.
     fn finish(&mut self, now: Now, effects: &mut Effects) {
-        self.complete(effects);
+        self.publish_topology(effects);
         if !self.activation.serves() {
-            if self.half.is_some() {
-                self.finish_half(now, effects);
+            if self.replication.is_some() {
+                self.finish_passive(now, effects);
             }
             if !self.activation.serves() {
                 return;
             }
         }
-        let frozen = self.half.as_ref().is_some_and(Replication::is_frozen);
+        let frozen = self
+            .replication
+            .as_ref()
+            .is_some_and(Replication::is_frozen);
         loop {
             if !frozen {
                 self.engine
@@ -370,10 +388,10 @@ impl Node {
         }
         let asked = self.storage.asked().collect();
         self.ask_disk(asked, effects);
-        self.let_doomed_go(effects);
-        if self.half.is_some() {
+        self.release_deferred_deletes(effects);
+        if self.replication.is_some() {
             self.confirm_merge(effects);
-            self.feed_on(now, effects);
+            self.advance_feed(now, effects);
             if frozen && self.storage.stored() == self.storage.appended() {
                 self.decide(now, effects, Pair::drained);
             }
@@ -384,13 +402,13 @@ impl Node {
     /// Up to where what has happened may be seen.
     pub(crate) fn durable(&self) -> Position {
         let stored = self.storage.stored();
-        let bound = self.half.as_ref().and_then(Replication::bound);
-        bound.map_or(stored, |bound| bound.min(stored))
+        let gate_limit = self.replication.as_ref().and_then(Replication::gate_limit);
+        gate_limit.map_or(stored, |gate_limit| gate_limit.min(stored))
     }
 
-    fn finish_half(&mut self, now: Now, effects: &mut Effects) {
+    fn finish_passive(&mut self, now: Now, effects: &mut Effects) {
         match self.activation {
-            Stage::Standing | Stage::Arriving { .. } => self.finish_standby(now, effects),
+            Stage::Standing | Stage::Arriving { .. } => self.finish_replica(now, effects),
             Stage::Parting { .. } => self.end_if_left(effects),
             _ => {}
         }
@@ -428,7 +446,7 @@ impl Node {
             Completion::StateWritten => match self.writers.pop_front() {
                 Some(Writer::Claim) => self.claimed(now, effects),
                 Some(Writer::Pair) => self.pair_written(now, effects),
-                Some(Writer::Tail) => self.tail_noted(effects),
+                Some(Writer::Tail) => self.tail_listed(effects),
                 Some(Writer::Mark) => self.end(true, effects),
                 None => {}
             },
@@ -468,7 +486,7 @@ impl Node {
         if !matches!(self.activation, Stage::Syncing) {
             return;
         }
-        if self.half.is_some() {
+        if self.replication.is_some() {
             self.stand_by(now, effects);
         } else {
             self.claim(now, effects);
@@ -539,7 +557,7 @@ impl Node {
         self.engine
             .start(durable, &mut turn(now, &mut self.storage, effects));
         self.sign(effects);
-        self.present_itself(branch.epoch, effects);
+        self.announce_standalone(branch.epoch, effects);
         effects.notices.push(Notice::Active);
         effects.doors.push(HostCommand::Open);
     }

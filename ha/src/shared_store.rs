@@ -101,16 +101,16 @@ pub(crate) struct Store {
     /// An operator wants it to serve, whatever was left to whom.
     forced: bool,
     /// It stops so that the primary may serve.
-    gives_way: bool,
+    is_failing_back: bool,
     /// Whoever waits for the lock knows that it is about to be free.
     is_leaving: bool,
     /// Since when it has left the lock to a primary that wants it, too.
     yields_since: Option<Instant>,
     /// What clients were told last.
-    told: Option<Topology>,
+    published: Option<Topology>,
     changes: u32,
     /// What was logged last, while it waits.
-    said: Option<HaEvent>,
+    logged: Option<HaEvent>,
 }
 
 impl Store {
@@ -121,12 +121,12 @@ impl Store {
             other: None,
             held: None,
             forced: false,
-            gives_way: false,
+            is_failing_back: false,
             is_leaving: false,
             yields_since: None,
-            told: None,
+            published: None,
             changes: 0,
-            said: None,
+            logged: None,
         }
     }
 
@@ -141,13 +141,13 @@ impl Store {
     /// Whether the lock is meant for this one: by what the last holder left, and by who wants it. A primary that wants it
     /// and does not take it is hung, and waited for no longer than a moment.
     fn may_serve(&mut self, legacy: Legacy, other: &Other, now: Instant) -> bool {
-        const MOMENT: Duration = Duration::from_secs(3);
+        const PRIMARY_TIMEOUT: Duration = Duration::from_secs(3);
         if self.settings.primary || self.forced {
             return true;
         }
         if other.waits && self.settings.standby.allow_failback {
             let since = *self.yields_since.get_or_insert(now);
-            return legacy != Legacy::Kept && now.since(since) > MOMENT;
+            return legacy != Legacy::Kept && now.since(since) > PRIMARY_TIMEOUT;
         }
         self.yields_since = None;
         matches!(legacy, Legacy::Open | Legacy::Leaving)
@@ -155,32 +155,32 @@ impl Store {
 
     /// Whether it serves as soon as the lock is free.
     pub fn may_take_over(&self) -> bool {
-        self.said != Some(HaEvent::LeftToPrimary)
+        self.logged != Some(HaEvent::LeftToPrimary)
     }
 
     /// Whoever waits takes over when this one stops, whatever the configuration says.
-    pub fn leave_to_other(&mut self) {
+    pub fn enable_failover_on_shutdown(&mut self) {
         self.settings.failover_on_shutdown = true;
     }
 
     /// Whether it begins anew when it has stopped.
-    pub fn begins_anew(&self) -> bool {
-        self.gives_way && self.settings.standby.restart_backup
+    pub fn restarts(&self) -> bool {
+        self.is_failing_back && self.settings.standby.restart_backup
     }
 
-    fn say(&mut self, turning: HaEvent, effects: &mut Effects) {
-        if self.said.as_ref() != Some(&turning) {
-            self.said = Some(turning.clone());
-            effects.turnings.push(turning);
+    fn log_once(&mut self, event: HaEvent, effects: &mut Effects) {
+        if self.logged.as_ref() != Some(&event) {
+            self.logged = Some(event.clone());
+            effects.turnings.push(event);
         }
     }
 
     /// Tells clients where the node is served, if that is new to them.
-    fn tell(&mut self, epoch: u64, is_here: bool, effects: &mut Effects) {
+    fn publish_topology(&mut self, epoch: u64, is_here: bool, effects: &mut Effects) {
         let own = self.settings.address.clone();
         let other = self.other.clone();
         let (active, backup) = if is_here { (own, other) } else { (other, own) };
-        let mut news = Topology {
+        let mut topology = Topology {
             node_id: Arc::clone(&self.signature.node_id),
             event: 0,
             active,
@@ -188,23 +188,23 @@ impl Store {
             is_here,
             members: Arc::default(),
         };
-        let told = self.told.as_ref();
-        if told.is_some_and(|told| {
-            news.event = told.event;
-            *told == news
+        let published = self.published.as_ref();
+        if published.is_some_and(|published| {
+            topology.event = published.event;
+            *published == topology
         }) {
             return;
         }
         self.changes = self.changes.saturating_add(1);
-        news.event = Topology::event(epoch, is_here, self.changes);
-        self.told = Some(news.clone());
-        effects.topology = Some(news);
+        topology.event = Topology::event(epoch, is_here, self.changes);
+        self.published = Some(topology.clone());
+        effects.topology = Some(topology);
     }
 }
 
 impl Node {
     /// Something has happened at the lock of the store.
-    pub(crate) fn at_store(&mut self, now: Now, event: StoreEvent, effects: &mut Effects) {
+    pub(crate) fn on_store_event(&mut self, now: Now, event: StoreEvent, effects: &mut Effects) {
         let Some(store) = &mut self.store else { return };
         match event {
             StoreEvent::Held(asked, signature)
@@ -214,10 +214,10 @@ impl Node {
                 store.other.clone_from(&signature.address);
                 let epoch = signature.epoch;
                 store.signature = signature;
-                store.tell(epoch, false, effects);
+                store.publish_topology(epoch, false, effects);
                 let primary = store.settings.primary;
                 let node_id = Arc::clone(&store.signature.node_id);
-                store.say(HaEvent::AwaitsLock { primary, node_id }, effects);
+                store.log_once(HaEvent::AwaitsLock { primary, node_id }, effects);
             }
             StoreEvent::Locked(signature, other)
                 if matches!(self.activation, Stage::AwaitingLock) =>
@@ -231,12 +231,12 @@ impl Node {
                 if !may_serve {
                     effects.store.push(StoreRequest::LetGo);
                     if !other.waits {
-                        store.say(HaEvent::LeftToPrimary, effects);
+                        store.log_once(HaEvent::LeftToPrimary, effects);
                     }
                     return;
                 }
                 let primary = store.settings.primary;
-                store.say(HaEvent::HasLock { primary }, effects);
+                store.log_once(HaEvent::HasLock { primary }, effects);
                 effects.store.push(StoreRequest::Open);
                 self.activation = Stage::ReadingState;
                 effects.disk.push(Request::ReadState);
@@ -252,10 +252,10 @@ impl Node {
                     return;
                 }
                 let epoch = store.signature.epoch;
-                store.tell(epoch, true, effects);
+                store.publish_topology(epoch, true, effects);
                 if other.waits && !store.settings.primary && store.settings.standby.allow_failback {
-                    store.gives_way = true;
-                    store.say(HaEvent::PrimaryReturns, effects);
+                    store.is_failing_back = true;
+                    store.log_once(HaEvent::PrimaryReturns, effects);
                     self.stop_alone(now, effects);
                 }
             }
@@ -293,7 +293,7 @@ impl Node {
         effects
             .store
             .push(StoreRequest::Sign(store.signature.clone()));
-        store.tell(identity.epoch, true, effects);
+        store.publish_topology(identity.epoch, true, effects);
         if !store.settings.primary {
             effects.turnings.push(HaEvent::BackupServes);
         }
@@ -301,17 +301,17 @@ impl Node {
 
     /// It is about to tell its clients to go. If another one is there for them they hear where to, but not before that one
     /// knows what they come for: it would send them back. Whether it has to wait for that.
-    pub(crate) fn point_to_other(&mut self, effects: &mut Effects) -> bool {
+    pub(crate) fn redirect_to_peer(&mut self, effects: &mut Effects) -> bool {
         let Some(store) = &mut self.store else {
             return false;
         };
-        if !store.gives_way && !store.settings.failover_on_shutdown {
+        if !store.is_failing_back && !store.settings.failover_on_shutdown {
             return false;
         }
         if store.is_leaving {
             // Newer than what this one has said, older than what the next one will say.
             let epoch = store.signature.epoch + 1;
-            store.tell(epoch, false, effects);
+            store.publish_topology(epoch, false, effects);
             return false;
         }
         store.signature.legacy = Legacy::Leaving;
@@ -323,7 +323,7 @@ impl Node {
     /// It has stopped in order. Whoever waits learns by that whether to take over.
     pub(crate) fn leave_store(&mut self, effects: &mut Effects) {
         let Some(store) = &mut self.store else { return };
-        if !store.gives_way && !store.settings.failover_on_shutdown {
+        if !store.is_failing_back && !store.settings.failover_on_shutdown {
             store.signature.legacy = Legacy::Kept;
             let signature = store.signature.clone();
             effects.store.push(StoreRequest::Sign(signature));

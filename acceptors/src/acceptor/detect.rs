@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Detects the protocol of a connection from its first bytes.
 
-use hind_ha::arbiter::codec as votes;
 use hind_ha::peer::codec;
+use hind_ha::quorum::codec as votes;
 
 use super::proxy;
 use crate::connection::Protocol;

@@ -10,12 +10,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use hind_ha::arbiter::codec::{
-    decode_file, decode_question, encode_file, encode_reply, take_frame, take_greeting,
-};
-use hind_ha::arbiter::voter::{Vote, Voter};
 use hind_ha::identity::NodeId;
 use hind_ha::peer::codec::Greeting;
+use hind_ha::quorum::codec::{
+    decode_file, decode_question, encode_file, encode_reply, take_frame, take_greeting,
+};
+use hind_ha::quorum::voter::{Vote, Voter};
 use tokio::io::{AsyncReadExt, AsyncWriteExt};
 use tokio::sync::{Mutex, Semaphore};
 use tokio::task::spawn_blocking;

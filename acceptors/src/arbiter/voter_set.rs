@@ -7,11 +7,11 @@ use std::collections::BTreeSet;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
-use hind_ha::arbiter::codec::encode_question;
-use hind_ha::arbiter::voter::{Ask, Asker};
 use hind_ha::identity::{BrokerId, NodeId};
 use hind_ha::input::Input;
 use hind_ha::peer::codec::Greeting;
+use hind_ha::quorum::codec::encode_question;
+use hind_ha::quorum::voter::{Ask, Asker};
 use hind_model::topology::Topology;
 use tokio::sync::watch;
 use tokio::task::JoinSet;

@@ -7,11 +7,11 @@ use std::task::{Context, Waker};
 use std::time::Duration;
 
 use bytes::{Bytes, BytesMut};
-use hind_ha::arbiter::codec::{decode_reply, encode_question, greeting, take_frame};
-use hind_ha::arbiter::voter::{Asker, Reply};
-use hind_ha::arbiter::voters::{Next, Voters};
 use hind_ha::arbiter::{Answer, Asked, Question};
 use hind_ha::peer::codec::Greeting;
+use hind_ha::quorum::codec::{decode_reply, encode_question, greeting, take_frame};
+use hind_ha::quorum::proposer::{Next, Proposer};
+use hind_ha::quorum::voter::{Asker, Reply};
 use tokio::io::{AsyncRead, AsyncReadExt, AsyncWriteExt, ReadBuf};
 use tokio::sync::{mpsc, watch};
 use tokio::time::timeout;
@@ -35,7 +35,7 @@ pub(super) struct Client {
 
 /// The connections to one voter set.
 struct Session {
-    voters: Voters,
+    voters: Proposer,
     size: usize,
     /// The latest step, which every connection sends.
     question: watch::Sender<Step>,
@@ -72,7 +72,7 @@ impl Client {
         let version = asked.electorate.version;
         self.last_session.take_if(|(known, _)| *known != version);
         let addresses = self.fixed.as_ref().unwrap_or(&asked.electorate.seats);
-        let majority = addresses.len() / 2 + 1;
+        let majority = hind_ha::quorum::majority(addresses.len());
         self.dialer
             .resolver()
             .resolve_some(addresses, majority)
@@ -93,7 +93,7 @@ impl Session {
             tokio::spawn(link.run(question.subscribe(), sender.clone()));
         }
         Self {
-            voters: Voters::new(addresses.len()),
+            voters: Proposer::new(addresses.len()),
             size: addresses.len(),
             question,
             replies,
@@ -119,7 +119,7 @@ impl Session {
                     continue;
                 }
                 missing -= 1;
-                match self.voters.heard(voter, reply) {
+                match self.voters.on_reply(voter, reply) {
                     Next::Wait => {}
                     Next::Ask(next) => break next,
                     Next::Answer(answer) => {

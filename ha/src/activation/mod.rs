@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 //! How a node becomes active or passive.
 
-mod ending;
 mod recovery;
+mod shutdown;
 pub mod stage;

@@ -50,16 +50,16 @@ impl Node {
     }
 
     /// Takes this identity for the run.
-    pub(crate) fn assume(&mut self, state: NodeState, effects: &mut Effects) {
+    pub(crate) fn set_identity(&mut self, state: NodeState, effects: &mut Effects) {
         let bytes = self.seed.0.to_le_bytes();
         self.identity = Some(NodeState {
             run: crc32c::crc32c(&bytes),
             ..state
         });
-        self.identified(effects);
+        self.log_node_id(effects);
     }
 
-    pub(crate) fn identified(&self, effects: &mut Effects) {
+    pub(crate) fn log_node_id(&self, effects: &mut Effects) {
         if let Some(identity) = self.identity.as_ref().filter(|it| !it.is_new()) {
             effects.notices.push(Notice::Identified {
                 node_id: identity.node_id.to_string(),
@@ -77,7 +77,7 @@ impl Node {
             Err(why) => return self.refuse(why, effects),
         };
         self.startup.lacks_state = state.is_none();
-        self.assume(state.unwrap_or_else(|| self.first_identity()), effects);
+        self.set_identity(state.unwrap_or_else(|| self.first_identity()), effects);
         if let Err(damage) = self.checkpoint.written.check_files(&segments) {
             return self.found_damage(&damage, effects);
         }
@@ -99,7 +99,7 @@ impl Node {
         if matches!(self.activation, Stage::Salvaging(_))
             && let Stage::Salvaging(salvage) = std::mem::take(&mut self.activation)
         {
-            return self.salvage_on(salvage, Some((segment, &content)), effects);
+            return self.continue_salvage(salvage, Some((segment, &content)), effects);
         }
         let Stage::Replaying {
             replay,

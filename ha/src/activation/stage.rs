@@ -14,7 +14,7 @@ use std::collections::BTreeSet;
 use hind_engine::storage::file::File;
 use hind_engine::storage::{Branch, Replay, Salvage};
 
-use crate::replication::Tail;
+use crate::replication::TailCut;
 
 /// What a node waits for.
 #[derive(Debug, Default)]
@@ -61,7 +61,7 @@ pub enum Stage {
         branch: Branch,
     },
     /// The end of its log to be set aside and cut off: it is not what the active one has.
-    Rejoining(Tail),
+    Rejoining(TailCut),
     /// Nothing: it serves.
     Serving,
     /// What clients have caused to be stored.

@@ -1,201 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How a seat is asked, and how it remembers.
+//! The encoding of a [`Register`]: u64 epoch, the holder's broker id, a list of broker ids.
 //!
-//! ```text
-//! greeting   "HINDVOTE", u32 version, text user, text password       from the one that asks
-//! frame      u32 length of the rest, fields                          both ways from then on: a question, its answer
-//! question   u64 number, node id, broker id, u64 electorate, u8: 0 look; 1 promise, ballot; 2 accept, ballot, register, bool wanted
-//! answer     u64 number of the question, bool done, vote, u64 nanoseconds of somebody else's lease
-//! vote       u64 electorate, u8: 0 nothing promised; 1, ballot; u8: 0 nothing accepted; 1, ballot, register
-//! ballot     u64 number, broker id
-//! register   u64 epoch, broker id, list of broker ids
-//! file       "HINDVOTE", u32 version, u32 checksum of the rest, list of node ids and votes
-//! ```
-//! Numbers and texts are those of the durable formats (little-endian; a u32 length before a text).
+//! Numbers and lists are those of the durable formats (little-endian; a u32 count before a list).
 
-use std::time::Duration;
-
-use bytes::{Buf, Bytes, BytesMut};
+use bytes::{Bytes, BytesMut};
 use hind_engine::storage::layout::{Reader, Sink};
 
 use super::Register;
-use crate::arbiter::voter::{Ask, Asker, Ballot, Reply, Vote};
-use crate::identity::{BrokerId, NodeId, list};
-use crate::peer::codec::{Greeting, Malformed};
+use crate::identity::{BrokerId, list};
 
-/// What a connection to a seat, and its file, begin with.
-pub const MAGIC: &[u8; 8] = b"HINDVOTE";
-/// The first one knew a single witness, which had one register for all.
-const VERSION: u32 = 2;
-/// No frame is longer.
-const LENGTH_MAX: usize = 4096;
+#[doc(hidden)]
+pub use crate::compat::arbiter_codec::*;
 
-/// The greeting of who asks.
-pub fn greeting(member: &Greeting) -> Bytes {
-    member.encode_for(MAGIC, VERSION)
-}
-
-/// Takes a greeting off the front; `None`: there is more to come.
-///
-/// # Errors
-/// It is none, or of another version.
-pub fn take_greeting(input: &mut BytesMut) -> Result<Option<Greeting>, Malformed> {
-    Greeting::take_for(MAGIC, VERSION, input)
-}
-
-/// A frame around what `fields` writes.
-fn frame(fields: impl FnOnce(&mut BytesMut)) -> Bytes {
-    let mut out = BytesMut::with_capacity(128);
-    out.u32(0);
-    fields(&mut out);
-    let length = u32::try_from(out.len() - 4).expect("a register is small");
-    out[..4].copy_from_slice(&length.to_le_bytes());
-    out.freeze()
-}
-
-/// Takes the fields of a frame off the front; `None`: there is more to come.
-///
-/// # Errors
-/// It is longer than any.
-pub fn take_frame(input: &mut BytesMut) -> Result<Option<Bytes>, Malformed> {
-    let Some(length) = Reader(input).u32() else {
-        return Ok(None);
-    };
-    let length = length as usize;
-    if length > LENGTH_MAX {
-        return Err(Malformed);
-    }
-    if input.len() < 4 + length {
-        return Ok(None);
-    }
-    input.advance(4);
-    Ok(Some(input.split_to(length).freeze()))
-}
-
-/// The frame of a question; its answer bears the same number.
-pub fn encode_question(number: u64, asker: Asker, ask: &Ask) -> Bytes {
-    frame(|out| {
-        out.u64(number);
-        out.put(&asker.node.0);
-        out.put(&asker.broker.0);
-        out.u64(asker.electorate);
-        match ask {
-            Ask::Look => out.u8(0),
-            Ask::Promise(ballot) => {
-                out.u8(1);
-                encode_ballot(*ballot, out);
-            }
-            Ask::Accept {
-                ballot,
-                register,
-                wanted,
-            } => {
-                out.u8(2);
-                encode_ballot(*ballot, out);
-                encode_register(register, out);
-                out.u8(u8::from(*wanted));
-            }
-        }
-    })
-}
-
-/// A question, by the fields of its frame.
-pub fn decode_question(fields: &[u8]) -> Option<(u64, Asker, Ask)> {
-    let mut from = Reader(fields);
-    let number = from.u64()?;
-    let asker = Asker {
-        node: NodeId(from.id()?),
-        broker: BrokerId(from.id()?),
-        electorate: from.u64()?,
-    };
-    let ask = match from.u8()? {
-        0 => Ask::Look,
-        1 => Ask::Promise(decode_ballot(&mut from)?),
-        2 => Ask::Accept {
-            ballot: decode_ballot(&mut from)?,
-            register: decode_register(&mut from)?,
-            wanted: from.bits(1)? == 1,
-        },
-        _ => return None,
-    };
-    from.end()?;
-    Some((number, asker, ask))
-}
-
-/// The frame of the answer to the question of that number.
-pub fn encode_reply(number: u64, reply: &Reply) -> Bytes {
-    let leased = reply.leased.unwrap_or_default().as_nanos();
-    frame(|out| {
-        out.u64(number);
-        out.u8(u8::from(reply.done));
-        encode_vote(&reply.vote, out);
-        out.u64(u64::try_from(leased).unwrap_or(u64::MAX));
-    })
-}
-
-/// An answer, by the fields of its frame.
-pub fn decode_reply(fields: &[u8]) -> Option<(u64, Reply)> {
-    let mut from = Reader(fields);
-    let number = from.u64()?;
-    let reply = Reply {
-        done: from.bits(1)? == 1,
-        vote: decode_vote(&mut from)?,
-        leased: Some(Duration::from_nanos(from.u64()?)).filter(|time| !time.is_zero()),
-    };
-    from.end()?;
-    Some((number, reply))
-}
-
-fn encode_ballot(ballot: Ballot, out: &mut BytesMut) {
-    out.u64(ballot.number);
-    out.put(&ballot.broker.0);
-}
-
-fn decode_ballot(from: &mut Reader<'_>) -> Option<Ballot> {
-    Some(Ballot {
-        number: from.u64()?,
-        broker: BrokerId(from.id()?),
-    })
-}
-
-fn encode_vote(vote: &Vote, out: &mut BytesMut) {
-    out.u64(vote.electorate);
-    out.u8(u8::from(vote.promised.is_some()));
-    if let Some(ballot) = vote.promised {
-        encode_ballot(ballot, out);
-    }
-    out.u8(u8::from(vote.accepted.is_some()));
-    if let Some((ballot, register)) = &vote.accepted {
-        encode_ballot(*ballot, out);
-        encode_register(register, out);
-    }
-}
-
-fn decode_vote(from: &mut Reader<'_>) -> Option<Vote> {
-    let electorate = from.u64()?;
-    let promised = match from.bits(1)? {
-        0 => None,
-        _ => Some(decode_ballot(from)?),
-    };
-    let accepted = match from.bits(1)? {
-        0 => None,
-        _ => Some((decode_ballot(from)?, decode_register(from)?)),
-    };
-    Some(Vote {
-        electorate,
-        promised,
-        accepted,
-    })
-}
-
-/// The bytes of a register that stands somewhere by itself.
+/// The bytes of a register, as a lock manager stores them.
 pub fn register_to_bytes(register: &Register) -> Bytes {
     let mut out = BytesMut::new();
     encode_register(register, &mut out);
     out.freeze()
 }
 
-/// What [`register_to_bytes`] wrote.
+/// Reads what [`register_to_bytes`] wrote; `None` if the bytes are malformed.
 pub fn register_from_bytes(bytes: &[u8]) -> Option<Register> {
     let mut from = Reader(bytes);
     let register = decode_register(&mut from)?;
@@ -203,148 +27,17 @@ pub fn register_from_bytes(bytes: &[u8]) -> Option<Register> {
     Some(register)
 }
 
-fn encode_register(register: &Register, out: &mut BytesMut) {
+pub(crate) fn encode_register(register: &Register, out: &mut BytesMut) {
     out.u64(register.epoch);
     out.put(&register.holder.0);
     out.count(register.in_sync.len());
     register.in_sync.iter().for_each(|it| out.put(&it.0));
 }
 
-fn decode_register(from: &mut Reader<'_>) -> Option<Register> {
+pub(crate) fn decode_register(from: &mut Reader<'_>) -> Option<Register> {
     Some(Register {
         epoch: from.u64()?,
         holder: BrokerId(from.id()?),
         in_sync: list(from, 16, |from| from.id().map(BrokerId))?,
     })
-}
-
-/// The content of a seat's file.
-pub fn encode_file<'a>(votes: impl Iterator<Item = (&'a NodeId, &'a Vote)>) -> Bytes {
-    let mut fields = BytesMut::new();
-    let votes: Vec<_> = votes.collect();
-    fields.count(votes.len());
-    for (node, vote) in votes {
-        fields.put(&node.0);
-        encode_vote(vote, &mut fields);
-    }
-    let mut out = BytesMut::with_capacity(fields.len() + 16);
-    out.put(MAGIC);
-    out.u32(VERSION);
-    out.u32(crc32c::crc32c(&fields));
-    out.put(&fields);
-    out.freeze()
-}
-
-/// What a seat has written down.
-///
-/// # Errors
-/// It was written by something else, or is damaged.
-pub fn decode_file(bytes: &[u8]) -> Result<Vec<(NodeId, Vote)>, Malformed> {
-    let votes = || {
-        let mut from = Reader(bytes);
-        let known = from.take(8)? == MAGIC && from.u32()? == VERSION;
-        let checksum = from.u32()?;
-        if !known || crc32c::crc32c(from.0) != checksum {
-            return None;
-        }
-        let votes = list(&mut from, 26, |from| {
-            Some((NodeId(from.id()?), decode_vote(from)?))
-        })?;
-        from.end()?;
-        Some(votes)
-    };
-    votes().ok_or(Malformed)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn register() -> Register {
-        Register {
-            epoch: 7,
-            holder: BrokerId([1; 16]),
-            in_sync: vec![BrokerId([1; 16]), BrokerId([2; 16])],
-        }
-    }
-
-    fn vote() -> Vote {
-        let ballot = |number| Ballot {
-            number,
-            broker: BrokerId([4; 16]),
-        };
-        Vote {
-            electorate: 6,
-            promised: Some(ballot(9)),
-            accepted: Some((ballot(8), register())),
-        }
-    }
-
-    #[test]
-    fn what_is_asked_and_answered_arrives() {
-        let asker = Asker {
-            node: NodeId([3; 16]),
-            broker: BrokerId([4; 16]),
-            electorate: 6,
-        };
-        let ballot = Ballot {
-            number: 5,
-            broker: asker.broker,
-        };
-        let accept = Ask::Accept {
-            ballot,
-            register: register(),
-            wanted: true,
-        };
-        for ask in [Ask::Look, Ask::Promise(ballot), accept] {
-            let mut bytes = BytesMut::from(&encode_question(7, asker, &ask)[..]);
-            let fields = take_frame(&mut bytes).expect("well-formed").expect("whole");
-            assert_eq!(decode_question(&fields), Some((7, asker, ask)));
-            assert!(bytes.is_empty());
-            assert_eq!(decode_question(&fields[..fields.len() - 1]), None);
-        }
-        let reply = |done, vote, leased| Reply { done, vote, leased };
-        for reply in [
-            reply(true, Vote::default(), None),
-            reply(false, vote(), Some(Duration::from_nanos(1))),
-        ] {
-            let mut bytes = BytesMut::from(&encode_reply(8, &reply)[..]);
-            let fields = take_frame(&mut bytes).expect("well-formed").expect("whole");
-            assert_eq!(decode_reply(&fields), Some((8, reply)));
-        }
-    }
-
-    #[test]
-    fn a_greeting_is_taken_when_it_is_whole() {
-        let member = Greeting {
-            user: "pair".to_owned(),
-            password: "secret".to_owned(),
-        };
-        let whole = greeting(&member);
-        for length in 0..whole.len() {
-            let mut part = BytesMut::from(&whole[..length]);
-            assert_eq!(take_greeting(&mut part), Ok(None));
-        }
-        let mut bytes = BytesMut::from(&whole[..]);
-        assert_eq!(take_greeting(&mut bytes), Ok(Some(member)));
-        assert!(bytes.is_empty());
-        let mut other = BytesMut::from(&b"HINDPEER\x02\0\0\0"[..]);
-        assert_eq!(take_greeting(&mut other), Err(Malformed));
-        let mut endless = BytesMut::from(&whole[..12]);
-        endless.u32(u32::MAX);
-        endless.resize(5_000, 0);
-        assert_eq!(take_greeting(&mut endless), Err(Malformed));
-    }
-
-    #[test]
-    fn a_file_that_does_not_verify_is_refused() {
-        let (node, vote) = (NodeId([3; 16]), vote());
-        let file = encode_file([(&node, &vote)].into_iter());
-        assert_eq!(decode_file(&file), Ok(vec![(node, vote)]));
-        for at in 0..file.len() {
-            let mut damaged = file.to_vec();
-            damaged[at] ^= 1;
-            assert_eq!(decode_file(&damaged), Err(Malformed), "byte {at}");
-        }
-    }
 }

@@ -1,15 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! What an arbiter stores for a node id, and the requests that a pair sends to it. `docs/ha-protocol.md`, §2 and §5.
 //!
-//! An arbiter — a lock manager, a witness, the voters of a cluster — keeps one [`Register`] and one lease. It only compares,
-//! sets, and counts time: who may serve follows from what stands in the register, and the brokers know the rules.
-//! A witness and those who vote are [seats](seat), which [`voters`] makes one register of; [`codec`] is how they are asked.
+//! An arbiter (a lock manager, a witness, or the voters of a cluster) keeps one [`Register`] and one lease for each node
+//! id. It offers only compare-and-set and a timer; the brokers enforce the rules. [`crate::quorum`] implements the
+//! register over a witness or over voters.
 
 pub mod codec;
-#[cfg(test)]
-mod sample;
-pub mod voter;
-pub mod voters;
 
 use std::time::Duration;
 

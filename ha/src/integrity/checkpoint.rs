@@ -41,7 +41,10 @@ impl Node {
             self.checkpoint.due = None;
             self.write_manifest(self.storage.manifest(), None, effects);
             // The replica learns from notes how far this journal is synced.
-            let has_replica = self.half.as_ref().is_some_and(|half| half.feed.is_some());
+            let has_replica = self
+                .replication
+                .as_ref()
+                .is_some_and(|replication| replication.feed.is_some());
             if has_replica && let Some(batch) = self.storage.seal() {
                 self.ship(&batch, effects);
                 effects.disk.push(Request::Batch(batch));

@@ -100,7 +100,7 @@ impl Node {
         let damage = verify(&part, &answer)
             .err()
             .filter(|_| self.has_file(part.file));
-        let held = &mut self.half.as_mut()?.repairs.held;
+        let held = &mut self.replication.as_mut()?.repairs.held;
         if damage.is_none() && !held.iter().any(|it| it.part.file == part.file) {
             return Some(answer);
         }
@@ -125,17 +125,21 @@ impl Node {
         };
         match (
             held.filter(|_| self.engine.state().needs(part.file)),
-            &mut self.half,
+            &mut self.replication,
         ) {
-            (Some(held), Some(half)) => half.repairs.held.push_back(held),
-            _ => self.scrub.go_on(now.monotonic, verified.ok().flatten()),
+            (Some(held), Some(replication)) => replication.repairs.held.push_back(held),
+            _ => self
+                .scrub
+                .schedule_next(now.monotonic, verified.ok().flatten()),
         }
     }
 
     /// The disk has read a damaged part again.
     pub(crate) fn part_read_again(&mut self, part: Part, answer: Completion) {
-        let Some(half) = &mut self.half else { return };
-        let mut held = half.repairs.held.iter_mut();
+        let Some(replication) = &mut self.replication else {
+            return;
+        };
+        let mut held = replication.repairs.held.iter_mut();
         if verify(&part, &answer).is_ok()
             && let Some(held) =
                 held.find(|it| it.part == part && it.damage.is_some() && it.answer.is_some())
@@ -145,7 +149,7 @@ impl Node {
     }
 
     /// The peer has sent its copy of a part; no bytes if it has none.
-    pub(crate) fn copy_came(
+    pub(crate) fn on_peer_copy(
         &mut self,
         now: Now,
         (file, offset): (File, u64),
@@ -153,8 +157,10 @@ impl Node {
         effects: &mut Effects,
     ) {
         let has_file = self.has_file(file);
-        let Some(half) = &mut self.half else { return };
-        let mut all = half.repairs.held.iter_mut();
+        let Some(replication) = &mut self.replication else {
+            return;
+        };
+        let mut all = replication.repairs.held.iter_mut();
         let held =
             all.find(|it| (it.part.file, it.part.offset) == (file, offset) && it.asked.is_some());
         let Some(held) = held else { return };
@@ -176,25 +182,29 @@ impl Node {
         match &mut held.answer {
             Some(answer) if verified.is_some() => *answer = file.was_read(offset, bytes),
             Some(_) => {}
-            None => self.scrub.go_on(now.monotonic, verified.flatten()),
+            None => self.scrub.schedule_next(now.monotonic, verified.flatten()),
         }
     }
 
     /// The end of a turn: asks the peer for what is damaged, and gives the engine what waits no longer.
-    pub(crate) fn repair_on(&mut self, now: Now, effects: &mut Effects) {
-        let Some(half) = self.half.as_mut().filter(|it| !it.repairs.held.is_empty()) else {
+    pub(crate) fn advance_repairs(&mut self, now: Now, effects: &mut Effects) {
+        let Some(replication) = self
+            .replication
+            .as_mut()
+            .filter(|it| !it.repairs.held.is_empty())
+        else {
             return;
         };
-        let partner = half.machine.partner();
-        let peer = partner.filter(|link| half.machine.level_of(*link) >= Level::REPAIR);
-        let retries = half
+        let partner = replication.pair.partner();
+        let peer = partner.filter(|link| replication.pair.level_of(*link) >= Level::REPAIR);
+        let retries = replication
             .repairs
             .retry_at
             .take_if(|at| *at <= now.monotonic)
             .is_some();
-        let abandoned = half.repairs.abandoned;
+        let abandoned = replication.repairs.abandoned;
         let mut waiting: VecDeque<Held> = VecDeque::new();
-        for mut held in std::mem::take(&mut half.repairs.held) {
+        for mut held in std::mem::take(&mut replication.repairs.held) {
             match peer {
                 _ if held.damage.is_none() => {}
                 Some(link) => ask(&mut held, link, effects),
@@ -208,10 +218,14 @@ impl Node {
                 self.file_answered(now, answer, effects);
             }
         }
-        if let Some(half) = &mut self.half {
-            let retry_at = half.repairs.retry_at.unwrap_or(now.monotonic.after(RETRY));
-            half.repairs.retry_at = (peer.is_none() && !waiting.is_empty()).then_some(retry_at);
-            half.repairs.held = waiting;
+        if let Some(replication) = &mut self.replication {
+            let retry_at = replication
+                .repairs
+                .retry_at
+                .unwrap_or(now.monotonic.after(RETRY));
+            replication.repairs.retry_at =
+                (peer.is_none() && !waiting.is_empty()).then_some(retry_at);
+            replication.repairs.held = waiting;
         }
     }
 
@@ -239,7 +253,7 @@ impl Node {
         }
         if held.answer.is_none() {
             held.damage = None;
-            self.scrub.go_on(now.monotonic, None);
+            self.scrub.schedule_next(now.monotonic, None);
         } else if !may_have || !self.has_file(file) {
             held.damage = None;
         } else if retries {

@@ -53,7 +53,7 @@ impl Scrub {
     }
 
     /// A part of a page or body is intact, repaired or given up; `next` follows it.
-    pub fn go_on(&mut self, now: Instant, next: Option<Part>) {
+    pub fn schedule_next(&mut self, now: Instant, next: Option<Part>) {
         self.part = next;
         self.due = Some(if self.is_awaited {
             now
@@ -63,14 +63,14 @@ impl Scrub {
     }
 
     /// Verifies these files at once, and repairs them from the peer.
-    pub fn hurry(&mut self, files: BTreeSet<File>) {
+    pub fn verify_now(&mut self, files: BTreeSet<File>) {
         self.is_awaited = true;
         self.files = Some(files);
         // A read that is under way schedules the next one.
         self.due = self.due.map(|_| Instant::default());
     }
 
-    /// Whether the files that [`hurry`](Self::hurry) named are still being read.
+    /// Whether the files that [`verify_now`](Self::verify_now) named are still being read.
     pub fn is_awaited(&self) -> bool {
         self.is_awaited
     }
@@ -130,10 +130,13 @@ impl Node {
 
     fn next_part(&mut self) -> Option<Part> {
         let state = self.engine.state();
-        let files = self.scrub.files.get_or_insert_with(|| match self.half {
-            Some(_) => state.files(),
-            None => BTreeSet::new(),
-        });
+        let files = self
+            .scrub
+            .files
+            .get_or_insert_with(|| match self.replication {
+                Some(_) => state.files(),
+                None => BTreeSet::new(),
+            });
         let part = self.scrub.part.take().filter(|it| state.needs(it.file));
         part.or_else(|| {
             let file = std::iter::from_fn(|| files.pop_first()).find(|it| state.needs(*it))?;
@@ -156,7 +159,7 @@ impl Node {
             Ok(true) => {}
             Ok(false) => self.scrub.check = Some(check),
             Err(damage) if self.may_scrub() && self.storage.holds(damage.segment) => {
-                self.journal_rotted(now, &damage, effects);
+                self.on_journal_damage(now, &damage, effects);
             }
             Err(_) => {}
         }
@@ -164,7 +167,7 @@ impl Node {
 
     /// A file of the running journal is damaged. Everything live is in memory, so the broker that serves writes it again;
     /// a replica, which may write only what the active broker has written, copies that broker's journal.
-    pub(crate) fn journal_rotted(&mut self, now: Now, damage: &Damage, effects: &mut Effects) {
+    pub(crate) fn on_journal_damage(&mut self, now: Now, damage: &Damage, effects: &mut Effects) {
         let is_active = self.activation.serves();
         let what = damage.to_string();
         Integrity::JournalRot { what, is_active }.log(effects);

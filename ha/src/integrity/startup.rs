@@ -99,7 +99,7 @@ impl Node {
                 return Err(format!("{error}. {UPGRADE}"));
             }
             (Some(Err(error)), Some(copy)) => restored(&error.to_string(), copy),
-            (Some(Err(error)), None) if self.half.is_none() => {
+            (Some(Err(error)), None) if self.replication.is_none() => {
                 return Err(format!("{error}. {RECOVER}"));
             }
             (Some(Err(error)), None) => {
@@ -152,18 +152,18 @@ impl Node {
         {
             what = format!("{what}; the next file, {}, is missing", next.file_name());
         }
-        if self.half.is_none() {
+        if self.replication.is_none() {
             return self.refuse(format!("{what}. {RECOVER}"), effects);
         }
         Integrity::AwaitsRepair(what).log(effects);
         self.engine = Self::new_engine(&self.settings, self.seed);
         self.storage = Storage::new(self.settings.journal.clone());
         let salvage = Salvage::new(self.startup.segments.clone(), self.checkpoint.written);
-        self.salvage_on(Box::new(salvage), None, effects);
+        self.continue_salvage(Box::new(salvage), None, effects);
     }
 
     /// Takes the segment that was read, if any; reads the next one, or ends the salvage.
-    pub(crate) fn salvage_on(
+    pub(crate) fn continue_salvage(
         &mut self,
         mut salvage: Box<Salvage>,
         read: Option<(Segment, &[u8])>,
@@ -196,11 +196,11 @@ impl Node {
         self.engine.salvaged(&self.startup.removed);
         self.storage
             .hear_peer_synced(self.checkpoint.written.peer_synced);
-        if let (Some(half), Some(state)) = (&mut self.half, &mut self.identity) {
+        if let (Some(replication), Some(state)) = (&mut self.replication, &mut self.identity) {
             // Only in memory: if the operator restores the file, the broker starts as it was.
             state.mark = Mark::Out;
             let end = salvaged.last.max(self.checkpoint.written.synced);
-            half.machine.hold_damaged(end, salvaged.lost_up_to());
+            replication.pair.hold_damaged(end, salvaged.lost_up_to());
         }
         self.startup.salvaged = Some(salvaged);
         self.sync_recovered(effects);
@@ -210,7 +210,7 @@ impl Node {
     /// without them would acknowledge their messages as lost, although their volume may only be unmounted.
     pub(crate) fn check_files(&mut self, effects: &mut Effects) {
         let mut missing = BTreeSet::new();
-        if self.half.is_none() {
+        if self.replication.is_none() {
             self.engine.replayed(self.storage.live());
             missing = self.engine.state().files();
         }

@@ -4,8 +4,8 @@
 use hind_engine::storage::{Branch, Position};
 use hind_model::time::Instant;
 
-use super::order::{HaEvent, Order, View};
-use super::{AfterHandOver, Pair, Role, Then, say};
+use super::order::{Order, View};
+use super::{AfterHandOver, AfterWrite, HaEvent, Pair, Role, send};
 use crate::identity::Mark;
 use crate::peer::{Message, PeerRole};
 
@@ -82,7 +82,7 @@ impl Pair {
     }
 
     /// The other half has given up every claim and follows from there on.
-    pub(super) fn joined(&mut self, from: Position, view: &mut View<'_>) {
+    pub(super) fn on_join(&mut self, from: Position, view: &mut View<'_>) {
         if let Some(active) = self.active() {
             active.progress = Progress::Following;
             active.replicated = from;
@@ -113,7 +113,7 @@ impl Pair {
 
     /// A3, steps 3 and 4: its own mark first, then the word.
     pub(super) fn count_if_due(&mut self, view: &mut View<'_>) {
-        if self.writing.is_some() || self.shrinks() {
+        if self.writing.is_some() || self.is_shrink_pending() {
             return;
         }
         let Some(active) = self.active() else {
@@ -131,7 +131,7 @@ impl Pair {
                 // From now on nothing is acknowledged in this branch that the other one has not.
                 entry.in_sync.push(peer);
             }
-            self.write(Then::Count, view);
+            self.write(AfterWrite::Count, view);
         }
     }
 
@@ -150,12 +150,12 @@ impl Pair {
         active.progress = Progress::Told;
         active.serves_until = first_lease;
         if let Some(link) = link {
-            say(link, Message::CountedIn { epoch }, view);
+            send(link, Message::CountedIn { epoch }, view);
         }
     }
 
     /// The replica could start alone from now on: only now may it be handed over to.
-    pub(super) fn counted(&mut self, view: &mut View<'_>) {
+    pub(super) fn on_counted(&mut self, view: &mut View<'_>) {
         let Some(active) = self.active().filter(|it| it.progress == Progress::Told) else {
             return;
         };
@@ -190,9 +190,9 @@ impl Pair {
         if orderly {
             self.granted_until = view.now;
         }
-        self.steps_out = false;
+        self.step_out_sent = false;
         let serves_until = self.serves_until().filter(|_| !orderly);
-        let alone_at = self.alone_after_loss(serves_until, view.now);
+        let alone_at = self.shrink_time_after_loss(serves_until, view.now);
         let Some(active) = self.active() else {
             return;
         };
@@ -209,7 +209,7 @@ impl Pair {
     }
 
     /// The right of the lost replica has run out: a new epoch, of this broker alone.
-    pub(super) fn go_alone_if_due(&mut self, view: &mut View<'_>) {
+    pub(super) fn shrink_if_due(&mut self, view: &mut View<'_>) {
         let now = view.now;
         let Role::Active(active) = &self.role else {
             return;
@@ -220,11 +220,11 @@ impl Pair {
             let branch = view
                 .state
                 .enter_alone(view.end.next(), view.highest_id, seen);
-            self.write(Then::GoAlone { branch }, view);
+            self.write(AfterWrite::Shrink { branch }, view);
         }
     }
 
-    pub(super) fn alone(&mut self, branch: Branch, view: &mut View<'_>) {
+    pub(super) fn continue_alone(&mut self, branch: Branch, view: &mut View<'_>) {
         let Some(active) = self.active() else {
             return;
         };
@@ -236,7 +236,7 @@ impl Pair {
         view.orders
             .push(Order::Tell(HaEvent::ServesAlone { epoch }));
         // Who waits because it knew a higher epoch may follow now.
-        self.introduce(view);
+        self.broadcast_hello(view);
         if self.stopping {
             self.end(view);
         }
@@ -258,7 +258,7 @@ impl Pair {
         };
         let has_all = active.progress == Progress::In && active.replicated >= view.end;
         // Who steps out does not take over, and has yet to say that it has gone.
-        if !has_all || self.steps_out || self.writing.is_some() {
+        if !has_all || self.step_out_sent || self.writing.is_some() {
             return;
         }
         self.role = Role::HandedOver(then);
@@ -266,20 +266,20 @@ impl Pair {
         let epoch = view.state.next_epoch(self.registered_epoch());
         view.state.mark = self.mark_after_serving();
         view.state.epoch = epoch;
-        self.write(Then::HandOver { epoch }, view);
+        self.write(AfterWrite::HandOver { epoch }, view);
     }
 
     pub(super) fn hand_over(&mut self, epoch: u64, view: &mut View<'_>) {
         match (self.partner, &self.role) {
             (Some(_), _) if self.is_arbitrated() => self.hand_over_by_arbiter(epoch, view),
-            (Some(link), _) => say(link, Message::HandOver { epoch }, view),
-            (None, Role::HandedOver(then)) => self.leave(*then, view),
+            (Some(link), _) => send(link, Message::HandOver { epoch }, view),
+            (None, Role::HandedOver(then)) => self.finish_hand_over(*then, view),
             _ => {}
         }
     }
 
     /// The other one serves, or will have to find out by itself.
-    pub(super) fn leave(&mut self, then: AfterHandOver, view: &mut View<'_>) {
+    pub(super) fn finish_hand_over(&mut self, then: AfterHandOver, view: &mut View<'_>) {
         match then {
             AfterHandOver::Stop => self.end(view),
             AfterHandOver::Follow => {
@@ -290,17 +290,17 @@ impl Pair {
     }
 
     /// A5: of two active ones the lower gives way. It takes a force or a false proof of death to get here.
-    pub(super) fn met_active(&mut self, view: &mut View<'_>) {
+    pub(super) fn resolve_split_brain(&mut self, view: &mut View<'_>) {
         if self.resolve_by_voter_set(view) {
             return;
         }
         if self.is_arbitrated() {
-            return self.doubt();
+            return self.renew_at_once();
         }
         if let Some(epoch) = self.surpassed_by(view) {
             view.orders.push(Order::Tell(HaEvent::GivesWay { epoch }));
             view.orders.push(Order::Cease);
-            self.give_way(view);
+            self.step_down(view);
         }
     }
 
@@ -313,9 +313,9 @@ impl Pair {
     }
 
     /// Begins anew, and not by serving, as whoever was alone does.
-    pub(super) fn give_way(&mut self, view: &mut View<'_>) {
+    pub(super) fn step_down(&mut self, view: &mut View<'_>) {
         self.role = Role::Starting;
         view.state.mark = self.mark_after_serving();
-        self.write(Then::GiveWay, view);
+        self.write(AfterWrite::StepDown, view);
     }
 }

@@ -9,30 +9,30 @@ use std::time::Duration;
 
 use hind_model::time::Instant;
 
-use super::beats::GRANTED;
-use super::order::{HaEvent, Order, View};
-use super::{Active, Pair, Progress, Role, Then, say};
+use super::order::{Order, View};
+use super::{Active, AfterWrite, HaEvent, Pair, Progress, Role, send};
 use crate::arbiter::{Answer, Question, Register};
 use crate::identity::{BrokerId, Mark};
 use crate::integrity::Integrity;
+use crate::lease::GRANTED;
 use crate::peer::{Message, PeerRole, Rank};
 
 /// The pause after a question that was not answered.
-const AGAIN: Duration = Duration::from_millis(250);
+const RETRY_INTERVAL: Duration = Duration::from_millis(250);
 /// How often a broker that may not serve looks whether that has changed.
-const LOOK: Duration = Duration::from_secs(1);
+const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Why the arbiter is asked.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Purpose {
     /// To know who may serve.
-    Look,
+    Read,
     /// To serve.
     Claim,
     /// To go on serving.
     Renew,
     /// Because the replica is gone: nobody else is to hold everything.
-    GoAlone,
+    Shrink,
     /// Because the replica holds everything.
     Count,
     /// Because the other one is to serve.
@@ -65,11 +65,11 @@ pub(super) struct Arbitration {
     /// An operator wants this one to serve although it may lack something.
     forced: bool,
     /// The epoch in which the other one is to serve.
-    resigned: Option<u64>,
+    hand_over_epoch: Option<u64>,
     /// That this one has to wait has been said.
-    told: bool,
+    has_logged_wait: bool,
     /// That this one claims in place of a peer that has lost its data has been said.
-    stands_in: bool,
+    replaces_peer: bool,
 }
 
 impl Arbitration {
@@ -102,18 +102,18 @@ impl Pair {
     }
 
     /// C1: the log is recovered. What this one granted before it came up is forgotten, and so waited out.
-    pub(super) fn appeal(&mut self, view: &mut View<'_>) {
+    pub(super) fn start_arbitration(&mut self, view: &mut View<'_>) {
         self.granted_until = view.now.after(GRANTED);
         if view.state.mark != Mark::Sole {
             view.orders.push(Order::Tell(HaEvent::StandsBy));
         }
-        self.introduce(view);
-        self.meet(view);
-        self.consult(view);
+        self.broadcast_hello(view);
+        self.react_to_peer_role(view);
+        self.query_arbiter(view);
     }
 
     /// C6: the active one is gone. What it was granted is waited out.
-    pub(super) fn look_after_loss(&mut self, counted: bool, now: Instant) {
+    pub(super) fn poll_after_loss(&mut self, counted: bool, now: Instant) {
         let until = self.granted_until.max(now);
         self.arbitration.again_at = until;
         if counted {
@@ -122,32 +122,32 @@ impl Pair {
     }
 
     /// Another one says that it serves: the arbiter knows.
-    pub(super) fn doubt(&mut self) {
+    pub(super) fn renew_at_once(&mut self) {
         self.arbitration.renew_at = Instant::default();
     }
 
     /// C10: the arbiter's word is still needed, which it does not give while another one serves.
     pub(super) fn force_claim(&mut self, view: &mut View<'_>) {
-        if !self.electorate.seats.is_empty() {
-            return self.overrule(view);
+        if !self.voter_set.seats.is_empty() {
+            return self.override_voter_set(view);
         }
         self.arbitration.force(view.now);
-        self.consult(view);
+        self.query_arbiter(view);
     }
 
     /// Another one serves, and this one follows it: an operator's word is of no use any more.
-    pub(super) fn withdraw(&mut self) {
+    pub(super) fn cancel_force(&mut self) {
         self.arbitration.forced = false;
     }
 
     /// Asks what there is to ask.
-    pub(super) fn consult(&mut self, view: &mut View<'_>) {
+    pub(super) fn query_arbiter(&mut self, view: &mut View<'_>) {
         if !self.is_arbitrated() || self.arbitration.asked.is_some() {
             return;
         }
         if view.is_blank() {
             // There is nothing that it could serve, and maybe no node id to ask for.
-            self.arbitration.again_at = view.now.after(LOOK);
+            self.arbitration.again_at = view.now.after(POLL_INTERVAL);
             return;
         }
         let Some(purpose) = self.purpose(view) else {
@@ -176,12 +176,14 @@ impl Pair {
         let arbitration = &self.arbitration;
         let may_ask = arbitration.again_at <= view.now && self.writing.is_none();
         match &self.role {
-            Role::Idle | Role::Probing { .. } if may_ask => Some(Purpose::Look),
+            Role::Idle | Role::Probing { .. } if may_ask => Some(Purpose::Read),
             Role::Petitioning if may_ask => Some(Purpose::Claim),
-            Role::HandedOver(_) if may_ask && arbitration.resigned.is_some() => {
+            Role::HandedOver(_) if may_ask && arbitration.hand_over_epoch.is_some() => {
                 Some(Purpose::HandOver)
             }
-            Role::Active(_) if may_ask && self.above(view).is_some() => Some(Purpose::GoAlone),
+            Role::Active(_) if may_ask && self.shrink_above(view).is_some() => {
+                Some(Purpose::Shrink)
+            }
             Role::Active(active) if may_ask && active.progress == Progress::Counting => {
                 Some(Purpose::Count)
             }
@@ -193,7 +195,7 @@ impl Pair {
     }
 
     /// Why the active one wants an epoch of its own: the replica is gone, or knows a higher epoch than this one's.
-    fn above(&self, view: &View<'_>) -> Option<u64> {
+    fn shrink_above(&self, view: &View<'_>) -> Option<u64> {
         match &self.role {
             Role::Active(active) if active.may_be_in && active.progress == Progress::None => {
                 Some(0)
@@ -207,32 +209,36 @@ impl Pair {
         let known = self.arbitration.known.as_ref();
         let next = |seen: u64| view.state.next_epoch(seen.max(self.registered_epoch()));
         match purpose {
-            Purpose::Look => None,
+            Purpose::Read => None,
             Purpose::Claim => Some(Register {
                 epoch: next(0),
                 holder: me,
                 in_sync: vec![me],
             }),
-            Purpose::GoAlone => Some(Register {
-                epoch: next(self.above(view).unwrap_or_default()),
+            Purpose::Shrink => Some(Register {
+                epoch: next(self.shrink_above(view).unwrap_or_default()),
                 holder: me,
                 in_sync: vec![me],
             }),
-            Purpose::Count => Some(self.counting(view)),
+            Purpose::Count => Some(self.register_with_replica(view)),
             Purpose::HandOver => Some(Register {
-                epoch: self.arbitration.resigned.unwrap_or_default(),
-                holder: self.other().unwrap_or(me),
-                in_sync: self.both(me),
+                epoch: self.arbitration.hand_over_epoch.unwrap_or_default(),
+                holder: self.peer_id().unwrap_or(me),
+                in_sync: self.both_ids(me),
             }),
-            Purpose::Renew => Some(known.cloned().unwrap_or_else(|| self.restored(view))),
+            Purpose::Renew => Some(
+                known
+                    .cloned()
+                    .unwrap_or_else(|| self.restored_register(view)),
+            ),
         }
     }
 
     /// With the replica in the set, if there is one. A value that stands there already is changed all the same: a claim that
     /// was made on it, and given up, is void from then on.
-    fn counting(&self, view: &View<'_>) -> Register {
+    fn register_with_replica(&self, view: &View<'_>) -> Register {
         let me = view.state.broker_id;
-        let in_sync = self.both(me);
+        let in_sync = self.both_ids(me);
         let known = self.arbitration.known.as_ref();
         let next = || view.state.next_epoch(0);
         let epoch = known.map_or_else(next, |register| {
@@ -246,13 +252,17 @@ impl Pair {
     }
 
     /// What an arbiter is told that has lost what it knew. A replica that is still reading does not count.
-    fn restored(&self, view: &View<'_>) -> Register {
+    fn restored_register(&self, view: &View<'_>) -> Register {
         let me = view.state.broker_id;
         let may_be_in = matches!(&self.role, Role::Active(active) | Role::Frozen { active, .. } if active.may_be_in);
         Register {
             epoch: view.state.next_epoch(0),
             holder: me,
-            in_sync: if may_be_in { self.both(me) } else { vec![me] },
+            in_sync: if may_be_in {
+                self.both_ids(me)
+            } else {
+                vec![me]
+            },
         }
     }
 
@@ -262,12 +272,12 @@ impl Pair {
         known.map_or(0, |register| register.epoch)
     }
 
-    fn other(&self) -> Option<BrokerId> {
+    fn peer_id(&self) -> Option<BrokerId> {
         self.broker_at(self.partner?)
     }
 
-    fn both(&self, me: BrokerId) -> Vec<BrokerId> {
-        let mut both: Vec<_> = self.other().into_iter().chain([me]).collect();
+    fn both_ids(&self, me: BrokerId) -> Vec<BrokerId> {
+        let mut both: Vec<_> = self.peer_id().into_iter().chain([me]).collect();
         both.sort_unstable();
         both
     }
@@ -279,9 +289,9 @@ impl Pair {
             return;
         };
         match answer {
-            Answer::Unknown => self.unanswered(purpose, view),
+            Answer::Unknown => self.on_no_answer(purpose, view),
             Answer::Done { trusted } => {
-                self.heard_arbiter(view);
+                self.note_arbiter_reachable(view);
                 if let Some(value) = value {
                     if value.holder == view.state.broker_id {
                         self.arbitration.held_until = Some(at.after(trusted));
@@ -289,20 +299,20 @@ impl Pair {
                     }
                     let epoch = value.epoch;
                     self.arbitration.known = Some(value);
-                    self.granted(purpose, epoch, view);
+                    self.on_set_accepted(purpose, epoch, view);
                 }
             }
             Answer::Stands { register, leased } => {
-                self.heard_arbiter(view);
+                self.note_arbiter_reachable(view);
                 self.arbitration.known = register;
-                self.refused(purpose, leased, view);
+                self.on_register_reported(purpose, leased, view);
             }
         }
-        self.go_on(view);
+        self.advance(view);
     }
 
-    fn unanswered(&mut self, purpose: Purpose, view: &mut View<'_>) {
-        let again = view.now.after(AGAIN);
+    fn on_no_answer(&mut self, purpose: Purpose, view: &mut View<'_>) {
+        let again = view.now.after(RETRY_INTERVAL);
         self.arbitration.again_at = again;
         self.arbitration.renew_at = again;
         if !self.arbitration.silent {
@@ -310,18 +320,18 @@ impl Pair {
             view.orders.push(Order::Tell(HaEvent::ArbiterSilent));
         }
         if purpose == Purpose::HandOver {
-            self.resign(view);
+            self.send_hand_over(view);
         }
     }
 
-    fn heard_arbiter(&mut self, view: &mut View<'_>) {
+    fn note_arbiter_reachable(&mut self, view: &mut View<'_>) {
         if self.arbitration.silent {
             self.arbitration.silent = false;
             view.orders.push(Order::Tell(HaEvent::ArbiterAnswers));
         }
     }
 
-    fn granted(&mut self, purpose: Purpose, epoch: u64, view: &mut View<'_>) {
+    fn on_set_accepted(&mut self, purpose: Purpose, epoch: u64, view: &mut View<'_>) {
         match purpose {
             Purpose::Claim if matches!(self.role, Role::Petitioning) => {
                 let before = view.state.epoch;
@@ -333,10 +343,10 @@ impl Pair {
                         .push(Order::Tell(HaEvent::Forced { epoch: before }));
                 }
             }
-            Purpose::GoAlone if matches!(self.role, Role::Active(_)) => {
+            Purpose::Shrink if matches!(self.role, Role::Active(_)) => {
                 let first = view.end.next();
                 let branch = view.state.enter_alone(first, view.highest_id, epoch - 1);
-                self.write(Then::GoAlone { branch }, view);
+                self.write(AfterWrite::Shrink { branch }, view);
             }
             Purpose::Count => {
                 let link = self.partner;
@@ -346,35 +356,40 @@ impl Pair {
                 {
                     active.progress = Progress::Told;
                     let epoch = view.state.epoch;
-                    say(link, Message::CountedIn { epoch }, view);
+                    send(link, Message::CountedIn { epoch }, view);
                 }
             }
-            Purpose::HandOver => self.resign(view),
+            Purpose::HandOver => self.send_hand_over(view),
             _ => {}
         }
     }
 
     /// Something else stands there than was expected, or this was only a look.
-    fn refused(&mut self, purpose: Purpose, leased: Option<Duration>, view: &mut View<'_>) {
+    fn on_register_reported(
+        &mut self,
+        purpose: Purpose,
+        leased: Option<Duration>,
+        view: &mut View<'_>,
+    ) {
         match &self.role {
             Role::Petitioning => {
                 self.role = Role::Idle;
                 // Whoever serves by now says so; what it said before may be long ago.
                 if let Some(link) = self.partner {
                     let rank = self.rank(view);
-                    say(link, Message::Ask(rank), view);
+                    send(link, Message::Ask(rank), view);
                 }
-                self.weigh(leased, view);
+                self.evaluate_claim(leased, view);
             }
-            Role::Idle | Role::Probing { .. } => self.weigh(leased, view),
+            Role::Idle | Role::Probing { .. } => self.evaluate_claim(leased, view),
             Role::Active(_) | Role::Frozen { .. } => self.adopt(view),
-            Role::HandedOver(_) if purpose == Purpose::HandOver => self.resign(view),
+            Role::HandedOver(_) if purpose == Purpose::HandOver => self.send_hand_over(view),
             _ => {}
         }
     }
 
     /// Whether this one may serve, and when it may ask for that.
-    fn weigh(&mut self, leased: Option<Duration>, view: &mut View<'_>) {
+    fn evaluate_claim(&mut self, leased: Option<Duration>, view: &mut View<'_>) {
         if self.writing.is_some() || !matches!(self.role, Role::Idle | Role::Probing { .. }) {
             // It follows another one by now.
             return;
@@ -393,15 +408,15 @@ impl Pair {
             }
         };
         let known = self.arbitration.known.as_ref();
-        let stands_in = !may && self.stands_in(known.map_or(&[], |it| &it.in_sync), view);
-        if stands_in && !std::mem::replace(&mut self.arbitration.stands_in, true) {
+        let replaces_peer = !may && self.replaces_peer(known.map_or(&[], |it| &it.in_sync), view);
+        if replaces_peer && !std::mem::replace(&mut self.arbitration.replaces_peer, true) {
             view.orders
                 .push(Order::Tell(HaEvent::Integrity(Integrity::PeerLostData)));
         }
-        if !may && !stands_in && !self.arbitration.forced {
+        if !may && !replaces_peer && !self.arbitration.forced {
             self.role = Role::Idle;
-            self.arbitration.again_at = now.after(LOOK);
-            self.waits(view);
+            self.arbitration.again_at = now.after(POLL_INTERVAL);
+            self.log_waiting_once(view);
             return;
         }
         let free = leased.map_or(now, |leased| now.after(leased));
@@ -444,9 +459,9 @@ impl Pair {
         })
     }
 
-    fn waits(&mut self, view: &mut View<'_>) {
-        if !self.arbitration.told {
-            self.arbitration.told = true;
+    fn log_waiting_once(&mut self, view: &mut View<'_>) {
+        if !self.arbitration.has_logged_wait {
+            self.arbitration.has_logged_wait = true;
             if !view.is_blank() {
                 let epoch = self.registered_epoch();
                 view.orders
@@ -458,7 +473,7 @@ impl Pair {
     /// C7: a later request of this one has taken effect already, or another one serves.
     fn adopt(&mut self, view: &mut View<'_>) {
         let me = view.state.broker_id;
-        let both = self.both(me);
+        let both = self.both_ids(me);
         let known = self.arbitration.known.as_ref();
         let lacks_replica = known.is_some_and(|register| register.in_sync != both);
         if let Some(register) = known
@@ -469,10 +484,10 @@ impl Pair {
             view.orders.push(Order::Cease);
             match &mut self.writing {
                 Some(then) => {
-                    *then = Then::GiveWay;
+                    *then = AfterWrite::StepDown;
                     self.role = Role::Starting;
                 }
-                None => self.give_way(view),
+                None => self.step_down(view),
             }
             return;
         }
@@ -488,34 +503,34 @@ impl Pair {
 
     /// C9: this one has resigned, durably, and the arbiter is to know before the other one does.
     pub(super) fn hand_over_by_arbiter(&mut self, epoch: u64, view: &mut View<'_>) {
-        self.arbitration.resigned = Some(epoch);
+        self.arbitration.hand_over_epoch = Some(epoch);
         self.arbitration.again_at = view.now;
-        self.consult(view);
+        self.query_arbiter(view);
     }
 
-    fn resign(&mut self, view: &mut View<'_>) {
-        let epoch = self.arbitration.resigned.take();
+    fn send_hand_over(&mut self, view: &mut View<'_>) {
+        let epoch = self.arbitration.hand_over_epoch.take();
         if let (Some(epoch), Some(link)) = (epoch, self.partner) {
-            say(link, Message::HandOver { epoch }, view);
+            send(link, Message::HandOver { epoch }, view);
         }
     }
 
     /// C9: the one that served has stopped, and with it whatever this one had granted.
-    pub(super) fn succeed_by_arbiter(&mut self, epoch: u64, view: &mut View<'_>) {
+    pub(super) fn take_over_by_arbiter(&mut self, epoch: u64, view: &mut View<'_>) {
         let me = view.state.broker_id;
         self.granted_until = view.now;
         self.arbitration.known = Some(Register {
             epoch,
             holder: me,
-            in_sync: self.both(me),
+            in_sync: self.both_ids(me),
         });
         self.arbitration.again_at = view.now;
         self.role = Role::Petitioning;
-        self.consult(view);
+        self.query_arbiter(view);
     }
 
     /// When there is something to ask.
-    pub(super) fn consult_at(&self) -> Option<Instant> {
+    pub(super) fn next_query_at(&self) -> Option<Instant> {
         let arbitration = &self.arbitration;
         if !self.is_arbitrated() || arbitration.asked.is_some() {
             return None;
@@ -528,7 +543,9 @@ impl Pair {
                 Some(arbitration.again_at.min(arbitration.renew_at))
             }
             Role::Active(_) | Role::Frozen { .. } => Some(arbitration.renew_at),
-            Role::HandedOver(_) if self.writing.is_none() && arbitration.resigned.is_some() => {
+            Role::HandedOver(_)
+                if self.writing.is_none() && arbitration.hand_over_epoch.is_some() =>
+            {
                 Some(arbitration.again_at)
             }
             _ => None,
@@ -541,9 +558,9 @@ impl Pair {
     }
 
     /// The replica may be counted in: nothing under way says that it is gone.
-    pub(super) fn shrinks(&self) -> bool {
+    pub(super) fn is_shrink_pending(&self) -> bool {
         let asked = self.arbitration.asked.as_ref();
-        asked.is_some_and(|asked| asked.purpose == Purpose::GoAlone)
+        asked.is_some_and(|asked| asked.purpose == Purpose::Shrink)
     }
 
     /// The epoch that the other one knows, if that is higher than the one in which this one serves alone.

@@ -6,8 +6,8 @@ use std::sync::Arc;
 
 use hind_engine::storage::{Level, PeerSynced, Position};
 
-use super::order::{HaEvent, Order, View};
-use super::{Pair, Role, Then, say};
+use super::order::{Order, View};
+use super::{AfterWrite, HaEvent, Pair, Role, send};
 use crate::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet};
 use crate::integrity::Integrity;
 use crate::peer::{Hello, LinkId, Message, PeerRole};
@@ -22,14 +22,14 @@ pub(super) struct Damage {
 }
 
 /// Orders the two copies of a pair of which neither is known to hold everything.
-fn standing(broker: BrokerId, history: &[HistoryEntry], end: Position) -> Option<(u64, Position)> {
+fn copy_rank(broker: BrokerId, history: &[HistoryEntry], end: Position) -> Option<(u64, Position)> {
     // A broker that was never in sync may be half-way through its first copy, which is no consistent state.
     let was_in_sync = history.iter().any(|entry| entry.in_sync.contains(&broker));
     let last = history.iter().rfind(|entry| entry.first <= end)?;
     was_in_sync.then_some((last.branch.epoch, end))
 }
 
-fn tell(event: Integrity, view: &mut View<'_>) {
+fn log(event: Integrity, view: &mut View<'_>) {
     view.orders.push(Order::Tell(HaEvent::Integrity(event)));
 }
 
@@ -47,7 +47,7 @@ impl Pair {
     /// D7: the journal of a replica is damaged. It gives up its right to take over, and copies the active broker's.
     pub fn discard_journal(&mut self, view: &mut View<'_>) {
         if let (Role::Replica { .. }, Some(link), None) = (&self.role, self.partner, self.writing) {
-            say(link, Message::Leave, view);
+            send(link, Message::Leave, view);
             self.role = Role::Starting;
             view.orders.push(Order::Clear);
         }
@@ -101,8 +101,8 @@ impl Pair {
             .partner
             .filter(|it| self.level_of(*it) >= Level::REPAIR)?;
         let hello = self.links.get(&link)?.hello.as_ref()?;
-        let own = standing(view.state.broker_id, &view.state.history, view.end);
-        let theirs = standing(hello.broker, &hello.history, hello.end);
+        let own = copy_rank(view.state.broker_id, &view.state.history, view.end);
+        let theirs = copy_rank(hello.broker, &hello.history, hello.end);
         let is_better = own.is_some()
             && (own, self.settings.primary, view.state.broker_id)
                 > (theirs, hello.primary, hello.broker);
@@ -122,13 +122,13 @@ impl Pair {
             .map(|hello| hello.epoch)
             .filter(|_| view.state.mark == Mark::Out)
         {
-            tell(Integrity::PeerLostData, view);
+            log(Integrity::PeerLostData, view);
             self.claim(seen, view);
         }
     }
 
     /// D4 with an arbiter: neither broker has the data that the register's in-sync set stands for.
-    pub(super) fn stands_in(&self, in_sync: &[BrokerId], view: &View<'_>) -> bool {
+    pub(super) fn replaces_peer(&self, in_sync: &[BrokerId], view: &View<'_>) -> bool {
         let hello = self.has_better_copy(view);
         hello.is_some_and(|hello| hello.end == Position(0) || !in_sync.contains(&hello.broker))
     }
@@ -171,7 +171,7 @@ impl Pair {
         if !is_replacement || !is_free || self.settings.primary || view.is_blank() {
             return false;
         }
-        tell(Integrity::PrimaryReplaced(Arc::clone(&hello.address)), view);
+        log(Integrity::PrimaryReplaced(Arc::clone(&hello.address)), view);
         if self.serves() {
             view.orders.push(Order::Cease);
         }
@@ -179,7 +179,7 @@ impl Pair {
         view.state.node_id = NodeId::NONE;
         view.state.mark = Mark::Out;
         view.state.electorate = VoterSet::default();
-        self.write(Then::GiveWay, view);
+        self.write(AfterWrite::StepDown, view);
         true
     }
 }

@@ -15,15 +15,16 @@ use std::time::Duration;
 
 use hind_model::time::Instant;
 
-use super::beats::{GRANTED, HELD, SILENCE};
-use super::order::{HaEvent, Order, View};
-use super::{Pair, Peer, Progress, Role, Then, say};
+use super::heartbeat;
+use super::order::{Order, View};
+use super::{AfterWrite, HaEvent, Pair, Peer, Progress, Role, send};
 use crate::identity::Mark;
+use crate::lease::{GRANTED, HELD};
 use crate::peer::{LinkId, Loss, Message};
 use crate::policy::IsolationPolicy::{Available, Safe, SafeStandby};
 
 /// How long a broker that goes on in any case looks whether a link that was closed comes back.
-const LOOK: Duration = Duration::from_millis(500);
+const RECONNECT_WAIT: Duration = Duration::from_millis(500);
 
 impl Pair {
     /// Whether this side wants a lease with its next beat.
@@ -38,7 +39,7 @@ impl Pair {
     }
 
     /// The other side asks whether this one is there, and maybe for a lease.
-    pub(super) fn beat(&mut self, link: LinkId, nonce: u64, lease: bool, view: &mut View<'_>) {
+    pub(super) fn on_beat(&mut self, link: LinkId, nonce: u64, lease: bool, view: &mut View<'_>) {
         let in_set = match (self.isolation, &self.role) {
             (Some(Safe), Role::Active(active) | Role::Frozen { active, .. }) => {
                 active.progress >= Progress::Told
@@ -50,16 +51,16 @@ impl Pair {
         if lease {
             self.granted_until = view.now.after(GRANTED);
         }
-        say(link, Message::Echo { nonce, lease }, view);
+        send(link, Message::Echo { nonce, lease }, view);
     }
 
     /// The other side is there, and maybe grants a lease.
-    pub(super) fn echoed(&mut self, link: LinkId, nonce: u64, lease: bool) {
+    pub(super) fn on_echo(&mut self, link: LinkId, nonce: u64, lease: bool) {
         let Some(peer) = self.links.get_mut(&link) else {
             return;
         };
-        peer.beats.echoed(nonce, lease);
-        let held = peer.beats.held_until();
+        peer.heartbeats.on_echo(nonce, lease);
+        let held = peer.heartbeats.held_until();
         let is_partner = self.partner == Some(link);
         let is_arbitrated = self.is_arbitrated();
         if let Some(active) = self.active().filter(|_| is_partner)
@@ -71,7 +72,7 @@ impl Pair {
 
     /// S4: the replica's mark `IN` is durable, so the first lease is due.
     pub(super) fn marked_in(&mut self, view: &mut View<'_>) {
-        self.obey(view);
+        self.apply_voter_set(view);
         let (Role::Replica { counted }, Some(link)) = (&mut self.role, self.partner) else {
             return;
         };
@@ -80,7 +81,7 @@ impl Pair {
         match (self.isolation, self.links.get_mut(&link)) {
             // `CountedIn` was the active broker's request.
             (Some(SafeStandby), _) => self.granted_until = view.now.after(GRANTED),
-            (Some(Safe), Some(peer)) => say(link, peer.beats.send(view.now, true), view),
+            (Some(Safe), Some(peer)) => send(link, peer.heartbeats.send(view.now, true), view),
             _ => {}
         }
         self.confirm_counted(view);
@@ -96,13 +97,13 @@ impl Pair {
         let lease = self
             .links
             .get(&link)
-            .and_then(|peer| peer.beats.holds_until(view.now));
+            .and_then(|peer| peer.heartbeats.holds_until(view.now));
         if lease.is_some() || self.isolation != Some(Safe) {
             self.owes_counted = false;
             view.orders.push(Order::Tell(HaEvent::InSync));
             self.report_level(view);
             self.report_check(view);
-            say(link, Message::Counted, view);
+            send(link, Message::Counted, view);
         }
     }
 
@@ -114,7 +115,7 @@ impl Pair {
     /// Until when this one may serve without a word of its replica, if that could take over.
     pub fn serves_until(&self) -> Option<Instant> {
         if self.is_arbitrated() {
-            return self.leased_until().filter(|_| !self.is_mute());
+            return self.leased_until().filter(|_| !self.is_suspended());
         }
         match &self.role {
             Role::Active(active) | Role::Frozen { active, .. } => active.serves_until,
@@ -123,13 +124,13 @@ impl Pair {
     }
 
     /// Whether the replica may serve by now: nothing is answered any more before [`Pair::tick`] has been called.
-    pub fn is_over(&self, now: Instant) -> bool {
+    pub fn is_lease_expired(&self, now: Instant) -> bool {
         self.serves_until().is_some_and(|until| until <= now)
     }
 
     /// L2: its lease is over, so that the replica may serve.
-    pub(super) fn stop_if_over(&mut self, view: &mut View<'_>) {
-        if !self.is_arbitrated() && self.is_over(view.now) {
+    pub(super) fn stop_if_lease_expired(&mut self, view: &mut View<'_>) {
+        if !self.is_arbitrated() && self.is_lease_expired(view.now) {
             self.stop_serving(view);
         }
     }
@@ -145,14 +146,14 @@ impl Pair {
         view.orders.push(Order::Tell(reason));
         view.orders.push(Order::Cease);
         match &mut self.writing {
-            Some(then) => *then = Then::GiveWay,
-            None => self.begin_anew(view),
+            Some(then) => *then = AfterWrite::StepDown,
+            None => self.restart(view),
         }
     }
 
     /// When the active one may go on without the replica that it has just lost; `None`: not before that is known to be
     /// dead.
-    pub(super) fn alone_after_loss(
+    pub(super) fn shrink_time_after_loss(
         &self,
         serves_until: Option<Instant>,
         now: Instant,
@@ -176,7 +177,7 @@ impl Pair {
 
     /// The process of the replica is dead, and its right to take over with it.
     pub(super) fn replica_is_dead(&mut self, now: Instant) {
-        if !self.is_over(now)
+        if !self.is_lease_expired(now)
             && self.waits_out_replica(now)
             && let Some(active) = self.active()
         {
@@ -195,10 +196,10 @@ impl Pair {
     ) -> Option<Instant> {
         match (self.isolation?, loss) {
             (Safe, _) if self.check.is_some() => Some(now),
-            (Safe, Loss::Closed) => peer.beats.holds_until(now),
+            (Safe, Loss::Closed) => peer.heartbeats.holds_until(now),
             (Safe, Loss::Broken) => None,
             (SafeStandby, _) => Some(self.granted_until.max(now)),
-            (Available, Loss::Closed) => Some(now.after(LOOK)),
+            (Available, Loss::Closed) => Some(now.after(RECONNECT_WAIT)),
             (Available, Loss::Broken) => Some(now),
         }
     }
@@ -215,7 +216,7 @@ impl Pair {
         if self.isolation == Some(Safe) && self.check.is_none() {
             self.role = Role::Idle;
             view.orders.push(Order::Tell(HaEvent::MayNotTakeOver));
-            self.introduce(view);
+            self.broadcast_hello(view);
         } else {
             view.orders.push(Order::Tell(HaEvent::TakesOver));
             let seen = view.state.epoch;
@@ -233,18 +234,20 @@ impl Pair {
     }
 
     /// `available`: a broker that has everything, as far as it knows, and meets nobody serves.
-    pub(super) fn serve_if_lonely(&mut self, view: &mut View<'_>) {
-        let is_lonely = self.isolation == Some(Available)
+    pub(super) fn activate_if_no_peer(&mut self, view: &mut View<'_>) {
+        let has_no_peer = self.isolation == Some(Available)
             && matches!(self.role, Role::Idle)
             && self.partner.is_none()
             && view.state.mark != Mark::Out;
-        if !is_lonely {
-            self.lonely_until = None;
+        if !has_no_peer {
+            self.no_peer_until = None;
             return;
         }
-        let until = *self.lonely_until.get_or_insert(view.now.after(SILENCE));
+        let until = *self
+            .no_peer_until
+            .get_or_insert(view.now.after(heartbeat::TIMEOUT));
         if until <= view.now {
-            self.lonely_until = None;
+            self.no_peer_until = None;
             view.orders.push(Order::Tell(HaEvent::MeetsNobody));
             let seen = view.state.epoch;
             self.claim(seen, view);
@@ -252,12 +255,12 @@ impl Pair {
     }
 
     /// The other one would follow, but knows a higher epoch than this one serves in: takes one above it.
-    pub(super) fn rise_if_below(&mut self, view: &mut View<'_>) {
+    pub(super) fn raise_epoch_if_below(&mut self, view: &mut View<'_>) {
         if let Some(epoch) = self.surpassed_by_idle(view) {
             let branch = view
                 .state
                 .enter_alone(view.end.next(), view.highest_id, epoch);
-            self.write(Then::GoAlone { branch }, view);
+            self.write(AfterWrite::Shrink { branch }, view);
         }
     }
 }

@@ -5,12 +5,12 @@ use std::time::Duration;
 
 use hind_model::time::Instant;
 
-use super::order::{HaEvent, Order, View};
-use super::{Pair, Progress, Role};
+use super::order::{Order, View};
+use super::{HaEvent, Pair, Progress, Role};
 use crate::policy::ArbiterLoss;
 
 /// For so long its clients wait with a broker that has no lease any more, before they are sent away.
-const PATIENCE: Duration = Duration::from_secs(1);
+const SUSPENSION_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Pair {
     /// Until when somebody has promised that nobody else serves; `None`: for ever.
@@ -27,7 +27,7 @@ impl Pair {
     }
 
     /// Whether it serves, but answers nobody until it has a lease again.
-    pub fn is_mute(&self) -> bool {
+    pub fn is_suspended(&self) -> bool {
         match &self.role {
             Role::Active(active) | Role::Frozen { active, .. } => active.mute.is_some(),
             _ => false,
@@ -35,9 +35,13 @@ impl Pair {
     }
 
     /// L2: answers nobody without a lease, and goes on as soon as there is one.
-    pub(super) fn mute_if_over(&mut self, view: &mut View<'_>) {
+    pub(super) fn suspend_or_resume(&mut self, view: &mut View<'_>) {
         let over = self.leased_until().is_some_and(|until| until <= view.now);
-        if over && self.leaves_at().is_some_and(|at| at <= view.now) {
+        if over
+            && self
+                .disconnect_clients_at()
+                .is_some_and(|at| at <= view.now)
+        {
             return self.stop_serving(view);
         }
         let now = view.now;
@@ -45,20 +49,20 @@ impl Pair {
             return;
         };
         active.mute = over.then_some(now);
-        let (order, turning) = match over {
+        let (order, event) = match over {
             true => (Order::Mute, HaEvent::LeaseOver),
             false => (Order::Unmute, HaEvent::AnswersAgain),
         };
         view.orders.push(order);
-        view.orders.push(Order::Tell(turning));
+        view.orders.push(Order::Tell(event));
     }
 
     /// When its clients are better off elsewhere: the other one may serve by now.
-    pub(super) fn leaves_at(&self) -> Option<Instant> {
+    pub(super) fn disconnect_clients_at(&self) -> Option<Instant> {
         let Role::Active(active) = &self.role else {
             return None;
         };
         let is_alone = active.may_be_in && active.progress == Progress::None;
-        Some(active.mute.filter(|_| is_alone)?.after(PATIENCE))
+        Some(active.mute.filter(|_| is_alone)?.after(SUSPENSION_TIMEOUT))
     }
 }

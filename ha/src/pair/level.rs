@@ -3,8 +3,8 @@
 
 use hind_engine::storage::Level;
 
-use super::Pair;
-use super::order::{HaEvent, Order, View};
+use super::order::{Order, View};
+use super::{HaEvent, Pair};
 use crate::peer::LinkId;
 
 impl Pair {

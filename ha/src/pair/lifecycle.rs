@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! How a broker of a pair starts and stops, and how an operator forces it to serve.
 
-use super::inquiry::take_node_id;
-use super::order::{HaEvent, Order, View};
-use super::{AfterHandOver, Pair, Progress, Role, say};
+use super::order::{Order, View};
+use super::peer_lookup::take_node_id;
+use super::{AfterHandOver, HaEvent, Pair, Progress, Role, send};
 use crate::identity::Mark;
 use crate::integrity::Integrity;
 use crate::peer::Message;
@@ -12,21 +12,22 @@ impl Pair {
     /// The log has been recovered and everything in it is synced.
     pub fn recovered(&mut self, view: &mut View<'_>) {
         if matches!(self.role, Role::Starting) && self.writing.is_none() {
-            self.inquire(view);
+            self.start_peer_lookup(view);
         }
     }
 
     /// Serves, claims or stands by, as the mark and the arbiter allow.
     pub(super) fn begin(&mut self, view: &mut View<'_>) {
         self.role = Role::Idle;
-        self.announced.remember(view.state.peer.as_ref());
-        self.obey(view);
+        self.client_topology
+            .set_peer_if_unknown(view.state.peer.as_ref());
+        self.apply_voter_set(view);
         if self.is_arbitrated() {
-            return self.appeal(view);
+            return self.start_arbitration(view);
         }
         if view.state.mark == Mark::Sole {
             if self.surpassed_by(view).is_some() {
-                return self.give_way(view);
+                return self.step_down(view);
             }
             let seen = view.state.epoch;
             self.claim(seen, view);
@@ -40,14 +41,14 @@ impl Pair {
             view.orders
                 .push(Order::Tell(HaEvent::WaitsForPeer { epoch }));
         }
-        self.introduce(view);
-        self.meet(view);
+        self.broadcast_hello(view);
+        self.react_to_peer_role(view);
     }
 
     /// An operator wants this broker to stop in order.
     pub fn stop(&mut self, view: &mut View<'_>) {
         self.stopping = true;
-        if self.is_mute() {
+        if self.is_suspended() {
             // Whatever waits for a lease is not answered any more.
             view.orders.push(Order::Cease);
             return self.end(view);
@@ -67,7 +68,7 @@ impl Pair {
             }
             Role::Replica { .. } | Role::Joining { .. } => {
                 if let Some(link) = self.partner {
-                    say(link, Message::Leave, view);
+                    send(link, Message::Leave, view);
                 }
                 self.end(view);
             }

@@ -19,21 +19,22 @@
 
 mod active;
 mod arbitration;
-mod beats;
 mod data_loss;
-mod inquiry;
+mod event;
+mod handshake;
+mod heartbeat;
 mod isolation;
 mod lease;
 mod level;
 mod lifecycle;
-mod meeting;
 mod network_check;
 mod order;
 mod passive;
+mod peer_lookup;
 mod probe;
 mod role;
 mod topology;
-mod voter_set;
+mod voter_change;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
@@ -41,44 +42,44 @@ use hind_engine::storage::{Branch, Level, PeerSynced, Position};
 use hind_model::time::Instant;
 
 use crate::identity::VoterSet;
-use crate::pair::voter_set::Proposal;
 use crate::peer::{Hello, LinkId, Loss, Message, PeerEvent, PeerRequest};
 use crate::policy::IsolationPolicy;
+use crate::quorum::Candidates;
 pub use active::{Active, Progress};
 use arbitration::Arbitration;
-use beats::Beats;
-pub use beats::{GRANTED, HELD};
 use data_loss::Damage;
+pub use event::HaEvent;
+use heartbeat::Heartbeats;
 pub use hind_model::ha::PairSettings;
 use network_check::Check;
 pub use network_check::CheckEvent;
-pub use order::{HaEvent, Order, View};
+pub use order::{Order, View};
 use probe::Probe;
 pub use role::{AfterHandOver, Role};
-use topology::Announced;
+use topology::ClientTopology;
 
 #[doc(hidden)]
 pub use crate::compat::pair::*;
 
 /// What is done when `node.state` is durable.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Then {
+enum AfterWrite {
     Join { from: Position },
     Consent { to: LinkId, epoch: u64 },
     Serve(Branch),
     Count,
     Counted,
-    GoAlone { branch: Branch },
+    Shrink { branch: Branch },
     HandOver { epoch: u64 },
-    GiveWay,
-    Reform,
-    Overrule,
+    StepDown,
+    ChangeVoterSet,
+    OverrideVoterSet,
 }
 
 /// A link, and who is at its other end.
 #[derive(Debug)]
 struct Peer {
-    beats: Beats,
+    heartbeats: Heartbeats,
     hello: Option<Hello>,
     /// The highest format level that both ends support.
     level: Level,
@@ -100,7 +101,7 @@ pub struct Pair {
     links: BTreeMap<LinkId, Peer>,
     /// The link to the other half.
     partner: Option<LinkId>,
-    writing: Option<Then>,
+    writing: Option<AfterWrite>,
     /// What has been said while a write was under way.
     held: VecDeque<(LinkId, Message)>,
     /// Until when the other half may trust what it was granted.
@@ -108,25 +109,23 @@ pub struct Pair {
     /// Who goes on when the two cannot see each other; `None`: an arbiter decides, or brokers that vote.
     isolation: Option<IsolationPolicy>,
     /// The brokers that vote, as it is durable.
-    electorate: VoterSet,
-    /// Those that would.
-    proposed: Option<Proposal>,
-    /// Since when somebody has not answered who votes.
-    lacking_since: Option<Instant>,
+    voter_set: VoterSet,
+    /// The brokers of the cluster that could vote.
+    candidates: Candidates,
     /// The replica has been told to step out.
-    steps_out: bool,
+    step_out_sent: bool,
     /// What the third party says, if there is one.
     arbitration: Arbitration,
     /// Whether the other one's process is dead is being found out.
     probe: Option<Probe>,
     /// When it serves if it has met nobody by then (`available`).
-    lonely_until: Option<Instant>,
+    no_peer_until: Option<Instant>,
     /// Why brokers were turned away: each reason is said once.
     refused: BTreeSet<&'static str>,
     /// An operator wants this broker to stop as soon as it can.
     stopping: bool,
     /// What clients know of the pair.
-    announced: Announced,
+    client_topology: ClientTopology,
     /// The level of the pair as the log last stated it.
     reported_level: Level,
     /// This broker offers failover by network check.
@@ -135,7 +134,7 @@ pub struct Pair {
     /// This replica is counted in, and has yet to send [`Message::Counted`].
     owes_counted: bool,
     /// Until when a starting broker waits for its peer before it decides alone.
-    inquires_until: Option<Instant>,
+    lookup_until: Option<Instant>,
     damage: Option<Damage>,
     peer_synced: PeerSynced,
 }
@@ -144,13 +143,12 @@ impl Pair {
     /// One that has not started.
     pub fn new(settings: PairSettings) -> Self {
         Self {
-            announced: Announced::new(settings.peer_address.clone()),
+            client_topology: ClientTopology::new(settings.peer_address.clone()),
             isolation: settings.isolation,
             settings,
-            electorate: VoterSet::default(),
-            proposed: None,
-            lacking_since: None,
-            steps_out: false,
+            voter_set: VoterSet::default(),
+            candidates: Candidates::default(),
+            step_out_sent: false,
             role: Role::Starting,
             links: BTreeMap::new(),
             partner: None,
@@ -159,14 +157,14 @@ impl Pair {
             granted_until: Instant::default(),
             arbitration: Arbitration::default(),
             probe: None,
-            lonely_until: None,
+            no_peer_until: None,
             refused: BTreeSet::new(),
             stopping: false,
             reported_level: Level::HIGHEST,
             offers_check: false,
             check: None,
             owes_counted: false,
-            inquires_until: None,
+            lookup_until: None,
             damage: None,
             peer_synced: PeerSynced::default(),
         }
@@ -204,28 +202,28 @@ impl Pair {
     pub fn served_elsewhere(&self) -> Option<Instant> {
         let follows = matches!(self.role, Role::Replica { .. } | Role::Merging { .. });
         let peer = self.links.get(&self.partner.filter(|_| follows)?)?;
-        Some(peer.beats.heard())
+        Some(peer.heartbeats.last_answered())
     }
 
     /// When [`Pair::tick`] must be called at the latest.
     pub fn deadline(&self) -> Option<Instant> {
-        let beats = self.links.values().map(|peer| peer.beats.deadline());
+        let heartbeats = self.links.values().map(|peer| peer.heartbeats.deadline());
         let probe = self.probe.as_ref().and_then(|probe| probe.next);
         let own = match &self.role {
             Role::Active(active) if self.writing.is_none() => active.alone_at,
             Role::Probing { until } if self.writing.is_none() && !self.is_arbitrated() => {
                 Some(*until)
             }
-            Role::Idle if self.writing.is_none() => self.lonely_until,
+            Role::Idle if self.writing.is_none() => self.no_peer_until,
             _ => None,
         };
-        beats
+        heartbeats
             .chain(probe)
             .chain(own.and_then(|at| self.after_check(at)))
-            .chain(self.inquires_until.filter(|_| self.writing.is_none()))
+            .chain(self.lookup_until.filter(|_| self.writing.is_none()))
             .chain(self.serves_until())
-            .chain(self.consult_at())
-            .chain(self.leaves_at())
+            .chain(self.next_query_at())
+            .chain(self.disconnect_clients_at())
             .min()
     }
 
@@ -236,62 +234,67 @@ impl Pair {
             return;
         }
         match event {
-            PeerEvent::Opened => self.opened(link, view),
-            PeerEvent::Lost(loss) => self.lost(link, loss, view),
-            PeerEvent::Probed { refused } if self.inquiry_probed(link, refused, view.now) => {}
-            PeerEvent::Probed { refused } => self.probed(link, refused, view),
-            PeerEvent::NetworkChecked { passed } => self.checked(link, passed, view),
-            PeerEvent::Said(Message::ChecksNetwork) => self.check_offered(link),
-            PeerEvent::Said(Message::Beat { nonce, lease }) => self.beat(link, nonce, lease, view),
-            PeerEvent::Said(Message::Echo { nonce, lease }) => self.echoed(link, nonce, lease),
+            PeerEvent::Opened => self.on_link_opened(link, view),
+            PeerEvent::Lost(loss) => self.on_link_lost(link, loss, view),
+            PeerEvent::Probed { refused } if self.on_lookup_probe(link, refused, view.now) => {}
+            PeerEvent::Probed { refused } => self.on_probe_result(link, refused, view),
+            PeerEvent::NetworkChecked { passed } => self.on_check_result(link, passed, view),
+            PeerEvent::Said(Message::ChecksNetwork) => self.on_check_offer(link),
+            PeerEvent::Said(Message::Beat { nonce, lease }) => {
+                self.on_beat(link, nonce, lease, view)
+            }
+            PeerEvent::Said(Message::Echo { nonce, lease }) => self.on_echo(link, nonce, lease),
             PeerEvent::Said(Message::Level(level)) => self.agree_on_level(link, level, view),
             PeerEvent::Said(message) if self.writing.is_some() => {
                 self.held.push_back((link, message));
             }
-            PeerEvent::Said(message) => self.said(link, message, view),
+            PeerEvent::Said(message) => self.on_message(link, message, view),
         }
-        self.go_on(view);
+        self.advance(view);
     }
 
     /// The time has come for something.
     pub fn tick(&mut self, view: &mut View<'_>) {
         let now = view.now;
-        self.stop_if_over(view);
-        let silent = self.links.iter().filter(|(_, it)| it.beats.is_silent(now));
+        self.stop_if_lease_expired(view);
+        let silent = self
+            .links
+            .iter()
+            .filter(|(_, it)| it.heartbeats.is_silent(now));
         for link in silent.map(|(link, _)| *link).collect::<Vec<_>>() {
             view.orders.push(Order::Peer(PeerRequest::HangUp(link)));
-            self.lost(link, Loss::Broken, view);
+            self.on_link_lost(link, Loss::Broken, view);
         }
         let asks = self.asks_lease();
         for (link, peer) in &mut self.links {
             let lease = asks && self.partner == Some(*link);
-            if let Some(beat) = peer.beats.due(now, lease) {
-                say(*link, beat, view);
+            if let Some(beat) = peer.heartbeats.due(now, lease) {
+                send(*link, beat, view);
             }
         }
         self.probe_again(view);
-        self.go_on(view);
+        self.advance(view);
     }
 
     /// What time alone brings about, or what had to wait for a write.
-    fn go_on(&mut self, view: &mut View<'_>) {
+    fn advance(&mut self, view: &mut View<'_>) {
         self.settle_check(view);
         self.confirm_counted(view);
-        self.end_inquiry_if_due(view);
-        self.reform_if_due(view);
+        self.end_lookup_if_due(view);
+        self.change_voter_set_if_due(view);
         if self.is_arbitrated() {
-            self.mute_if_over(view);
+            self.suspend_or_resume(view);
             self.fail_back_if_due(view);
             self.count_if_due(view);
-            self.consult(view);
+            self.query_arbiter(view);
             return;
         }
         if self.writing.is_none() {
-            self.go_alone_if_due(view);
+            self.shrink_if_due(view);
             self.count_if_due(view);
             self.take_over_if_due(view);
-            self.rise_if_below(view);
-            self.serve_if_lonely(view);
+            self.raise_epoch_if_below(view);
+            self.activate_if_no_peer(view);
         }
     }
 
@@ -301,28 +304,28 @@ impl Pair {
             return;
         };
         match then {
-            Then::Join { from } => self.join(from, view),
-            Then::Consent { to, epoch } => say(to, Message::Consent { epoch }, view),
-            Then::Serve(branch) => self.serve(branch, view),
-            Then::Count if self.is_arbitrated() => {}
-            Then::Count => self.count_in(view),
-            Then::Counted => self.marked_in(view),
-            Then::GoAlone { branch } => self.alone(branch, view),
-            Then::HandOver { epoch } => self.hand_over(epoch, view),
-            Then::GiveWay => self.begin_anew(view),
-            Then::Reform => self.reformed(view),
-            Then::Overrule => self.overruled(view),
+            AfterWrite::Join { from } => self.join(from, view),
+            AfterWrite::Consent { to, epoch } => send(to, Message::Consent { epoch }, view),
+            AfterWrite::Serve(branch) => self.serve(branch, view),
+            AfterWrite::Count if self.is_arbitrated() => {}
+            AfterWrite::Count => self.count_in(view),
+            AfterWrite::Counted => self.marked_in(view),
+            AfterWrite::Shrink { branch } => self.continue_alone(branch, view),
+            AfterWrite::HandOver { epoch } => self.hand_over(epoch, view),
+            AfterWrite::StepDown => self.restart(view),
+            AfterWrite::ChangeVoterSet => self.on_voter_set_written(view),
+            AfterWrite::OverrideVoterSet => self.on_override_written(view),
         }
         while self.writing.is_none()
             && let Some((link, message)) = self.held.pop_front()
         {
-            self.said(link, message, view);
+            self.on_message(link, message, view);
         }
-        self.go_on(view);
+        self.advance(view);
     }
 
     /// Another one serves, or may.
-    fn begin_anew(&mut self, view: &mut View<'_>) {
+    fn restart(&mut self, view: &mut View<'_>) {
         if self.stopping {
             self.end(view);
         } else {
@@ -337,11 +340,11 @@ impl Pair {
         }
     }
 
-    fn opened(&mut self, link: LinkId, view: &mut View<'_>) {
+    fn on_link_opened(&mut self, link: LinkId, view: &mut View<'_>) {
         self.links.insert(
             link,
             Peer {
-                beats: Beats::new(view.now),
+                heartbeats: Heartbeats::new(view.now),
                 hello: None,
                 level: Level::FIRST,
                 offers_check: false,
@@ -349,12 +352,12 @@ impl Pair {
                 has_recognized: false,
             },
         );
-        say(link, Message::Level(Level::HIGHEST), view);
+        send(link, Message::Level(Level::HIGHEST), view);
         let hello = self.hello(view);
-        say(link, Message::Hello(hello), view);
+        send(link, Message::Hello(hello), view);
     }
 
-    fn lost(&mut self, link: LinkId, loss: Loss, view: &mut View<'_>) {
+    fn on_link_lost(&mut self, link: LinkId, loss: Loss, view: &mut View<'_>) {
         let Some(peer) = self.links.remove(&link) else {
             return;
         };
@@ -371,29 +374,29 @@ impl Pair {
             Role::Active(_) | Role::Frozen { .. } => {
                 self.lost_replica(false, view);
                 if self.waits_out_replica(view.now) && loss == Loss::Closed {
-                    self.ask_system(link, &peer, view);
+                    self.start_probe(link, &peer, view);
                 }
             }
             Role::Merging { .. } => self.role = Role::Idle,
-            Role::HandedOver(then) => self.leave(*then, view),
+            Role::HandedOver(then) => self.finish_hand_over(*then, view),
             _ => {}
         }
     }
 
-    fn said(&mut self, link: LinkId, message: Message, view: &mut View<'_>) {
+    fn on_message(&mut self, link: LinkId, message: Message, view: &mut View<'_>) {
         match message {
-            Message::Hello(hello) => self.introduced(link, hello, view),
-            Message::Recognized => self.recognized(link, view),
+            Message::Hello(hello) => self.on_hello(link, hello, view),
+            Message::Recognized => self.on_recognized(link, view),
             _ if self.partner != Some(link) => {}
-            Message::Join { from } => self.joined(from, view),
-            Message::JoinAt { first } => self.join_at(first, view),
-            Message::CountedIn { epoch } => self.counted_in(epoch, view),
-            Message::Counted => self.counted(view),
+            Message::Join { from } => self.on_join(from, view),
+            Message::JoinAt { first } => self.on_join_at(first, view),
+            Message::CountedIn { epoch } => self.on_counted_in(epoch, view),
+            Message::Counted => self.on_counted(view),
             Message::Leave => self.lost_replica(true, view),
-            Message::StepOut => self.step_out(view),
-            Message::HandOver { epoch } => self.handed_over(epoch, view),
-            Message::Ask(rank) => self.asked(link, rank, view),
-            Message::Consent { epoch } => self.consented(epoch, view),
+            Message::StepOut => self.on_step_out(view),
+            Message::HandOver { epoch } => self.on_hand_over(epoch, view),
+            Message::Ask(rank) => self.on_ask(link, rank, view),
+            Message::Consent { epoch } => self.on_consent(epoch, view),
             Message::Level(_)
             | Message::ChecksNetwork
             | Message::Records(_)
@@ -409,14 +412,14 @@ impl Pair {
         }
     }
 
-    fn write(&mut self, then: Then, view: &mut View<'_>) {
+    fn write(&mut self, then: AfterWrite, view: &mut View<'_>) {
         debug_assert!(self.writing.is_none(), "one change at a time");
         self.writing = Some(then);
         view.orders.push(Order::Write);
     }
 }
 
-fn say(link: LinkId, message: Message, view: &mut View<'_>) {
+fn send(link: LinkId, message: Message, view: &mut View<'_>) {
     view.orders
         .push(Order::Peer(PeerRequest::Say(link, message)));
 }

@@ -10,8 +10,8 @@ use std::time::Duration;
 use hind_engine::storage::Level;
 use hind_model::time::Instant;
 
-use super::order::{HaEvent, Order, View};
-use super::{Pair, Peer, Progress, Role, say};
+use super::order::{Order, View};
+use super::{HaEvent, Pair, Peer, Progress, Role, send};
 use crate::peer::{LinkId, Message, PeerRequest};
 
 /// How long a broker waits for its peer to reconnect before it acts on a passed check. Without this, a connection reset
@@ -59,11 +59,11 @@ impl Pair {
     /// same before the replica is counted in.
     pub(super) fn offer_check(&self, link: LinkId, view: &mut View<'_>) {
         if self.offers_check && self.level_of(link) > Level::FIRST {
-            say(link, Message::ChecksNetwork, view);
+            send(link, Message::ChecksNetwork, view);
         }
     }
 
-    pub(super) fn check_offered(&mut self, link: LinkId) {
+    pub(super) fn on_check_offer(&mut self, link: LinkId) {
         if let Some(peer) = self.links.get_mut(&link) {
             peer.offers_check = true;
         }
@@ -102,7 +102,7 @@ impl Pair {
     }
 
     /// The host's answer; one for an earlier loss is ignored.
-    pub(super) fn checked(&mut self, link: LinkId, passed: bool, view: &mut View<'_>) {
+    pub(super) fn on_check_result(&mut self, link: LinkId, passed: bool, view: &mut View<'_>) {
         if let Some(check) = self.check.as_mut().filter(|check| check.link == link) {
             check.passed = Some(passed);
             if passed {
@@ -143,8 +143,8 @@ impl Pair {
             Role::Probing { .. } if has_failed => {
                 self.role = Role::Idle;
                 report(CheckEvent::ReplicaFailed, view);
-                self.introduce(view);
-                self.meet(view);
+                self.broadcast_hello(view);
+                self.react_to_peer_role(view);
             }
             Role::Probing { .. } => return,
             Role::Active(active) if active.may_be_in && active.progress == Progress::None => {

@@ -4,8 +4,8 @@
 use hind_engine::merge::Tail;
 use hind_engine::storage::{Branch, Position};
 
-use super::order::{HaEvent, Order, View};
-use super::{Active, Pair, Peer, Role, Then, say};
+use super::order::{Order, View};
+use super::{Active, AfterWrite, HaEvent, Pair, Peer, Role, send};
 use crate::identity::{HistoryEntry, Mark, Promise, TailState, common_end};
 use crate::integrity::Integrity;
 use crate::peer::{Hello, LinkId, Loss, Message, Rank};
@@ -30,7 +30,7 @@ impl Pair {
                 | Role::Probing { .. }
                 | Role::Petitioning
                 | Role::Claiming
-        ) || self.inquires_until.is_some()
+        ) || self.lookup_until.is_some()
     }
 
     /// Takes a new epoch above `seen` for this broker alone; it serves when that is durable.
@@ -39,20 +39,20 @@ impl Pair {
             .state
             .enter_alone(view.end.next(), view.highest_id, seen);
         self.role = Role::Claiming;
-        self.write(Then::Serve(branch), view);
+        self.write(AfterWrite::Serve(branch), view);
     }
 
     pub(super) fn serve(&mut self, branch: Branch, view: &mut View<'_>) {
         if matches!(self.role, Role::Claiming) {
             self.role = Role::Active(Active::default());
             view.orders.push(Order::Serve(branch));
-            self.introduce(view);
+            self.broadcast_hello(view);
         }
     }
 
     /// The other half is active: S3. What this log has and that one has not is cut off before anything else.
     pub(super) fn follow(&mut self, active: &Hello, view: &mut View<'_>) {
-        self.withdraw();
+        self.cancel_force();
         // Epochs are counted in each node by itself.
         let is_other_node = view.is_blank() && active.node != Some(view.state.node_id);
         let is_above = active.epoch >= view.state.epoch
@@ -64,7 +64,7 @@ impl Pair {
         let end = self.damage.map_or(view.end, |damage| damage.end);
         let common = common_end((&view.state.history, end), (&active.history, active.end));
         if common < end || self.damage.is_some() {
-            self.give_up_behind((common, end), active, view);
+            self.resolve_tail((common, end), active, view);
             return;
         }
         view.state.node_id = node;
@@ -72,12 +72,12 @@ impl Pair {
         view.state.epoch = active.epoch;
         view.state.history.clone_from(&active.history);
         let from = view.end;
-        self.write(Then::Join { from }, view);
+        self.write(AfterWrite::Join { from }, view);
     }
 
     /// M1, M2: the records after `common` are not in the active broker's log. They are merged, unless they were never
     /// acknowledged: every acknowledgement needed the active broker's disk, and that has lost nothing.
-    fn give_up_behind(
+    fn resolve_tail(
         &mut self,
         (common, end): (Position, Position),
         active: &Hello,
@@ -104,7 +104,7 @@ impl Pair {
         }
         view.orders
             .push(Order::Tell(HaEvent::Merges { after: common }));
-        let tail = tail_behind(common, &view.state.history, &active.history);
+        let tail = tail_after(common, &view.state.history, &active.history);
         view.orders.push(Order::Merge(tail));
     }
 
@@ -148,11 +148,11 @@ impl Pair {
     pub(super) fn join(&mut self, from: Position, view: &mut View<'_>) {
         if let (Role::Idle, Some(link)) = (&self.role, self.partner) {
             self.role = Role::Joining { from };
-            say(link, Message::Join { from }, view);
+            send(link, Message::Join { from }, view);
         }
     }
 
-    pub(super) fn join_at(&mut self, first: Position, view: &mut View<'_>) {
+    pub(super) fn on_join_at(&mut self, first: Position, view: &mut View<'_>) {
         let Role::Joining { from } = self.role else {
             return;
         };
@@ -166,7 +166,7 @@ impl Pair {
     }
 
     /// S4: from now on an acknowledgement needs this disk.
-    pub(super) fn counted_in(&mut self, epoch: u64, view: &mut View<'_>) {
+    pub(super) fn on_counted_in(&mut self, epoch: u64, view: &mut View<'_>) {
         if matches!(self.role, Role::Replica { .. }) {
             view.state.mark = Mark::In;
             view.state.epoch = view.state.epoch.max(epoch);
@@ -185,28 +185,28 @@ impl Pair {
             {
                 entry.in_sync.push(me);
             }
-            self.write(Then::Counted, view);
+            self.write(AfterWrite::Counted, view);
         }
     }
 
     /// S7: the active one has resigned.
-    pub(super) fn handed_over(&mut self, epoch: u64, view: &mut View<'_>) {
+    pub(super) fn on_hand_over(&mut self, epoch: u64, view: &mut View<'_>) {
         let counted = matches!(self.role, Role::Replica { counted: true });
         if !counted || epoch <= view.state.epoch {
             return;
         }
         if self.is_arbitrated() {
-            self.succeed_by_arbiter(epoch, view);
+            self.take_over_by_arbiter(epoch, view);
         } else {
             self.claim(epoch - 1, view);
         }
     }
 
     /// S1: who holds less gives up its claim, durably, before it says so.
-    pub(super) fn asked(&mut self, link: LinkId, theirs: Rank, view: &mut View<'_>) {
+    pub(super) fn on_ask(&mut self, link: LinkId, theirs: Rank, view: &mut View<'_>) {
         if matches!(self.role, Role::Active(_) | Role::Frozen { .. }) {
             let hello = self.hello(view);
-            say(link, Message::Hello(hello), view);
+            send(link, Message::Hello(hello), view);
             return;
         }
         let may_consent = matches!(self.role, Role::Idle) && !self.is_arbitrated();
@@ -216,13 +216,13 @@ impl Pair {
         let rank = self.rank(view);
         if theirs < rank {
             // It does not know that this one looks for its peer, too.
-            say(link, Message::Ask(rank), view);
+            send(link, Message::Ask(rank), view);
             return;
         }
         if view.state.mark == Mark::Out && view.state.epoch > theirs.epoch {
             // It has been told so before, and has not heard it.
             let epoch = view.state.epoch;
-            say(link, Message::Consent { epoch }, view);
+            send(link, Message::Consent { epoch }, view);
             return;
         }
         let epoch = view.state.epoch.max(theirs.epoch) + 1;
@@ -234,11 +234,11 @@ impl Pair {
             epoch,
             candidate: theirs.broker,
         });
-        self.write(Then::Consent { to: link, epoch }, view);
+        self.write(AfterWrite::Consent { to: link, epoch }, view);
     }
 
     /// S2: the other one has less, and will not claim.
-    pub(super) fn consented(&mut self, epoch: u64, view: &mut View<'_>) {
+    pub(super) fn on_consent(&mut self, epoch: u64, view: &mut View<'_>) {
         if matches!(self.role, Role::Idle) && view.state.mark == Mark::In {
             self.claim(epoch - 1, view);
         }
@@ -266,28 +266,28 @@ impl Pair {
         let counted = matches!(self.role, Role::Replica { counted: true });
         self.role = Role::Idle;
         if self.is_arbitrated() {
-            self.look_after_loss(counted, view.now);
-            self.introduce(view);
+            self.poll_after_loss(counted, view.now);
+            self.broadcast_hello(view);
             return;
         }
         match self.right_after_loss(peer, loss, view.now) {
             Some(until) if counted => {
                 self.role = Role::Probing { until };
                 if loss == Loss::Closed {
-                    self.ask_system(link, peer, view);
+                    self.start_probe(link, peer, view);
                 }
             }
             _ if counted => view.orders.push(Order::Tell(HaEvent::MayNotTakeOver)),
             _ => {}
         }
         // If the other one has come back before the old link was known to be lost it takes this one for a replica still.
-        self.introduce(view);
+        self.broadcast_hello(view);
     }
 }
 
 /// The end of the log of these branches, behind what it has in common with that of the others. One of the two has begun a
 /// branch there and knows which ids there were.
-fn tail_behind(after: Position, ours: &[HistoryEntry], theirs: &[HistoryEntry]) -> Tail {
+fn tail_after(after: Position, ours: &[HistoryEntry], theirs: &[HistoryEntry]) -> Tail {
     let first = after.next();
     let branch = ours.iter().rfind(|entry| entry.first <= first);
     let mut begun = ours.iter().chain(theirs).filter(|it| it.first == first);

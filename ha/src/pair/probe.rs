@@ -6,12 +6,12 @@ use std::time::Duration;
 
 use hind_model::time::Instant;
 
-use super::order::{HaEvent, Order, View};
-use super::{Pair, Peer, Role};
+use super::order::{Order, View};
+use super::{HaEvent, Pair, Peer, Role};
 use crate::peer::{LinkId, PeerRequest};
 
 /// How often the address is tried: a process that dies closes its sockets one after the other.
-const AGAIN: Duration = Duration::from_millis(20);
+const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
 /// A question that is asked until the answer is yes, or of no use any more.
 #[derive(Debug)]
@@ -25,7 +25,7 @@ pub(super) struct Probe {
 
 impl Pair {
     /// Begins to ask about whoever was at the other end of this link.
-    pub(super) fn ask_system(&mut self, link: LinkId, peer: &Peer, view: &mut View<'_>) {
+    pub(super) fn start_probe(&mut self, link: LinkId, peer: &Peer, view: &mut View<'_>) {
         if let Some(hello) = &peer.hello {
             let address = Arc::clone(&hello.address);
             let probe = PeerRequest::Probe(link, Arc::clone(&address));
@@ -54,12 +54,12 @@ impl Pair {
     }
 
     /// The system has answered. A proof counts as long as the right runs that it is for.
-    pub(super) fn probed(&mut self, asked: LinkId, refused: bool, view: &mut View<'_>) {
+    pub(super) fn on_probe_result(&mut self, asked: LinkId, refused: bool, view: &mut View<'_>) {
         let Some(probe) = self.probe.as_mut().filter(|probe| probe.link == asked) else {
             return;
         };
         if !refused || self.writing.is_some() {
-            probe.next = Some(view.now.after(AGAIN));
+            probe.next = Some(view.now.after(RETRY_INTERVAL));
             return;
         }
         self.probe = None;

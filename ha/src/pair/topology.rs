@@ -14,7 +14,7 @@ use crate::identity::{NodeId, NodeState};
 /// *Invariant*: both addresses are told as soon as they are known, whether their brokers run or not: a client that has
 /// lost the one tries the other, in any restart order.
 #[derive(Debug, Default)]
-pub(super) struct Announced {
+pub(super) struct ClientTopology {
     /// Where the other half is.
     other: Option<Arc<str>>,
     /// The node's id, and how it is written: asked for in every turn.
@@ -24,7 +24,7 @@ pub(super) struct Announced {
     changes: u32,
 }
 
-impl Announced {
+impl ClientTopology {
     pub fn new(other: Option<Arc<str>>) -> Self {
         Self {
             other,
@@ -33,16 +33,16 @@ impl Announced {
     }
 
     /// The other half has said where it is.
-    pub fn met(&mut self, address: &Arc<str>) {
+    pub fn set_peer(&mut self, address: &Arc<str>) {
         self.other = Some(Arc::clone(address));
     }
 
     /// Where it was when it was met last, if nobody has said more since.
-    pub fn remember(&mut self, address: Option<&Arc<str>>) {
+    pub fn set_peer_if_unknown(&mut self, address: Option<&Arc<str>>) {
         self.other = self.other.take().or_else(|| address.cloned());
     }
 
-    fn written(&mut self, id: NodeId) -> Arc<str> {
+    fn id_text(&mut self, id: NodeId) -> Arc<str> {
         match &self.id {
             Some((known, text)) if *known == id => Arc::clone(text),
             _ => {
@@ -71,10 +71,10 @@ impl Pair {
     }
 
     /// What clients are to know, if that has changed. While this one may be about to serve there are no news.
-    pub fn news(&mut self, state: &NodeState) -> Option<Topology> {
+    pub fn topology_update(&mut self, state: &NodeState) -> Option<Topology> {
         let own = Some(Arc::clone(&self.settings.address));
-        let announced = &mut self.announced;
-        let other = announced.other.clone();
+        let client_topology = &mut self.client_topology;
+        let other = client_topology.other.clone();
         let (active, backup) = match self.role {
             Role::Active(_) | Role::Frozen { .. } => (own, other),
             Role::Joining { .. }
@@ -89,21 +89,21 @@ impl Pair {
             | Role::Claiming
             | Role::Ended => return None,
         };
-        let news = Topology {
-            node_id: announced.written(state.node_id),
+        let topology = Topology {
+            node_id: client_topology.id_text(state.node_id),
             event: 0,
             active,
             backup,
             is_here: matches!(self.role, Role::Active(_) | Role::Frozen { .. }),
             members: Arc::default(),
         };
-        let last = announced.last.as_ref();
-        if last.is_some_and(|(epoch, last)| (*epoch, last) == (state.epoch, &news)) {
+        let last = client_topology.last.as_ref();
+        if last.is_some_and(|(epoch, last)| (*epoch, last) == (state.epoch, &topology)) {
             return None;
         }
-        announced.last = Some((state.epoch, news.clone()));
-        announced.changes = announced.changes.saturating_add(1);
-        let event = Topology::event(state.epoch, news.is_here, announced.changes);
-        Some(Topology { event, ..news })
+        client_topology.last = Some((state.epoch, topology.clone()));
+        client_topology.changes = client_topology.changes.saturating_add(1);
+        let event = Topology::event(state.epoch, topology.is_here, client_topology.changes);
+        Some(Topology { event, ..topology })
     }
 }

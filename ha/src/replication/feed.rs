@@ -76,14 +76,14 @@ impl Feed {
 
     /// Whether the replica is told now of what happens to a file. Until the log goes to it as it comes it reads those files
     /// that it needs.
-    pub fn shows(&mut self, change: &FileMessage) -> bool {
-        let shows = matches!(self.phase, Phase::Live);
+    pub fn mirrors(&mut self, change: &FileMessage) -> bool {
+        let mirrors = matches!(self.phase, Phase::Live);
         if let FileMessage::Append { pieces, .. } = change
-            && shows
+            && mirrors
         {
             self.files.0 += pieces.iter().map(|piece| piece.len() as u64).sum::<u64>();
         }
-        shows
+        mirrors
     }
 }
 
@@ -94,19 +94,19 @@ impl Node {
         let is_too_old = from > Position(0) && self.storage.segments_from(from.next()).is_none();
         let files = is_too_old.then(|| self.engine.state().files());
         if let Some(files) = files.filter(|files| !files.is_empty()) {
-            self.scrub.hurry(files);
+            self.scrub.verify_now(files);
         }
         self.end_feed();
-        if let Some(half) = &mut self.half {
-            half.feed_waits = Some(from);
+        if let Some(replication) = &mut self.replication {
+            replication.feed_waits = Some(from);
         }
         self.begin_feed_if_ready(effects);
     }
 
     fn begin_feed_if_ready(&mut self, effects: &mut Effects) {
         let is_ready = !self.storage.is_rewriting() && !self.scrub.is_awaited();
-        let half = self.half.as_mut().filter(|_| is_ready);
-        let Some(from) = half.and_then(|half| half.feed_waits.take()) else {
+        let replication = self.replication.as_mut().filter(|_| is_ready);
+        let Some(from) = replication.and_then(|replication| replication.feed_waits.take()) else {
             return;
         };
         let next = match self.storage.segments_from(from.next()) {
@@ -115,10 +115,10 @@ impl Node {
             None => self.storage.oldest(),
         };
         self.storage.keep_from(Some(next));
-        self.say(Message::JoinAt { first: next }, effects);
-        if let Some(half) = &mut self.half {
-            half.reads.forget_peer();
-            half.feed = Some(Feed {
+        self.send_to_peer(Message::JoinAt { first: next }, effects);
+        if let Some(replication) = &mut self.replication {
+            replication.reads.forget_peer();
+            replication.feed = Some(Feed {
                 next,
                 segments: VecDeque::new(),
                 until: from,
@@ -134,14 +134,17 @@ impl Node {
 
     pub(super) fn end_feed(&mut self) {
         self.storage.keep_from(None);
-        if let Some(half) = &mut self.half {
-            half.feed = None;
-            half.feed_waits = None;
+        if let Some(replication) = &mut self.replication {
+            replication.feed = None;
+            replication.feed_waits = None;
         }
     }
 
-    pub(super) fn say(&self, message: Message, effects: &mut Effects) {
-        let partner = self.half.as_ref().and_then(|half| half.machine.partner());
+    pub(super) fn send_to_peer(&self, message: Message, effects: &mut Effects) {
+        let partner = self
+            .replication
+            .as_ref()
+            .and_then(|replication| replication.pair.partner());
         if let Some(link) = partner {
             effects.peers.push(PeerRequest::Say(link, message));
         }
@@ -149,7 +152,11 @@ impl Node {
 
     /// What a turn has appended goes to the replica, too.
     pub(crate) fn ship(&mut self, batch: &Batch, effects: &mut Effects) {
-        let Some(feed) = self.half.as_mut().and_then(|half| half.feed.as_mut()) else {
+        let Some(feed) = self
+            .replication
+            .as_mut()
+            .and_then(|replication| replication.feed.as_mut())
+        else {
             return;
         };
         match &mut feed.phase {
@@ -159,18 +166,20 @@ impl Node {
                 let pieces = batch.stream();
                 let bytes = pieces.iter().map(|piece| piece.len() as u64).sum();
                 feed.under_way.push_back((batch.end, bytes));
-                self.say(Message::Records(pieces), effects);
+                self.send_to_peer(Message::Records(pieces), effects);
             }
         }
     }
 
     /// The end of a turn: reads on, if the replica has stored enough, or begins to send what comes.
-    pub(crate) fn feed_on(&mut self, now: Now, effects: &mut Effects) {
+    pub(crate) fn advance_feed(&mut self, now: Now, effects: &mut Effects) {
         self.begin_feed_if_ready(effects);
         let (stored, appended) = (self.storage.stored(), self.storage.appended());
-        let Some(half) = &mut self.half else { return };
-        let replicated = half.replicated();
-        let Some(feed) = half.feed.as_mut().filter(|feed| !feed.asked) else {
+        let Some(replication) = &mut self.replication else {
+            return;
+        };
+        let replicated = replication.replicated();
+        let Some(feed) = replication.feed.as_mut().filter(|feed| !feed.asked) else {
             return;
         };
         while feed.ahead.front().is_some_and(|end| *end <= replicated) {
@@ -219,7 +228,11 @@ impl Node {
         effects: &mut Effects,
     ) {
         let last_here = self.storage.last_in(segment);
-        let Some(feed) = self.half.as_mut().and_then(|half| half.feed.as_mut()) else {
+        let Some(feed) = self
+            .replication
+            .as_mut()
+            .and_then(|replication| replication.feed.as_mut())
+        else {
             return;
         };
         // One that was asked for by a feed that has ended is of no use to this one.
@@ -247,21 +260,29 @@ impl Node {
         {}
         self.storage.keep_from(Some(next));
         for piece in pieces {
-            self.say(Message::Records(vec![piece]), effects);
+            self.send_to_peer(Message::Records(vec![piece]), effects);
         }
     }
 
     /// A segment lacks records that it must have. The replica joins again when the journal has been rewritten.
     fn feed_found_damage(&mut self, now: Now, damage: &Damage, effects: &mut Effects) {
-        if let Some(link) = self.half.as_ref().and_then(|half| half.machine.partner()) {
+        if let Some(link) = self
+            .replication
+            .as_ref()
+            .and_then(|replication| replication.pair.partner())
+        {
             self.hang_up(now, link, effects);
         }
-        self.journal_rotted(now, damage, effects);
+        self.on_journal_damage(now, damage, effects);
     }
 
     /// Everything has been sent up to where `behind` begins. The replica holds up nobody while it fetches files.
     fn go_live(&mut self, now: Now, effects: &mut Effects) {
-        let Some(feed) = self.half.as_mut().and_then(|half| half.feed.as_mut()) else {
+        let Some(feed) = self
+            .replication
+            .as_mut()
+            .and_then(|replication| replication.feed.as_mut())
+        else {
             return;
         };
         if feed.arrived.next() < feed.next {
@@ -269,7 +290,7 @@ impl Node {
         }
         if let Phase::Last { behind, .. } = std::mem::replace(&mut feed.phase, Phase::Live) {
             for pieces in behind {
-                self.say(Message::Records(pieces), effects);
+                self.send_to_peer(Message::Records(pieces), effects);
             }
         }
         self.storage.keep_from(None);

@@ -34,7 +34,7 @@ pub(crate) enum Reader {
     /// The other half.
     Peer(LinkId),
     /// It has begun anew meanwhile, and would take an answer from before for one to what it asks now.
-    Nobody,
+    Discard,
 }
 
 impl Reads {
@@ -47,29 +47,29 @@ impl Reads {
     fn answered(&mut self, file: File) -> Reader {
         let at = self.0.iter().position(|(of, _)| *of == file);
         let read = at.and_then(|at| self.0.remove(at));
-        read.map_or(Reader::Nobody, |(_, reader)| reader)
+        read.map_or(Reader::Discard, |(_, reader)| reader)
     }
 
     /// The other half asks anew from now on.
     pub fn forget_peer(&mut self) {
         for (_, reader) in &mut self.0 {
             if let Reader::Peer(_) = reader {
-                *reader = Reader::Nobody;
+                *reader = Reader::Discard;
             }
         }
     }
 }
 
 /// What a request does to a file.
-enum Deed {
+enum FileAccess {
     Read(u64, u32),
     Change(FileMessage),
 }
 
-fn deed(request: &Request) -> Option<(File, Deed)> {
+fn file_access(request: &Request) -> Option<(File, FileAccess)> {
     let append = |offset: &u64, pieces| {
         let offset = *offset;
-        Deed::Change(FileMessage::Append { offset, pieces })
+        FileAccess::Change(FileMessage::Append { offset, pieces })
     };
     Some(match request {
         Request::Page(request) => match request {
@@ -78,13 +78,15 @@ fn deed(request: &Request) -> Option<(File, Deed)> {
                 offset,
                 pieces,
             } => (File::Page(*page), append(offset, pieces.clone())),
-            PageRequest::Seal(page) => (File::Page(*page), Deed::Change(FileMessage::Seal)),
-            PageRequest::Delete(page) => (File::Page(*page), Deed::Change(FileMessage::Delete)),
+            PageRequest::Seal(page) => (File::Page(*page), FileAccess::Change(FileMessage::Seal)),
+            PageRequest::Delete(page) => {
+                (File::Page(*page), FileAccess::Change(FileMessage::Delete))
+            }
             PageRequest::Read {
                 page,
                 offset,
                 length,
-            } => (File::Page(*page), Deed::Read(*offset, *length)),
+            } => (File::Page(*page), FileAccess::Read(*offset, *length)),
             PageRequest::List | PageRequest::SetAside(_) | PageRequest::Patch { .. } => {
                 return None;
             }
@@ -95,13 +97,15 @@ fn deed(request: &Request) -> Option<(File, Deed)> {
                 offset,
                 bytes,
             } => (File::Body(*body), append(offset, vec![bytes.clone()])),
-            LargeRequest::Seal(body) => (File::Body(*body), Deed::Change(FileMessage::Seal)),
-            LargeRequest::Delete(body) => (File::Body(*body), Deed::Change(FileMessage::Delete)),
+            LargeRequest::Seal(body) => (File::Body(*body), FileAccess::Change(FileMessage::Seal)),
+            LargeRequest::Delete(body) => {
+                (File::Body(*body), FileAccess::Change(FileMessage::Delete))
+            }
             LargeRequest::Read {
                 body,
                 offset,
                 length,
-            } => (File::Body(*body), Deed::Read(*offset, *length)),
+            } => (File::Body(*body), FileAccess::Read(*offset, *length)),
             LargeRequest::List | LargeRequest::SetAside(_) | LargeRequest::Patch { .. } => {
                 return None;
             }
@@ -137,7 +141,7 @@ fn answer(completion: Completion) -> FileMessage {
 }
 
 /// Whether it is the end of a file.
-fn is_end(request: &Request) -> bool {
+fn is_delete(request: &Request) -> bool {
     matches!(
         request,
         Request::Page(PageRequest::Delete(_)) | Request::Large(LargeRequest::Delete(_))
@@ -148,21 +152,23 @@ impl Node {
     /// Asks the disk for what a node wants that serves. What that does to files the replica does, too.
     pub(crate) fn ask_disk(&mut self, mut requests: Vec<Request>, effects: &mut Effects) {
         let stored = self.storage.stored();
-        if let Some(half) = &mut self.half
-            && half.bound().is_some_and(|bound| bound < stored)
+        if let Some(replication) = &mut self.replication
+            && replication.gate_limit().is_some_and(|limit| limit < stored)
         {
-            let doomed = requests.extract_if(.., |request| is_end(request));
-            half.doomed.extend(doomed.map(|request| (stored, request)));
+            let deletes = requests.extract_if(.., |request| is_delete(request));
+            replication
+                .deferred_deletes
+                .extend(deletes.map(|request| (stored, request)));
         }
-        self.put_on_disk(requests, effects);
+        self.submit_and_mirror(requests, effects);
     }
 
-    fn put_on_disk(&mut self, requests: Vec<Request>, effects: &mut Effects) {
-        if let Some(half) = &mut self.half {
-            let partner = half.machine.partner();
-            for (file, deed) in requests.iter().filter_map(deed) {
-                let change = match deed {
-                    Deed::Read(offset, length) => {
+    fn submit_and_mirror(&mut self, requests: Vec<Request>, effects: &mut Effects) {
+        if let Some(replication) = &mut self.replication {
+            let partner = replication.pair.partner();
+            for (file, access) in requests.iter().filter_map(file_access) {
+                let change = match access {
+                    FileAccess::Read(offset, length) => {
                         let file_size = match file {
                             File::Page(_) => self.engine.state().file_size(file),
                             // The engine reads whole chunks, and none beyond the end.
@@ -174,13 +180,13 @@ impl Node {
                             length,
                             file_size,
                         };
-                        half.reads.push(file, Reader::Engine(part));
+                        replication.reads.push(file, Reader::Engine(part));
                         continue;
                     }
-                    Deed::Change(change) => change,
+                    FileAccess::Change(change) => change,
                 };
-                let feed = half.feed.as_mut();
-                if let Some(link) = partner.filter(|_| feed.is_some_and(|it| it.shows(&change))) {
+                let feed = replication.feed.as_mut();
+                if let Some(link) = partner.filter(|_| feed.is_some_and(|it| it.mirrors(&change))) {
                     let message = Message::File(file, change);
                     effects.peers.push(PeerRequest::Say(link, message));
                 }
@@ -191,14 +197,21 @@ impl Node {
 
     /// Deletes files that nobody needs any more, now that the other half knows that, too: it may be reading its copy from
     /// here, and would serve without them.
-    pub(crate) fn let_doomed_go(&mut self, effects: &mut Effects) {
+    pub(crate) fn release_deferred_deletes(&mut self, effects: &mut Effects) {
         let durable = self.durable();
-        let Some(half) = &mut self.half else { return };
-        let known = half.doomed.partition_point(|(at, _)| *at <= durable);
+        let Some(replication) = &mut self.replication else {
+            return;
+        };
+        let known = replication
+            .deferred_deletes
+            .partition_point(|(at, _)| *at <= durable);
         if known > 0 {
-            let doomed = half.doomed.drain(..known).map(|(_, request)| request);
-            let doomed = doomed.collect();
-            self.put_on_disk(doomed, effects);
+            let deletes = replication
+                .deferred_deletes
+                .drain(..known)
+                .map(|(_, request)| request);
+            let deletes = deletes.collect();
+            self.submit_and_mirror(deletes, effects);
         }
     }
 
@@ -209,23 +222,31 @@ impl Node {
         reader: fn(Part) -> Reader,
         effects: &mut Effects,
     ) {
-        if let Some(half) = &mut self.half {
-            half.reads.push(part.file, reader(part));
+        if let Some(replication) = &mut self.replication {
+            replication.reads.push(part.file, reader(part));
             effects.disk.push(part.request());
         }
     }
 
     /// The replica lacks a file from this byte on.
-    pub(super) fn lend(&mut self, link: LinkId, file: File, offset: u64, effects: &mut Effects) {
-        let lends = |half: &&mut Replication| half.feed.is_some() || half.gift.is_some();
-        if let Some(half) = self.half.as_mut().filter(lends) {
-            half.reads.0.push_back((file, Reader::Peer(link)));
+    pub(super) fn read_for_peer(
+        &mut self,
+        link: LinkId,
+        file: File,
+        offset: u64,
+        effects: &mut Effects,
+    ) {
+        let lends = |replication: &&mut Replication| {
+            replication.feed.is_some() || replication.outgoing_merge.is_some()
+        };
+        if let Some(replication) = self.replication.as_mut().filter(lends) {
+            replication.reads.0.push_back((file, Reader::Peer(link)));
             effects.disk.push(file.read(offset, PIECE));
         }
     }
 
     /// The disk has answered; comes back if that is for the engine and not for the other half.
-    pub(super) fn lent(
+    pub(super) fn route_read(
         &mut self,
         now: Now,
         completion: Completion,
@@ -234,8 +255,8 @@ impl Node {
         let Some((file, offset)) = read(&completion) else {
             return Some(completion);
         };
-        let half = self.half.as_mut()?;
-        match half.reads.answered(file) {
+        let replication = self.replication.as_mut()?;
+        match replication.reads.answered(file) {
             Reader::Engine(part) => return self.hold_if_damaged(part, completion),
             Reader::Merge => return Some(completion),
             Reader::Scrub(part) => self.part_scrubbed(now, part, &completion),
@@ -252,7 +273,7 @@ impl Node {
                 let message = Message::File(file, answer(completion));
                 effects.peers.push(PeerRequest::Say(link, message));
             }
-            Reader::Nobody => {}
+            Reader::Discard => {}
         }
         None
     }

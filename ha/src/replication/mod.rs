@@ -4,12 +4,12 @@
 //! The [machine of the pair](crate::pair) decides, and knows positions only; here are the records, and here its orders
 //! are carried out.
 
-mod copies;
 mod feed;
 mod file_replication;
-mod merging;
+mod merge;
 mod rejoin;
-mod standby;
+mod replica;
+mod replica_files;
 
 use std::collections::VecDeque;
 
@@ -30,14 +30,17 @@ use crate::peer::{FileMessage, LinkId, Message, PeerEvent};
 pub(crate) use crate::replication::file_replication::Reader;
 use crate::replication::file_replication::Reads;
 pub(crate) use feed::Feed;
-use merging::{Merge, OutgoingMerge};
-pub use rejoin::Tail;
-use standby::Stream;
+use merge::{IncomingMerge, OutgoingMerge};
+pub use rejoin::TailCut;
+use replica::Stream;
+
+#[doc(hidden)]
+pub use crate::compat::replication::*;
 
 /// The state of a node that is one broker of a replicated pair.
 #[derive(Debug)]
 pub(crate) struct Replication {
-    pub machine: Pair,
+    pub pair: Pair,
     /// Its log, on the way to the other half.
     pub feed: Option<Feed>,
     /// Where a replica has joined while this broker rewrites its journal or verifies its files.
@@ -46,9 +49,9 @@ pub(crate) struct Replication {
     /// What clients have asked for since it was frozen.
     frozen: Option<VecDeque<Input>>,
     /// It is being handed over.
-    halted: bool,
+    is_handing_over: bool,
     /// It has no lease: nothing behind this position may be seen.
-    muted: Option<Position>,
+    suspended_at: Option<Position>,
     /// What has happened on links, until the log is recovered.
     early: Option<Vec<(LinkId, PeerEvent)>>,
     /// Requests that came behind a `Hello` that the machine has not handled yet.
@@ -58,35 +61,35 @@ pub(crate) struct Replication {
     /// What the disk reads of files, and for whom.
     reads: Reads,
     /// Files that are to go when the other half has everything up to there.
-    doomed: VecDeque<(Position, Request)>,
+    deferred_deletes: VecDeque<(Position, Request)>,
     /// What this one has alone, if it gives way.
-    gift: Option<OutgoingMerge>,
+    outgoing_merge: Option<OutgoingMerge>,
     /// What the other one has alone, if this one serves.
-    merge: Option<Merge>,
+    incoming_merge: Option<IncomingMerge>,
 }
 
 impl Replication {
-    pub fn new(machine: Pair) -> Self {
+    pub fn new(pair: Pair) -> Self {
         Self {
-            machine,
+            pair,
             feed: None,
             feed_waits: None,
             repairs: Repairs::default(),
             frozen: None,
-            halted: false,
-            muted: None,
+            is_handing_over: false,
+            suspended_at: None,
             early: Some(Vec::new()),
             behind_hello: Vec::new(),
             stream: Stream::default(),
             reads: Reads::default(),
-            doomed: VecDeque::new(),
-            gift: None,
-            merge: None,
+            deferred_deletes: VecDeque::new(),
+            outgoing_merge: None,
+            incoming_merge: None,
         }
     }
 
     /// Keeps a client's input if the node is frozen; gives it back if it is not.
-    pub fn keep(&mut self, input: Input) -> Option<Input> {
+    pub fn defer_if_frozen(&mut self, input: Input) -> Option<Input> {
         match &mut self.frozen {
             // What is due stays due.
             Some(_) if matches!(input, Input::Time) => None,
@@ -104,21 +107,21 @@ impl Replication {
 
     /// Up to where the other one has everything.
     fn replicated(&self) -> Position {
-        match self.machine.role() {
+        match self.pair.role() {
             Role::Active(active) | Role::Frozen { active, .. } => active.replicated,
             _ => Position(0),
         }
     }
 
     /// Up to where what has happened may be seen, if that is not for this disk alone to say.
-    pub fn bound(&self) -> Option<Position> {
-        let replicated = self.machine.needs_peer().then(|| self.replicated());
-        replicated.into_iter().chain(self.muted).min()
+    pub fn gate_limit(&self) -> Option<Position> {
+        let replicated = self.pair.needs_peer().then(|| self.replicated());
+        replicated.into_iter().chain(self.suspended_at).min()
     }
 
     /// Keeps what clients ask for from now on, or gives back what was kept.
     fn hold(&mut self) -> VecDeque<Input> {
-        if self.halted || self.muted.is_some() {
+        if self.is_handing_over || self.suspended_at.is_some() {
             self.frozen.get_or_insert_default();
             return VecDeque::new();
         }
@@ -134,11 +137,13 @@ impl Node {
         effects: &mut Effects,
         act: impl FnOnce(&mut Pair, &mut View<'_>),
     ) {
-        let (Some(half), Some(state)) = (&mut self.half, &mut self.identity) else {
+        let (Some(replication), Some(state)) = (&mut self.replication, &mut self.identity) else {
             return;
         };
         let was_new = state.is_new();
-        half.machine.know_peer_synced(self.storage.peer_synced());
+        replication
+            .pair
+            .know_peer_synced(self.storage.peer_synced());
         let mut orders = Vec::new();
         let mut view = View {
             now: now.monotonic,
@@ -148,13 +153,13 @@ impl Node {
             acknowledged: self.engine.gate().durable(),
             orders: &mut orders,
         };
-        act(&mut half.machine, &mut view);
-        self.engine.set_backup_state(half.machine.backup());
-        if let Some(topology) = half.machine.news(state) {
+        act(&mut replication.pair, &mut view);
+        self.engine.set_backup_state(replication.pair.backup());
+        if let Some(topology) = replication.pair.topology_update(state) {
             effects.topology = Some(topology);
         }
         if was_new {
-            self.identified(effects);
+            self.log_node_id(effects);
         }
         for order in orders {
             self.carry_out(now, order, effects);
@@ -163,12 +168,14 @@ impl Node {
 
     /// Something has happened on a link to another broker.
     pub(crate) fn peer(&mut self, now: Now, link: LinkId, event: PeerEvent, effects: &mut Effects) {
-        let Some(half) = &mut self.half else { return };
-        if let Some(early) = &mut half.early {
+        let Some(replication) = &mut self.replication else {
+            return;
+        };
+        if let Some(early) = &mut replication.early {
             early.push((link, event));
             return;
         }
-        let partner = half.machine.partner();
+        let partner = replication.pair.partner();
         match event {
             PeerEvent::Said(
                 Message::Records(_)
@@ -180,16 +187,16 @@ impl Node {
                 | Message::Rescue(_)
                 | Message::Merged(_),
             ) if partner != Some(link) => {
-                if half.machine.holds_back(link) {
-                    half.behind_hello.push((link, event));
+                if replication.pair.holds_back(link) {
+                    replication.behind_hello.push((link, event));
                 }
             }
-            PeerEvent::Said(Message::Tail(tail)) => self.begin_merge(now, link, tail, effects),
-            PeerEvent::Said(Message::Known(known)) => self.give_from(link, known, effects),
-            PeerEvent::Said(Message::Rescue(item)) => self.rescue(now, link, &item, effects),
-            PeerEvent::Said(Message::Merged(items)) => self.given(now, link, items, effects),
+            PeerEvent::Said(Message::Tail(tail)) => self.on_merge_offer(now, link, tail, effects),
+            PeerEvent::Said(Message::Known(known)) => self.on_known(link, known, effects),
+            PeerEvent::Said(Message::Rescue(item)) => self.on_merge_item(now, link, &item, effects),
+            PeerEvent::Said(Message::Merged(items)) => self.on_merged(now, link, items, effects),
             PeerEvent::Said(Message::Durable(position)) => {
-                if let Some(feed) = &mut half.feed {
+                if let Some(feed) = &mut replication.feed {
                     feed.arrived(position);
                     let epoch = self.identity.as_ref().map_or(0, |state| state.epoch);
                     self.storage
@@ -198,22 +205,22 @@ impl Node {
                 self.decide(now, effects, |pair, view| pair.replicated(position, view));
             }
             PeerEvent::Said(Message::Taken(bytes)) => {
-                if let Some(feed) = &mut half.feed {
+                if let Some(feed) = &mut replication.feed {
                     feed.taken(bytes);
                 }
             }
             PeerEvent::Said(Message::File(file, FileMessage::Want { offset })) => {
-                self.lend(link, file, offset, effects);
+                self.read_for_peer(link, file, offset, effects);
             }
             PeerEvent::Said(Message::File(file, FileMessage::Fetch { offset, length })) => {
-                half.reads.push(file, Reader::Repair(link));
+                replication.reads.push(file, Reader::Repair(link));
                 effects.disk.push(file.read(offset, length));
             }
             PeerEvent::Said(Message::File(file, FileMessage::Copy { offset, bytes })) => {
-                self.copy_came(now, (file, offset), bytes, effects);
+                self.on_peer_copy(now, (file, offset), bytes, effects);
             }
             PeerEvent::Said(message @ (Message::Records(_) | Message::File(..))) => {
-                if let Some(message) = self.body_came(now, link, message, effects) {
+                if let Some(message) = self.on_body_piece(now, link, message, effects) {
                     self.receive(link, message, effects);
                 }
             }
@@ -225,9 +232,9 @@ impl Node {
     pub(crate) fn pair_written(&mut self, now: Now, effects: &mut Effects) {
         self.decide(now, effects, Pair::written);
         let waiting = self
-            .half
+            .replication
             .as_mut()
-            .map(|half| std::mem::take(&mut half.behind_hello));
+            .map(|replication| std::mem::take(&mut replication.behind_hello));
         for (link, event) in waiting.into_iter().flatten() {
             self.peer(now, link, event, effects);
         }
@@ -240,20 +247,23 @@ impl Node {
         completion: Completion,
         effects: &mut Effects,
     ) -> Option<Completion> {
-        if self.half.is_none() {
+        if self.replication.is_none() {
             return Some(completion);
         }
-        let completion = self.lent(now, completion, effects)?;
-        let completion = self.read_for_gift(completion, effects)?;
-        let completion = self.body_written(now, completion, effects)?;
-        self.copied(completion)
+        let completion = self.route_read(now, completion, effects)?;
+        let completion = self.on_merge_page_read(completion, effects)?;
+        let completion = self.on_body_written(now, completion, effects)?;
+        self.on_file_written(completion)
     }
 
     /// The log is recovered: the machine of the pair hears what has happened, and decides.
     pub(crate) fn stand_by(&mut self, now: Now, effects: &mut Effects) {
         self.activation = Stage::Standing;
         effects.doors.push(HostCommand::Ajar);
-        let early = self.half.as_mut().and_then(|half| half.early.take());
+        let early = self
+            .replication
+            .as_mut()
+            .and_then(|replication| replication.early.take());
         for (link, event) in early.into_iter().flatten() {
             self.peer(now, link, event, effects);
         }
@@ -268,14 +278,17 @@ impl Node {
                 self.activation = Stage::Arriving { branch };
                 self.serve_if_arrived(now, effects);
             }
-            Order::GoOn(branch) => self.go_on(branch),
-            Order::Merge(tail) => self.begin_giving(now, tail, effects),
-            Order::Cut { after, tail } => self.give_up_behind(after, tail, effects),
-            Order::Clear => self.give_up_all(TailState::Merged, effects),
+            Order::GoOn(branch) => self.start_epoch(branch),
+            Order::Merge(tail) => self.offer_merge(now, tail, effects),
+            Order::Cut { after, tail } => self.discard_tail(after, tail, effects),
+            Order::Clear => self.discard_all(TailState::Merged, effects),
             Order::Feed(from) => self.feed_from(from, effects),
             Order::EndFeed => self.end_feed(),
             Order::Arbiter(at, question) => {
-                let electorate = self.half.as_ref().map(|half| half.machine.electorate());
+                let electorate = self
+                    .replication
+                    .as_ref()
+                    .map(|replication| replication.pair.voter_set());
                 let electorate = electorate.cloned().unwrap_or_default();
                 let asked = self.identity.as_ref().map(|it| Asked {
                     at,
@@ -286,31 +299,31 @@ impl Node {
                 });
                 effects.arbiter.extend(asked);
             }
-            Order::Freeze => self.hold(now, effects, |half| half.halted = true),
-            Order::Thaw => self.hold(now, effects, |half| half.halted = false),
+            Order::Freeze => self.hold(now, effects, |it| it.is_handing_over = true),
+            Order::Thaw => self.hold(now, effects, |it| it.is_handing_over = false),
             Order::Mute => {
                 let seen = self.engine.gate().durable();
-                self.hold(now, effects, |half| half.muted = Some(seen));
+                self.hold(now, effects, |it| it.suspended_at = Some(seen));
             }
-            Order::Unmute => self.hold(now, effects, |half| half.muted = None),
+            Order::Unmute => self.hold(now, effects, |it| it.suspended_at = None),
             Order::Cease => self.cease(now, effects),
-            Order::StartAgain => self.part(now, true, effects),
+            Order::StartAgain => self.close_clients(now, true, effects),
             Order::Stop => match self.activation {
-                Stage::Ceased => self.part(now, false, effects),
+                Stage::Ceased => self.close_clients(now, false, effects),
                 _ => self.stop_alone(now, effects),
             },
-            Order::Tell(turning) => {
-                if turning == HaEvent::Follows {
+            Order::Tell(event) => {
+                if event == HaEvent::Follows {
                     // It may have become part of a node id just now.
-                    self.identified(effects);
+                    self.log_node_id(effects);
                 }
-                effects.turnings.push(turning);
+                effects.turnings.push(event);
             }
         }
     }
 
     /// The log goes on in a branch of this broker alone.
-    fn go_on(&mut self, branch: Branch) {
+    fn start_epoch(&mut self, branch: Branch) {
         if let Some(state) = &self.identity {
             self.storage.start(BranchStart {
                 branch,
@@ -321,9 +334,9 @@ impl Node {
     }
 
     fn hold(&mut self, now: Now, effects: &mut Effects, change: impl FnOnce(&mut Replication)) {
-        let kept = self.half.as_mut().map(|half| {
-            change(half);
-            half.hold()
+        let kept = self.replication.as_mut().map(|replication| {
+            change(replication);
+            replication.hold()
         });
         for input in kept.into_iter().flatten() {
             self.serve(now, input, effects);
@@ -333,17 +346,20 @@ impl Node {
     /// Nothing is answered or delivered any more. What clients have asked for since it was frozen is not carried out.
     fn cease(&mut self, now: Now, effects: &mut Effects) {
         self.activation = Stage::Ceased;
-        let kept = self.half.as_mut().and_then(|half| half.frozen.take());
+        let kept = self
+            .replication
+            .as_mut()
+            .and_then(|replication| replication.frozen.take());
         for input in kept.into_iter().flatten() {
-            self.hear(now, input, effects);
+            self.client_input(now, input, effects);
         }
     }
 
     /// Another broker serves: clients are told, and when they have left this one ends or begins anew.
-    fn part(&mut self, now: Now, again: bool, effects: &mut Effects) {
+    fn close_clients(&mut self, now: Now, again: bool, effects: &mut Effects) {
         self.activation = Stage::Parting { again };
         effects.doors.push(HostCommand::Close);
-        self.farewell(now, effects);
+        self.notify_clients_of_stop(now, effects);
         self.end_if_left(effects);
     }
 

@@ -21,7 +21,7 @@ const DIRECTORY: &str = "oldreplica";
 
 /// What a node waits for that gives up the end of its log.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Tail {
+pub struct TailCut {
     /// The last record that stays; 0 if everything goes.
     after: Position,
     /// What becomes of the rest.
@@ -34,7 +34,7 @@ pub struct Tail {
     dropped: Vec<String>,
 }
 
-impl Tail {
+impl TailCut {
     fn new(after: Position, state: TailState, segment: Segment) -> Self {
         Self {
             after,
@@ -52,7 +52,7 @@ impl Tail {
 
 impl Node {
     /// Everything behind this position is to go.
-    pub(super) fn give_up_behind(
+    pub(super) fn discard_tail(
         &mut self,
         after: Position,
         state: TailState,
@@ -64,16 +64,16 @@ impl Node {
             && (state != TailState::Cut || self.engine.state().files().is_empty());
         match self.storage.segment_of(after.next()).filter(|_| may_cut) {
             Some(segment) => {
-                self.activation = Stage::Rejoining(Tail::new(after, state, segment));
+                self.activation = Stage::Rejoining(TailCut::new(after, state, segment));
                 effects.disk.push(Request::ReadSegment(segment));
             }
-            None => self.give_up_all(state, effects),
+            None => self.discard_all(state, effects),
         }
     }
 
     /// Sets the journal, the pages and the large bodies aside, to copy the active broker's.
-    pub(super) fn give_up_all(&mut self, state: TailState, effects: &mut Effects) {
-        self.activation = Stage::Rejoining(Tail::new(Position(0), state, Segment(0)));
+    pub(super) fn discard_all(&mut self, state: TailState, effects: &mut Effects) {
+        self.activation = Stage::Rejoining(TailCut::new(Position(0), state, Segment(0)));
         let directory = DIRECTORY.to_owned();
         effects.disk.push(Request::SetAsideAll { directory });
     }
@@ -85,7 +85,7 @@ impl Node {
         };
         let Some(offset) = content.offset_of(tail.after.next()) else {
             let state = tail.state;
-            return self.give_up_all(state, effects);
+            return self.discard_all(state, effects);
         };
         tail.offset = offset;
         effects.disk.push(Request::SetAside {
@@ -132,7 +132,10 @@ impl Node {
             directory,
             state: tail.state,
         });
-        let saved_max = self.half.as_ref().and_then(|half| half.machine.saved_max());
+        let saved_max = self
+            .replication
+            .as_ref()
+            .and_then(|replication| replication.pair.saved_max());
         tail.dropped = drop_oldest(&mut state.set_aside, saved_max);
         let dropped = tail.dropped.iter().cloned();
         effects
@@ -151,7 +154,7 @@ impl Node {
     }
 
     /// The copy has been noted.
-    pub(crate) fn tail_noted(&mut self, effects: &mut Effects) {
+    pub(crate) fn tail_listed(&mut self, effects: &mut Effects) {
         let Stage::Rejoining(tail) = &mut self.activation else {
             return;
         };

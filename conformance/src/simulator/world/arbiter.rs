@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The simulated arbiter of a pair: one witness or a set of voters, with their restarts and their slow or cut links.
 
-use hind_ha::arbiter::voter::{Ask, Asker, Reply, Voter};
-use hind_ha::arbiter::voters::{Next, Voters};
 use hind_ha::arbiter::{Answer, Asked};
 use hind_ha::identity::VoterSet;
 use hind_ha::input::Input;
+use hind_ha::quorum::proposer::{Next, Proposer};
+use hind_ha::quorum::voter::{Ask, Asker, Reply, Voter};
 use hind_model::time::Instant;
 
 use super::machine::has_cluster;
@@ -46,7 +46,7 @@ struct VoterHost {
 #[derive(Debug)]
 struct Poll {
     incarnation: u64,
-    voters: Voters,
+    voters: Proposer,
     /// The indices of the voters that it asks.
     hosts: Vec<usize>,
     /// The number of its latest step.
@@ -114,7 +114,7 @@ impl World {
             self.arbiter.steps += 1_000_000;
             Poll {
                 incarnation,
-                voters: Voters::new(hosts.len()),
+                voters: Proposer::new(hosts.len()),
                 hosts,
                 step: self.arbiter.steps,
                 at,
@@ -207,7 +207,7 @@ impl World {
         let Some(index) = poll.hosts.iter().position(|host| *host == step.host) else {
             return Ok(());
         };
-        match poll.voters.heard(index, Some(step.payload)) {
+        match poll.voters.on_reply(index, Some(step.payload)) {
             Next::Wait => Ok(()),
             Next::Ask(ask) => {
                 self.poll(step.machine, &ask);

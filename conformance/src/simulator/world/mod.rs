@@ -30,8 +30,8 @@ use self::mqtt::Mqtt;
 use self::peers::PeerNetwork;
 use bytes::Bytes;
 use hind_ha::arbiter::Answer;
-use hind_ha::arbiter::voter::{Ask, Reply};
 use hind_ha::peer::{LinkId as PeerLink, PeerEvent};
+use hind_ha::quorum::voter::{Ask, Reply};
 use hind_model::id::ConnectionId;
 use hind_model::time::Instant;
 

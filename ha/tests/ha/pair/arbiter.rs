@@ -3,12 +3,12 @@
 //! and answers lost.
 
 use hind_engine::storage::Branch;
-use hind_ha::arbiter::voter::{Ask, Asker, Reply, Vote, Voter};
-use hind_ha::arbiter::voters::{Next, Voters};
 use hind_ha::arbiter::{Answer, Asked, Question, Register};
 use hind_ha::identity::{BrokerId, Mark, NodeId, VoterSet};
 use hind_ha::pair::{Order, Pair};
 use hind_ha::policy::MergePolicy;
+use hind_ha::quorum::proposer::{Next, Proposer};
+use hind_ha::quorum::voter::{Ask, Asker, Reply, Vote, Voter};
 use hind_model::random::Random;
 use hind_model::time::Instant;
 
@@ -16,7 +16,7 @@ use super::broker::Broker;
 use super::flaw::Flaw;
 
 /// Whoever asks gives up by then, in milliseconds.
-const PATIENCE: u64 = 400;
+const TIMEOUT: u64 = 400;
 /// The one that the pair serves.
 const NODE: NodeId = NodeId([9; 16]);
 
@@ -46,7 +46,7 @@ pub struct Arbiter {
     posts: Vec<Post>,
     /// By which list each side asks, and which posts that names.
     lists: [(u64, Vec<usize>); 2],
-    voters: [Voters; 2],
+    voters: [Proposer; 2],
     pending: [Option<Pending>; 2],
     /// The number of each side's latest step.
     steps: [u64; 2],
@@ -66,7 +66,7 @@ impl Arbiter {
         Self {
             lists: [all.clone(), all],
             posts: posts.take(seats).collect(),
-            voters: [Voters::new(seats), Voters::new(seats)],
+            voters: [Proposer::new(seats), Proposer::new(seats)],
             pending: [None, None],
             steps: [0; 2],
             questions: Vec::new(),
@@ -98,7 +98,7 @@ impl Arbiter {
 
     /// The process on that side is a new one: nobody waits for what was asked before.
     pub fn forget(&mut self, side: usize) {
-        self.voters[side] = Voters::new(self.lists[side].1.len());
+        self.voters[side] = Proposer::new(self.lists[side].1.len());
         self.pending[side] = None;
         self.steps[side] += 1;
     }
@@ -127,7 +127,7 @@ impl Arbiter {
             question: bent(question, who, flaw),
         };
         let ask = self.voters[side].begin(asked.clone());
-        let until = now + PATIENCE;
+        let until = now + TIMEOUT;
         self.pending[side] = Some(Pending { until, asked });
         self.put(now, side, &ask);
     }
@@ -214,10 +214,10 @@ impl Arbiter {
         let voters = &mut self.voters[side];
         let list = &self.lists[side].1;
         let number = list.iter().position(|post| *post == seat)?;
-        let mut next = voters.heard(number, Some(reply.clone()));
+        let mut next = voters.on_reply(number, Some(reply.clone()));
         for other in 0..list.len() {
             if flaw == Some(Flaw::OneVoteEnough) && next == Next::Wait {
-                next = voters.heard(other, Some(reply.clone()));
+                next = voters.on_reply(other, Some(reply.clone()));
             }
         }
         match next {

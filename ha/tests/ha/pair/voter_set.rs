@@ -36,7 +36,7 @@ fn a_force_counts_although_the_other_one_has_changed_who_votes() {
     assert!(forced.contains(&Order::Write));
     let orders = broker.turn(3, Pair::written);
     assert_eq!(asked(&orders), Some(&Question::Read));
-    assert!(broker.pair.electorate().version > 1_000);
+    assert!(broker.pair.voter_set().version > 1_000);
     let at = broker.clock(3);
     let nothing = Answer::Stands {
         register: None,

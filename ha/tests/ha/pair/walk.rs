@@ -274,7 +274,9 @@ impl Walk {
             if self.brokers[side].up && self.asleep[side] <= self.now {
                 self.recover(side);
                 let clock = self.brokers[side].clock(self.now);
-                if self.brokers[side].pair.is_over(clock) && self.flaw != Some(Flaw::LeaseIgnored) {
+                if self.brokers[side].pair.is_lease_expired(clock)
+                    && self.flaw != Some(Flaw::LeaseIgnored)
+                {
                     self.order(side, Pair::tick);
                 }
                 self.deliver(side);
@@ -456,11 +458,12 @@ impl Walk {
 
     /// Clients send to whoever serves, and note what they are told.
     fn clients(&mut self, side: usize) {
-        if !self.serves(side) || self.brokers[side].pair.is_mute() {
+        if !self.serves(side) || self.brokers[side].pair.is_suspended() {
             return;
         }
         let other = &self.brokers[1 - side];
-        let is_over = other.pair.is_over(other.clock(self.now)) || other.pair.is_mute();
+        let is_over =
+            other.pair.is_lease_expired(other.clock(self.now)) || other.pair.is_suspended();
         let others = other.up && self.serves(1 - side) && !is_over;
         assert!(!others || self.forks(), "two serve");
         let sends = !self.brokers[side].frozen && self.now < TROUBLE && self.one_in(4);
@@ -619,7 +622,7 @@ impl Walk {
             Order::Thaw => self.brokers[side].frozen = false,
             Order::Arbiter(at, question) => {
                 let broker = &self.brokers[side];
-                let who = (broker.state.broker_id, broker.pair.electorate());
+                let who = (broker.state.broker_id, broker.pair.voter_set());
                 let asked = (at, question);
                 self.arbiter.ask(self.now, side, who, asked, self.flaw);
             }

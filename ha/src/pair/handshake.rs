@@ -3,19 +3,19 @@
 
 use std::sync::Arc;
 
-use super::order::{HaEvent, Order, View};
-use super::{Pair, Role, say};
+use super::order::{Order, View};
+use super::{HaEvent, Pair, Role, send};
 use crate::identity::{BrokerId, Mark};
 use crate::peer::{Hello, LinkId, Loss, Message, PeerRequest, PeerRole};
 
 impl Pair {
     /// The other side has said who it is, or that it does something else now.
-    pub(super) fn introduced(&mut self, link: LinkId, hello: Hello, view: &mut View<'_>) {
+    pub(super) fn on_hello(&mut self, link: LinkId, hello: Hello, view: &mut View<'_>) {
         if self.yield_to_replacement(link, &hello, view) {
             return;
         }
-        if let Err(why) = self.is_other_half(&hello, view) {
-            self.turn_away(link, why, view);
+        if let Err(why) = self.validate_peer(&hello, view) {
+            self.refuse_peer(link, why, view);
             return;
         }
         if self.awaits_recognition(link, &hello, view) {
@@ -25,7 +25,7 @@ impl Pair {
             return;
         }
         let broker = hello.broker;
-        self.announced.met(&hello.address);
+        self.client_topology.set_peer(&hello.address);
         // Written with the next change: a broker that comes up cut off can tell its clients where else to go.
         // Between two idle brokers it stays what it was: it shows who the former peer is.
         if view.state.peer.is_none() || self.serves() || hello.role == PeerRole::Active {
@@ -37,29 +37,29 @@ impl Pair {
         }
         if let Some(before) = before {
             if self.broker_at(before) != Some(broker) {
-                self.turn_away(link, "this pair is complete", view);
+                self.refuse_peer(link, "this pair is complete", view);
                 return;
             }
             // It has come back before the old link was known to be lost.
             view.orders.push(Order::Peer(PeerRequest::HangUp(before)));
-            self.lost(before, Loss::Broken, view);
+            self.on_link_lost(before, Loss::Broken, view);
         }
         if self.partner.replace(link).is_none()
             && let Some(hello) = self.partner_hello()
         {
             self.recognize(link, hello, view);
         }
-        self.meet(view);
+        self.react_to_peer_role(view);
     }
 
-    fn turn_away(&mut self, link: LinkId, why: &'static str, view: &mut View<'_>) {
+    fn refuse_peer(&mut self, link: LinkId, why: &'static str, view: &mut View<'_>) {
         // In a cluster of several pairs everybody knocks everywhere.
         let is_complete = self.partner.is_some_and(|partner| partner != link);
         if !is_complete && self.refused.insert(why) {
             view.orders.push(Order::Tell(HaEvent::Refused(why)));
         }
         view.orders.push(Order::Peer(PeerRequest::HangUp(link)));
-        self.lost(link, Loss::Closed, view);
+        self.on_link_lost(link, Loss::Closed, view);
     }
 
     pub(super) fn partner_hello(&self) -> Option<&Hello> {
@@ -70,7 +70,7 @@ impl Pair {
         Some(self.links.get(&link)?.hello.as_ref()?.broker)
     }
 
-    fn is_other_half(&self, hello: &Hello, view: &View<'_>) -> Result<(), &'static str> {
+    fn validate_peer(&self, hello: &Hello, view: &View<'_>) -> Result<(), &'static str> {
         if hello.broker == view.state.broker_id {
             return Err("it has the identity of this broker: one is a copy of the other");
         }
@@ -94,7 +94,7 @@ impl Pair {
     }
 
     /// The other half is there: what follows from what both are.
-    pub(super) fn meet(&mut self, view: &mut View<'_>) {
+    pub(super) fn react_to_peer_role(&mut self, view: &mut View<'_>) {
         let Some(link) = self.partner else {
             return;
         };
@@ -104,7 +104,7 @@ impl Pair {
         match (&self.role, hello.role) {
             // Others vote by now than those whom this one asks, who may be gone for good: what it claims there is void.
             (Role::Petitioning, PeerRole::Active)
-                if hello.electorate.version > self.electorate.version =>
+                if hello.electorate.version > self.voter_set.version =>
             {
                 self.arbitration.give_up();
                 self.role = Role::Idle;
@@ -118,22 +118,24 @@ impl Pair {
                 self.role = Role::Idle;
                 if view.state.mark == Mark::In && !self.is_arbitrated() {
                     let rank = self.rank(view);
-                    say(link, Message::Ask(rank), view);
+                    send(link, Message::Ask(rank), view);
                 } else if !self.is_arbitrated() {
                     self.claim_if_both_out(view);
                 }
             }
-            (Role::Active(_) | Role::Frozen { .. }, PeerRole::Active) => self.met_active(view),
-            (Role::HandedOver(then), PeerRole::Active) => self.leave(*then, view),
+            (Role::Active(_) | Role::Frozen { .. }, PeerRole::Active) => {
+                self.resolve_split_brain(view)
+            }
+            (Role::HandedOver(then), PeerRole::Active) => self.finish_hand_over(*then, view),
             _ => {}
         }
     }
 
     /// Says to everybody who this is now.
-    pub(super) fn introduce(&self, view: &mut View<'_>) {
+    pub(super) fn broadcast_hello(&self, view: &mut View<'_>) {
         for link in self.links.keys() {
             let hello = self.hello(view);
-            say(*link, Message::Hello(hello), view);
+            send(*link, Message::Hello(hello), view);
         }
     }
 
@@ -155,7 +157,7 @@ impl Pair {
             history: view.state.history.clone(),
             end: view.end,
             address: self.settings.address.clone(),
-            electorate: self.electorate.clone(),
+            electorate: self.voter_set.clone(),
         }
     }
 }

@@ -12,7 +12,7 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use bytes::Bytes;
 use hind_engine::storage::file::File;
 
-use super::standby::joined;
+use super::replica::concat;
 use crate::effect::Effects;
 use crate::peer::{FileMessage, LinkId, Message, PIECE, PeerRequest};
 
@@ -21,7 +21,7 @@ const PIECES: usize = 8;
 
 /// One file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Copy {
+enum FileState {
     /// Written here as the active one writes it, from its first byte on; how long it is.
     Mirrored(u64),
     /// Read from the active one.
@@ -29,7 +29,7 @@ enum Copy {
     /// All written; the disk has been asked to keep it.
     Sealing,
     /// On the disk for good.
-    Whole,
+    Complete,
     /// The active one has none: what needs it is gone, too, further on in the log.
     Gone,
 }
@@ -38,9 +38,9 @@ enum Copy {
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 struct Fetch {
     /// So many bytes are here.
-    here: u64,
+    received: u64,
     /// So many are there at least.
-    there: u64,
+    known_length: u64,
     /// Nothing more is written to it there.
     ended: bool,
     /// A piece is asked for, or waits to be. If that was when `ended` was known, a short piece is the last.
@@ -52,8 +52,8 @@ struct Fetch {
 /// *Invariants*: a record is taken into the log only when nothing is [lacking](Copies::lacks) for it; so the log never
 /// speaks of a file that a crash might leave in pieces.
 #[derive(Debug, Default)]
-pub(super) struct Copies {
-    files: BTreeMap<File, Copy>,
+pub(super) struct ReplicaFiles {
+    files: BTreeMap<File, FileState>,
     /// Needed before anything else goes on.
     lacking: BTreeSet<File>,
     /// To be asked for a piece.
@@ -68,7 +68,7 @@ pub(super) struct Copies {
     taken: u64,
 }
 
-impl Copies {
+impl ReplicaFiles {
     /// The disk does nothing for it.
     pub fn is_idle(&self) -> bool {
         self.unanswered == 0
@@ -97,9 +97,12 @@ impl Copies {
         debug_assert!(self.is_idle(), "nothing is being written");
         let before = std::mem::take(&mut self.files);
         for file in found {
-            let in_pieces = matches!(before.get(file), Some(Copy::Mirrored(_) | Copy::Fetched(_)));
+            let in_pieces = matches!(
+                before.get(file),
+                Some(FileState::Mirrored(_) | FileState::Fetched(_))
+            );
             if needed.contains(file) && !in_pieces {
-                self.files.insert(*file, Copy::Whole);
+                self.files.insert(*file, FileState::Complete);
             } else {
                 effects.disk.push(file.delete());
             }
@@ -111,10 +114,10 @@ impl Copies {
     pub fn need(&mut self, files: impl IntoIterator<Item = File>, effects: &mut Effects) {
         for file in files {
             match self.files.get(&file) {
-                Some(Copy::Whole | Copy::Gone) => continue,
-                Some(Copy::Sealing) => {}
-                Some(Copy::Mirrored(_)) => self.seal(file, effects),
-                Some(Copy::Fetched(_)) | None => self.ended(file),
+                Some(FileState::Complete | FileState::Gone) => continue,
+                Some(FileState::Sealing) => {}
+                Some(FileState::Mirrored(_)) => self.seal(file, effects),
+                Some(FileState::Fetched(_)) | None => self.ended(file),
             }
             self.lacking.insert(file);
         }
@@ -124,12 +127,12 @@ impl Copies {
     pub fn mirror(&mut self, file: File, message: FileMessage, effects: &mut Effects) {
         match message {
             FileMessage::Append { offset, pieces } => {
-                let bytes = joined(pieces);
+                let bytes = concat(pieces);
                 self.append(file, offset, bytes, effects);
             }
             FileMessage::Seal => match self.files.get(&file) {
-                Some(Copy::Mirrored(_)) => self.seal(file, effects),
-                Some(Copy::Fetched(_)) => self.ended(file),
+                Some(FileState::Mirrored(_)) => self.seal(file, effects),
+                Some(FileState::Fetched(_)) => self.ended(file),
                 _ => {}
             },
             _ => {}
@@ -139,12 +142,13 @@ impl Copies {
     fn append(&mut self, file: File, offset: u64, bytes: Bytes, effects: &mut Effects) {
         let length = bytes.len() as u64;
         let end = match self.files.get(&file) {
-            Some(Copy::Mirrored(end)) => Some(*end),
+            Some(FileState::Mirrored(end)) => Some(*end),
             None => Some(0),
             _ => None,
         };
         if end == Some(offset) {
-            self.files.insert(file, Copy::Mirrored(offset + length));
+            self.files
+                .insert(file, FileState::Mirrored(offset + length));
             self.unanswered += 1;
             effects.disk.push(file.append(offset, bytes));
             return;
@@ -152,15 +156,15 @@ impl Copies {
         // It was begun before this link: read from its start, it is here soon after it has ended there.
         self.taken += length;
         let copy = self.files.entry(file);
-        let copy = copy.or_insert_with(|| Copy::Fetched(Fetch::default()));
-        if let Copy::Fetched(fetch) = copy {
-            fetch.there = fetch.there.max(offset + length);
+        let copy = copy.or_insert_with(|| FileState::Fetched(Fetch::default()));
+        if let FileState::Fetched(fetch) = copy {
+            fetch.known_length = fetch.known_length.max(offset + length);
             self.ask(file);
         }
     }
 
     fn seal(&mut self, file: File, effects: &mut Effects) {
-        self.files.insert(file, Copy::Sealing);
+        self.files.insert(file, FileState::Sealing);
         self.unanswered += 1;
         effects.disk.push(file.seal());
     }
@@ -168,7 +172,9 @@ impl Copies {
     /// Nothing more is written to it there.
     fn ended(&mut self, file: File) {
         let copy = self.files.entry(file);
-        if let Copy::Fetched(fetch) = copy.or_insert_with(|| Copy::Fetched(Fetch::default())) {
+        if let FileState::Fetched(fetch) =
+            copy.or_insert_with(|| FileState::Fetched(Fetch::default()))
+        {
             fetch.ended = true;
             self.ask(file);
         }
@@ -176,9 +182,9 @@ impl Copies {
 
     /// Has the next piece of a file asked for, if there is one and that has not been done.
     fn ask(&mut self, file: File) {
-        if let Some(Copy::Fetched(fetch)) = self.files.get_mut(&file)
+        if let Some(FileState::Fetched(fetch)) = self.files.get_mut(&file)
             && fetch.asks.is_none()
-            && (fetch.ended || fetch.here < fetch.there)
+            && (fetch.ended || fetch.received < fetch.known_length)
         {
             fetch.asks = Some(false);
             self.queue.push_back(file);
@@ -190,10 +196,12 @@ impl Copies {
         while self.coming + self.writing.len() < PIECES
             && let Some(file) = self.queue.pop_front()
         {
-            if let Some(Copy::Fetched(fetch)) = self.files.get_mut(&file) {
+            if let Some(FileState::Fetched(fetch)) = self.files.get_mut(&file) {
                 fetch.asks = Some(fetch.ended);
                 self.coming += 1;
-                let want = FileMessage::Want { offset: fetch.here };
+                let want = FileMessage::Want {
+                    offset: fetch.received,
+                };
                 let want = Message::File(file, want);
                 effects.peers.push(PeerRequest::Say(from, want));
             }
@@ -203,19 +211,19 @@ impl Copies {
     /// A piece that was asked for has come.
     pub fn piece(&mut self, file: File, offset: u64, bytes: Bytes, effects: &mut Effects) {
         self.coming = self.coming.saturating_sub(1);
-        let Some(Copy::Fetched(fetch)) = self.files.get_mut(&file) else {
+        let Some(FileState::Fetched(fetch)) = self.files.get_mut(&file) else {
             return;
         };
-        let Some(ended) = fetch.asks.filter(|_| fetch.here == offset) else {
+        let Some(ended) = fetch.asks.filter(|_| fetch.received == offset) else {
             return;
         };
         let is_last = ended && bytes.len() < PIECE as usize;
-        if is_last && fetch.here == 0 && bytes.is_empty() {
+        if is_last && fetch.received == 0 && bytes.is_empty() {
             // No file is empty: it was cut off there by a crash, and nobody can read it.
             self.coming += 1;
             return self.gone(file, effects);
         }
-        fetch.here += bytes.len() as u64;
+        fetch.received += bytes.len() as u64;
         if !bytes.is_empty() {
             self.unanswered += 1;
             self.writing.insert(file);
@@ -223,7 +231,7 @@ impl Copies {
         } else if !is_last {
             // It ended in the meantime, or goes on later.
             fetch.asks = None;
-            fetch.there = fetch.here;
+            fetch.known_length = fetch.received;
             self.ask(file);
         }
         if is_last {
@@ -234,11 +242,11 @@ impl Copies {
     /// There is no such file.
     pub fn gone(&mut self, file: File, effects: &mut Effects) {
         self.coming = self.coming.saturating_sub(1);
-        if let Some(Copy::Fetched(fetch)) = self.files.get(&file) {
-            if fetch.here > 0 {
+        if let Some(FileState::Fetched(fetch)) = self.files.get(&file) {
+            if fetch.received > 0 {
                 effects.disk.push(file.delete());
             }
-            self.files.insert(file, Copy::Gone);
+            self.files.insert(file, FileState::Gone);
             self.lacking.remove(&file);
         }
     }
@@ -248,7 +256,7 @@ impl Copies {
         self.unanswered -= 1;
         if !self.writing.remove(&file) {
             self.taken += bytes;
-        } else if let Some(Copy::Fetched(fetch)) = self.files.get_mut(&file) {
+        } else if let Some(FileState::Fetched(fetch)) = self.files.get_mut(&file) {
             fetch.asks = None;
             self.ask(file);
         }
@@ -257,15 +265,19 @@ impl Copies {
     /// The disk keeps a file for good.
     pub fn sealed(&mut self, file: File) {
         self.unanswered -= 1;
-        if let Some(copy @ Copy::Sealing) = self.files.get_mut(&file) {
-            *copy = Copy::Whole;
+        if let Some(copy @ FileState::Sealing) = self.files.get_mut(&file) {
+            *copy = FileState::Complete;
             self.lacking.remove(&file);
         }
     }
 
     /// Nobody needs the file, and that is durable.
     pub fn delete(&mut self, file: File, effects: &mut Effects) {
-        if self.files.remove(&file).is_some_and(|it| it != Copy::Gone) {
+        if self
+            .files
+            .remove(&file)
+            .is_some_and(|it| it != FileState::Gone)
+        {
             effects.disk.push(file.delete());
         }
     }

@@ -31,7 +31,7 @@ pub(crate) struct OutgoingMerge {
     walk: Option<Giving>,
     sent: u64,
     /// So many of them are there for good.
-    there: u64,
+    confirmed: u64,
     /// A part of a page is being read: the page, and where in it the part begins.
     reads: Option<(PageId, u64)>,
     ended: bool,
@@ -39,27 +39,29 @@ pub(crate) struct OutgoingMerge {
 
 impl Node {
     /// The machine of the pair has found the other one serving without something that was acknowledged here.
-    pub(in crate::replication) fn begin_giving(
+    pub(in crate::replication) fn offer_merge(
         &mut self,
         now: Now,
         tail: Tail,
         effects: &mut Effects,
     ) {
-        let Some(half) = &mut self.half else { return };
-        let Some(link) = half.machine.partner() else {
+        let Some(replication) = &mut self.replication else {
             return;
         };
-        half.gift = Some(OutgoingMerge {
+        let Some(link) = replication.pair.partner() else {
+            return;
+        };
+        replication.outgoing_merge = Some(OutgoingMerge {
             link,
             tail,
             offered_at: now.monotonic,
             walk: None,
             sent: 0,
-            there: 0,
+            confirmed: 0,
             reads: None,
             ended: false,
         });
-        self.say(Message::Tail(tail), effects);
+        self.send_to_peer(Message::Tail(tail), effects);
     }
 
     /// Closes the link if the offer is not answered; the merge begins again on the next one. Heartbeats cause the turns.
@@ -68,30 +70,36 @@ impl Node {
         now: Now,
         effects: &mut Effects,
     ) {
-        let link = self.half.as_ref().and_then(|half| half.machine.partner());
+        let link = self
+            .replication
+            .as_ref()
+            .and_then(|replication| replication.pair.partner());
         if let Some(link) = link
-            && let Some(gift) = self.gift(link)
-            && gift.walk.is_none()
-            && now.monotonic.since(gift.offered_at) > ANSWER_TIMEOUT
+            && let Some(outgoing) = self.outgoing_merge(link)
+            && outgoing.walk.is_none()
+            && now.monotonic.since(outgoing.offered_at) > ANSWER_TIMEOUT
         {
             self.hang_up(now, link, effects);
         }
     }
 
-    fn gift(&mut self, link: LinkId) -> Option<&mut OutgoingMerge> {
-        let half = self.half.as_mut()?;
-        let gives = matches!(half.machine.role(), Role::Merging { .. });
-        half.gift.as_mut().filter(|it| gives && it.link == link)
+    fn outgoing_merge(&mut self, link: LinkId) -> Option<&mut OutgoingMerge> {
+        let replication = self.replication.as_mut()?;
+        let is_merging = matches!(replication.pair.role(), Role::Merging { .. });
+        replication
+            .outgoing_merge
+            .as_mut()
+            .filter(|it| is_merging && it.link == link)
     }
 
     /// The other one has so much of it.
-    pub(in crate::replication) fn give_from(
+    pub(in crate::replication) fn on_known(
         &mut self,
         link: LinkId,
         known: Progress,
         effects: &mut Effects,
     ) {
-        let Some(tail) = self.gift(link).map(|gift| gift.tail) else {
+        let Some(tail) = self.outgoing_merge(link).map(|outgoing| outgoing.tail) else {
             return;
         };
         let mut walk = Giving::new(self.engine.state(), tail.highest_id, known);
@@ -103,47 +111,59 @@ impl Node {
                 .filter(|(at, _)| *at > tail.after);
             walk = walk.salvaged(of_tail.map(|(_, consumed)| *consumed));
         }
-        if let Some(gift) = self.gift(link) {
-            gift.walk = Some(walk);
+        if let Some(outgoing) = self.outgoing_merge(link) {
+            outgoing.walk = Some(walk);
         }
-        self.give_on(effects);
+        self.send_merge_items(effects);
     }
 
     /// So many things are there for good.
-    pub(in crate::replication) fn given(
+    pub(in crate::replication) fn on_merged(
         &mut self,
         now: Now,
         link: LinkId,
         items: u64,
         effects: &mut Effects,
     ) {
-        let Some(gift) = self.gift(link) else { return };
-        gift.there = items.min(gift.sent);
-        if !gift.ended || gift.there < gift.sent {
-            return self.give_on(effects);
+        let Some(outgoing) = self.outgoing_merge(link) else {
+            return;
+        };
+        outgoing.confirmed = items.min(outgoing.sent);
+        if !outgoing.ended || outgoing.confirmed < outgoing.sent {
+            return self.send_merge_items(effects);
         }
-        let left_out = gift.walk.as_ref().map_or(0, Giving::left_out);
-        if let Some(half) = &mut self.half {
-            half.gift = None;
+        let left_out = outgoing.walk.as_ref().map_or(0, Giving::left_out);
+        if let Some(replication) = &mut self.replication {
+            replication.outgoing_merge = None;
         }
         self.decide(now, effects, |pair, view| pair.merged(left_out, view));
     }
 
-    fn give_on(&mut self, effects: &mut Effects) {
+    fn send_merge_items(&mut self, effects: &mut Effects) {
         let state = self.engine.state();
-        let Some(half) = &mut self.half else { return };
-        let gives = matches!(half.machine.role(), Role::Merging { .. });
-        let link = half.machine.partner().filter(|_| gives);
-        let gift = half.gift.as_mut().filter(|gift| Some(gift.link) == link);
-        let Some(gift) = gift else { return };
-        let Some(walk) = &mut gift.walk else { return };
+        let Some(replication) = &mut self.replication else {
+            return;
+        };
+        let is_merging = matches!(replication.pair.role(), Role::Merging { .. });
+        let link = replication.pair.partner().filter(|_| is_merging);
+        let outgoing = replication
+            .outgoing_merge
+            .as_mut()
+            .filter(|outgoing| Some(outgoing.link) == link);
+        let Some(outgoing) = outgoing else { return };
+        let Some(walk) = &mut outgoing.walk else {
+            return;
+        };
         let mut items = Vec::new();
-        while !gift.ended && gift.reads.is_none() && gift.sent - gift.there < WINDOW {
-            gift.sent += 1;
+        while !outgoing.ended
+            && outgoing.reads.is_none()
+            && outgoing.sent - outgoing.confirmed < WINDOW
+        {
+            outgoing.sent += 1;
             match walk.next(state) {
                 Step::Give(item) => items.push(item.encode()),
                 Step::End => {
-                    gift.ended = true;
+                    outgoing.ended = true;
                     items.push(bytes::Bytes::new());
                 }
                 Step::Read {
@@ -151,25 +171,28 @@ impl Node {
                     offset,
                     length,
                 } => {
-                    gift.sent -= 1;
-                    gift.reads = Some((page, offset));
+                    outgoing.sent -= 1;
+                    outgoing.reads = Some((page, offset));
                     let page = File::Page(page);
-                    half.reads.push(page, Reader::Merge);
+                    replication.reads.push(page, Reader::Merge);
                     effects.disk.push(page.read(offset, length));
                 }
             }
         }
         let items = items.into_iter().map(Message::Rescue);
-        items.for_each(|item| self.say(item, effects));
+        items.for_each(|item| self.send_to_peer(item, effects));
     }
 
     /// The disk has answered; comes back if that was not asked for here.
-    pub(in crate::replication) fn read_for_gift(
+    pub(in crate::replication) fn on_merge_page_read(
         &mut self,
         completion: Completion,
         effects: &mut Effects,
     ) -> Option<Completion> {
-        let gift = self.half.as_mut().and_then(|half| half.gift.as_mut());
+        let outgoing = self
+            .replication
+            .as_mut()
+            .and_then(|replication| replication.outgoing_merge.as_mut());
         let (part, bytes) = match &completion {
             Completion::Page(PageCompletion::Read {
                 page,
@@ -182,14 +205,14 @@ impl Node {
             _ => return Some(completion),
         };
         // A link that broke may have left a question of an earlier gift.
-        let Some(gift) = gift.filter(|gift| gift.reads == Some(part)) else {
+        let Some(outgoing) = outgoing.filter(|outgoing| outgoing.reads == Some(part)) else {
             return Some(completion);
         };
-        gift.reads = None;
-        if let Some(walk) = &mut gift.walk {
+        outgoing.reads = None;
+        if let Some(walk) = &mut outgoing.walk {
             walk.read(bytes, self.engine.state());
         }
-        self.give_on(effects);
+        self.send_merge_items(effects);
         None
     }
 }

@@ -8,55 +8,55 @@ use hind_engine::storage::Level;
 use hind_model::random::Random;
 use hind_model::time::Instant;
 
-use super::order::{HaEvent, Order, View};
-use super::{Pair, Role, say};
+use super::order::{Order, View};
+use super::{HaEvent, Pair, Role, send};
 use crate::identity::{Mark, NodeId};
 use crate::integrity::Integrity;
 use crate::peer::{Hello, LinkId, Message, PeerRequest};
 
 /// How long a primary without a node id waits for a peer whose address does not refuse connections. A backup dials at
 /// least every 5 s.
-const FOR_KNOWN_PEER: Duration = Duration::from_secs(6);
+const KNOWN_PEER_TIMEOUT: Duration = Duration::from_secs(6);
 /// How long it waits if the configuration names no single peer, and how long a broker with data waits.
-const BRIEFLY: Duration = Duration::from_millis(1_500);
+const SHORT_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 impl Pair {
     /// The journal is recovered: begins to wait for the peer, if this broker would otherwise serve without its word.
-    pub(super) fn inquire(&mut self, view: &mut View<'_>) {
+    pub(super) fn start_peer_lookup(&mut self, view: &mut View<'_>) {
         let address = self.settings.peer_address.clone();
         let wait = match (self.needs_node_id(view), &address) {
-            (true, Some(_)) => FOR_KNOWN_PEER,
-            (true, None) => BRIEFLY,
+            (true, Some(_)) => KNOWN_PEER_TIMEOUT,
+            (true, None) => SHORT_TIMEOUT,
             (false, Some(_))
                 if view.state.mark == Mark::Sole && self.settings.isolation.is_some() =>
             {
-                BRIEFLY
+                SHORT_TIMEOUT
             }
             (false, _) => return self.begin(view),
         };
-        self.inquires_until = Some(view.now.after(wait));
-        self.end_inquiry_if_due(view);
-        if let Some(address) = address.filter(|_| self.inquires_until.is_some()) {
+        self.lookup_until = Some(view.now.after(wait));
+        self.end_lookup_if_due(view);
+        if let Some(address) = address.filter(|_| self.lookup_until.is_some()) {
             view.orders
                 .push(Order::Peer(PeerRequest::Probe(LinkId::NONE, address)));
         }
     }
 
     /// A probe has been answered. Returns whether it was the inquiry's.
-    pub(super) fn inquiry_probed(&mut self, link: LinkId, refused: bool, now: Instant) -> bool {
-        if link == LinkId::NONE && refused && self.inquires_until.is_some() {
-            self.inquires_until = Some(now);
+    pub(super) fn on_lookup_probe(&mut self, link: LinkId, refused: bool, now: Instant) -> bool {
+        if link == LinkId::NONE && refused && self.lookup_until.is_some() {
+            self.lookup_until = Some(now);
         }
         link == LinkId::NONE
     }
 
     /// The inquiry ends when the peer has introduced itself, is not running, or has not answered in time.
-    pub(super) fn end_inquiry_if_due(&mut self, view: &mut View<'_>) {
-        let Some(until) = self.inquires_until else {
+    pub(super) fn end_lookup_if_due(&mut self, view: &mut View<'_>) {
+        let Some(until) = self.lookup_until else {
             return;
         };
         if !matches!(self.role, Role::Starting) {
-            self.inquires_until = None;
+            self.lookup_until = None;
             return;
         }
         let hello = self.partner_hello();
@@ -66,7 +66,7 @@ impl Pair {
         if self.writing.is_some() || !is_answered && view.now < until {
             return;
         }
-        self.inquires_until = None;
+        self.lookup_until = None;
         if self.needs_node_id(view) {
             match node {
                 Some(node) => {
@@ -101,17 +101,17 @@ impl Pair {
     /// This broker has accepted a primary that states no node id.
     pub(super) fn recognize(&self, link: LinkId, hello: &Hello, view: &mut View<'_>) {
         if hello.primary && hello.node.is_none() && self.level_of(link) >= Level::REPAIR {
-            say(link, Message::Recognized, view);
+            send(link, Message::Recognized, view);
         }
     }
 
-    pub(super) fn recognized(&mut self, link: LinkId, view: &mut View<'_>) {
+    pub(super) fn on_recognized(&mut self, link: LinkId, view: &mut View<'_>) {
         let Some(peer) = self.links.get_mut(&link) else {
             return;
         };
         peer.has_recognized = true;
         if let Some(hello) = peer.unrecognized.take() {
-            self.introduced(link, hello, view);
+            self.on_hello(link, hello, view);
         }
     }
 }

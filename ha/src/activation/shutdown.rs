@@ -22,7 +22,7 @@ impl Node {
     pub(crate) fn stop(&mut self, now: Now, effects: &mut Effects) {
         match self.activation {
             Stage::Serving | Stage::Standing | Stage::Arriving { .. } | Stage::Ceased
-                if self.half.is_some() =>
+                if self.replication.is_some() =>
             {
                 self.decide(now, effects, Pair::stop);
             }
@@ -36,10 +36,10 @@ impl Node {
         match self.activation {
             Stage::Stopping | Stage::Marking | Stage::Ended => {}
             Stage::Serving => {
-                if !self.point_to_other(effects) {
+                if !self.redirect_to_peer(effects) {
                     self.activation = Stage::Stopping;
                     effects.doors.push(HostCommand::Close);
-                    self.farewell(now, effects);
+                    self.notify_clients_of_stop(now, effects);
                 }
             }
             // The data of a damaged broker stays as it is.
@@ -49,7 +49,7 @@ impl Node {
     }
 
     /// Clients are told that it is over here.
-    pub(crate) fn farewell(&mut self, now: Now, effects: &mut Effects) {
+    pub(crate) fn notify_clients_of_stop(&mut self, now: Now, effects: &mut Effects) {
         self.engine.stop(&mut turn(now, &mut self.storage, effects));
     }
 
@@ -89,8 +89,8 @@ impl Node {
                 self.leave_store(effects);
             }
             self.activation = Stage::Ended;
-            let anew = success && self.store.as_ref().is_some_and(Store::begins_anew);
-            effects.doors.push(match anew {
+            let restarts = success && self.store.as_ref().is_some_and(Store::restarts);
+            effects.doors.push(match restarts {
                 true => HostCommand::Again,
                 false => HostCommand::Exit(success),
             });

@@ -10,7 +10,7 @@ use hind_engine::storage::file::File;
 use hind_engine::storage::request::{Completion, LargeCompletion};
 use hind_model::time::Now;
 
-use super::body::{Copy, Stage};
+use super::large_body::{BodyTransfer, Stage};
 use crate::effect::Effects;
 use crate::node::{Node, turn};
 use crate::pair::HaEvent;
@@ -19,14 +19,14 @@ use crate::policy::MergePolicy;
 
 /// What the other half has alone, on its way here.
 #[derive(Debug)]
-pub(crate) struct Merge {
+pub(crate) struct IncomingMerge {
     /// Over which link.
     link: LinkId,
     taking: Taking,
     /// What has come and waits for its turn; `None`: that was all.
     arrived: VecDeque<Option<Item>>,
     /// The body of the first of them.
-    body: Option<Copy>,
+    body: Option<BodyTransfer>,
     taken: u64,
     /// So many things are here for good when this is.
     waiting: VecDeque<(Position, u64)>,
@@ -34,7 +34,7 @@ pub(crate) struct Merge {
 
 impl Node {
     /// The other half has something that this one lacks.
-    pub(in crate::replication) fn begin_merge(
+    pub(in crate::replication) fn on_merge_offer(
         &mut self,
         now: Now,
         link: LinkId,
@@ -45,10 +45,10 @@ impl Node {
             // It is about to, or has ceased: over the next link the other one will find out which.
             return self.hang_up(now, link, effects);
         }
-        if let Some(half) = &mut self.half {
-            let parks = half.machine.merge_policy() == MergePolicy::Park;
+        if let Some(replication) = &mut self.replication {
+            let parks = replication.pair.merge_policy() == MergePolicy::Park;
             let (taking, known) = self.engine.begin_merging(tail, parks);
-            half.merge = Some(Merge {
+            replication.incoming_merge = Some(IncomingMerge {
                 link,
                 taking,
                 arrived: VecDeque::new(),
@@ -56,17 +56,17 @@ impl Node {
                 taken: 0,
                 waiting: VecDeque::new(),
             });
-            self.say(Message::Known(known), effects);
+            self.send_to_peer(Message::Known(known), effects);
         }
     }
 
-    fn merge(&mut self, link: LinkId) -> Option<&mut Merge> {
-        let merge = self.half.as_mut()?.merge.as_mut();
+    fn incoming_merge(&mut self, link: LinkId) -> Option<&mut IncomingMerge> {
+        let merge = self.replication.as_mut()?.incoming_merge.as_mut();
         merge.filter(|merge| merge.link == link)
     }
 
     /// A thing that it has.
-    pub(in crate::replication) fn rescue(
+    pub(in crate::replication) fn on_merge_item(
         &mut self,
         now: Now,
         link: LinkId,
@@ -80,9 +80,9 @@ impl Node {
                 None => return self.refuse_merge(now, link, effects),
             },
         };
-        if let Some(merge) = self.merge(link) {
+        if let Some(merge) = self.incoming_merge(link) {
             merge.arrived.push_back(item);
-            self.merge_on(now, effects);
+            self.apply_merge_items(now, effects);
         }
     }
 
@@ -104,9 +104,12 @@ impl Node {
     }
 
     /// Takes over what has come, as far as its bodies are here.
-    fn merge_on(&mut self, now: Now, effects: &mut Effects) {
+    fn apply_merge_items(&mut self, now: Now, effects: &mut Effects) {
         while self.activation.serves()
-            && let Some(merge) = self.half.as_mut().and_then(|half| half.merge.as_mut())
+            && let Some(merge) = self
+                .replication
+                .as_mut()
+                .and_then(|replication| replication.incoming_merge.as_mut())
             && let Some(next) = merge.arrived.front()
         {
             let turn = &mut turn(now, &mut self.storage, effects);
@@ -114,15 +117,15 @@ impl Node {
             let body = match (large, &merge.body) {
                 (None, _) => None,
                 (Some(_), Some(copy)) => match copy.stage {
-                    Stage::Coming | Stage::Sealing => return,
-                    Stage::Whole => Some(copy.to()),
+                    Stage::Receiving | Stage::Sealing => return,
+                    Stage::Complete => Some(copy.to()),
                     Stage::Gone => None,
                 },
                 (Some(large), None) => {
-                    let copy = Copy::new(large, self.engine.body_to_merge(turn));
+                    let copy = BodyTransfer::new(large, self.engine.body_to_merge(turn));
                     let want = copy.want();
                     merge.body = Some(copy);
-                    return self.say(want, effects);
+                    return self.send_to_peer(want, effects);
                 }
             };
             merge.body = None;
@@ -145,9 +148,14 @@ impl Node {
     /// Says what is here for good by now.
     pub(crate) fn confirm_merge(&mut self, effects: &mut Effects) {
         let durable = self.engine.gate().durable();
-        let Some(half) = &mut self.half else { return };
-        let partner = half.machine.partner();
-        if let Some(left) = half.merge.take_if(|merge| Some(merge.link) != partner) {
+        let Some(replication) = &mut self.replication else {
+            return;
+        };
+        let partner = replication.pair.partner();
+        if let Some(left) = replication
+            .incoming_merge
+            .take_if(|merge| Some(merge.link) != partner)
+        {
             // When the other one comes back it begins with what is not here.
             let body = left.body.map(|copy| copy.to());
             let bodies = body.into_iter().chain(left.taking.bodies());
@@ -155,25 +163,29 @@ impl Node {
                 .disk
                 .extend(bodies.map(|id| File::Body(id).delete()));
         }
-        let Some(merge) = &mut half.merge else { return };
-        let mut there = None;
+        let Some(merge) = &mut replication.incoming_merge else {
+            return;
+        };
+        let mut confirmed = None;
         while let Some((_, items)) = merge.waiting.pop_front_if(|(at, _)| *at <= durable) {
-            there = Some(items);
+            confirmed = Some(items);
         }
-        if let Some(there) = there {
-            self.say(Message::Merged(there), effects);
+        if let Some(confirmed) = confirmed {
+            self.send_to_peer(Message::Merged(confirmed), effects);
         }
     }
 
     /// A part of a body has come, or it is not there; comes back if nothing here waits for it.
-    pub(in crate::replication) fn body_came(
+    pub(in crate::replication) fn on_body_piece(
         &mut self,
         now: Now,
         link: LinkId,
         message: Message,
         effects: &mut Effects,
     ) -> Option<Message> {
-        let copy = self.merge(link).and_then(|merge| merge.body.as_mut());
+        let copy = self
+            .incoming_merge(link)
+            .and_then(|merge| merge.body.as_mut());
         let Some(copy) = copy.filter(|copy| copy.waits_for(&message)) else {
             return Some(message);
         };
@@ -182,30 +194,33 @@ impl Node {
             _ => None,
         };
         effects.disk.extend(copy.take(part));
-        if copy.stage == Stage::Coming {
+        if copy.stage == Stage::Receiving {
             let want = copy.want();
-            self.say(want, effects);
+            self.send_to_peer(want, effects);
         }
-        self.merge_on(now, effects);
+        self.apply_merge_items(now, effects);
         None
     }
 
     /// The disk has written to a body; comes back if that was not asked for here.
-    pub(in crate::replication) fn body_written(
+    pub(in crate::replication) fn on_body_written(
         &mut self,
         now: Now,
         completion: Completion,
         effects: &mut Effects,
     ) -> Option<Completion> {
-        let merge = self.half.as_mut().and_then(|half| half.merge.as_mut());
+        let merge = self
+            .replication
+            .as_mut()
+            .and_then(|replication| replication.incoming_merge.as_mut());
         let Some(copy) = merge.and_then(|merge| merge.body.as_mut()) else {
             return Some(completion);
         };
         match completion {
             Completion::Large(LargeCompletion::Appended(id, _)) if id == copy.to() => {}
             Completion::Large(LargeCompletion::Sealed(id)) if id == copy.to() => {
-                copy.stage = Stage::Whole;
-                self.merge_on(now, effects);
+                copy.stage = Stage::Complete;
+                self.apply_merge_items(now, effects);
             }
             completion => return Some(completion),
         }

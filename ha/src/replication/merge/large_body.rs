@@ -15,7 +15,7 @@ const _: () = assert!((PIECE as usize).is_multiple_of(CHUNK));
 
 /// The content is the same; the file is not, because the checksum of a chunk covers the number of its body.
 #[derive(Debug)]
-pub(super) struct Copy {
+pub(super) struct BodyTransfer {
     from: LargeBody,
     writer: Writer,
     chunks: u64,
@@ -24,20 +24,20 @@ pub(super) struct Copy {
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Stage {
-    Coming,
+    Receiving,
     Sealing,
-    Whole,
+    Complete,
     /// The other one has lost it.
     Gone,
 }
 
-impl Copy {
+impl BodyTransfer {
     pub fn new(from: LargeBody, to: LargeId) -> Self {
         Self {
             from,
             writer: Writer::new(to),
             chunks: 0,
-            stage: Stage::Coming,
+            stage: Stage::Receiving,
         }
     }
 
@@ -66,7 +66,7 @@ impl Copy {
             FileMessage::Gone => true,
             _ => false,
         };
-        is_next && *id == self.from.id && self.stage == Stage::Coming
+        is_next && *id == self.from.id && self.stage == Stage::Receiving
     }
 
     /// The part that was asked for, or nothing if the other one has none; what is to be written here.

@@ -13,9 +13,9 @@
 //!
 //! Until then the log of the first is as it was: whatever breaks, everything is begun again, and what had come stays known.
 
-mod body;
-mod giving;
-mod taking;
+mod large_body;
+mod receiver;
+mod sender;
 
-pub(super) use giving::OutgoingMerge;
-pub(super) use taking::Merge;
+pub(super) use receiver::IncomingMerge;
+pub(super) use sender::OutgoingMerge;

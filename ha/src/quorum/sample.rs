@@ -3,9 +3,9 @@
 
 use hind_model::time::Instant;
 
-use super::Register;
-use crate::arbiter::voter::Asker;
+use crate::arbiter::Register;
 use crate::identity::{BrokerId, NodeId};
+use crate::quorum::voter::Asker;
 
 pub const NODE: NodeId = NodeId([9; 16]);
 pub const A: BrokerId = BrokerId([1; 16]);

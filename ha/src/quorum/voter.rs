@@ -2,16 +2,16 @@
 //! One voter: the state that a witness or a voting broker keeps for each node id. `docs/ha-protocol.md`, §7.
 //!
 //! A seat compares ballots and counts time. That there is one register behind all seats is what the
-//! [`voters`](super::voters) make of it.
+//! [`voters`](super::proposer) make of it.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
 
 use hind_model::time::Instant;
 
-use super::Register;
+use crate::arbiter::Register;
 use crate::identity::{BrokerId, NodeId};
-use crate::pair::GRANTED;
+use crate::lease::GRANTED;
 
 #[doc(hidden)]
 pub use crate::compat::voter::*;
@@ -80,7 +80,7 @@ pub struct Reply {
 }
 
 #[derive(Clone, Debug, Default)]
-struct Kept {
+struct NodeVote {
     vote: Vote,
     /// Whose lease runs, and until when.
     lease: Option<(BrokerId, Instant)>,
@@ -93,7 +93,7 @@ struct Kept {
 /// moment.
 #[derive(Clone, Debug, Default)]
 pub struct Voter {
-    nodes: BTreeMap<NodeId, Kept>,
+    nodes: BTreeMap<NodeId, NodeVote>,
 }
 
 impl Voter {
@@ -102,7 +102,7 @@ impl Voter {
         let nodes = votes.into_iter().map(|(node, vote)| {
             let holder = vote.accepted.as_ref().map(|(_, register)| register.holder);
             let lease = holder.map(|holder| (holder, now.after(GRANTED)));
-            (node, Kept { vote, lease })
+            (node, NodeVote { vote, lease })
         });
         Self {
             nodes: nodes.collect(),
@@ -111,7 +111,7 @@ impl Voter {
 
     /// What has to be written down.
     pub fn votes(&self) -> impl Iterator<Item = (&NodeId, &Vote)> {
-        self.nodes.iter().map(|(node, kept)| (node, &kept.vote))
+        self.nodes.iter().map(|(node, entry)| (node, &entry.vote))
     }
 
     /// The answer to `broker`, and whether [`votes`](Self::votes) have changed: then they have to be durable before it is
@@ -123,27 +123,27 @@ impl Voter {
             electorate,
         } = asker;
         let known = self.nodes.get(&node);
-        let before = known.map(|kept| kept.vote.clone()).unwrap_or_default();
+        let before = known.map(|entry| entry.vote.clone()).unwrap_or_default();
         if before.electorate > electorate {
             return None;
         }
         if before.electorate < electorate || known.is_none() {
             if ask == Ask::Look {
-                let leased = known.and_then(|kept| kept.leased(broker, now));
-                return Some((Kept::default().reply(true, leased), false));
+                let leased = known.and_then(|entry| entry.leased(broker, now));
+                return Some((NodeVote::default().reply(true, leased), false));
             }
             if known.is_none() && self.nodes.len() >= NODES_MAX {
                 return None;
             }
         }
-        let kept = self.nodes.entry(node).or_default();
-        let leased = kept.leased(broker, now);
-        if kept.vote.electorate < electorate {
+        let entry = self.nodes.entry(node).or_default();
+        let leased = entry.leased(broker, now);
+        if entry.vote.electorate < electorate {
             if leased.is_some() {
                 // Whoever serves has to hear of a new list first, or it would lose its lease to somebody's word.
-                return Some((Kept::default().reply(false, leased), false));
+                return Some((NodeVote::default().reply(false, leased), false));
             }
-            kept.vote = Vote {
+            entry.vote = Vote {
                 electorate,
                 ..Vote::default()
             };
@@ -151,9 +151,9 @@ impl Voter {
         let done = match ask {
             Ask::Look => true,
             Ask::Promise(ballot) => {
-                let may = leased.is_none() && Some(ballot) > kept.vote.promised;
+                let may = leased.is_none() && Some(ballot) > entry.vote.promised;
                 if may {
-                    kept.vote.promised = Some(ballot);
+                    entry.vote.promised = Some(ballot);
                 }
                 may
             }
@@ -162,19 +162,19 @@ impl Voter {
                 register,
                 wanted,
             } => {
-                let may = !(wanted && leased.is_some()) && Some(ballot) >= kept.vote.promised;
+                let may = !(wanted && leased.is_some()) && Some(ballot) >= entry.vote.promised;
                 if may {
-                    kept.accept(ballot, register, wanted.then_some((broker, now)));
+                    entry.accept(ballot, register, wanted.then_some((broker, now)));
                 }
                 may
             }
         };
-        let changed = kept.vote != before;
-        Some((kept.reply(done, leased), changed))
+        let changed = entry.vote != before;
+        Some((entry.reply(done, leased), changed))
     }
 }
 
-impl Kept {
+impl NodeVote {
     /// For how long somebody else's lease runs.
     fn leased(&self, broker: BrokerId, now: Instant) -> Option<Duration> {
         let others = self.lease.filter(|(holder, _)| *holder != broker);
@@ -223,8 +223,8 @@ mod tests {
     }
 
     /// Whether it is done, and whether that has to be written down.
-    fn ask(seat: &mut Voter, now: u64, broker: BrokerId, ask: Ask) -> (bool, bool) {
-        let (reply, changed) = seat
+    fn ask(voter: &mut Voter, now: u64, broker: BrokerId, ask: Ask) -> (bool, bool) {
+        let (reply, changed) = voter
             .ask(at(now), asker(broker, 0), ask)
             .expect("there is room");
         (reply.done, changed)
@@ -232,94 +232,94 @@ mod tests {
 
     #[test]
     fn nothing_below_a_promise_is_accepted() {
-        let mut seat = Voter::default();
+        let mut voter = Voter::default();
         let (low, high) = (ballot(1, A), ballot(1, B));
-        assert_eq!(ask(&mut seat, 0, A, Ask::Promise(low)), (true, true));
-        assert_eq!(ask(&mut seat, 0, B, Ask::Promise(high)), (true, true));
-        assert_eq!(ask(&mut seat, 0, A, Ask::Promise(low)), (false, false));
+        assert_eq!(ask(&mut voter, 0, A, Ask::Promise(low)), (true, true));
+        assert_eq!(ask(&mut voter, 0, B, Ask::Promise(high)), (true, true));
+        assert_eq!(ask(&mut voter, 0, A, Ask::Promise(low)), (false, false));
         assert_eq!(
-            ask(&mut seat, 0, A, accept(low, held_by(A, 1), true)),
+            ask(&mut voter, 0, A, accept(low, held_by(A, 1), true)),
             (false, false)
         );
         assert_eq!(
-            ask(&mut seat, 0, B, accept(high, held_by(B, 1), true)),
+            ask(&mut voter, 0, B, accept(high, held_by(B, 1), true)),
             (true, true)
         );
         // Nobody is promised the same ballot twice: two values in one would both count.
-        assert_eq!(ask(&mut seat, 0, B, Ask::Promise(high)), (false, false));
+        assert_eq!(ask(&mut voter, 0, B, Ask::Promise(high)), (false, false));
     }
 
     #[test]
     fn whoever_holds_the_lease_renews_it_without_a_write_and_nobody_else_is_promised_anything() {
-        let mut seat = Voter::default();
+        let mut voter = Voter::default();
         let first = accept(ballot(1, A), held_by(A, 1), true);
-        assert_eq!(ask(&mut seat, 0, A, first.clone()), (true, true));
-        assert_eq!(ask(&mut seat, 1_000, A, first), (true, false));
+        assert_eq!(ask(&mut voter, 0, A, first.clone()), (true, true));
+        assert_eq!(ask(&mut voter, 1_000, A, first), (true, false));
         let claim = ballot(2, B);
         assert_eq!(
-            ask(&mut seat, 2_580, B, Ask::Promise(claim)),
+            ask(&mut voter, 2_580, B, Ask::Promise(claim)),
             (false, false)
         );
         assert_eq!(
-            ask(&mut seat, 2_580, B, accept(claim, held_by(B, 1), true)),
+            ask(&mut voter, 2_580, B, accept(claim, held_by(B, 1), true)),
             (false, false)
         );
-        assert_eq!(ask(&mut seat, 2_581, B, Ask::Promise(claim)), (true, true));
+        assert_eq!(ask(&mut voter, 2_581, B, Ask::Promise(claim)), (true, true));
     }
 
     #[test]
     fn whoever_lets_another_one_serve_holds_no_lease() {
-        let mut seat = Voter::default();
-        ask(&mut seat, 0, A, accept(ballot(1, A), held_by(A, 1), true));
-        ask(&mut seat, 1, A, accept(ballot(2, A), held_by(B, 1), true));
+        let mut voter = Voter::default();
+        ask(&mut voter, 0, A, accept(ballot(1, A), held_by(A, 1), true));
+        ask(&mut voter, 1, A, accept(ballot(2, A), held_by(B, 1), true));
         assert_eq!(
-            ask(&mut seat, 2, B, Ask::Promise(ballot(3, B))),
+            ask(&mut voter, 2, B, Ask::Promise(ballot(3, B))),
             (true, true)
         );
     }
 
     #[test]
     fn who_passes_on_what_was_found_takes_no_lease_and_ends_none() {
-        let mut seat = Voter::default();
-        ask(&mut seat, 0, A, accept(ballot(1, A), held_by(A, 1), true));
+        let mut voter = Voter::default();
+        ask(&mut voter, 0, A, accept(ballot(1, A), held_by(A, 1), true));
         assert_eq!(
-            ask(&mut seat, 1, B, accept(ballot(2, B), held_by(A, 1), false)),
+            ask(&mut voter, 1, B, accept(ballot(2, B), held_by(A, 1), false)),
             (true, true)
         );
         assert_eq!(
-            ask(&mut seat, 2, B, Ask::Promise(ballot(3, B))),
+            ask(&mut voter, 2, B, Ask::Promise(ballot(3, B))),
             (false, false)
         );
     }
 
     #[test]
     fn a_seat_that_comes_up_counts_every_lease_as_just_granted() {
-        let mut seat = Voter::default();
-        ask(&mut seat, 0, A, accept(ballot(1, A), held_by(A, 1), true));
-        let votes: Vec<_> = seat
+        let mut voter = Voter::default();
+        ask(&mut voter, 0, A, accept(ballot(1, A), held_by(A, 1), true));
+        let votes: Vec<_> = voter
             .votes()
             .map(|(node, vote)| (*node, vote.clone()))
             .collect();
-        let mut seat = Voter::recovered(votes, at(5_000));
+        let mut voter = Voter::recovered(votes, at(5_000));
         assert_eq!(
-            ask(&mut seat, 6_580, B, Ask::Promise(ballot(2, B))),
+            ask(&mut voter, 6_580, B, Ask::Promise(ballot(2, B))),
             (false, false)
         );
         assert_eq!(
-            ask(&mut seat, 6_581, B, Ask::Promise(ballot(2, B))),
+            ask(&mut voter, 6_581, B, Ask::Promise(ballot(2, B))),
             (true, true)
         );
     }
 
     #[test]
     fn what_was_said_by_an_older_list_of_seats_is_void_but_for_its_lease() {
-        let mut seat = Voter::default();
+        let mut voter = Voter::default();
         let first = accept(ballot(5, A), held_by(A, 1), true);
-        ask(&mut seat, 0, A, first.clone());
-        let look = seat.ask(at(1), asker(A, 1), Ask::Look).expect("room");
+        ask(&mut voter, 0, A, first.clone());
+        let look = voter.ask(at(1), asker(A, 1), Ask::Look).expect("room");
         assert_eq!((look.0.vote, look.1), (Vote::default(), false));
         let claim = |now, broker| (at(now), asker(broker, 1), Ask::Promise(ballot(1, broker)));
-        let mut done = |(now, who, ask)| seat.ask(now, who, ask).map(|(reply, _)| reply.done);
+        let mut done = |(now, who, ask)| voter.ask(now, who, ask).map(|(reply, _)| reply.done);
         assert_eq!(done(claim(2, B)), Some(false), "the lease of A runs");
         assert_eq!(done((at(2), asker(A, 0), first.clone())), Some(true));
         assert_eq!(done(claim(2, A)), Some(true));

@@ -13,7 +13,7 @@ use hind_engine::storage::request::{
 use hind_engine::storage::{Position, Stretch};
 use hind_model::time::Now;
 
-use super::copies::Copies;
+use super::replica_files::ReplicaFiles;
 use crate::activation::stage::Stage;
 use crate::effect::Effects;
 use crate::node::Node;
@@ -30,11 +30,11 @@ pub(crate) struct Stream {
     arrived: VecDeque<Message>,
     /// Records that wait for their files.
     next: Option<Stretch>,
-    copies: Copies,
+    files: ReplicaFiles,
     /// Files that nothing needs behind this position.
-    going: VecDeque<(Position, File)>,
+    unneeded: VecDeque<(Position, File)>,
     /// What the active one was told last: what is durable here, and how much of its files has been dealt with.
-    told: (Position, u64),
+    reported: (Position, u64),
 }
 
 /// What a stream waits for.
@@ -52,7 +52,7 @@ enum Phase {
 }
 
 /// One piece of the stream.
-pub(super) fn joined(mut pieces: Vec<Bytes>) -> Bytes {
+pub(super) fn concat(mut pieces: Vec<Bytes>) -> Bytes {
     if pieces.len() == 1
         && let Some(only) = pieces.pop()
     {
@@ -67,11 +67,11 @@ pub(super) fn joined(mut pieces: Vec<Bytes>) -> Bytes {
 
 impl Stream {
     /// It comes over this link, or over none.
-    fn turn_to(&mut self, link: Option<LinkId>) {
-        self.copies.leave();
+    fn switch_link(&mut self, link: Option<LinkId>) {
+        self.files.leave();
         *self = Self {
             link,
-            copies: std::mem::take(&mut self.copies),
+            files: std::mem::take(&mut self.files),
             ..Self::default()
         };
     }
@@ -79,16 +79,16 @@ impl Stream {
     fn answered(&mut self, completion: Completion) {
         let files: Vec<File> = match completion {
             Completion::Page(PageCompletion::Appended(page, bytes)) => {
-                return self.copies.appended(File::Page(page), bytes);
+                return self.files.appended(File::Page(page), bytes);
             }
             Completion::Large(LargeCompletion::Appended(body, bytes)) => {
-                return self.copies.appended(File::Body(body), bytes);
+                return self.files.appended(File::Body(body), bytes);
             }
             Completion::Page(PageCompletion::Sealed(page)) => {
-                return self.copies.sealed(File::Page(page));
+                return self.files.sealed(File::Page(page));
             }
             Completion::Large(LargeCompletion::Sealed(body)) => {
-                return self.copies.sealed(File::Body(body));
+                return self.files.sealed(File::Body(body));
             }
             Completion::Page(PageCompletion::Pages(pages)) => {
                 pages.into_iter().map(File::Page).collect()
@@ -111,39 +111,45 @@ impl Node {
         if self.followed() != Some(link) {
             return;
         }
-        self.turn_to_active();
-        let Some(half) = &mut self.half else { return };
-        let copies = &mut half.stream.copies;
+        self.sync_stream_link();
+        let Some(replication) = &mut self.replication else {
+            return;
+        };
+        let files = &mut replication.stream.files;
         match message {
             Message::File(file, FileMessage::Piece { offset, bytes }) => {
-                copies.piece(file, offset, bytes, effects);
+                files.piece(file, offset, bytes, effects);
             }
-            Message::File(file, FileMessage::Gone) => copies.gone(file, effects),
-            message => half.stream.arrived.push_back(message),
+            Message::File(file, FileMessage::Gone) => files.gone(file, effects),
+            message => replication.stream.arrived.push_back(message),
         }
     }
 
     /// The link to the active one, if this one is its replica.
     fn followed(&self) -> Option<LinkId> {
-        let machine = &self.half.as_ref()?.machine;
-        let follows = matches!(machine.role(), Role::Replica { .. });
-        machine.partner().filter(|_| follows)
+        let pair = &self.replication.as_ref()?.pair;
+        let follows = matches!(pair.role(), Role::Replica { .. });
+        pair.partner().filter(|_| follows)
     }
 
     /// What came over another link, and was not taken, comes again.
-    fn turn_to_active(&mut self) {
+    fn sync_stream_link(&mut self) {
         let link = self.followed();
-        if let Some(half) = self.half.as_mut().filter(|half| half.stream.link != link) {
-            half.stream.turn_to(link);
+        if let Some(replication) = self
+            .replication
+            .as_mut()
+            .filter(|replication| replication.stream.link != link)
+        {
+            replication.stream.switch_link(link);
             self.storage.leave_stream();
         }
     }
 
     /// The disk has answered a replica; comes back if that was not asked for one.
-    pub(super) fn copied(&mut self, completion: Completion) -> Option<Completion> {
+    pub(super) fn on_file_written(&mut self, completion: Completion) -> Option<Completion> {
         let stands = matches!(self.activation, Stage::Standing | Stage::Arriving { .. });
-        match &mut self.half {
-            Some(half) if stands => half.stream.answered(completion),
+        match &mut self.replication {
+            Some(replication) if stands => replication.stream.answered(completion),
             _ => return Some(completion),
         }
         None
@@ -151,12 +157,14 @@ impl Node {
 
     /// Takes what has come as far as its files are there.
     fn take_stream(&mut self, now: Now, effects: &mut Effects) {
-        self.turn_to_active();
-        let Some(half) = &mut self.half else { return };
-        let stream = &mut half.stream;
+        self.sync_stream_link();
+        let Some(replication) = &mut self.replication else {
+            return;
+        };
+        let stream = &mut replication.stream;
         let Some(link) = stream.link else { return };
         match &mut stream.phase {
-            Phase::Joining if stream.copies.is_idle() => {
+            Phase::Joining if stream.files.is_idle() => {
                 stream.phase = Phase::Looking {
                     lists: 0,
                     found: Vec::new(),
@@ -169,25 +177,25 @@ impl Node {
             }
             Phase::Looking { lists: 2, found } => {
                 let (found, needed) = (std::mem::take(found), self.engine.state().files());
-                stream.copies.begin(&found, &needed, effects);
+                stream.files.begin(&found, &needed, effects);
                 self.engine.take_unneeded_files();
                 stream.phase = Phase::Filling;
             }
             _ => {}
         }
-        while self.may_go_on() && self.take_next(now, link, effects) {}
-        if let Some(half) = &mut self.half {
-            half.stream.copies.fetch(link, effects);
+        while self.may_take_next() && self.take_next(now, link, effects) {}
+        if let Some(replication) = &mut self.replication {
+            replication.stream.files.fetch(link, effects);
         }
     }
 
-    fn may_go_on(&mut self) -> bool {
-        let Some(half) = &mut self.half else {
+    fn may_take_next(&mut self) -> bool {
+        let Some(replication) = &mut self.replication else {
             return false;
         };
-        let stream = &mut half.stream;
+        let stream = &mut replication.stream;
         let begun = matches!(stream.phase, Phase::Filling | Phase::Following);
-        let goes_on = begun && !stream.copies.lacks();
+        let goes_on = begun && !stream.files.lacks();
         if goes_on {
             stream.phase = Phase::Following;
         }
@@ -196,24 +204,24 @@ impl Node {
 
     /// The next thing that has come; whether there was one.
     fn take_next(&mut self, now: Now, link: LinkId, effects: &mut Effects) -> bool {
-        let Some(half) = &mut self.half else {
+        let Some(replication) = &mut self.replication else {
             return false;
         };
-        let stream = &mut half.stream;
+        let stream = &mut replication.stream;
         if let Some(stretch) = stream.next.take() {
             let engine = &mut self.engine;
             self.storage
                 .take(stretch, &mut |live, _, record| engine.replay(&record, live));
             let end = self.storage.appended();
             let gone = self.engine.take_unneeded_files().into_iter();
-            stream.going.extend(gone.map(|file| (end, file)));
+            stream.unneeded.extend(gone.map(|file| (end, file)));
             return true;
         }
         match stream.arrived.pop_front() {
-            Some(Message::Records(pieces)) => match self.storage.read_ahead(joined(pieces)) {
+            Some(Message::Records(pieces)) => match self.storage.read_ahead(concat(pieces)) {
                 Ok(stretch) => {
                     let files = stretch.records().flat_map(Record::files);
-                    stream.copies.need(files, effects);
+                    stream.files.need(files, effects);
                     stream.next = Some(stretch);
                 }
                 Err(_) if self.has_only_stale_segments() => {
@@ -223,9 +231,9 @@ impl Node {
                 Err(_) => self.refuse_stream(now, link, effects),
             },
             Some(Message::File(file, FileMessage::Delete)) => {
-                stream.going.push_back((self.storage.appended(), file));
+                stream.unneeded.push_back((self.storage.appended(), file));
             }
-            Some(Message::File(file, message)) => stream.copies.mirror(file, message, effects),
+            Some(Message::File(file, message)) => stream.files.mirror(file, message, effects),
             Some(_) => {}
             None => return false,
         }
@@ -244,16 +252,16 @@ impl Node {
         effects.peers.push(PeerRequest::HangUp(link));
         let lost = PeerEvent::Lost(Loss::Broken);
         self.decide(now, effects, |pair, view| pair.peer(link, lost, view));
-        self.turn_to_active();
+        self.sync_stream_link();
     }
 
     /// The end of a turn of a node that does not serve.
-    pub(crate) fn finish_standby(&mut self, now: Now, effects: &mut Effects) {
+    pub(crate) fn finish_replica(&mut self, now: Now, effects: &mut Effects) {
         self.restart_unanswered_merge(now, effects);
         self.take_stream(now, effects);
         let batch = self.storage.take_batch();
         effects.disk.extend(batch.map(Request::Batch));
-        self.let_files_go(effects);
+        self.delete_unneeded_files(effects);
         self.report(effects);
         self.serve_if_arrived(now, effects);
     }
@@ -261,34 +269,38 @@ impl Node {
     /// Says to the active one what has been done.
     fn report(&mut self, effects: &mut Effects) {
         let stored = self.storage.stored();
-        let Some(half) = &mut self.half else { return };
-        let stream = &mut half.stream;
+        let Some(replication) = &mut self.replication else {
+            return;
+        };
+        let stream = &mut replication.stream;
         let Some(link) = stream.link else { return };
-        let (durable, taken) = (stream.told.0, stream.copies.taken());
+        let (durable, taken) = (stream.reported.0, stream.files.taken());
         if matches!(stream.phase, Phase::Following) && stored > durable {
-            stream.told.0 = stored;
+            stream.reported.0 = stored;
             let durable = Message::Durable(stored);
             effects.peers.push(PeerRequest::Say(link, durable));
         }
-        if taken > stream.told.1 {
-            stream.told.1 = taken;
+        if taken > stream.reported.1 {
+            stream.reported.1 = taken;
             let taken = Message::Taken(taken);
             effects.peers.push(PeerRequest::Say(link, taken));
         }
     }
 
     /// Deletes files of which it is durable that nothing needs them.
-    fn let_files_go(&mut self, effects: &mut Effects) {
+    fn delete_unneeded_files(&mut self, effects: &mut Effects) {
         let stored = self.storage.stored();
-        let Some(half) = &mut self.half else { return };
-        let stream = &mut half.stream;
+        let Some(replication) = &mut self.replication else {
+            return;
+        };
+        let stream = &mut replication.stream;
         // What waits for its files may have found one of these there.
         if stream.next.is_some() {
             return;
         }
-        while let Some((_, file)) = stream.going.pop_front_if(|(end, _)| *end <= stored) {
+        while let Some((_, file)) = stream.unneeded.pop_front_if(|(end, _)| *end <= stored) {
             if !self.engine.state().needs(file) {
-                stream.copies.delete(file, effects);
+                stream.files.delete(file, effects);
             }
         }
     }
@@ -299,14 +311,16 @@ impl Node {
         let Stage::Arriving { branch } = self.activation else {
             return;
         };
-        let Some(half) = &mut self.half else { return };
-        if self.storage.stored() < self.storage.appended() || !half.stream.copies.is_idle() {
+        let Some(replication) = &mut self.replication else {
+            return;
+        };
+        if self.storage.stored() < self.storage.appended() || !replication.stream.files.is_idle() {
             return;
         }
-        let mut copies = std::mem::take(&mut half.stream).copies;
-        for file in copies.files() {
+        let mut files = std::mem::take(&mut replication.stream).files;
+        for file in files.files() {
             if !self.engine.state().needs(file) {
-                copies.delete(file, effects);
+                files.delete(file, effects);
             }
         }
         self.begin(now, branch, effects);

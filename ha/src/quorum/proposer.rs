@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! One register over several [voters](crate::arbiter::voter): its value is what a majority accepted. `docs/ha-protocol.md`, §7.
+//! One register over several [voters](crate::quorum::voter): its value is what a majority accepted. `docs/ha-protocol.md`, §7.
 //!
 //! ```text
 //! to read     Look: most have accepted the same ────────────────────────────────▶ that stands there
@@ -13,9 +13,10 @@
 
 use std::time::Duration;
 
-use super::{Answer, Asked, Question, Register};
-use crate::arbiter::voter::{Ask, Ballot, Reply};
-use crate::pair::HELD;
+use super::majority;
+use super::voter::{Ask, Ballot, Reply};
+use crate::arbiter::{Answer, Asked, Question, Register};
+use crate::lease::HELD;
 
 /// How often an attempt begins anew in a higher ballot before the question is given up.
 const ATTEMPTS: u32 = 4;
@@ -35,7 +36,7 @@ pub enum Next {
 ///
 /// *Invariants*: one question at a time; never two values in one ballot.
 #[derive(Debug)]
-pub struct Voters {
+pub struct Proposer {
     /// The highest number of a ballot that was heard of.
     number: u64,
     /// Most have accepted this in that ballot, and may have accepted nothing since.
@@ -43,11 +44,11 @@ pub struct Voters {
     /// In this ballot something was to be accepted, and it is not known what has become of that.
     open: Option<Ballot>,
     poll: Option<Poll>,
-    replies: Vec<Option<Heard>>,
+    replies: Vec<Option<MaybeReply>>,
 }
 
 /// A seat may be out of reach.
-type Heard = Option<Reply>;
+type MaybeReply = Option<Reply>;
 
 /// A question, and how far it has come.
 #[derive(Debug)]
@@ -70,15 +71,15 @@ enum Step {
     Restoring(Ballot, Register),
 }
 
-impl Voters {
+impl Proposer {
     /// For so many seats.
-    pub fn new(seats: usize) -> Self {
+    pub fn new(voters: usize) -> Self {
         Self {
             number: 0,
             standing: None,
             open: None,
             poll: None,
-            replies: vec![None; seats],
+            replies: vec![None; voters],
         }
     }
 
@@ -103,7 +104,7 @@ impl Voters {
     }
 
     /// A seat has answered the latest step, or is out of reach.
-    pub fn heard(&mut self, seat: usize, reply: Heard) -> Next {
+    pub fn on_reply(&mut self, voter: usize, reply: MaybeReply) -> Next {
         if self.poll.is_none() {
             return Next::Wait;
         }
@@ -111,8 +112,8 @@ impl Voters {
             let promised = vote.promised.map_or(0, |ballot| ballot.number);
             self.number = self.number.max(promised);
         }
-        self.replies[seat] = Some(reply);
-        let majority = self.replies.len() / 2 + 1;
+        self.replies[voter] = Some(reply);
+        let majority = majority(self.replies.len());
         let done = self.replies().filter(|reply| reply.done).count();
         let to_come = self.replies.iter().filter(|reply| reply.is_none()).count();
         if done >= majority {
@@ -160,7 +161,7 @@ impl Voters {
         }
     }
 
-    fn go_on(&mut self, step: Step) -> Next {
+    fn enter_step(&mut self, step: Step) -> Next {
         if let Some(poll) = &mut self.poll {
             poll.step = step;
         }
@@ -168,7 +169,7 @@ impl Voters {
     }
 
     /// A higher ballot, if there is still time for one.
-    fn begin_anew(&mut self) -> Next {
+    fn retry(&mut self) -> Next {
         let Some(mut poll) = self.poll.take() else {
             return Next::Wait;
         };
@@ -178,7 +179,7 @@ impl Voters {
         }
         let ballot = self.next_ballot(&poll.asked);
         self.poll = Some(poll);
-        self.go_on(Step::Preparing(ballot))
+        self.enter_step(Step::Preparing(ballot))
     }
 
     fn answer(&mut self, answer: Answer) -> Next {
@@ -197,17 +198,17 @@ impl Voters {
             return Next::Wait;
         };
         match (poll.step.clone(), &poll.asked.question) {
-            (Step::Looking, _) => self.seen(),
+            (Step::Looking, _) => self.on_read_majority(),
             (Step::Preparing(ballot), question) => {
                 let found = self.highest().map(|(_, register)| register.clone());
                 match question {
                     Question::Set { expected, value }
                         if *expected == found || poll.is_tried && found.as_ref() == Some(value) =>
                     {
-                        self.go_on(Step::Changing(ballot))
+                        self.enter_step(Step::Changing(ballot))
                     }
                     _ => match found {
-                        Some(found) => self.go_on(Step::Restoring(ballot, found)),
+                        Some(found) => self.enter_step(Step::Restoring(ballot, found)),
                         // There is nothing that could be passed on.
                         None => self.stands(None),
                     },
@@ -227,8 +228,8 @@ impl Voters {
     }
 
     /// Most seats have said what they know.
-    fn seen(&mut self) -> Next {
-        let majority = self.replies.len() / 2 + 1;
+    fn on_read_majority(&mut self) -> Next {
+        let majority = majority(self.replies.len());
         let highest = self.highest().cloned();
         let ballot = highest.as_ref().map(|(ballot, _)| *ballot);
         let same = self.replies().filter(|reply| accepted_in(reply) == ballot);
@@ -239,15 +240,15 @@ impl Voters {
         if self.leased().is_some() {
             return self.answer(Answer::Unknown);
         }
-        self.begin_anew()
+        self.retry()
     }
 
     /// Most seats will not do it, or are out of reach.
     fn failed(&mut self) -> Next {
-        let majority = self.replies.len() / 2 + 1;
-        let heard = self.replies().count();
+        let majority = majority(self.replies.len());
+        let answered = self.replies().count();
         let step = self.poll.as_ref().map(|poll| poll.step.clone());
-        if heard < majority {
+        if answered < majority {
             return self.answer(Answer::Unknown);
         }
         if self.leased().is_some() {
@@ -260,7 +261,7 @@ impl Voters {
         }
         match step {
             Some(Step::Looking) | None => self.answer(Answer::Unknown),
-            _ => self.begin_anew(),
+            _ => self.retry(),
         }
     }
 
@@ -274,7 +275,7 @@ impl Voters {
 
     /// Whether whatever this one has asked for before can come to nothing any more: most have accepted something later.
     fn is_settled(&self) -> bool {
-        let majority = self.replies.len() / 2 + 1;
+        let majority = majority(self.replies.len());
         let later = self
             .replies()
             .filter(|reply| accepted_in(reply) > self.open);
@@ -286,7 +287,7 @@ impl Voters {
         let leases = self.replies().map(|reply| reply.leased.unwrap_or_default());
         let mut leases: Vec<_> = leases.collect();
         leases.sort_unstable();
-        let free = leases.get(self.replies.len() / 2).copied();
+        let free = leases.get(majority(self.replies.len()) - 1).copied();
         free.filter(|time| !time.is_zero())
     }
 }
@@ -299,8 +300,8 @@ fn accepted_in(reply: &Reply) -> Option<Ballot> {
 mod tests {
     use super::super::sample::{A, B, NODE, asker, at, held_by};
     use super::*;
-    use crate::arbiter::voter::Voter;
     use crate::identity::{BrokerId, VoterSet};
+    use crate::quorum::voter::Voter;
 
     fn set(expected: Option<Register>, value: Register) -> Question {
         Question::Set { expected, value }
@@ -317,14 +318,14 @@ mod tests {
 
     /// Asks those seats that are within reach.
     fn ask(
-        seats: &mut [Voter; 3],
+        voters: &mut [Voter; 3],
         reach: [bool; 3],
         now: u64,
-        voters: &mut Voters,
+        proposer: &mut Proposer,
         question: Question,
         broker: BrokerId,
     ) -> Answer {
-        let mut ask = voters.begin(Asked {
+        let mut ask = proposer.begin(Asked {
             at: at(now),
             node: NODE,
             broker,
@@ -333,9 +334,9 @@ mod tests {
         });
         let asker = asker(broker, 0);
         'step: loop {
-            for (number, seat) in seats.iter_mut().enumerate() {
-                let reply = reach[number].then(|| seat.ask(at(now), asker, ask.clone()));
-                match voters.heard(number, reply.flatten().map(|(reply, _)| reply)) {
+            for (number, voter) in voters.iter_mut().enumerate() {
+                let reply = reach[number].then(|| voter.ask(at(now), asker, ask.clone()));
+                match proposer.on_reply(number, reply.flatten().map(|(reply, _)| reply)) {
                     Next::Wait => {}
                     Next::Ask(next) => {
                         ask = next;
@@ -350,16 +351,16 @@ mod tests {
 
     #[test]
     fn what_most_seats_have_accepted_is_found_by_whoever_asks_others() {
-        let mut seats = <[Voter; 3]>::default();
-        let (mut a, mut b) = (Voters::new(3), Voters::new(3));
+        let mut voters = <[Voter; 3]>::default();
+        let (mut a, mut b) = (Proposer::new(3), Proposer::new(3));
         let first = held_by(A, 1);
         let begin = set(None, first.clone());
         assert_eq!(
-            ask(&mut seats, [true, true, false], 0, &mut a, begin, A),
+            ask(&mut voters, [true, true, false], 0, &mut a, begin, A),
             DONE
         );
         let found = ask(
-            &mut seats,
+            &mut voters,
             [false, true, true],
             1,
             &mut b,
@@ -370,29 +371,29 @@ mod tests {
         let claim = set(Some(first.clone()), held_by(B, 2));
         let reach = [false, true, true];
         assert_eq!(
-            ask(&mut seats, reach, 2, &mut b, claim.clone(), B),
+            ask(&mut voters, reach, 2, &mut b, claim.clone(), B),
             stands(first.clone(), Some(1_579))
         );
-        assert_eq!(ask(&mut seats, reach, 1_581, &mut b, claim, B), DONE);
+        assert_eq!(ask(&mut voters, reach, 1_581, &mut b, claim, B), DONE);
         let renewal = set(Some(first.clone()), first);
         assert_eq!(
-            ask(&mut seats, [true; 3], 1_582, &mut a, renewal, A),
+            ask(&mut voters, [true; 3], 1_582, &mut a, renewal, A),
             stands(held_by(B, 2), Some(1_580))
         );
     }
 
     #[test]
     fn without_a_majority_nothing_is_known() {
-        let mut seats = <[Voter; 3]>::default();
-        let mut a = Voters::new(3);
+        let mut voters = <[Voter; 3]>::default();
+        let mut a = Proposer::new(3);
         let begin = set(None, held_by(A, 1));
         assert_eq!(
-            ask(&mut seats, [true, false, false], 0, &mut a, begin, A),
+            ask(&mut voters, [true, false, false], 0, &mut a, begin, A),
             Answer::Unknown
         );
         assert_eq!(
             ask(
-                &mut seats,
+                &mut voters,
                 [true, false, false],
                 0,
                 &mut a,
@@ -405,11 +406,11 @@ mod tests {
 
     #[test]
     fn what_only_one_seat_has_accepted_is_void_or_stands_but_never_comes_back() {
-        let mut seats = <[Voter; 3]>::default();
-        let (mut a, mut b) = (Voters::new(3), Voters::new(3));
+        let mut voters = <[Voter; 3]>::default();
+        let (mut a, mut b) = (Proposer::new(3), Proposer::new(3));
         let first = held_by(A, 1);
         ask(
-            &mut seats,
+            &mut voters,
             [true; 3],
             0,
             &mut a,
@@ -426,11 +427,11 @@ mod tests {
             question,
         };
         let promise = b.begin(asked);
-        for (number, seat) in seats.iter_mut().enumerate() {
-            let reply = seat.ask(at(2_000), asker(B, 0), promise.clone());
-            if let Next::Ask(accept) = b.heard(number, reply.map(|(reply, _)| reply)) {
+        for (number, voter) in voters.iter_mut().enumerate() {
+            let reply = voter.ask(at(2_000), asker(B, 0), promise.clone());
+            if let Next::Ask(accept) = b.on_reply(number, reply.map(|(reply, _)| reply)) {
                 assert!(
-                    seats[2]
+                    voters[2]
                         .ask(at(2_000), asker(B, 0), accept)
                         .is_some_and(|(reply, _)| reply.done)
                 );
@@ -440,7 +441,7 @@ mod tests {
         // Nobody has gone past it yet: it may still come to pass.
         let renewal = set(Some(first.clone()), first.clone());
         let before = ask(
-            &mut seats,
+            &mut voters,
             [true, true, false],
             2_001,
             &mut a,
@@ -449,7 +450,7 @@ mod tests {
         );
         assert_eq!(before, DONE);
         let read = ask(
-            &mut seats,
+            &mut voters,
             [false, true, true],
             2_002,
             &mut b,
@@ -457,10 +458,10 @@ mod tests {
             B,
         );
         assert_eq!(read, Answer::Unknown, "one seat has gone past it, not most");
-        let read = ask(&mut seats, [true; 3], 2_003, &mut b, Question::Read, B);
+        let read = ask(&mut voters, [true; 3], 2_003, &mut b, Question::Read, B);
         assert_eq!(read, stands(first.clone(), Some(1_579)));
         assert_eq!(
-            ask(&mut seats, [false, true, true], 3_582, &mut a, renewal, A),
+            ask(&mut voters, [false, true, true], 3_582, &mut a, renewal, A),
             DONE
         );
     }
