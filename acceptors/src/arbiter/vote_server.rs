@@ -166,11 +166,8 @@ pub(crate) fn about(path: &Path) -> impl Fn(io::Error) -> io::Error {
 
 fn read(path: &Path) -> io::Result<Vec<(NodeId, Vote)>> {
     match fs::read(path) {
-        Ok(bytes) => decode_file(&bytes).map_err(|_| {
-            let problem = format!(
-                "cannot read vote state {}: bad checksum or unknown format",
-                path.display()
-            );
+        Ok(bytes) => decode_file(&bytes).map_err(|cause| {
+            let problem = format!("cannot read vote state {}: {cause}", path.display());
             io::Error::new(io::ErrorKind::InvalidData, problem)
         }),
         Err(error) if error.kind() == io::ErrorKind::NotFound => Ok(Vec::new()),

@@ -58,6 +58,23 @@ pub fn line(event: &Integrity) -> Line {
             "{file} is damaged: {what}. The other broker of the pair has no intact copy, so the messages in that part \
              cannot be delivered. Restore the file from a backup."
         )),
+        Integrity::StreamRejected { peer, cause } => integrity::STREAM_REJECTED.line(format!(
+            "Cannot replicate from the active server {}: {cause}. Closing the link to synchronize again; if this repeats, \
+             check the network and that server's disk.",
+            peer.escape_debug()
+        )),
+        Integrity::EmptyJournalCleared { cause } => Line::server_info(format!(
+            "Cannot replicate into a journal whose files hold no complete record: {cause}. Deleting those files to \
+             synchronize again; no message is affected."
+        )),
+        Integrity::MergeItemRejected { peer, bytes } => integrity::MERGE_ITEM_REJECTED.line(format!(
+            "Cannot decode a merge item of {bytes} bytes from {}. Closing the link, so that the merge starts again; if \
+             this repeats, run the same version on both brokers.",
+            peer.escape_debug()
+        )),
+        Integrity::MergePageUnreadable { file, cause } => integrity::MERGE_PAGE_UNREADABLE.line(format!(
+            "Cannot read {file} for the merge: {cause}. Its messages do not reach the active server; check the disk."
+        )),
         Integrity::RepairsAbandoned => integrity::REPAIRS_ABANDONED.line(
             "Forced by an operator: this broker no longer waits for its peer to repair damaged files, and gives up the \
              messages that it cannot read.",

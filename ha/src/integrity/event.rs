@@ -57,6 +57,32 @@ pub enum Integrity {
     },
     /// An operator has told the broker to stop waiting for its peer's copies.
     RepairsAbandoned,
+    /// The replica cannot append the records that it received. It closes the link and joins again.
+    StreamRejected {
+        /// The active broker's address.
+        peer: Arc<str>,
+        /// The expected position, and what is wrong with the record.
+        cause: String,
+    },
+    /// The replica's journal has files but no record, and cannot take the stream. It deletes them and starts again.
+    EmptyJournalCleared {
+        /// Why the stream was not taken.
+        cause: String,
+    },
+    /// The active broker cannot decode an item of a merge. It closes the link, and the merge starts again.
+    MergeItemRejected {
+        /// The address of the broker that sent it.
+        peer: Arc<str>,
+        /// Its size.
+        bytes: usize,
+    },
+    /// A page cannot be read for a merge. Its messages are left out, and stay in the set-aside copy.
+    MergePageUnreadable {
+        /// The file's name.
+        file: String,
+        /// The disk's error.
+        cause: String,
+    },
     /// A primary without data has met its backup, which has some: it joins that node.
     JoinsExistingNode,
     /// The peer is empty, damaged or older than this broker, which therefore serves although it was not the last to.

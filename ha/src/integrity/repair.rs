@@ -168,21 +168,30 @@ impl Node {
         let Some(what) = held.damage.take() else {
             return;
         };
-        let verified = held.part.verify(&bytes).ok().filter(|_| !bytes.is_empty());
+        let verified = match bytes.is_empty() {
+            true => Err("missing or unreadable".to_owned()),
+            false => held.part.verify(&bytes),
+        };
         let name = file.name();
-        match verified {
+        match &verified {
             _ if !has_file => {}
-            Some(_) => {
+            Ok(_) => {
                 effects.disk.push(file.patch(offset, bytes.clone()));
                 Integrity::FileRepaired { file: name, what }.log(effects);
             }
-            None if held.is_in_doubt => {}
-            None => Integrity::FileBeyondRepair { file: name, what }.log(effects),
+            Err(_) if held.is_in_doubt => {}
+            Err(cause) => {
+                let what = format!("{what} (the other broker's copy: {cause})");
+                Integrity::FileBeyondRepair { file: name, what }.log(effects);
+            }
         }
         match &mut held.answer {
-            Some(answer) if verified.is_some() => *answer = file.was_read(offset, bytes),
+            Some(answer) if verified.is_ok() => *answer = file.was_read(offset, bytes),
+            // The engine gets the damaged read, and reports its messages as lost.
             Some(_) => {}
-            None => self.scrub.schedule_next(now.monotonic, verified.flatten()),
+            None => self
+                .scrub
+                .schedule_next(now.monotonic, verified.ok().flatten()),
         }
     }
 

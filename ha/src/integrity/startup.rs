@@ -132,8 +132,9 @@ impl Node {
     /// A page holds an intact entry of an unknown form. Pages are read only when their messages are due.
     pub(crate) fn refuse_page(&mut self, now: Now, page: PageId, effects: &mut Effects) {
         let name = File::Page(page).name();
-        let why =
-            format!("{name} holds a message written by a newer version of Hind. Run that version.");
+        let why = format!(
+            "{name} holds a message written by a newer version of Hind. The broker stops; run the version that wrote the data."
+        );
         effects.notices.push(Notice::StorageFailed(why));
         self.fail_storage(now, effects);
     }

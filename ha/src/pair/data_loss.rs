@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use hind_engine::storage::{Level, PeerSynced, Position};
 
+use super::handshake::OTHER_NODE_ID;
 use super::order::{Order, View};
 use super::{AfterWrite, HaEvent, Pair, Role, send};
 use crate::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet};
@@ -84,12 +85,14 @@ impl Pair {
         let has_data = view.end > Position(0) || self.damage.is_some();
         let may_differ = hello.primary && (hello.node.is_none() || view.state.is_new());
         if may_differ && has_data && !is_configured && !self.is_former_peer(hello, view) {
-            return Err("it is not at the address of this broker's former primary");
+            return Err(
+                "it is not at the address of this broker's former primary; name its connector in the cluster connection, or give both brokers a group-name",
+            );
         }
         let keeps_node = self.damage.is_some() || self.settings.primary;
         match hello.node {
             Some(node) if keeps_node && !view.state.is_new() && node != view.state.node_id => {
-                Err("it speaks for another node id")
+                Err(OTHER_NODE_ID)
             }
             _ => Ok(()),
         }

@@ -8,6 +8,9 @@ use super::{HaEvent, Pair, Role, send};
 use crate::identity::{BrokerId, Mark};
 use crate::peer::{Hello, LinkId, Loss, Message, PeerRequest, PeerRole};
 
+/// The reason for refusing a broker of another pair.
+pub(super) const OTHER_NODE_ID: &str = "it has another node id; check the connectors and group-name, or empty its data directory to add it to this pair";
+
 impl Pair {
     /// The other side has said who it is, or that it does something else now.
     pub(super) fn on_hello(&mut self, link: LinkId, hello: Hello, view: &mut View<'_>) {
@@ -37,7 +40,7 @@ impl Pair {
         }
         if let Some(before) = before {
             if self.broker_at(before) != Some(broker) {
-                self.refuse_peer(link, "this pair is complete", view);
+                self.refuse_peer(link, "this pair already has both of its brokers", view);
                 return;
             }
             // It has come back before the old link was known to be lost.
@@ -66,29 +69,36 @@ impl Pair {
         self.links.get(&self.partner?)?.hello.as_ref()
     }
 
+    /// The address that the other broker of the pair has announced, while a link to it is open.
+    pub(crate) fn peer_address(&self) -> Option<&Arc<str>> {
+        self.partner_hello().map(|hello| &hello.address)
+    }
+
     pub(super) fn broker_at(&self, link: LinkId) -> Option<BrokerId> {
         Some(self.links.get(&link)?.hello.as_ref()?.broker)
     }
 
     fn validate_peer(&self, hello: &Hello, view: &View<'_>) -> Result<(), &'static str> {
         if hello.broker == view.state.broker_id {
-            return Err("it has the identity of this broker: one is a copy of the other");
+            return Err(
+                "it has this broker's id, so one data directory is a copy of the other; empty the copy",
+            );
         }
         if hello.group != self.settings.group {
-            return Err("it belongs to another group");
+            return Err("its group-name differs; give both brokers of a pair the same group-name");
         }
         if hello.primary == self.settings.primary && self.settings.coordination.is_none() {
-            return Err("it has the same part in the pair as this broker");
+            return Err(
+                "both brokers have the same role; configure one as <primary> and one as <backup>",
+            );
         }
         if hello.isolation != self.settings.isolation {
             return Err(
-                "it goes by another isolation-policy, or another arbiter: both might serve",
+                "its isolation-policy or arbiter differs, so both brokers could become active; configure both alike",
             );
         }
         match hello.node {
-            Some(node) if node != view.state.node_id && !view.is_blank() => {
-                Err("it speaks for another node id")
-            }
+            Some(node) if node != view.state.node_id && !view.is_blank() => Err(OTHER_NODE_ID),
             _ => self.check_without_node_id(hello, view),
         }
     }

@@ -12,6 +12,7 @@ mod replica;
 mod replica_files;
 
 use std::collections::VecDeque;
+use std::sync::Arc;
 
 use hind_engine::storage::record::BranchStart;
 use hind_engine::storage::request::{Completion, Request};
@@ -26,7 +27,7 @@ use crate::input::Input;
 use crate::integrity::Repairs;
 use crate::node::Node;
 use crate::pair::{HaEvent, Order, Pair, Role, View};
-use crate::peer::{FileMessage, LinkId, Message, PeerEvent};
+use crate::peer::{FileMessage, LinkId, Loss, Message, PeerEvent, PeerRequest};
 pub(crate) use crate::replication::file_replication::Reader;
 use crate::replication::file_replication::Reads;
 pub(crate) use feed::Feed;
@@ -36,6 +37,9 @@ use replica::Stream;
 
 #[doc(hidden)]
 pub use crate::compat::replication::*;
+
+/// The invariant behind each `expect` on `Node::replication`.
+pub(crate) const PAIRED: &str = "only a broker of a replicated pair replicates";
 
 /// The state of a node that is one broker of a replicated pair.
 #[derive(Debug)]
@@ -320,6 +324,20 @@ impl Node {
                 effects.turnings.push(event);
             }
         }
+    }
+
+    /// Closes a link, and reports it to the pair as lost.
+    fn hang_up(&mut self, now: Now, link: LinkId, effects: &mut Effects) {
+        effects.peers.push(PeerRequest::HangUp(link));
+        let lost = PeerEvent::Lost(Loss::Broken);
+        self.decide(now, effects, |pair, view| pair.peer(link, lost, view));
+    }
+
+    /// The address of the other broker, whose message is being handled.
+    fn peer_address(&self) -> Arc<str> {
+        let pair = &self.replication.as_ref().expect(PAIRED).pair;
+        let address = pair.peer_address();
+        Arc::clone(address.expect("only the paired broker's data is handled"))
     }
 
     /// The log goes on in a branch of this broker alone.

@@ -10,15 +10,16 @@ use hind_engine::storage::record::Record;
 use hind_engine::storage::request::{
     Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
 };
-use hind_engine::storage::{Position, Stretch};
+use hind_engine::storage::{Foreign, Position, Stretch};
 use hind_model::time::Now;
 
 use super::replica_files::ReplicaFiles;
 use crate::activation::stage::Stage;
 use crate::effect::Effects;
+use crate::integrity::Integrity;
 use crate::node::Node;
-use crate::pair::{HaEvent, Role};
-use crate::peer::{FileMessage, LinkId, Loss, Message, PeerEvent, PeerRequest};
+use crate::pair::Role;
+use crate::peer::{FileMessage, LinkId, Message, PeerRequest};
 
 /// What comes from the active one, and how much of it has been taken.
 #[derive(Debug, Default)]
@@ -224,11 +225,13 @@ impl Node {
                     stream.files.need(files, effects);
                     stream.next = Some(stretch);
                 }
-                Err(_) if self.has_only_stale_segments() => {
+                Err(error) if self.has_only_stale_segments() => {
+                    let cause = error.to_string();
+                    Integrity::EmptyJournalCleared { cause }.log(effects);
                     self.clear_log(effects);
                     return false;
                 }
-                Err(_) => self.refuse_stream(now, link, effects),
+                Err(error) => self.refuse_stream(now, link, &error, effects),
             },
             Some(Message::File(file, FileMessage::Delete)) => {
                 stream.unneeded.push_back((self.storage.appended(), file));
@@ -246,12 +249,10 @@ impl Node {
         self.storage.appended() == Position(0) && self.storage.clearing().is_some()
     }
 
-    fn refuse_stream(&mut self, now: Now, link: LinkId, effects: &mut Effects) {
-        let why = "its records do not follow";
-        effects.turnings.push(HaEvent::Refused(why));
-        effects.peers.push(PeerRequest::HangUp(link));
-        let lost = PeerEvent::Lost(Loss::Broken);
-        self.decide(now, effects, |pair, view| pair.peer(link, lost, view));
+    fn refuse_stream(&mut self, now: Now, link: LinkId, error: &Foreign, effects: &mut Effects) {
+        let (peer, cause) = (self.peer_address(), error.to_string());
+        Integrity::StreamRejected { peer, cause }.log(effects);
+        self.hang_up(now, link, effects);
         self.sync_stream_link();
     }
 

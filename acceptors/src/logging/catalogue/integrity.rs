@@ -54,4 +54,16 @@ subject! {
         meaning: "The primary lost its data and serves under a new node id. This broker merges its messages into that \
             node and becomes its backup.",
         action: "If you did not empty the primary's data directory, check that its volume is mounted.";
+    STREAM_REJECTED = HIND4214, Warn,
+        meaning: "The backup cannot append the journal records that it received. It closes the link and synchronizes \
+            again.",
+        action: "If this repeats, check the network and the active broker's disk, and run the same version on both.";
+    MERGE_ITEM_REJECTED = HIND4215, Warn,
+        meaning: "The active broker cannot decode a part of what its peer merges after a split brain. It closes the \
+            link, and the merge starts again.",
+        action: "If this repeats, check the network, and run the same version on both brokers.";
+    MERGE_PAGE_UNREADABLE = HIND4216, Warn,
+        meaning: "A page file cannot be read for a merge. Its messages are left out, and the data is kept in an \
+            `oldreplica` directory.",
+        action: "Check the disk, and have the unreadable messages sent again.";
 }

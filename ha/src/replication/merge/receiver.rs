@@ -12,9 +12,10 @@ use hind_model::time::Now;
 
 use super::large_body::{BodyTransfer, Stage};
 use crate::effect::Effects;
+use crate::integrity::Integrity;
 use crate::node::{Node, turn};
 use crate::pair::HaEvent;
-use crate::peer::{FileMessage, LinkId, Loss, Message, PeerEvent, PeerRequest};
+use crate::peer::{FileMessage, LinkId, Message};
 use crate::policy::MergePolicy;
 
 /// What the other half has alone, on its way here.
@@ -77,7 +78,7 @@ impl Node {
             true => None,
             false => match Item::decode(item) {
                 Some(item) => Some(item),
-                None => return self.refuse_merge(now, link, effects),
+                None => return self.refuse_merge(now, link, item.len(), effects),
             },
         };
         if let Some(merge) = self.incoming_merge(link) {
@@ -86,21 +87,10 @@ impl Node {
         }
     }
 
-    fn refuse_merge(&mut self, now: Now, link: LinkId, effects: &mut Effects) {
-        let why = "what it has alone cannot be read";
-        effects.turnings.push(HaEvent::Refused(why));
+    fn refuse_merge(&mut self, now: Now, link: LinkId, bytes: usize, effects: &mut Effects) {
+        let peer = self.peer_address();
+        Integrity::MergeItemRejected { peer, bytes }.log(effects);
         self.hang_up(now, link, effects);
-    }
-
-    pub(in crate::replication) fn hang_up(
-        &mut self,
-        now: Now,
-        link: LinkId,
-        effects: &mut Effects,
-    ) {
-        effects.peers.push(PeerRequest::HangUp(link));
-        let lost = PeerEvent::Lost(Loss::Broken);
-        self.decide(now, effects, |pair, view| pair.peer(link, lost, view));
     }
 
     /// Takes over what has come, as far as its bodies are here.

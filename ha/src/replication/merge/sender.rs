@@ -10,6 +10,7 @@ use hind_model::id::PageId;
 use hind_model::time::{Instant, Now};
 
 use crate::effect::Effects;
+use crate::integrity::Integrity;
 use crate::node::Node;
 use crate::pair::Role;
 use crate::peer::{LinkId, Message};
@@ -209,6 +210,10 @@ impl Node {
             return Some(completion);
         };
         outgoing.reads = None;
+        if let Completion::Page(PageCompletion::Unreadable { page, why, .. }) = &completion {
+            let (file, cause) = (File::Page(*page).name(), why.clone());
+            Integrity::MergePageUnreadable { file, cause }.log(effects);
+        }
         if let Some(walk) = &mut outgoing.walk {
             walk.read(bytes, self.engine.state());
         }
