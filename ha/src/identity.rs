@@ -229,7 +229,8 @@ impl NodeState {
     /// The epoch to claim next: above every one entered, promised or `seen` (in the journal, or with a peer).
     pub fn next_epoch(&self, seen: u64) -> u64 {
         let promised = self.promise.map_or(0, |promise| promise.epoch);
-        self.epoch.max(promised).max(seen) + 1
+        // A peer or an arbiter can name any epoch.
+        self.epoch.max(promised).max(seen).saturating_add(1)
     }
 
     /// Enters a new branch held by this broker alone, whose first record will be `first`, behind ids up to `highest_id`;
@@ -252,6 +253,12 @@ impl NodeState {
             forced: false,
         });
         branch
+    }
+
+    /// The history entry of the epoch that this broker has [entered](Self::enter_alone).
+    pub(crate) fn current_epoch_mut(&mut self) -> &mut HistoryEntry {
+        let entry = self.history.last_mut();
+        entry.expect("A4: a broker that claims or serves has an epoch in its history")
     }
 
     /// The bytes of the file.

@@ -10,7 +10,7 @@ use hind_engine::storage::request::Request;
 
 use crate::effect::Effects;
 use crate::identity::{SetAside, TailState};
-use crate::node::Node;
+use crate::node::{IDENTIFIED, Node};
 
 impl Node {
     /// Asks for the copies. Call it before `SyncAll`, so that they are listed before `node.state` is next written.
@@ -28,7 +28,8 @@ impl Node {
     pub(crate) fn late_tail_copied(&mut self, copy: Result<String, String>, effects: &mut Effects) {
         let tail = self.late_tails.pop_front();
         let tail = tail.expect("each copy answers a request");
-        if let (Ok(directory), Some(state)) = (&copy, &mut self.identity) {
+        if let Ok(directory) = &copy {
+            let state = self.identity.as_mut().expect(IDENTIFIED);
             state.set_aside.push(SetAside {
                 branch: tail.branch,
                 first: tail.first,

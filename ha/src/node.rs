@@ -18,11 +18,14 @@ use crate::identity::NodeState;
 use crate::input::{Input, Operation};
 use crate::integrity::{Checkpoint, Integrity, Scrub, Startup};
 use crate::members::Members;
-use crate::pair::{Pair, Role};
+use crate::pair::{Pair, Progress, Role};
 use crate::replication::Replication;
 use crate::shared_store::Store;
 
 pub use hind_model::ha::NodeSettings as Settings;
+
+/// The invariant behind each `expect` on `Node::identity`.
+pub(crate) const IDENTIFIED: &str = "a node has its identity before it replays its journal";
 
 /// Randomness for names and ids, from the host.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -214,6 +217,7 @@ impl Node {
             Input::Configuration(settings) => self.engine.configure(*settings),
             // It has come a moment too late.
             Input::Connected(client) => effects.events.push((client, Event::Stopping)),
+            // The rest concerns clients, which a passive node does not have, or is reported again periodically.
             _ => {}
         }
     }
@@ -309,6 +313,11 @@ impl Node {
     }
 
     fn start(&mut self, now: Now, effects: &mut Effects) {
+        // A stop can precede the start.
+        assert!(
+            matches!(self.activation, Stage::Idle | Stage::Ended),
+            "`Input::Start` comes once"
+        );
         if self.store.is_some() {
             self.await_lock(effects);
         } else if self.settings.journal.persistence {
@@ -351,7 +360,9 @@ impl Node {
             | Input::Member(_)
             | Input::Lock(..)
             | Input::Reached(..)
-            | Input::Store(_) => {}
+            | Input::Store(_) => {
+                unreachable!("`step` handles the inputs that are not the engine's")
+            }
         }
     }
 
@@ -382,6 +393,7 @@ impl Node {
             self.engine
                 .durable(durable, &mut turn(now, &mut self.storage, effects));
         }
+        self.assert_gate();
         if let Some(batch) = self.storage.take_batch() {
             self.ship(&batch, effects);
             effects.disk.push(Request::Batch(batch));
@@ -397,6 +409,27 @@ impl Node {
             }
         }
         self.end_if_stopped(effects);
+    }
+
+    /// The invariants `gate` and `one_serving` of `docs/ha-protocol.md`, §10, as far as one serving broker can check them.
+    fn assert_gate(&self) {
+        let open_to = self.engine.gate().durable();
+        assert!(
+            open_to <= self.storage.stored(),
+            "§10 gate: the gate never passes the stored position"
+        );
+        match self.role() {
+            Some(Role::Active(active) | Role::Frozen { active, .. }) => assert!(
+                active.progress < Progress::Counting || open_to <= active.replicated,
+                "A1: a replica that is counted in has every acknowledged record"
+            ),
+            // Without persistence a node serves without asking its pair.
+            Some(_) if self.settings.journal.persistence => assert!(
+                matches!(self.activation, Stage::Stopping),
+                "§10 one_serving: a broker of a pair takes clients only while it is the active one"
+            ),
+            Some(_) | None => {}
+        }
     }
 
     /// Up to where what has happened may be seen.
@@ -443,13 +476,15 @@ impl Node {
             Completion::Dropped => {}
             Completion::Segment(segment, content) => self.replay(segment, content, effects),
             Completion::Synced => self.recovered_is_synced(now, effects),
-            Completion::StateWritten => match self.writers.pop_front() {
-                Some(Writer::Claim) => self.claimed(now, effects),
-                Some(Writer::Pair) => self.pair_written(now, effects),
-                Some(Writer::Tail) => self.tail_listed(effects),
-                Some(Writer::Mark) => self.end(true, effects),
-                None => {}
-            },
+            Completion::StateWritten => {
+                let writer = self.writers.pop_front();
+                match writer.expect("each `StateWritten` answers a `WriteState`") {
+                    Writer::Claim => self.claimed(now, effects),
+                    Writer::Pair => self.pair_written(now, effects),
+                    Writer::Tail => self.tail_listed(effects),
+                    Writer::Mark => self.end(true, effects),
+                }
+            }
             Completion::Page(_) | Completion::Large(_) => {
                 self.file_answered(now, completion, effects)
             }
@@ -475,7 +510,7 @@ impl Node {
         match completion {
             Completion::Page(completion) => self.engine.page_completed(completion, turn),
             Completion::Large(completion) => self.engine.large_completed(completion, turn),
-            _ => {}
+            _ => unreachable!("only pages and large bodies are the engine's files"),
         }
         if let Some(page) = self.engine.unknown_format() {
             self.refuse_page(now, page, effects);
@@ -483,8 +518,10 @@ impl Node {
     }
 
     fn recovered_is_synced(&mut self, now: Now, effects: &mut Effects) {
-        if !matches!(self.activation, Stage::Syncing) {
-            return;
+        match self.activation {
+            Stage::Syncing => {}
+            Stage::Ended => return,
+            _ => unreachable!("A6: a broker takes part only after its recovered journal is synced"),
         }
         if self.replication.is_some() {
             self.stand_by(now, effects);
@@ -497,9 +534,7 @@ impl Node {
     fn claim(&mut self, now: Now, effects: &mut Effects) {
         let recovered = self.storage.branch().map_or(0, |branch| branch.epoch);
         let first = self.storage.appended().next();
-        let Some(identity) = &mut self.identity else {
-            return;
-        };
+        let identity = self.identity.as_mut().expect(IDENTIFIED);
         let highest_id = self.engine.state().highest_id();
         let branch = identity.enter_alone(first, highest_id, recovered);
         self.activation = Stage::Claiming { branch };
@@ -527,25 +562,37 @@ impl Node {
         writer: Writer,
         effects: &mut Effects,
     ) {
-        if let Some(state) = self.identity.as_ref().map(NodeState::encode) {
-            self.write_manifest(manifest, Some(&state), effects);
-            self.writers.push_back(writer);
-            effects.disk.push(Request::WriteState(state));
-        }
+        let state = self.identity.as_ref().expect(IDENTIFIED).encode();
+        self.write_manifest(manifest, Some(&state), effects);
+        self.writers.push_back(writer);
+        effects.disk.push(Request::WriteState(state));
     }
 
     fn claimed(&mut self, now: Now, effects: &mut Effects) {
-        if let Stage::Claiming { branch } = self.activation {
-            self.begin(now, branch, effects);
+        match self.activation {
+            Stage::Claiming { branch } => self.begin(now, branch, effects),
+            Stage::Ended => {}
+            _ => unreachable!("only the end of the node interrupts a claim"),
         }
     }
 
     /// Serves in this branch. Everything in the log is on the disk.
     pub(crate) fn begin(&mut self, now: Now, branch: Branch, effects: &mut Effects) {
-        let Some(identity) = &self.identity else {
-            return;
-        };
+        let identity = self.identity.as_ref().expect(IDENTIFIED);
         let durable: Position = self.storage.appended();
+        assert_eq!(
+            self.storage.stored(),
+            durable,
+            "A6: a broker stores its whole journal before it serves"
+        );
+        assert!(
+            branch.epoch <= identity.epoch,
+            "§2: an epoch is in node.state before its first record"
+        );
+        assert!(
+            self.startup.salvaged.is_none(),
+            "D3: a broker never serves from a damaged journal"
+        );
         let entry = identity.history.last();
         self.storage.start(BranchStart {
             branch,

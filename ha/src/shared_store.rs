@@ -22,7 +22,7 @@ use hind_model::topology::Topology;
 
 use crate::activation::stage::Stage;
 use crate::effect::{Effects, HostCommand};
-use crate::node::Node;
+use crate::node::{IDENTIFIED, Node};
 use crate::pair::HaEvent;
 
 pub use hind_model::ha::StoreSettings;
@@ -205,7 +205,8 @@ impl Store {
 impl Node {
     /// Something has happened at the lock of the store.
     pub(crate) fn on_store_event(&mut self, now: Now, event: StoreEvent, effects: &mut Effects) {
-        let Some(store) = &mut self.store else { return };
+        let store = self.store.as_mut();
+        let store = store.expect("only a node with a shared store gets the events of its lock");
         match event {
             StoreEvent::Held(asked, signature)
                 if matches!(self.activation, Stage::AwaitingLock) =>
@@ -281,9 +282,12 @@ impl Node {
 
     /// It serves from now on: whoever waits for the lock, and every client, may know.
     pub(crate) fn sign(&mut self, effects: &mut Effects) {
-        let (Some(store), Some(identity)) = (&mut self.store, &self.identity) else {
-            return;
-        };
+        let Some(store) = &mut self.store else { return };
+        let identity = self.identity.as_ref().expect(IDENTIFIED);
+        assert_eq!(
+            store.held, None,
+            "§5: only the holder of the store's lock serves"
+        );
         store.signature = Signature {
             legacy: Legacy::Open,
             node_id: identity.node_id.to_string().into(),

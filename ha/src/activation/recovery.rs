@@ -13,10 +13,15 @@ use crate::identity::{BrokerId, NodeId, NodeState};
 use crate::integrity::Startup;
 use crate::node::Node;
 
+/// The invariant behind the disk's answers during recovery.
+const RECOVERING: &str = "only the end of the node interrupts recovery";
+
 impl Node {
     pub(crate) fn state_read(&mut self, state: Option<Bytes>, effects: &mut Effects) {
-        if !matches!(self.activation, Stage::ReadingState) {
-            return;
+        match self.activation {
+            Stage::ReadingState => {}
+            Stage::Ended => return,
+            _ => unreachable!("{RECOVERING}"),
         }
         self.startup.state = state;
         self.activation = Stage::Listing;
@@ -68,8 +73,10 @@ impl Node {
     }
 
     pub(crate) fn listed(&mut self, segments: Vec<Segment>, effects: &mut Effects) {
-        if !matches!(self.activation, Stage::Listing) {
-            return;
+        match self.activation {
+            Stage::Listing => {}
+            Stage::Ended => return,
+            _ => unreachable!("{RECOVERING}"),
         }
         self.startup.segments.clone_from(&segments);
         let state = match self.choose_state(effects) {
@@ -107,6 +114,7 @@ impl Node {
             read,
         } = &mut self.activation
         else {
+            // The node has ended, or has stopped serving since it read the segment for its replica.
             return;
         };
         let engine = &mut self.engine;
@@ -140,7 +148,7 @@ impl Node {
 
     fn replayed(&mut self, effects: &mut Effects) {
         let Stage::Replaying { replay, .. } = std::mem::take(&mut self.activation) else {
-            return;
+            unreachable!("a replay ends in the stage `Replaying`");
         };
         let manifest = self.checkpoint.written;
         let recovered = replay.finish(&mut self.storage);

@@ -18,9 +18,9 @@ use hind_model::time::{Instant, Now};
 
 use super::Integrity;
 use crate::effect::Effects;
-use crate::node::Node;
+use crate::node::{IDENTIFIED, Node};
 use crate::peer::{FileMessage, LinkId, Message, PeerRequest};
-use crate::replication::Reader;
+use crate::replication::{PAIRED, Reader};
 
 /// How often a part is read again while the peer is away: the failure may have passed, or the file been restored.
 const RETRY: Duration = Duration::from_secs(1);
@@ -82,7 +82,7 @@ fn verify(part: &Part, answer: &Completion) -> Result<Option<Part>, String> {
         | Completion::Large(LargeCompletion::Read { bytes, .. }) => part.verify(bytes),
         Completion::Page(PageCompletion::Unreadable { why, .. })
         | Completion::Large(LargeCompletion::Unreadable { why, .. }) => Err(why.clone()),
-        _ => Ok(None),
+        _ => unreachable!("only reads are verified"),
     }
 }
 
@@ -100,7 +100,7 @@ impl Node {
         let damage = verify(&part, &answer)
             .err()
             .filter(|_| self.has_file(part.file));
-        let held = &mut self.replication.as_mut()?.repairs.held;
+        let held = &mut self.replication.as_mut().expect(PAIRED).repairs.held;
         if damage.is_none() && !held.iter().any(|it| it.part.file == part.file) {
             return Some(answer);
         }
@@ -123,12 +123,12 @@ impl Node {
             }),
             Ok(Some(_)) => None,
         };
-        match (
-            held.filter(|_| self.engine.state().needs(part.file)),
-            &mut self.replication,
-        ) {
-            (Some(held), Some(replication)) => replication.repairs.held.push_back(held),
-            _ => self
+        match held.filter(|_| self.engine.state().needs(part.file)) {
+            Some(held) => {
+                let replication = self.replication.as_mut().expect(PAIRED);
+                replication.repairs.held.push_back(held);
+            }
+            None => self
                 .scrub
                 .schedule_next(now.monotonic, verified.ok().flatten()),
         }
@@ -136,9 +136,7 @@ impl Node {
 
     /// The disk has read a damaged part again.
     pub(crate) fn part_read_again(&mut self, part: Part, answer: Completion) {
-        let Some(replication) = &mut self.replication else {
-            return;
-        };
+        let replication = self.replication.as_mut().expect(PAIRED);
         let mut held = replication.repairs.held.iter_mut();
         if verify(&part, &answer).is_ok()
             && let Some(held) =
@@ -157,15 +155,15 @@ impl Node {
         effects: &mut Effects,
     ) {
         let has_file = self.has_file(file);
-        let Some(replication) = &mut self.replication else {
-            return;
-        };
+        let replication = self.replication.as_mut().expect(PAIRED);
         let mut all = replication.repairs.held.iter_mut();
         let held =
             all.find(|it| (it.part.file, it.part.offset) == (file, offset) && it.asked.is_some());
+        // Not requested, or no longer waited for.
         let Some(held) = held else { return };
         held.asked = None;
         let Some(what) = held.damage.take() else {
+            // A retry has read the part intact in the meantime.
             return;
         };
         let verified = match bytes.is_empty() {
@@ -227,15 +225,10 @@ impl Node {
                 self.file_answered(now, answer, effects);
             }
         }
-        if let Some(replication) = &mut self.replication {
-            let retry_at = replication
-                .repairs
-                .retry_at
-                .unwrap_or(now.monotonic.after(RETRY));
-            replication.repairs.retry_at =
-                (peer.is_none() && !waiting.is_empty()).then_some(retry_at);
-            replication.repairs.held = waiting;
-        }
+        let repairs = &mut self.replication.as_mut().expect(PAIRED).repairs;
+        let retry_at = repairs.retry_at.unwrap_or(now.monotonic.after(RETRY));
+        repairs.retry_at = (peer.is_none() && !waiting.is_empty()).then_some(retry_at);
+        repairs.held = waiting;
     }
 
     /// The engine's read waits for the peer if that may have the file. The scrub tries again in its next pass.
@@ -272,9 +265,7 @@ impl Node {
 
     /// Whether the file was begun before the last epoch that both brokers shared had ended.
     fn peer_may_have(&self, file: File) -> bool {
-        let Some(state) = &self.identity else {
-            return false;
-        };
+        let state = self.identity.as_ref().expect(IDENTIFIED);
         let id = match file {
             File::Page(page) => page.0,
             File::Body(body) => body.0,

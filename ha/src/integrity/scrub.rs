@@ -151,9 +151,8 @@ impl Node {
         part: &Result<Bytes, String>,
         effects: &mut Effects,
     ) {
-        let Some(mut check) = self.scrub.check.take() else {
-            return;
-        };
+        let check = self.scrub.check.take();
+        let mut check = check.expect("the scrub has one read in flight at a time");
         self.scrub.due = Some(now.monotonic.after(STEP));
         match check.verify(part.as_deref().map_err(String::as_str)) {
             Ok(true) => {}
@@ -161,6 +160,7 @@ impl Node {
             Err(damage) if self.may_scrub() && self.storage.holds(damage.segment) => {
                 self.on_journal_damage(now, &damage, effects);
             }
+            // The segment has been released, or the journal is being given up anyway.
             Err(_) => {}
         }
     }

@@ -21,7 +21,8 @@ use super::Integrity;
 use crate::activation::stage::Stage;
 use crate::effect::Effects;
 use crate::identity::{BrokerId, HistoryEntry, Mark, NodeState, StateError};
-use crate::node::Node;
+use crate::node::{IDENTIFIED, Node};
+use crate::replication::PAIRED;
 
 const RECOVER: &str = "The broker does not start, and has changed nothing. Restore the file, or run `artemis data \
                        recover` to keep every intact message.";
@@ -197,12 +198,11 @@ impl Node {
         self.engine.salvaged(&self.startup.removed);
         self.storage
             .hear_peer_synced(self.checkpoint.written.peer_synced);
-        if let (Some(replication), Some(state)) = (&mut self.replication, &mut self.identity) {
-            // Only in memory: if the operator restores the file, the broker starts as it was.
-            state.mark = Mark::Out;
-            let end = salvaged.last.max(self.checkpoint.written.synced);
-            replication.pair.hold_damaged(end, salvaged.lost_up_to());
-        }
+        // Only in memory: if the operator restores the file, the broker starts as it was.
+        self.identity.as_mut().expect(IDENTIFIED).mark = Mark::Out;
+        let end = salvaged.last.max(self.checkpoint.written.synced);
+        let pair = &mut self.replication.as_mut().expect(PAIRED).pair;
+        pair.hold_damaged(end, salvaged.lost_up_to());
         self.startup.salvaged = Some(salvaged);
         self.sync_recovered(effects);
     }
@@ -229,6 +229,7 @@ impl Node {
     /// The disk has listed the pages or the large bodies.
     pub(crate) fn files_listed(&mut self, completion: Completion, effects: &mut Effects) {
         let Stage::CheckingFiles { missing, lists } = &mut self.activation else {
+            // The node has stopped serving, or has ended.
             return;
         };
         let found: Vec<File> = match completion {
@@ -238,7 +239,7 @@ impl Node {
             Completion::Large(LargeCompletion::Files(bodies)) => {
                 bodies.into_iter().map(File::Body).collect()
             }
-            _ => return,
+            _ => unreachable!("a starting node only lists pages and large bodies"),
         };
         for file in &found {
             missing.remove(file);

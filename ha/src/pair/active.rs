@@ -81,8 +81,18 @@ impl Pair {
         }
     }
 
+    /// The active state at the end of a write that was ordered while active; `None` if the broker was stopped meanwhile.
+    fn active_after_write(&mut self) -> Option<&mut Active> {
+        assert!(
+            self.serves() || matches!(self.role, Role::Ended),
+            "a broker that stops serving replaces the action of its pending write"
+        );
+        self.active()
+    }
+
     /// The other half has given up every claim and follows from there on.
     pub(super) fn on_join(&mut self, from: Position, view: &mut View<'_>) {
+        // The `Join` may have crossed this broker's hand-over or step-down.
         if let Some(active) = self.active() {
             active.progress = Progress::Following;
             active.replicated = from;
@@ -124,12 +134,11 @@ impl Pair {
         {
             active.progress = Progress::Counting;
             view.state.mark = Mark::In;
-            let peer = self.partner.and_then(|link| self.broker_at(link));
-            if let (Some(peer), Some(entry)) = (peer, view.state.history.last_mut())
-                && !entry.in_sync.contains(&peer)
-            {
-                // From now on nothing is acknowledged in this branch that the other one has not.
-                entry.in_sync.push(peer);
+            let peer = self.paired_hello().broker;
+            let in_sync = &mut view.state.current_epoch_mut().in_sync;
+            if !in_sync.contains(&peer) {
+                // From now on the replica has every record that is acknowledged in this epoch.
+                in_sync.push(peer);
             }
             self.write(AfterWrite::Count, view);
         }
@@ -138,7 +147,7 @@ impl Pair {
     pub(super) fn count_in(&mut self, view: &mut View<'_>) {
         let (link, now, epoch) = (self.partner, view.now, view.state.epoch);
         let first_lease = self.first_lease(now);
-        let Some(active) = self.active() else {
+        let Some(active) = self.active_after_write() else {
             return;
         };
         active.may_be_in = true;
@@ -149,14 +158,14 @@ impl Pair {
         }
         active.progress = Progress::Told;
         active.serves_until = first_lease;
-        if let Some(link) = link {
-            send(link, Message::CountedIn { epoch }, view);
-        }
+        let link = link.expect("A3: a replica that is being counted in has a link");
+        send(link, Message::CountedIn { epoch }, view);
     }
 
     /// The replica could start alone from now on: only now may it be handed over to.
     pub(super) fn on_counted(&mut self, view: &mut View<'_>) {
         let Some(active) = self.active().filter(|it| it.progress == Progress::Told) else {
+            // The replica was lost, or has to be counted in again (C7).
             return;
         };
         active.progress = Progress::In;
@@ -168,15 +177,13 @@ impl Pair {
 
     /// The other one has everything: it is handed over to if this one is to stop, or if it is the primary.
     pub(super) fn fail_back_if_due(&mut self, view: &mut View<'_>) {
-        let is_in = matches!(&self.role, Role::Active(active) if active.progress == Progress::In);
-        let peer = self.partner.and_then(|link| self.links.get(&link));
-        let hello = peer.and_then(|peer| peer.hello.as_ref());
-        let Some(hello) = hello.filter(|_| is_in) else {
+        if !matches!(&self.role, Role::Active(active) if active.progress == Progress::In) {
             return;
-        };
+        }
+        let peer_is_primary = self.paired_hello().primary;
         if self.stopping {
             self.freeze(AfterHandOver::Stop, view);
-        } else if hello.primary && self.settings.allow_failback && self.arbiter_answers() {
+        } else if peer_is_primary && self.settings.allow_failback && self.arbiter_answers() {
             self.freeze(AfterHandOver::Follow, view);
         }
     }
@@ -194,6 +201,7 @@ impl Pair {
         let serves_until = self.serves_until().filter(|_| !orderly);
         let alone_at = self.shrink_time_after_loss(serves_until, view.now);
         let Some(active) = self.active() else {
+            // The `Leave` has crossed this broker's hand-over or step-down.
             return;
         };
         active.serves_until = serves_until;
@@ -225,9 +233,13 @@ impl Pair {
     }
 
     pub(super) fn continue_alone(&mut self, branch: Branch, view: &mut View<'_>) {
-        let Some(active) = self.active() else {
+        let Some(active) = self.active_after_write() else {
             return;
         };
+        assert!(
+            active.progress < Progress::Counting,
+            "A2: no count-in overtakes a shrink"
+        );
         active.may_be_in = false;
         active.alone_at = None;
         self.probe = None;
@@ -244,16 +256,23 @@ impl Pair {
 
     /// S7: first everything has to be on both sides.
     pub(super) fn freeze(&mut self, then: AfterHandOver, view: &mut View<'_>) {
-        if let Role::Active(active) = self.role {
-            self.role = Role::Frozen { active, then };
-            view.orders.push(Order::Tell(HaEvent::HandsOver));
-            view.orders.push(Order::Freeze);
-        }
+        let Role::Active(active) = self.role else {
+            unreachable!("S7: only an active broker begins a hand-over");
+        };
+        assert_eq!(
+            active.progress,
+            Progress::In,
+            "S4: only a replica that has confirmed its count-in is handed over to"
+        );
+        self.role = Role::Frozen { active, then };
+        view.orders.push(Order::Tell(HaEvent::HandsOver));
+        view.orders.push(Order::Freeze);
     }
 
     /// Nothing is under way any more, and both disks have everything: resigns, durably, before it says so.
     pub fn drained(&mut self, view: &mut View<'_>) {
         let Role::Frozen { active, then } = self.role else {
+            // Client input is also held while the lease has expired.
             return;
         };
         let has_all = active.progress == Progress::In && active.replicated >= view.end;
@@ -274,6 +293,7 @@ impl Pair {
             (Some(_), _) if self.is_arbitrated() => self.hand_over_by_arbiter(epoch, view),
             (Some(link), _) => send(link, Message::HandOver { epoch }, view),
             (None, Role::HandedOver(then)) => self.finish_hand_over(*then, view),
+            // The link was lost during the write, which has ended the hand-over.
             _ => {}
         }
     }

@@ -154,6 +154,12 @@ impl Pair {
             return;
         };
         let value = self.proposal(purpose, view);
+        if purpose == Purpose::Claim {
+            assert!(
+                self.may_claim(view),
+                "C2: only a member of the in-sync set claims, except by force or D4"
+            );
+        }
         if purpose == Purpose::Count
             && let Some(active) = self.active()
         {
@@ -170,6 +176,15 @@ impl Pair {
         let at = view.now;
         self.arbitration.asked = Some(Pending { at, purpose, value });
         view.orders.push(Order::Arbiter(at, question));
+    }
+
+    /// C2, C10 and D4. An empty register names no in-sync set.
+    fn may_claim(&self, view: &View<'_>) -> bool {
+        let arbitration = &self.arbitration;
+        let known = arbitration.known.as_ref();
+        known.is_none_or(|register| register.in_sync.contains(&view.state.broker_id))
+            || arbitration.forced
+            || arbitration.replaces_peer
     }
 
     fn purpose(&self, view: &View<'_>) -> Option<Purpose> {
@@ -216,13 +231,16 @@ impl Pair {
                 in_sync: vec![me],
             }),
             Purpose::Shrink => Some(Register {
-                epoch: next(self.shrink_above(view).unwrap_or_default()),
+                epoch: next(self.shrink_above(view).expect("C5: a shrink has a reason")),
                 holder: me,
                 in_sync: vec![me],
             }),
             Purpose::Count => Some(self.register_with_replica(view)),
             Purpose::HandOver => Some(Register {
-                epoch: self.arbitration.hand_over_epoch.unwrap_or_default(),
+                epoch: self
+                    .arbitration
+                    .hand_over_epoch
+                    .expect("C9: the hand-over's epoch is durable first"),
                 holder: self.peer_id().unwrap_or(me),
                 in_sync: self.both_ids(me),
             }),
@@ -242,7 +260,9 @@ impl Pair {
         let known = self.arbitration.known.as_ref();
         let next = || view.state.next_epoch(0);
         let epoch = known.map_or_else(next, |register| {
-            register.epoch + u64::from(register.in_sync == in_sync)
+            register
+                .epoch
+                .saturating_add(u64::from(register.in_sync == in_sync))
         });
         Register {
             epoch,
@@ -286,6 +306,7 @@ impl Pair {
     pub fn arbitrated(&mut self, asked: Instant, answer: Answer, view: &mut View<'_>) {
         let pending = self.arbitration.asked.take_if(|it| it.at == asked);
         let Some(Pending { at, purpose, value }) = pending else {
+            // The request was given up, or went to an earlier voter set.
             return;
         };
         match answer {
@@ -337,13 +358,14 @@ impl Pair {
                 let before = view.state.epoch;
                 self.claim(epoch - 1, view);
                 let forced = std::mem::take(&mut self.arbitration.forced);
-                if forced && let Some(entry) = view.state.history.last_mut() {
-                    entry.forced = true;
+                if forced {
+                    view.state.current_epoch_mut().forced = true;
                     view.orders
                         .push(Order::Tell(HaEvent::Forced { epoch: before }));
                 }
             }
-            Purpose::Shrink if matches!(self.role, Role::Active(_)) => {
+            // Only a new voter set can be in the course of being written. It voids this answer, and the shrink is repeated.
+            Purpose::Shrink if matches!(self.role, Role::Active(_)) && self.writing.is_none() => {
                 let first = view.end.next();
                 let branch = view.state.enter_alone(first, view.highest_id, epoch - 1);
                 self.write(AfterWrite::Shrink { branch }, view);
@@ -352,14 +374,19 @@ impl Pair {
                 let link = self.partner;
                 if let Some(active) = self.active()
                     && active.progress == Progress::Counting
-                    && let Some(link) = link
                 {
+                    assert!(
+                        active.may_be_in,
+                        "A2: `may_be_in` is set when the count-in is sent"
+                    );
+                    let link = link.expect("A3: a replica that is being counted in has a link");
                     active.progress = Progress::Told;
                     let epoch = view.state.epoch;
                     send(link, Message::CountedIn { epoch }, view);
                 }
             }
             Purpose::HandOver => self.send_hand_over(view),
+            // A renewal, or the role has changed since the request.
             _ => {}
         }
     }
@@ -384,6 +411,7 @@ impl Pair {
             Role::Idle | Role::Probing { .. } => self.evaluate_claim(leased, view),
             Role::Active(_) | Role::Frozen { .. } => self.adopt(view),
             Role::HandedOver(_) if purpose == Purpose::HandOver => self.send_hand_over(view),
+            // The role has changed since the request.
             _ => {}
         }
     }

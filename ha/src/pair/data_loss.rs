@@ -110,6 +110,7 @@ impl Pair {
             && (own, self.settings.primary, view.state.broker_id)
                 > (theirs, hello.primary, hello.broker);
         let may_serve = !view.state.is_new()
+            && self.damage.is_none()
             && hello.role == PeerRole::Idle
             && self.is_former_peer(hello, view);
         (may_serve && is_better).then_some(hello)

@@ -22,9 +22,7 @@ impl Pair {
             return;
         }
         if self.awaits_recognition(link, &hello, view) {
-            if let Some(peer) = self.links.get_mut(&link) {
-                peer.unrecognized = Some(hello);
-            }
+            self.link_mut(link).unrecognized = Some(hello);
             return;
         }
         let broker = hello.broker;
@@ -35,9 +33,7 @@ impl Pair {
             view.state.peer = Some(Arc::clone(&hello.address));
         }
         let before = self.partner.filter(|before| *before != link);
-        if let Some(peer) = self.links.get_mut(&link) {
-            peer.hello = Some(hello);
-        }
+        self.link_mut(link).hello = Some(hello);
         if let Some(before) = before {
             if self.broker_at(before) != Some(broker) {
                 self.refuse_peer(link, "this pair already has both of its brokers", view);
@@ -47,10 +43,8 @@ impl Pair {
             view.orders.push(Order::Peer(PeerRequest::HangUp(before)));
             self.on_link_lost(before, Loss::Broken, view);
         }
-        if self.partner.replace(link).is_none()
-            && let Some(hello) = self.partner_hello()
-        {
-            self.recognize(link, hello, view);
+        if self.partner.replace(link).is_none() {
+            self.recognize(link, self.paired_hello(), view);
         }
         self.react_to_peer_role(view);
     }
@@ -63,6 +57,14 @@ impl Pair {
         }
         view.orders.push(Order::Peer(PeerRequest::HangUp(link)));
         self.on_link_lost(link, Loss::Closed, view);
+    }
+
+    /// The latest `Hello` of the other broker, in a state that implies a link to it.
+    pub(super) fn paired_hello(&self) -> &Hello {
+        let hello = self.partner_hello();
+        hello.expect(
+            "§3: this state needs a link to the other broker, which begins with its `Hello`",
+        )
     }
 
     pub(super) fn partner_hello(&self) -> Option<&Hello> {
@@ -108,9 +110,7 @@ impl Pair {
         let Some(link) = self.partner else {
             return;
         };
-        let Some(hello) = self.links.get(&link).and_then(|peer| peer.hello.clone()) else {
-            return;
-        };
+        let hello = self.paired_hello().clone();
         match (&self.role, hello.role) {
             // Others vote by now than those whom this one asks, who may be gone for good: what it claims there is void.
             (Role::Petitioning, PeerRole::Active)
@@ -137,6 +137,7 @@ impl Pair {
                 self.resolve_split_brain(view)
             }
             (Role::HandedOver(then), PeerRole::Active) => self.finish_hand_over(*then, view),
+            // One of the two is in a transition, and sends a new `Hello` at its end; or they already replicate.
             _ => {}
         }
     }

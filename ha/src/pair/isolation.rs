@@ -56,9 +56,7 @@ impl Pair {
 
     /// The other side is there, and maybe grants a lease.
     pub(super) fn on_echo(&mut self, link: LinkId, nonce: u64, lease: bool) {
-        let Some(peer) = self.links.get_mut(&link) else {
-            return;
-        };
+        let peer = self.link_mut(link);
         peer.heartbeats.on_echo(nonce, lease);
         let held = peer.heartbeats.held_until();
         let is_partner = self.partner == Some(link);
@@ -74,6 +72,7 @@ impl Pair {
     pub(super) fn marked_in(&mut self, view: &mut View<'_>) {
         self.apply_voter_set(view);
         let (Role::Replica { counted }, Some(link)) = (&mut self.role, self.partner) else {
+            // The link was lost, or the broker stopped, during the write.
             return;
         };
         *counted = true;

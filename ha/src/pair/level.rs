@@ -17,17 +17,13 @@ impl Pair {
     }
 
     pub(super) fn agree_on_level(&mut self, link: LinkId, theirs: Level, view: &mut View<'_>) {
-        if let Some(peer) = self.links.get_mut(&link) {
-            peer.level = theirs.clamp(Level::FIRST, Level::HIGHEST);
-        }
+        self.link_mut(link).level = theirs.clamp(Level::FIRST, Level::HIGHEST);
         self.offer_check(link, view);
     }
 
     /// Logs the pair's level if it is below this build's, or has risen.
     pub(super) fn report_level(&mut self, view: &mut View<'_>) {
-        let Some(level) = self.partner.map(|link| self.level_of(link)) else {
-            return;
-        };
+        let level = self.level_of(self.partner.expect("a pair that is in sync has a link"));
         if std::mem::replace(&mut self.reported_level, level) != level {
             view.orders.push(Order::Tell(HaEvent::Level(level)));
         }

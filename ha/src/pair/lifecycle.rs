@@ -93,9 +93,7 @@ impl Pair {
         }
         let epoch = view.state.epoch;
         self.claim(epoch, view);
-        if let Some(entry) = view.state.history.last_mut() {
-            entry.forced = true;
-        }
+        view.state.current_epoch_mut().forced = true;
         view.orders.push(Order::Tell(HaEvent::Forced { epoch }));
     }
 }

@@ -23,6 +23,7 @@ mod data_loss;
 mod event;
 mod handshake;
 mod heartbeat;
+mod invariants;
 mod isolation;
 mod lease;
 mod level;
@@ -278,6 +279,11 @@ impl Pair {
 
     /// What time alone brings about, or what had to wait for a write.
     fn advance(&mut self, view: &mut View<'_>) {
+        self.run_due_transitions(view);
+        self.assert_invariants(view);
+    }
+
+    fn run_due_transitions(&mut self, view: &mut View<'_>) {
         self.settle_check(view);
         self.confirm_counted(view);
         self.end_lookup_if_due(view);
@@ -300,13 +306,13 @@ impl Pair {
 
     /// `node.state` is durable as it was when [`Order::Write`] was given.
     pub fn written(&mut self, view: &mut View<'_>) {
-        let Some(then) = self.writing.take() else {
-            return;
-        };
+        let then = self.writing.take();
+        let then = then.expect("§2: each call of `written` answers one `Order::Write`");
         match then {
             AfterWrite::Join { from } => self.join(from, view),
             AfterWrite::Consent { to, epoch } => send(to, Message::Consent { epoch }, view),
             AfterWrite::Serve(branch) => self.serve(branch, view),
+            // A3: the register is next, and the reply to that request sends `CountedIn`.
             AfterWrite::Count if self.is_arbitrated() => {}
             AfterWrite::Count => self.count_in(view),
             AfterWrite::Counted => self.marked_in(view),
@@ -341,6 +347,7 @@ impl Pair {
     }
 
     fn on_link_opened(&mut self, link: LinkId, view: &mut View<'_>) {
+        assert!(!self.links.contains_key(&link), "a link id is never reused");
         self.links.insert(
             link,
             Peer {
@@ -359,6 +366,7 @@ impl Pair {
 
     fn on_link_lost(&mut self, link: LinkId, loss: Loss, view: &mut View<'_>) {
         let Some(peer) = self.links.remove(&link) else {
+            // This broker has closed the link itself.
             return;
         };
         self.held.retain(|(from, _)| *from != link);
@@ -379,6 +387,7 @@ impl Pair {
             }
             Role::Merging { .. } => self.role = Role::Idle,
             Role::HandedOver(then) => self.finish_hand_over(*then, view),
+            // No other role depends on the link.
             _ => {}
         }
     }
@@ -387,6 +396,7 @@ impl Pair {
         match message {
             Message::Hello(hello) => self.on_hello(link, hello, view),
             Message::Recognized => self.on_recognized(link, view),
+            // The sender has not introduced itself, or waits for `Recognized`.
             _ if self.partner != Some(link) => {}
             Message::Join { from } => self.on_join(from, view),
             Message::JoinAt { first } => self.on_join_at(first, view),
@@ -397,6 +407,7 @@ impl Pair {
             Message::HandOver { epoch } => self.on_hand_over(epoch, view),
             Message::Ask(rank) => self.on_ask(link, rank, view),
             Message::Consent { epoch } => self.on_consent(epoch, view),
+            // Handled in `peer`, or by the node.
             Message::Level(_)
             | Message::ChecksNetwork
             | Message::Records(_)
@@ -412,8 +423,17 @@ impl Pair {
         }
     }
 
+    /// The state of a link on which a message has arrived.
+    fn link_mut(&mut self, link: LinkId) -> &mut Peer {
+        let peer = self.links.get_mut(&link);
+        peer.expect("§3: messages of a closed link are dropped")
+    }
+
     fn write(&mut self, then: AfterWrite, view: &mut View<'_>) {
-        debug_assert!(self.writing.is_none(), "one change at a time");
+        assert_eq!(
+            self.writing, None,
+            "§2: one write of node.state is in flight at a time"
+        );
         self.writing = Some(then);
         view.orders.push(Order::Write);
     }

@@ -64,9 +64,7 @@ impl Pair {
     }
 
     pub(super) fn on_check_offer(&mut self, link: LinkId) {
-        if let Some(peer) = self.links.get_mut(&link) {
-            peer.offers_check = true;
-        }
+        self.link_mut(link).offers_check = true;
     }
 
     /// Logs whether the check decides the next failover.

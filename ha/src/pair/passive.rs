@@ -35,6 +35,11 @@ impl Pair {
 
     /// Takes a new epoch above `seen` for this broker alone; it serves when that is durable.
     pub(super) fn claim(&mut self, seen: u64, view: &mut View<'_>) {
+        assert!(!self.serves(), "A4: only a passive broker claims");
+        assert!(
+            self.damage.is_none(),
+            "D3: a broker with a damaged journal never claims"
+        );
         let branch = view
             .state
             .enter_alone(view.end.next(), view.highest_id, seen);
@@ -43,15 +48,23 @@ impl Pair {
     }
 
     pub(super) fn serve(&mut self, branch: Branch, view: &mut View<'_>) {
-        if matches!(self.role, Role::Claiming) {
-            self.role = Role::Active(Active::default());
-            view.orders.push(Order::Serve(branch));
-            self.broadcast_hello(view);
+        match self.role {
+            Role::Claiming => {
+                self.role = Role::Active(Active::default());
+                view.orders.push(Order::Serve(branch));
+                self.broadcast_hello(view);
+            }
+            Role::Ended => {}
+            _ => unreachable!("A4: only a stop interrupts a claim"),
         }
     }
 
     /// The other half is active: S3. What this log has and that one has not is cut off before anything else.
     pub(super) fn follow(&mut self, active: &Hello, view: &mut View<'_>) {
+        assert!(
+            matches!(self.role, Role::Idle),
+            "S3: only an idle broker joins"
+        );
         self.cancel_force();
         // Epochs are counted in each node by itself.
         let is_other_node = view.is_blank() && active.node != Some(view.state.node_id);
@@ -59,6 +72,7 @@ impl Pair {
             && active.electorate.version >= view.state.electorate.version;
         let may = is_other_node || is_above;
         let Some(node) = active.node.filter(|_| may) else {
+            // A5: the active broker first has to move above this broker's epoch and voter set.
             return;
         };
         let end = self.damage.map_or(view.end, |damage| damage.end);
@@ -126,14 +140,15 @@ impl Pair {
     }
 
     fn end_merge(&mut self, left_out: u64, view: &mut View<'_>) {
-        if let Role::Merging { after } = self.role {
-            let is_incomplete = self.damage.is_some_and(|damage| damage.lost_up_to > after);
-            let tail = match left_out > 0 || is_incomplete {
-                true => TailState::Cut,
-                false => TailState::Merged,
-            };
-            self.cut(after, tail, view);
-        }
+        let Role::Merging { after } = self.role else {
+            unreachable!("M2: a tail is cut as merged only at the end of its merge");
+        };
+        let is_incomplete = self.damage.is_some_and(|damage| damage.lost_up_to > after);
+        let tail = match left_out > 0 || is_incomplete {
+            true => TailState::Cut,
+            false => TailState::Merged,
+        };
+        self.cut(after, tail, view);
     }
 
     /// The active one has everything for good that only this one had, but for so many things.
@@ -146,7 +161,13 @@ impl Pair {
 
     /// This broker has durably given up every claim, and may follow.
     pub(super) fn join(&mut self, from: Position, view: &mut View<'_>) {
+        // The link may have been lost, or the broker stopped, during the write.
         if let (Role::Idle, Some(link)) = (&self.role, self.partner) {
+            assert_eq!(
+                view.state.mark,
+                Mark::Out,
+                "S3: `Join` follows the durable mark OUT"
+            );
             self.role = Role::Joining { from };
             send(link, Message::Join { from }, view);
         }
@@ -154,6 +175,7 @@ impl Pair {
 
     pub(super) fn on_join_at(&mut self, first: Position, view: &mut View<'_>) {
         let Role::Joining { from } = self.role else {
+            // The reply to a join that this broker has given up.
             return;
         };
         if first == from.next() || from == Position(0) {
@@ -170,12 +192,10 @@ impl Pair {
         if matches!(self.role, Role::Replica { .. }) {
             view.state.mark = Mark::In;
             view.state.epoch = view.state.epoch.max(epoch);
-            let peer = self.partner.and_then(|link| self.links.get(&link));
-            if let Some(active) = peer.and_then(|peer| peer.hello.as_ref()) {
-                // It may have gone on alone after this one had begun to follow it, and others may vote by now.
-                view.state.history.clone_from(&active.history);
-                view.state.electorate.clone_from(&active.electorate);
-            }
+            // The active broker may have entered an epoch, or changed the voter set, since this broker joined.
+            let active = self.paired_hello();
+            view.state.history.clone_from(&active.history);
+            view.state.electorate.clone_from(&active.electorate);
             let me = view.state.broker_id;
             if let Some(entry) = view
                 .state
@@ -193,6 +213,7 @@ impl Pair {
     pub(super) fn on_hand_over(&mut self, epoch: u64, view: &mut View<'_>) {
         let counted = matches!(self.role, Role::Replica { counted: true });
         if !counted || epoch <= view.state.epoch {
+            // This broker has stepped out since, or the message is stale.
             return;
         }
         if self.is_arbitrated() {
@@ -225,7 +246,7 @@ impl Pair {
             send(link, Message::Consent { epoch }, view);
             return;
         }
-        let epoch = view.state.epoch.max(theirs.epoch) + 1;
+        let epoch = view.state.epoch.max(theirs.epoch).saturating_add(1);
         if view.state.mark != Mark::Out {
             view.state.mark = self.mark_after_serving();
         }
@@ -240,7 +261,7 @@ impl Pair {
     /// S2: the other one has less, and will not claim.
     pub(super) fn on_consent(&mut self, epoch: u64, view: &mut View<'_>) {
         if matches!(self.role, Role::Idle) && view.state.mark == Mark::In {
-            self.claim(epoch - 1, view);
+            self.claim(epoch.saturating_sub(1), view);
         }
     }
 

@@ -106,9 +106,7 @@ impl Pair {
     }
 
     pub(super) fn on_recognized(&mut self, link: LinkId, view: &mut View<'_>) {
-        let Some(peer) = self.links.get_mut(&link) else {
-            return;
-        };
+        let peer = self.link_mut(link);
         peer.has_recognized = true;
         if let Some(hello) = peer.unrecognized.take() {
             self.on_hello(link, hello, view);

@@ -26,16 +26,17 @@ pub(super) struct Probe {
 impl Pair {
     /// Begins to ask about whoever was at the other end of this link.
     pub(super) fn start_probe(&mut self, link: LinkId, peer: &Peer, view: &mut View<'_>) {
-        if let Some(hello) = &peer.hello {
-            let address = Arc::clone(&hello.address);
-            let probe = PeerRequest::Probe(link, Arc::clone(&address));
-            view.orders.push(Order::Peer(probe));
-            self.probe = Some(Probe {
-                link,
-                address,
-                next: None,
-            });
-        }
+        let hello = peer.hello.as_ref();
+        let hello =
+            hello.expect("S6: only the paired broker, which has sent its `Hello`, is probed");
+        let address = Arc::clone(&hello.address);
+        let probe = PeerRequest::Probe(link, Arc::clone(&address));
+        view.orders.push(Order::Peer(probe));
+        self.probe = Some(Probe {
+            link,
+            address,
+            next: None,
+        });
     }
 
     pub(super) fn probe_again(&mut self, view: &mut View<'_>) {
@@ -56,6 +57,7 @@ impl Pair {
     /// The system has answered. A proof counts as long as the right runs that it is for.
     pub(super) fn on_probe_result(&mut self, asked: LinkId, refused: bool, view: &mut View<'_>) {
         let Some(probe) = self.probe.as_mut().filter(|probe| probe.link == asked) else {
+            // S6: a late proof is void.
             return;
         };
         if !refused || self.writing.is_some() {

@@ -76,6 +76,8 @@ impl Pair {
 
     /// The new list is durable, and nobody else has it: until somebody does this one has the right to serve.
     pub(super) fn on_voter_set_written(&mut self, view: &mut View<'_>) {
+        let is_sole = self.active().is_none_or(|active| !active.may_be_in);
+        assert!(is_sole, "§7: only a sole broker changes the voter set");
         self.apply_voter_set(view);
         self.candidates.restart_absence_timer();
         self.arbitration.hold(view.now.after(HELD));

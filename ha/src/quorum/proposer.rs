@@ -20,6 +20,8 @@ use crate::lease::HELD;
 
 /// How often an attempt begins anew in a higher ballot before the question is given up.
 const ATTEMPTS: u32 = 4;
+/// The invariant behind each `expect` on `Proposer::poll`.
+const POLLING: &str = "a step belongs to a request that is still open";
 
 /// What comes next.
 #[derive(Clone, PartialEq, Eq, Debug)]
@@ -106,6 +108,7 @@ impl Proposer {
     /// A seat has answered the latest step, or is out of reach.
     pub fn on_reply(&mut self, voter: usize, reply: MaybeReply) -> Next {
         if self.poll.is_none() {
+            // A majority has already decided the request.
             return Next::Wait;
         }
         if let Some(Reply { vote, .. }) = &reply {
@@ -131,7 +134,7 @@ impl Proposer {
     }
 
     fn next_ballot(&mut self, asked: &Asked) -> Ballot {
-        self.number += 1;
+        self.number = self.number.saturating_add(1);
         Ballot {
             number: self.number,
             broker: asked.broker,
@@ -141,9 +144,7 @@ impl Proposer {
     /// What every seat is asked in this step.
     fn ask(&mut self) -> Ask {
         self.replies.fill(None);
-        let Some(poll) = &mut self.poll else {
-            return Ask::Look;
-        };
+        let poll = self.poll.as_mut().expect(POLLING);
         let (ballot, register, wanted) = match (&poll.step, &poll.asked.question) {
             (Step::Preparing(ballot), _) => return Ask::Promise(*ballot),
             (Step::Changing(ballot), Question::Set { value, .. }) => {
@@ -151,7 +152,8 @@ impl Proposer {
                 (*ballot, value.clone(), true)
             }
             (Step::Restoring(ballot, register), _) => (*ballot, register.clone(), false),
-            (Step::Looking | Step::Changing(_), _) => return Ask::Look,
+            (Step::Looking, _) => return Ask::Look,
+            (Step::Changing(_), Question::Read) => unreachable!("§7: a read proposes no new value"),
         };
         self.open = self.open.max(Some(ballot));
         Ask::Accept {
@@ -162,17 +164,13 @@ impl Proposer {
     }
 
     fn enter_step(&mut self, step: Step) -> Next {
-        if let Some(poll) = &mut self.poll {
-            poll.step = step;
-        }
+        self.poll.as_mut().expect(POLLING).step = step;
         Next::Ask(self.ask())
     }
 
     /// A higher ballot, if there is still time for one.
     fn retry(&mut self) -> Next {
-        let Some(mut poll) = self.poll.take() else {
-            return Next::Wait;
-        };
+        let mut poll = self.poll.take().expect(POLLING);
         poll.attempts += 1;
         if poll.attempts > ATTEMPTS {
             return Next::Answer(Answer::Unknown);
@@ -194,9 +192,7 @@ impl Proposer {
 
     /// Most seats have done it.
     fn succeeded(&mut self) -> Next {
-        let Some(poll) = &self.poll else {
-            return Next::Wait;
-        };
+        let poll = self.poll.as_ref().expect(POLLING);
         match (poll.step.clone(), &poll.asked.question) {
             (Step::Looking, _) => self.on_read_majority(),
             (Step::Preparing(ballot), question) => {
@@ -223,7 +219,7 @@ impl Proposer {
                 self.open = None;
                 self.stands(Some(register))
             }
-            (Step::Changing(_), Question::Read) => Next::Wait,
+            (Step::Changing(_), Question::Read) => unreachable!("§7: a read proposes no new value"),
         }
     }
 
@@ -247,7 +243,7 @@ impl Proposer {
     fn failed(&mut self) -> Next {
         let majority = majority(self.replies.len());
         let answered = self.replies().count();
-        let step = self.poll.as_ref().map(|poll| poll.step.clone());
+        let is_looking = self.poll.as_ref().expect(POLLING).step == Step::Looking;
         if answered < majority {
             return self.answer(Answer::Unknown);
         }
@@ -259,9 +255,9 @@ impl Proposer {
             let highest = self.highest().map(|(_, register)| register.clone());
             return self.stands(highest);
         }
-        match step {
-            Some(Step::Looking) | None => self.answer(Answer::Unknown),
-            _ => self.retry(),
+        match is_looking {
+            true => self.answer(Answer::Unknown),
+            false => self.retry(),
         }
     }
 

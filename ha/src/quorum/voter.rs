@@ -169,6 +169,10 @@ impl Voter {
                 may
             }
         };
+        assert!(
+            (entry.vote.electorate, entry.vote.promised) >= (before.electorate, before.promised),
+            "§10 seat_monotone: a voter's promise never falls within one voter set"
+        );
         let changed = entry.vote != before;
         Some((entry.reply(done, leased), changed))
     }
@@ -188,7 +192,16 @@ impl NodeVote {
         register: Register,
         wanted_by: Option<(BrokerId, Instant)>,
     ) {
+        assert!(
+            Some(ballot) >= self.vote.promised,
+            "§7: a voter accepts nothing below its promise"
+        );
         if let Some((broker, now)) = wanted_by {
+            assert_eq!(
+                self.leased(broker, now),
+                None,
+                "§7: a voter grants one lease at a time"
+            );
             let lease = (broker, now.after(GRANTED));
             self.lease = (register.holder == broker).then_some(lease);
         }

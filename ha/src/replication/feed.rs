@@ -8,6 +8,7 @@ use hind_engine::storage::request::{Batch, Request, Segment};
 use hind_engine::storage::{Content, Damage, Position};
 use hind_model::time::Now;
 
+use super::PAIRED;
 use crate::effect::Effects;
 use crate::node::Node;
 use crate::peer::{FileMessage, Message, PeerRequest};
@@ -97,16 +98,14 @@ impl Node {
             self.scrub.verify_now(files);
         }
         self.end_feed();
-        if let Some(replication) = &mut self.replication {
-            replication.feed_waits = Some(from);
-        }
+        self.replication.as_mut().expect(PAIRED).feed_waits = Some(from);
         self.begin_feed_if_ready(effects);
     }
 
     fn begin_feed_if_ready(&mut self, effects: &mut Effects) {
         let is_ready = !self.storage.is_rewriting() && !self.scrub.is_awaited();
-        let replication = self.replication.as_mut().filter(|_| is_ready);
-        let Some(from) = replication.and_then(|replication| replication.feed_waits.take()) else {
+        let replication = self.replication.as_mut().expect(PAIRED);
+        let Some(from) = replication.feed_waits.take_if(|_| is_ready) else {
             return;
         };
         let next = match self.storage.segments_from(from.next()) {
@@ -116,36 +115,31 @@ impl Node {
         };
         self.storage.keep_from(Some(next));
         self.send_to_peer(Message::JoinAt { first: next }, effects);
-        if let Some(replication) = &mut self.replication {
-            replication.reads.forget_peer();
-            replication.feed = Some(Feed {
-                next,
-                segments: VecDeque::new(),
-                until: from,
-                asked: false,
-                ahead: VecDeque::new(),
-                phase: Phase::Files,
-                arrived: Position(0),
-                under_way: VecDeque::new(),
-                files: (0, 0),
-            });
-        }
+        let replication = self.replication.as_mut().expect(PAIRED);
+        replication.reads.forget_peer();
+        replication.feed = Some(Feed {
+            next,
+            segments: VecDeque::new(),
+            until: from,
+            asked: false,
+            ahead: VecDeque::new(),
+            phase: Phase::Files,
+            arrived: Position(0),
+            under_way: VecDeque::new(),
+            files: (0, 0),
+        });
     }
 
     pub(super) fn end_feed(&mut self) {
         self.storage.keep_from(None);
-        if let Some(replication) = &mut self.replication {
-            replication.feed = None;
-            replication.feed_waits = None;
-        }
+        let replication = self.replication.as_mut().expect(PAIRED);
+        replication.feed = None;
+        replication.feed_waits = None;
     }
 
     pub(super) fn send_to_peer(&self, message: Message, effects: &mut Effects) {
-        let partner = self
-            .replication
-            .as_ref()
-            .and_then(|replication| replication.pair.partner());
-        if let Some(link) = partner {
+        // The link can be lost before an order is carried out. Everything is sent again over the next link.
+        if let Some(link) = self.replication.as_ref().expect(PAIRED).pair.partner() {
             effects.peers.push(PeerRequest::Say(link, message));
         }
     }
@@ -165,6 +159,11 @@ impl Node {
             Phase::Live => {
                 let pieces = batch.stream();
                 let bytes = pieces.iter().map(|piece| piece.len() as u64).sum();
+                let last = feed.under_way.back();
+                assert!(
+                    last.is_none_or(|(end, _)| *end <= batch.end),
+                    "batches reach the replica in the order of their positions"
+                );
                 feed.under_way.push_back((batch.end, bytes));
                 self.send_to_peer(Message::Records(pieces), effects);
             }
@@ -175,9 +174,7 @@ impl Node {
     pub(crate) fn advance_feed(&mut self, now: Now, effects: &mut Effects) {
         self.begin_feed_if_ready(effects);
         let (stored, appended) = (self.storage.stored(), self.storage.appended());
-        let Some(replication) = &mut self.replication else {
-            return;
-        };
+        let replication = self.replication.as_mut().expect(PAIRED);
         let replicated = replication.replicated();
         let Some(feed) = replication.feed.as_mut().filter(|feed| !feed.asked) else {
             return;
@@ -228,11 +225,8 @@ impl Node {
         effects: &mut Effects,
     ) {
         let last_here = self.storage.last_in(segment);
-        let Some(feed) = self
-            .replication
-            .as_mut()
-            .and_then(|replication| replication.feed.as_mut())
-        else {
+        let Some(feed) = &mut self.replication.as_mut().expect(PAIRED).feed else {
+            // The replica was lost during the read.
             return;
         };
         // One that was asked for by a feed that has ended is of no use to this one.
@@ -266,11 +260,7 @@ impl Node {
 
     /// A segment lacks records that it must have. The replica joins again when the journal has been rewritten.
     fn feed_found_damage(&mut self, now: Now, damage: &Damage, effects: &mut Effects) {
-        if let Some(link) = self
-            .replication
-            .as_ref()
-            .and_then(|replication| replication.pair.partner())
-        {
+        if let Some(link) = self.replication.as_ref().expect(PAIRED).pair.partner() {
             self.hang_up(now, link, effects);
         }
         self.on_journal_damage(now, damage, effects);
@@ -278,13 +268,9 @@ impl Node {
 
     /// Everything has been sent up to where `behind` begins. The replica holds up nobody while it fetches files.
     fn go_live(&mut self, now: Now, effects: &mut Effects) {
-        let Some(feed) = self
-            .replication
-            .as_mut()
-            .and_then(|replication| replication.feed.as_mut())
-        else {
-            return;
-        };
+        let replication = self.replication.as_mut().expect(PAIRED);
+        let feed = replication.feed.as_mut();
+        let feed = feed.expect("A3: acknowledgements wait only for a replica that is being fed");
         if feed.arrived.next() < feed.next {
             return;
         }

@@ -10,7 +10,7 @@ use hind_engine::storage::request::{
 };
 use hind_model::time::Now;
 
-use super::Replication;
+use super::PAIRED;
 use crate::effect::Effects;
 use crate::node::Node;
 use crate::peer::{FileMessage, LinkId, Message, PIECE, PeerRequest};
@@ -47,7 +47,8 @@ impl Reads {
     fn answered(&mut self, file: File) -> Reader {
         let at = self.0.iter().position(|(of, _)| *of == file);
         let read = at.and_then(|at| self.0.remove(at));
-        read.map_or(Reader::Discard, |(_, reader)| reader)
+        let (_, reader) = read.expect("each completed read answers a registered request");
+        reader
     }
 
     /// The other half asks anew from now on.
@@ -222,10 +223,9 @@ impl Node {
         reader: fn(Part) -> Reader,
         effects: &mut Effects,
     ) {
-        if let Some(replication) = &mut self.replication {
-            replication.reads.push(part.file, reader(part));
-            effects.disk.push(part.request());
-        }
+        let replication = self.replication.as_mut().expect(PAIRED);
+        replication.reads.push(part.file, reader(part));
+        effects.disk.push(part.request());
     }
 
     /// The replica lacks a file from this byte on.
@@ -236,11 +236,10 @@ impl Node {
         offset: u64,
         effects: &mut Effects,
     ) {
-        let lends = |replication: &&mut Replication| {
-            replication.feed.is_some() || replication.outgoing_merge.is_some()
-        };
-        if let Some(replication) = self.replication.as_mut().filter(lends) {
-            replication.reads.0.push_back((file, Reader::Peer(link)));
+        let replication = self.replication.as_mut().expect(PAIRED);
+        // Otherwise the request has crossed the end of the feed or merge.
+        if replication.feed.is_some() || replication.outgoing_merge.is_some() {
+            replication.reads.push(file, Reader::Peer(link));
             effects.disk.push(file.read(offset, PIECE));
         }
     }
@@ -255,7 +254,7 @@ impl Node {
         let Some((file, offset)) = read(&completion) else {
             return Some(completion);
         };
-        let replication = self.replication.as_mut()?;
+        let replication = self.replication.as_mut().expect(PAIRED);
         match replication.reads.answered(file) {
             Reader::Engine(part) => return self.hold_if_damaged(part, completion),
             Reader::Merge => return Some(completion),

@@ -25,7 +25,7 @@ use crate::effect::{Effects, HostCommand};
 use crate::identity::TailState;
 use crate::input::Input;
 use crate::integrity::Repairs;
-use crate::node::Node;
+use crate::node::{IDENTIFIED, Node};
 use crate::pair::{HaEvent, Order, Pair, Role, View};
 use crate::peer::{FileMessage, LinkId, Loss, Message, PeerEvent, PeerRequest};
 pub(crate) use crate::replication::file_replication::Reader;
@@ -142,9 +142,11 @@ impl Node {
         act: impl FnOnce(&mut Pair, &mut View<'_>),
     ) {
         let (Some(replication), Some(state)) = (&mut self.replication, &mut self.identity) else {
+            // No pair, or a timer or operator input before `node.state` is read.
             return;
         };
         let was_new = state.is_new();
+        let (node_id, epoch) = (state.node_id, state.epoch);
         replication
             .pair
             .know_peer_synced(self.storage.peer_synced());
@@ -158,6 +160,10 @@ impl Node {
             orders: &mut orders,
         };
         act(&mut replication.pair, &mut view);
+        assert!(
+            state.epoch >= epoch || state.node_id != node_id,
+            "§2: the epoch never falls within one node id"
+        );
         self.engine.set_backup_state(replication.pair.backup());
         if let Some(topology) = replication.pair.topology_update(state) {
             effects.topology = Some(topology);
@@ -172,6 +178,7 @@ impl Node {
 
     /// Something has happened on a link to another broker.
     pub(crate) fn peer(&mut self, now: Now, link: LinkId, event: PeerEvent, effects: &mut Effects) {
+        // Any member of the cluster can open a link, also to a broker without a pair.
         let Some(replication) = &mut self.replication else {
             return;
         };
@@ -202,7 +209,7 @@ impl Node {
             PeerEvent::Said(Message::Durable(position)) => {
                 if let Some(feed) = &mut replication.feed {
                     feed.arrived(position);
-                    let epoch = self.identity.as_ref().map_or(0, |state| state.epoch);
+                    let epoch = self.identity.as_ref().expect(IDENTIFIED).epoch;
                     self.storage
                         .hear_peer_synced(PeerSynced { epoch, position });
                 }
@@ -235,11 +242,8 @@ impl Node {
     /// `node.state` is durable as the machine of the pair wanted it.
     pub(crate) fn pair_written(&mut self, now: Now, effects: &mut Effects) {
         self.decide(now, effects, Pair::written);
-        let waiting = self
-            .replication
-            .as_mut()
-            .map(|replication| std::mem::take(&mut replication.behind_hello));
-        for (link, event) in waiting.into_iter().flatten() {
+        let waiting = std::mem::take(&mut self.replication.as_mut().expect(PAIRED).behind_hello);
+        for (link, event) in waiting {
             self.peer(now, link, event, effects);
         }
     }
@@ -264,11 +268,8 @@ impl Node {
     pub(crate) fn stand_by(&mut self, now: Now, effects: &mut Effects) {
         self.activation = Stage::Standing;
         effects.doors.push(HostCommand::Ajar);
-        let early = self
-            .replication
-            .as_mut()
-            .and_then(|replication| replication.early.take());
-        for (link, event) in early.into_iter().flatten() {
+        let early = self.replication.as_mut().expect(PAIRED).early.take();
+        for (link, event) in early.expect("a node recovers once") {
             self.peer(now, link, event, effects);
         }
         self.decide(now, effects, Pair::recovered);
@@ -289,19 +290,15 @@ impl Node {
             Order::Feed(from) => self.feed_from(from, effects),
             Order::EndFeed => self.end_feed(),
             Order::Arbiter(at, question) => {
-                let electorate = self
-                    .replication
-                    .as_ref()
-                    .map(|replication| replication.pair.voter_set());
-                let electorate = electorate.cloned().unwrap_or_default();
-                let asked = self.identity.as_ref().map(|it| Asked {
+                let pair = &self.replication.as_ref().expect(PAIRED).pair;
+                let state = self.identity.as_ref().expect(IDENTIFIED);
+                effects.arbiter.push(Asked {
                     at,
-                    node: it.node_id,
-                    broker: it.broker_id,
-                    electorate,
+                    node: state.node_id,
+                    broker: state.broker_id,
+                    electorate: pair.voter_set().clone(),
                     question,
                 });
-                effects.arbiter.extend(asked);
             }
             Order::Freeze => self.hold(now, effects, |it| it.is_handing_over = true),
             Order::Thaw => self.hold(now, effects, |it| it.is_handing_over = false),
@@ -342,21 +339,22 @@ impl Node {
 
     /// The log goes on in a branch of this broker alone.
     fn start_epoch(&mut self, branch: Branch) {
-        if let Some(state) = &self.identity {
-            self.storage.start(BranchStart {
-                branch,
-                in_sync: vec![state.broker_id.0],
-                forced: false,
-            });
-        }
+        let state = self.identity.as_ref().expect(IDENTIFIED);
+        assert!(
+            branch.epoch <= state.epoch,
+            "§2: an epoch is in node.state before its first record"
+        );
+        self.storage.start(BranchStart {
+            branch,
+            in_sync: vec![state.broker_id.0],
+            forced: false,
+        });
     }
 
     fn hold(&mut self, now: Now, effects: &mut Effects, change: impl FnOnce(&mut Replication)) {
-        let kept = self.replication.as_mut().map(|replication| {
-            change(replication);
-            replication.hold()
-        });
-        for input in kept.into_iter().flatten() {
+        let replication = self.replication.as_mut().expect(PAIRED);
+        change(replication);
+        for input in replication.hold() {
             self.serve(now, input, effects);
         }
     }
@@ -364,10 +362,7 @@ impl Node {
     /// Nothing is answered or delivered any more. What clients have asked for since it was frozen is not carried out.
     fn cease(&mut self, now: Now, effects: &mut Effects) {
         self.activation = Stage::Ceased;
-        let kept = self
-            .replication
-            .as_mut()
-            .and_then(|replication| replication.frozen.take());
+        let kept = self.replication.as_mut().expect(PAIRED).frozen.take();
         for input in kept.into_iter().flatten() {
             self.client_input(now, input, effects);
         }

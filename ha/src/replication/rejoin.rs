@@ -9,13 +9,16 @@
 use hind_engine::storage::request::{Request, Segment};
 use hind_engine::storage::{Content, Manifest, Position};
 
+use super::PAIRED;
 use crate::activation::stage::Stage;
 use crate::effect::{Effects, HostCommand};
 use crate::identity::{Mark, SetAside, TailState};
 use crate::integrity::Integrity;
-use crate::node::{Node, Writer};
+use crate::node::{IDENTIFIED, Node, Writer};
 use crate::pair::HaEvent;
 
+/// The invariant behind the disk's answers about a tail.
+const REJOINING: &str = "M1: only the end of the node interrupts the cut of a tail";
 /// The name of the directories, as in Artemis.
 const DIRECTORY: &str = "oldreplica";
 
@@ -81,7 +84,7 @@ impl Node {
     /// The segment has been read in which the tail begins.
     pub(crate) fn tail_read(&mut self, content: &Content, effects: &mut Effects) {
         let Stage::Rejoining(tail) = &mut self.activation else {
-            return;
+            unreachable!("{REJOINING}");
         };
         let Some(offset) = content.offset_of(tail.after.next()) else {
             let state = tail.state;
@@ -96,16 +99,22 @@ impl Node {
 
     /// The tail has been copied, for good.
     pub(crate) fn tail_copied(&mut self, directory: String, effects: &mut Effects) {
-        let salt = self.identity.as_ref().map_or(0, |it| it.broker_id.holder());
+        let salt = self.identity.as_ref().expect(IDENTIFIED).broker_id.holder();
         let (new_id, _) = self.random_ids(salt);
-        let (Stage::Rejoining(tail), Some(state)) = (&mut self.activation, &mut self.identity)
-        else {
-            return;
+        let tail = match &mut self.activation {
+            Stage::Rejoining(tail) => tail,
+            Stage::Ended => return,
+            _ => unreachable!("{REJOINING}"),
         };
+        let state = self.identity.as_mut().expect(IDENTIFIED);
         let known = state.history.last().map(|entry| entry.branch);
         let branch = self.storage.branch().or(known).unwrap_or_default();
         let salvaged = self.startup.salvaged.as_ref();
         let last = salvaged.map_or(self.storage.appended(), |it| it.last);
+        assert!(
+            tail.is_everything() || last > tail.after,
+            "M1: a tail has at least one record"
+        );
         let first = tail
             .after
             .next()
@@ -132,10 +141,7 @@ impl Node {
             directory,
             state: tail.state,
         });
-        let saved_max = self
-            .replication
-            .as_ref()
-            .and_then(|replication| replication.pair.saved_max());
+        let saved_max = self.replication.as_ref().expect(PAIRED).pair.saved_max();
         tail.dropped = drop_oldest(&mut state.set_aside, saved_max);
         let dropped = tail.dropped.iter().cloned();
         effects
@@ -155,8 +161,10 @@ impl Node {
 
     /// The copy has been noted.
     pub(crate) fn tail_listed(&mut self, effects: &mut Effects) {
-        let Stage::Rejoining(tail) = &mut self.activation else {
-            return;
+        let tail = match &mut self.activation {
+            Stage::Rejoining(tail) => tail,
+            Stage::Ended => return,
+            _ => unreachable!("{REJOINING}"),
         };
         let dropped = std::mem::take(&mut tail.dropped).into_iter();
         effects.disk.extend(dropped.map(Request::DropAside));
@@ -168,9 +176,14 @@ impl Node {
 
     /// The log ends where the other one leaves it.
     pub(crate) fn tail_cut(&mut self, effects: &mut Effects) {
-        if matches!(self.activation, Stage::Rejoining(_)) {
-            self.activation = Stage::Ended;
-            effects.doors.push(HostCommand::Again);
+        match self.activation {
+            Stage::Rejoining(_) => {
+                self.activation = Stage::Ended;
+                effects.doors.push(HostCommand::Again);
+            }
+            // Stopped meanwhile, or the cut was that of `clear_log`.
+            Stage::Ended => {}
+            _ => unreachable!("{REJOINING}"),
         }
     }
 }

@@ -13,6 +13,7 @@ use hind_engine::storage::request::{
 use hind_engine::storage::{Foreign, Position, Stretch};
 use hind_model::time::Now;
 
+use super::PAIRED;
 use super::replica_files::ReplicaFiles;
 use crate::activation::stage::Stage;
 use crate::effect::Effects;
@@ -97,6 +98,7 @@ impl Stream {
             Completion::Large(LargeCompletion::Files(bodies)) => {
                 bodies.into_iter().map(File::Body).collect()
             }
+            // A read for a merge that has ended.
             _ => return,
         };
         if let Phase::Looking { lists, found } = &mut self.phase {
@@ -110,12 +112,11 @@ impl Node {
     /// The active one has said something about its log or its files.
     pub(super) fn receive(&mut self, link: LinkId, message: Message, effects: &mut Effects) {
         if self.followed() != Some(link) {
+            // Sent before the active broker learnt that this one has left.
             return;
         }
         self.sync_stream_link();
-        let Some(replication) = &mut self.replication else {
-            return;
-        };
+        let replication = self.replication.as_mut().expect(PAIRED);
         let files = &mut replication.stream.files;
         match message {
             Message::File(file, FileMessage::Piece { offset, bytes }) => {
@@ -128,7 +129,7 @@ impl Node {
 
     /// The link to the active one, if this one is its replica.
     fn followed(&self) -> Option<LinkId> {
-        let pair = &self.replication.as_ref()?.pair;
+        let pair = &self.replication.as_ref().expect(PAIRED).pair;
         let follows = matches!(pair.role(), Role::Replica { .. });
         pair.partner().filter(|_| follows)
     }
@@ -136,11 +137,8 @@ impl Node {
     /// What came over another link, and was not taken, comes again.
     fn sync_stream_link(&mut self) {
         let link = self.followed();
-        if let Some(replication) = self
-            .replication
-            .as_mut()
-            .filter(|replication| replication.stream.link != link)
-        {
+        let replication = self.replication.as_mut().expect(PAIRED);
+        if replication.stream.link != link {
             replication.stream.switch_link(link);
             self.storage.leave_stream();
         }
@@ -149,20 +147,18 @@ impl Node {
     /// The disk has answered a replica; comes back if that was not asked for one.
     pub(super) fn on_file_written(&mut self, completion: Completion) -> Option<Completion> {
         let stands = matches!(self.activation, Stage::Standing | Stage::Arriving { .. });
-        match &mut self.replication {
-            Some(replication) if stands => replication.stream.answered(completion),
-            _ => return Some(completion),
+        if !stands {
+            return Some(completion);
         }
+        let replication = self.replication.as_mut().expect(PAIRED);
+        replication.stream.answered(completion);
         None
     }
 
     /// Takes what has come as far as its files are there.
     fn take_stream(&mut self, now: Now, effects: &mut Effects) {
         self.sync_stream_link();
-        let Some(replication) = &mut self.replication else {
-            return;
-        };
-        let stream = &mut replication.stream;
+        let stream = &mut self.replication.as_mut().expect(PAIRED).stream;
         let Some(link) = stream.link else { return };
         match &mut stream.phase {
             Phase::Joining if stream.files.is_idle() => {
@@ -182,19 +178,16 @@ impl Node {
                 self.engine.take_unneeded_files();
                 stream.phase = Phase::Filling;
             }
+            // Waiting for the disk, or already following.
             _ => {}
         }
         while self.may_take_next() && self.take_next(now, link, effects) {}
-        if let Some(replication) = &mut self.replication {
-            replication.stream.files.fetch(link, effects);
-        }
+        let stream = &mut self.replication.as_mut().expect(PAIRED).stream;
+        stream.files.fetch(link, effects);
     }
 
     fn may_take_next(&mut self) -> bool {
-        let Some(replication) = &mut self.replication else {
-            return false;
-        };
-        let stream = &mut replication.stream;
+        let stream = &mut self.replication.as_mut().expect(PAIRED).stream;
         let begun = matches!(stream.phase, Phase::Filling | Phase::Following);
         let goes_on = begun && !stream.files.lacks();
         if goes_on {
@@ -205,15 +198,20 @@ impl Node {
 
     /// The next thing that has come; whether there was one.
     fn take_next(&mut self, now: Now, link: LinkId, effects: &mut Effects) -> bool {
-        let Some(replication) = &mut self.replication else {
-            return false;
-        };
-        let stream = &mut replication.stream;
+        let stream = &mut self.replication.as_mut().expect(PAIRED).stream;
         if let Some(stretch) = stream.next.take() {
-            let engine = &mut self.engine;
+            assert!(
+                !stream.files.lacks(),
+                "a replica appends a record only when its files are synced"
+            );
+            let (engine, before) = (&mut self.engine, self.storage.appended());
             self.storage
                 .take(stretch, &mut |live, _, record| engine.replay(&record, live));
             let end = self.storage.appended();
+            assert!(
+                end >= before,
+                "the position of a replica's journal never falls"
+            );
             let gone = self.engine.take_unneeded_files().into_iter();
             stream.unneeded.extend(gone.map(|file| (end, file)));
             return true;
@@ -237,7 +235,7 @@ impl Node {
                 stream.unneeded.push_back((self.storage.appended(), file));
             }
             Some(Message::File(file, message)) => stream.files.mirror(file, message, effects),
-            Some(_) => {}
+            Some(_) => unreachable!("only records and file messages are queued"),
             None => return false,
         }
         true
@@ -270,11 +268,12 @@ impl Node {
     /// Says to the active one what has been done.
     fn report(&mut self, effects: &mut Effects) {
         let stored = self.storage.stored();
-        let Some(replication) = &mut self.replication else {
-            return;
-        };
-        let stream = &mut replication.stream;
+        let stream = &mut self.replication.as_mut().expect(PAIRED).stream;
         let Some(link) = stream.link else { return };
+        assert!(
+            stored >= stream.reported.0,
+            "A6: a position that was reported as durable stays stored"
+        );
         let (durable, taken) = (stream.reported.0, stream.files.taken());
         if matches!(stream.phase, Phase::Following) && stored > durable {
             stream.reported.0 = stored;
@@ -291,10 +290,7 @@ impl Node {
     /// Deletes files of which it is durable that nothing needs them.
     fn delete_unneeded_files(&mut self, effects: &mut Effects) {
         let stored = self.storage.stored();
-        let Some(replication) = &mut self.replication else {
-            return;
-        };
-        let stream = &mut replication.stream;
+        let stream = &mut self.replication.as_mut().expect(PAIRED).stream;
         // What waits for its files may have found one of these there.
         if stream.next.is_some() {
             return;
@@ -312,9 +308,7 @@ impl Node {
         let Stage::Arriving { branch } = self.activation else {
             return;
         };
-        let Some(replication) = &mut self.replication else {
-            return;
-        };
+        let replication = self.replication.as_mut().expect(PAIRED);
         if self.storage.stored() < self.storage.appended() || !replication.stream.files.is_idle() {
             return;
         }

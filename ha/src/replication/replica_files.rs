@@ -133,9 +133,10 @@ impl ReplicaFiles {
             FileMessage::Seal => match self.files.get(&file) {
                 Some(FileState::Mirrored(_)) => self.seal(file, effects),
                 Some(FileState::Fetched(_)) => self.ended(file),
+                // The file is complete or gone here, or is fetched when a record needs it.
                 _ => {}
             },
-            _ => {}
+            _ => unreachable!("only appends and seals are mirrored"),
         }
     }
 
@@ -212,9 +213,11 @@ impl ReplicaFiles {
     pub fn piece(&mut self, file: File, offset: u64, bytes: Bytes, effects: &mut Effects) {
         self.coming = self.coming.saturating_sub(1);
         let Some(FileState::Fetched(fetch)) = self.files.get_mut(&file) else {
+            // Not requested, or reported as gone since.
             return;
         };
         let Some(ended) = fetch.asks.filter(|_| fetch.received == offset) else {
+            // The reply to a request from before this replica joined again.
             return;
         };
         let is_last = ended && bytes.len() < PIECE as usize;
@@ -253,7 +256,7 @@ impl ReplicaFiles {
 
     /// The disk has written a part of a file.
     pub fn appended(&mut self, file: File, bytes: u64) {
-        self.unanswered -= 1;
+        self.disk_answered();
         if !self.writing.remove(&file) {
             self.taken += bytes;
         } else if let Some(FileState::Fetched(fetch)) = self.files.get_mut(&file) {
@@ -264,11 +267,17 @@ impl ReplicaFiles {
 
     /// The disk keeps a file for good.
     pub fn sealed(&mut self, file: File) {
-        self.unanswered -= 1;
+        self.disk_answered();
         if let Some(copy @ FileState::Sealing) = self.files.get_mut(&file) {
             *copy = FileState::Complete;
             self.lacking.remove(&file);
         }
+    }
+
+    fn disk_answered(&mut self) {
+        let left = self.unanswered.checked_sub(1);
+        self.unanswered =
+            left.expect("each completed append or seal of a replica answers a request");
     }
 
     /// Nobody needs the file, and that is durable.

@@ -71,6 +71,11 @@ impl BodyTransfer {
 
     /// The part that was asked for, or nothing if the other one has none; what is to be written here.
     pub fn take(&mut self, part: Option<Bytes>) -> Vec<Request> {
+        assert_eq!(
+            self.stage,
+            Stage::Receiving,
+            "a sealed or deleted body is not written"
+        );
         let file = File::Body(self.to());
         let Some(pieces) = part.and_then(|part| self.copy(part)) else {
             self.stage = Stage::Gone;

@@ -17,6 +17,7 @@ use crate::node::{Node, turn};
 use crate::pair::HaEvent;
 use crate::peer::{FileMessage, LinkId, Message};
 use crate::policy::MergePolicy;
+use crate::replication::PAIRED;
 
 /// What the other half has alone, on its way here.
 #[derive(Debug)]
@@ -46,23 +47,23 @@ impl Node {
             // It is about to, or has ceased: over the next link the other one will find out which.
             return self.hang_up(now, link, effects);
         }
-        if let Some(replication) = &mut self.replication {
-            let parks = replication.pair.merge_policy() == MergePolicy::Park;
-            let (taking, known) = self.engine.begin_merging(tail, parks);
-            replication.incoming_merge = Some(IncomingMerge {
-                link,
-                taking,
-                arrived: VecDeque::new(),
-                body: None,
-                taken: 0,
-                waiting: VecDeque::new(),
-            });
-            self.send_to_peer(Message::Known(known), effects);
-        }
+        let replication = self.replication.as_mut().expect(PAIRED);
+        let parks = replication.pair.merge_policy() == MergePolicy::Park;
+        let (taking, known) = self.engine.begin_merging(tail, parks);
+        replication.incoming_merge = Some(IncomingMerge {
+            link,
+            taking,
+            arrived: VecDeque::new(),
+            body: None,
+            taken: 0,
+            waiting: VecDeque::new(),
+        });
+        self.send_to_peer(Message::Known(known), effects);
     }
 
     fn incoming_merge(&mut self, link: LinkId) -> Option<&mut IncomingMerge> {
-        let merge = self.replication.as_mut()?.incoming_merge.as_mut();
+        let replication = self.replication.as_mut().expect(PAIRED);
+        let merge = replication.incoming_merge.as_mut();
         merge.filter(|merge| merge.link == link)
     }
 
@@ -81,6 +82,7 @@ impl Node {
                 None => return self.refuse_merge(now, link, item.len(), effects),
             },
         };
+        // An item without an accepted offer is the peer's error.
         if let Some(merge) = self.incoming_merge(link) {
             merge.arrived.push_back(item);
             self.apply_merge_items(now, effects);
@@ -96,10 +98,7 @@ impl Node {
     /// Takes over what has come, as far as its bodies are here.
     fn apply_merge_items(&mut self, now: Now, effects: &mut Effects) {
         while self.activation.serves()
-            && let Some(merge) = self
-                .replication
-                .as_mut()
-                .and_then(|replication| replication.incoming_merge.as_mut())
+            && let Some(merge) = &mut self.replication.as_mut().expect(PAIRED).incoming_merge
             && let Some(next) = merge.arrived.front()
         {
             let turn = &mut turn(now, &mut self.storage, effects);
@@ -131,6 +130,11 @@ impl Node {
             }
             merge.taken += 1;
             let position = self.storage.appended();
+            let last = merge.waiting.back();
+            assert!(
+                last.is_none_or(|(at, _)| *at <= position),
+                "M6: merged items pass the gate in order"
+            );
             merge.waiting.push_back((position, merge.taken));
         }
     }
@@ -138,9 +142,7 @@ impl Node {
     /// Says what is here for good by now.
     pub(crate) fn confirm_merge(&mut self, effects: &mut Effects) {
         let durable = self.engine.gate().durable();
-        let Some(replication) = &mut self.replication else {
-            return;
-        };
+        let replication = self.replication.as_mut().expect(PAIRED);
         let partner = replication.pair.partner();
         if let Some(left) = replication
             .incoming_merge
@@ -199,10 +201,8 @@ impl Node {
         completion: Completion,
         effects: &mut Effects,
     ) -> Option<Completion> {
-        let merge = self
-            .replication
-            .as_mut()
-            .and_then(|replication| replication.incoming_merge.as_mut());
+        let replication = self.replication.as_mut().expect(PAIRED);
+        let merge = replication.incoming_merge.as_mut();
         let Some(copy) = merge.and_then(|merge| merge.body.as_mut()) else {
             return Some(completion);
         };

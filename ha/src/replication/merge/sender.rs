@@ -14,7 +14,7 @@ use crate::integrity::Integrity;
 use crate::node::Node;
 use crate::pair::Role;
 use crate::peer::{LinkId, Message};
-use crate::replication::Reader;
+use crate::replication::{PAIRED, Reader};
 
 /// So many things are on their way at a time.
 const WINDOW: u64 = 256;
@@ -46,10 +46,9 @@ impl Node {
         tail: Tail,
         effects: &mut Effects,
     ) {
-        let Some(replication) = &mut self.replication else {
-            return;
-        };
+        let replication = self.replication.as_mut().expect(PAIRED);
         let Some(link) = replication.pair.partner() else {
+            // The link was closed before this order was carried out. M9: the merge starts again on the next one.
             return;
         };
         replication.outgoing_merge = Some(OutgoingMerge {
@@ -71,10 +70,7 @@ impl Node {
         now: Now,
         effects: &mut Effects,
     ) {
-        let link = self
-            .replication
-            .as_ref()
-            .and_then(|replication| replication.pair.partner());
+        let link = self.replication.as_ref().expect(PAIRED).pair.partner();
         if let Some(link) = link
             && let Some(outgoing) = self.outgoing_merge(link)
             && outgoing.walk.is_none()
@@ -85,7 +81,7 @@ impl Node {
     }
 
     fn outgoing_merge(&mut self, link: LinkId) -> Option<&mut OutgoingMerge> {
-        let replication = self.replication.as_mut()?;
+        let replication = self.replication.as_mut().expect(PAIRED);
         let is_merging = matches!(replication.pair.role(), Role::Merging { .. });
         replication
             .outgoing_merge
@@ -101,6 +97,7 @@ impl Node {
         effects: &mut Effects,
     ) {
         let Some(tail) = self.outgoing_merge(link).map(|outgoing| outgoing.tail) else {
+            // The reply to an offer that this broker has given up.
             return;
         };
         let mut walk = Giving::new(self.engine.state(), tail.highest_id, known);
@@ -112,9 +109,8 @@ impl Node {
                 .filter(|(at, _)| *at > tail.after);
             walk = walk.salvaged(of_tail.map(|(_, consumed)| *consumed));
         }
-        if let Some(outgoing) = self.outgoing_merge(link) {
-            outgoing.walk = Some(walk);
-        }
+        let outgoing = self.outgoing_merge(link).expect("the merge is still open");
+        outgoing.walk = Some(walk);
         self.send_merge_items(effects);
     }
 
@@ -126,6 +122,7 @@ impl Node {
         items: u64,
         effects: &mut Effects,
     ) {
+        // The merge may have been given up since the items were sent.
         let Some(outgoing) = self.outgoing_merge(link) else {
             return;
         };
@@ -133,25 +130,27 @@ impl Node {
         if !outgoing.ended || outgoing.confirmed < outgoing.sent {
             return self.send_merge_items(effects);
         }
-        let left_out = outgoing.walk.as_ref().map_or(0, Giving::left_out);
-        if let Some(replication) = &mut self.replication {
-            replication.outgoing_merge = None;
-        }
+        let walk = outgoing
+            .walk
+            .as_ref()
+            .expect("M9: items are sent only after `Known`");
+        let left_out = walk.left_out();
+        self.replication.as_mut().expect(PAIRED).outgoing_merge = None;
         self.decide(now, effects, |pair, view| pair.merged(left_out, view));
     }
 
     fn send_merge_items(&mut self, effects: &mut Effects) {
         let state = self.engine.state();
-        let Some(replication) = &mut self.replication else {
-            return;
-        };
+        let replication = self.replication.as_mut().expect(PAIRED);
         let is_merging = matches!(replication.pair.role(), Role::Merging { .. });
         let link = replication.pair.partner().filter(|_| is_merging);
         let outgoing = replication
             .outgoing_merge
             .as_mut()
             .filter(|outgoing| Some(outgoing.link) == link);
+        // The link may have been lost while a page was read.
         let Some(outgoing) = outgoing else { return };
+        // A `Merged` before `Known` is the peer's error.
         let Some(walk) = &mut outgoing.walk else {
             return;
         };
@@ -190,10 +189,8 @@ impl Node {
         completion: Completion,
         effects: &mut Effects,
     ) -> Option<Completion> {
-        let outgoing = self
-            .replication
-            .as_mut()
-            .and_then(|replication| replication.outgoing_merge.as_mut());
+        let replication = self.replication.as_mut().expect(PAIRED);
+        let outgoing = replication.outgoing_merge.as_mut();
         let (part, bytes) = match &completion {
             Completion::Page(PageCompletion::Read {
                 page,
@@ -214,9 +211,11 @@ impl Node {
             let (file, cause) = (File::Page(*page).name(), why.clone());
             Integrity::MergePageUnreadable { file, cause }.log(effects);
         }
-        if let Some(walk) = &mut outgoing.walk {
-            walk.read(bytes, self.engine.state());
-        }
+        let walk = outgoing
+            .walk
+            .as_mut()
+            .expect("M9: pages are read only after `Known`");
+        walk.read(bytes, self.engine.state());
         self.send_merge_items(effects);
         None
     }
