@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Everything a host must do for a node.
+//! The effects of a turn: everything that a host must do for a node.
 
 use std::sync::Arc;
 
@@ -17,26 +17,26 @@ use crate::shared_store::StoreRequest;
 #[doc(hidden)]
 pub use crate::compat::effect::*;
 
-/// What a turn wants done, appended by the node and drained by the host, each list in order.
+/// The output of a turn. The node appends to each list, and the host drains it in order.
 #[derive(Debug, Default)]
 pub struct Effects {
     /// Answers and deliveries for clients.
     pub events: Vec<(ConnectionId, Event)>,
     /// Requests to the disk.
     pub disk: Vec<Request>,
-    /// What is to be said to other brokers, and done about the links to them.
+    /// Messages for other brokers, and other requests about the links to them.
     pub peers: Vec<PeerRequest>,
-    /// What the arbiter is to be asked, one question at a time.
+    /// Requests to the arbiter, one at a time.
     pub arbiter: Vec<Asked>,
-    /// What is to be done about the lock of a shared store.
+    /// Requests about the lock of a shared store.
     pub store: Vec<StoreRequest>,
-    /// What an operator should know of the pair.
+    /// HA events, for the log.
     pub turnings: Vec<HaEvent>,
-    /// What clients are to know now about where the node is served.
+    /// The new topology for clients, if it has changed.
     pub topology: Option<Topology>,
-    /// Doors to open or close.
+    /// Commands to the host.
     pub doors: Vec<HostCommand>,
-    /// For the log.
+    /// Other events, for the log.
     pub notices: Vec<Notice>,
 }
 
@@ -45,7 +45,7 @@ pub struct Effects {
 pub enum HostCommand {
     /// Accept clients: the node serves.
     Open,
-    /// Listen, for peers only: the node does not serve, and whoever asks is told so.
+    /// Listen as a passive broker: accept peers, and redirect or refuse clients.
     Ajar,
     /// Accept no more clients.
     Close,
@@ -53,10 +53,9 @@ pub enum HostCommand {
     Start(Arc<str>),
     /// Cut off the clients of the acceptor of this name, and accept none through it.
     Stop(Arc<str>),
-    /// The lock coordinator of this name is to ask for its lock, or to let go of it.
+    /// Make the lock coordinator of this name request its lock (`true`) or release it.
     Lock(Arc<str>, bool),
-    /// The node begins anew, as if the process had just come up: drop it when the disk has done everything it was asked,
-    /// and start another one.
+    /// Restart: drop the node when the disk has completed its requests, and start a new one.
     Again,
     /// The node has nothing left to do: end the process with success (`true`) or failure.
     Exit(bool),

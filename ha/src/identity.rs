@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Who a broker is and what it has promised: the content of `node.state`, the one small file beside the journal.
+//! A broker's identity, epoch history and promises: the content of `node.state`, the one small file beside the journal.
 //!
 //! The fields are those of `docs/ha-protocol.md`, §2; the bytes are in `engine/src/storage/FORMAT.md`, "node.state". The
 //! host replaces the file as a whole, so that it is never half-written: what does not verify is damage.
@@ -18,17 +18,17 @@ pub use hind_model::ha::NodeId;
 pub use crate::compat::identity::*;
 
 const MAGIC: [u8; 8] = *b"HINDNODE";
-/// The first one had no [`HistoryEntry::highest_id`], the second not where the peer was.
+/// Version 1 had no [`HistoryEntry::highest_id`], and version 2 no peer address.
 const VERSION: u32 = 3;
 /// Magic, version and checksum.
 const PREAMBLE: usize = 16;
 
-/// One installation; random, written once, never shared.
+/// The identity of one installation: random, and never shared.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct BrokerId(pub [u8; 16]);
 
 impl BrokerId {
-    /// Its first eight bytes, by which records name their branch's holder.
+    /// Its first eight bytes, by which a record names the holder of its epoch.
     pub fn holder(self) -> u64 {
         u64::from_be_bytes(*self.0.first_chunk().expect("sixteen bytes"))
     }
@@ -45,20 +45,20 @@ impl fmt::Display for BrokerId {
     }
 }
 
-/// How much of what was acknowledged this broker knows itself to hold.
+/// What a broker knows about the completeness of its journal. Without an arbiter it decides the start.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
 pub enum Mark {
-    /// Someone else holds more.
+    /// The peer may hold more.
     Out = 0,
-    /// I hold everything, and so may my peer.
+    /// This broker holds every acknowledged record, and so may the peer.
     In = 1,
-    /// Nobody else can hold more.
+    /// The peer cannot hold more.
     Sole = 2,
 }
 
 impl Mark {
-    /// The one of this number.
+    /// The mark with this number.
     pub(crate) fn of(number: u8) -> Option<Self> {
         [Self::Out, Self::In, Self::Sole]
             .into_iter()
@@ -76,16 +76,16 @@ pub enum StopMark {
     Clean = 1,
 }
 
-/// A branch of the log, as an election has to know it.
+/// One epoch in the history of a journal.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct HistoryEntry {
     /// Epoch and holder.
     pub branch: Branch,
     /// The position of its first record.
     pub first: Position,
-    /// Nothing in the log before that has a higher id.
+    /// No earlier record has a higher id.
     pub highest_id: u64,
-    /// Who held everything acknowledged before that.
+    /// The in-sync set of the epoch.
     pub in_sync: Vec<BrokerId>,
     /// Begun by an operator's force.
     pub forced: bool,
@@ -96,23 +96,23 @@ pub struct HistoryEntry {
 pub struct Promise {
     /// The epoch promised.
     pub epoch: u64,
-    /// To whom.
+    /// The broker that it was promised to.
     pub candidate: BrokerId,
 }
 
 /// The brokers that vote on which broker of a node id is active.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct VoterSet {
-    /// Counts up with every change, which only a broker makes that serves alone.
+    /// Rises with every change, which only a sole broker makes.
     pub version: u64,
-    /// Where they are (`host:port`), in order; none: nobody of the cluster votes.
+    /// The voters (`host:port`), sorted; empty if the cluster does not vote.
     pub seats: Vec<String>,
 }
 
-/// A tail that did not become part of the log, kept until its content has been merged.
+/// A tail that was cut off the journal, and is kept in a directory of its own.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SetAside {
-    /// The branch of its last record.
+    /// The epoch and holder of its last record.
     pub branch: Branch,
     /// Its first record.
     pub first: Position,
@@ -124,16 +124,16 @@ pub struct SetAside {
     pub state: TailState,
 }
 
-/// What has been done with a tail.
+/// Whether a set-aside tail is still needed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum TailState {
-    /// Copied; the log is cut, or about to be.
+    /// It may hold acknowledged messages that are not merged, so it is never deleted automatically.
     Cut,
     /// Merged up to, but without, this position.
     MergingFrom(Position),
     /// Merged: may be deleted.
     Merged,
-    /// Nobody was told that it was accepted: kept, not merged.
+    /// It was never acknowledged, so it is not merged and may be deleted.
     Parked,
 }
 
@@ -142,23 +142,23 @@ pub enum TailState {
 /// *Invariants*: `epoch` is at least that of every entry of `history`; the history's epochs and positions ascend.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct NodeState {
-    /// Who it is.
+    /// The identity of this installation.
     pub broker_id: BrokerId,
-    /// For whom it speaks, or stands by.
+    /// The identity that it shares with its peer.
     pub node_id: NodeId,
     /// The highest epoch entered here, as active or as accepted replica.
     pub epoch: u64,
-    /// Its branches, oldest first.
+    /// The epochs of its journal, oldest first.
     pub history: Vec<HistoryEntry>,
-    /// What it holds.
+    /// Whether it holds every acknowledged record.
     pub mark: Mark,
     /// What it has promised, if anything.
     pub promise: Option<Promise>,
-    /// Who votes on its node id.
+    /// The brokers that vote on its node id.
     pub electorate: VoterSet,
     /// Its tails, oldest first.
     pub set_aside: Vec<SetAside>,
-    /// Where the other half of its pair was last (`host:port`).
+    /// The last known address of its peer (`host:port`).
     pub peer: Option<Arc<str>>,
     /// How its last run ended.
     pub stop: StopMark,
@@ -170,11 +170,11 @@ pub struct NodeState {
 /// Why a `node.state` is refused.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum StateError {
-    /// It does not begin like one.
+    /// It does not begin with the magic bytes.
     Foreign,
     /// It has this later format.
     Newer(u32),
-    /// It does not verify, or says what cannot be.
+    /// Its checksum is wrong, or its content is inconsistent.
     Damaged,
 }
 
@@ -196,7 +196,7 @@ impl fmt::Display for StateError {
 impl std::error::Error for StateError {}
 
 impl NodeState {
-    /// That of a broker at its first start, which nobody else can know more than.
+    /// The state of a broker that starts a new node.
     pub fn first(broker_id: BrokerId, node_id: NodeId) -> Self {
         Self {
             broker_id,
@@ -213,7 +213,7 @@ impl NodeState {
         }
     }
 
-    /// That of a standby at its first start: it becomes part of a node id when it follows for the first time.
+    /// The state of a broker without a node id. It takes one when it first joins or serves.
     pub fn first_standby(broker_id: BrokerId) -> Self {
         Self {
             mark: Mark::Out,
@@ -221,7 +221,7 @@ impl NodeState {
         }
     }
 
-    /// Whether it has never been part of a node id.
+    /// Whether the broker has no node id.
     pub fn is_new(&self) -> bool {
         self.node_id == NodeId::NONE
     }
@@ -233,8 +233,8 @@ impl NodeState {
         self.epoch.max(promised).max(seen).saturating_add(1)
     }
 
-    /// Enters a new branch held by this broker alone, whose first record will be `first`, behind ids up to `highest_id`;
-    /// durable before that record is appended. `seen` as in [`next_epoch`](Self::next_epoch).
+    /// Enters a new epoch as sole. Its first record will be at `first`, after ids up to `highest_id`; the state must be
+    /// durable before that record is appended. `seen` is as in [`next_epoch`](Self::next_epoch).
     pub fn enter_alone(&mut self, first: Position, highest_id: u64, seen: u64) -> Branch {
         let branch = Branch {
             epoch: self.next_epoch(seen),
@@ -243,7 +243,7 @@ impl NodeState {
         self.epoch = branch.epoch;
         self.mark = Mark::Sole;
         self.stop = StopMark::Running;
-        // A branch that was entered but never got a record has no place in the log.
+        // An epoch that never got a record has no place in the history.
         self.history.retain(|entry| entry.first < first);
         self.history.push(HistoryEntry {
             branch,
@@ -357,7 +357,7 @@ impl NodeState {
     }
 }
 
-/// The last position that two logs have in common, each given by its branches and its last record. M1.
+/// M1: the last position that two journals share, each given by its history and its last position.
 pub fn common_end(
     ours: (&[HistoryEntry], Position),
     theirs: (&[HistoryEntry], Position),

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Everything that may arrive at a node.
+//! The inputs of a node.
 
 use std::sync::Arc;
 
@@ -16,16 +16,16 @@ use crate::arbiter::Answer;
 use crate::peer::{LinkId, PeerEvent};
 use crate::shared_store::StoreEvent;
 
-/// One thing that happened.
+/// One input of a turn.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Input {
-    /// The process has come up. The first input ever, once.
+    /// The process has started. It is the first input, and comes once.
     Start,
     /// A client's connection has been accepted.
     Connected(ConnectionId),
-    /// What the host knows of a client that has connected; comes before its commands.
+    /// The host's facts about a new connection; they precede its commands.
     Introduced(ConnectionId, Arc<ConnectionFacts>),
-    /// No login module lets a client in; the user it gave.
+    /// The login modules have rejected a client, which gave this user name.
     Rejected(ConnectionId, Option<String>),
     /// Commands of a client, in order.
     Client(ConnectionId, Vec<Command>),
@@ -33,28 +33,28 @@ pub enum Input {
     Disconnected(ConnectionId),
     /// The disk has answered.
     Disk(Completion),
-    /// Something has happened on a link to another broker.
+    /// An event on a link to another broker.
     Peer(LinkId, PeerEvent),
-    /// The arbiter has answered the question of that moment.
+    /// The arbiter's answer to the request that was sent at this time.
     Arbiter(Instant, Answer),
-    /// These brokers of the cluster vote on others (`host:port`, in order), and so many are enough; `None`: nobody is to vote on
-    /// this one.
+    /// The brokers of the cluster that answer as voters (`host:port`, sorted), and how many are required for voting.
+    /// `None` ends voting.
     Voters(Option<(Vec<String>, usize)>),
-    /// A node of the cluster has been heard of.
+    /// A topology update about a node of the cluster.
     Member(Member),
-    /// There is a link to the broker of the cluster at this address, or none any more.
+    /// A link to the cluster's broker at this address has opened (`true`) or closed.
     Reached(Arc<str>, bool),
-    /// Something has happened at the lock of a shared store.
+    /// An event at the lock of a shared store.
     Store(StoreEvent),
-    /// How it stands with the lock of this coordinator.
+    /// The state of this lock coordinator's lock.
     Lock(Arc<str>, LockState),
     /// How full the disk is.
     DiskUsage(DiskUsage),
     /// How much disk space producers may still use.
     DiskSpace(DiskSpace),
-    /// The configuration says something else now.
+    /// The configuration was reloaded.
     Configuration(Box<Reloadable>),
-    /// An operator wants something.
+    /// An operator's request.
     Operator(Operation),
     /// A deadline may have passed.
     Time,
@@ -63,17 +63,17 @@ pub enum Input {
 /// How full the disk under the data directory is, in bytes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct DiskUsage {
-    /// What the file system holds in all.
+    /// The size of the file system.
     pub total: u64,
-    /// What is still free to this process.
+    /// The space that is available to this process.
     pub free: u64,
 }
 
-/// What an operator may want.
+/// An operator's request to the node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Operation {
-    /// Stop in order: clients are told, what is under way becomes durable, the process ends.
+    /// Stop in order: notify the clients, store what is in flight, and end the process.
     Stop,
-    /// Serve although the other half of the pair may hold newer messages.
+    /// Become active although the peer may hold newer messages.
     Force,
 }

@@ -1,7 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A node among nodes: the broker as one value, how it becomes active, and what it is to other nodes.
+//! The broker as one pure value, [`Node`], and its high availability: activation, replication, quorum and cluster
+//! membership. The rules are in `docs/ha-protocol.md`.
 //!
-//! Reading order: [`node`], [`input`] and [`effect`], [`activation`], [`identity`], [`policy`] and [`cluster`].
+//! Reading order: [`node`], [`input`] and [`effect`], [`activation`], [`identity`], [`pair`], [`replication`],
+//! [`arbiter`] and [`quorum`].
 #![forbid(unsafe_code)]
 
 pub mod activation;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The other nodes of the cluster: what was heard of each last, whoever told it.
+//! The other nodes of the cluster, by the latest topology update about each.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -9,13 +9,13 @@ use hind_model::topology::{Member, Topology};
 use crate::effect::Effects;
 use crate::node::Node;
 
-/// More nodes than a cluster has.
+/// The limit on nodes, far above the size of any cluster.
 const MEMBERS_MAX: usize = 1_000;
 
-/// The other nodes, by their id, and the addresses to which there is a link.
+/// The other nodes of the cluster by node id, and the addresses to which a link is open.
 ///
-/// *Invariant*: news that is not newer than what is known changes nothing, also of a node that has left: in a cluster
-/// everybody repeats what he has heard.
+/// *Invariant*: an update that is not newer than the known one changes nothing, even for a node that has left, because
+/// members repeat each other's updates.
 #[derive(Debug, Default)]
 pub struct Members {
     nodes: BTreeMap<Arc<str>, Member>,
@@ -23,7 +23,8 @@ pub struct Members {
 }
 
 impl Members {
-    /// News of a node; whether it is any. A backup that tells of itself leaves the active one where it was.
+    /// Applies an update, and returns whether it was new. A backup's update about itself keeps the active broker's
+    /// address.
     pub fn update(&mut self, mut update: Member) -> bool {
         let known = self.nodes.get(&update.node_id);
         let is_old = known.is_some_and(|known| known.event >= update.event);
@@ -40,7 +41,7 @@ impl Members {
         true
     }
 
-    /// Those that have not left.
+    /// The nodes that have not left.
     pub fn present(&self) -> Arc<[Member]> {
         let is_there = |it: &&Member| it.active.is_some() || it.backup.is_some();
         let members = self.nodes.values().filter(is_there).cloned();
@@ -57,7 +58,7 @@ impl Members {
 }
 
 impl Node {
-    /// A node of the cluster is heard of.
+    /// A topology update about a node has arrived.
     pub(crate) fn on_member(&mut self, member: Member, effects: &mut Effects) {
         let own = self.identity.as_ref().map(|it| it.node_id.to_string());
         if own.as_deref() == Some(&*member.node_id) || !self.members.update(member) {
@@ -68,7 +69,7 @@ impl Node {
         }
     }
 
-    /// There is a link to a broker of the cluster, or none any more.
+    /// A link to a broker of the cluster has opened or closed.
     pub(crate) fn on_reachability(
         &mut self,
         address: Arc<str>,
@@ -84,7 +85,7 @@ impl Node {
         }
     }
 
-    /// A node without a peer serves: the others are to find it.
+    /// Announces a node without a peer to the cluster when it begins to serve.
     pub(crate) fn announce_standalone(&mut self, epoch: u64, effects: &mut Effects) {
         let is_alone = self.replication.is_none() && self.store.is_none();
         let address = self.settings.address.as_ref().filter(|_| is_alone);
@@ -99,7 +100,7 @@ impl Node {
         }
     }
 
-    /// Clients are about to be told something of this node: members hear of the others, too.
+    /// Adds the cluster's members to a topology update of this turn, and passes it to the engine.
     pub(crate) fn publish_topology(&mut self, effects: &mut Effects) {
         if let Some(topology) = &mut effects.topology {
             topology.members = self.members.present();
@@ -123,7 +124,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_not_newer_changes_nothing_whoever_repeats_it() {
+    fn a_repeated_or_older_update_changes_nothing() {
         let mut members = Members::default();
         assert!(members.update(member(5, Some("a:1"), None)));
         assert!(!members.update(member(5, Some("b:1"), None)));
@@ -135,7 +136,7 @@ mod tests {
     }
 
     #[test]
-    fn a_backup_that_tells_of_itself_leaves_the_active_one_where_it_was() {
+    fn an_update_from_a_backup_keeps_the_address_of_the_active_broker() {
         let mut members = Members::default();
         members.update(member(1, Some("a:1"), None));
         members.update(member(2, None, Some("b:1")));

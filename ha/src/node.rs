@@ -36,8 +36,7 @@ pub struct Seed(pub u128);
 /// The host calls [`Node::handle`] with whatever arrives and carries out the [`Effects`]; it calls it with
 /// [`Input::Time`] no later than [`Node::deadline`].
 ///
-/// *Invariants*: nothing is answered or delivered unless the activation serves; the gate never opens past what is
-/// stored.
+/// *Invariants*: nothing is answered or delivered unless the [`Stage`] serves; the gate never opens past what is stored.
 #[derive(Debug)]
 pub struct Node {
     pub(crate) settings: Settings,
@@ -46,11 +45,11 @@ pub struct Node {
     pub(crate) engine: Engine,
     pub(crate) identity: Option<NodeState>,
     pub(crate) activation: Stage,
-    /// Who waits for `node.state` to be written, in order.
+    /// The reason for each write of `node.state` that is in flight, in order.
     writers: VecDeque<Writer>,
-    /// What it has if it is half of a pair.
+    /// Set for a broker of a replicated pair.
     pub(crate) replication: Option<Replication>,
-    /// What it has if it shares its disk with another one.
+    /// Set for a broker with a shared store.
     pub(crate) store: Option<Store>,
     /// The other nodes of its cluster.
     pub(crate) members: Members,
@@ -61,16 +60,16 @@ pub struct Node {
     pub(crate) scrub: Scrub,
 }
 
-/// Who has `node.state` written.
+/// The reason for a write of `node.state`, which decides what follows it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Writer {
     /// A node without a peer that takes an epoch.
     Claim,
-    /// The machine of the pair.
+    /// The pair's state machine.
     Pair,
     /// A node that has set the end of its log aside.
     Tail,
-    /// The end of the run.
+    /// An orderly stop.
     Mark,
 }
 
@@ -104,19 +103,19 @@ impl Node {
         Engine::new(settings.engine.clone(), low)
     }
 
-    /// Something has happened: a turn of one input.
+    /// Runs a turn with one input.
     pub fn handle(&mut self, now: Now, input: Input, effects: &mut Effects) {
         self.handle_all(now, [input], effects);
     }
 
-    /// Several things have happened, in this order: one turn, with one batch for the disk and one round of deliveries.
+    /// Runs a turn with these inputs, in order. It produces one batch for the disk and one round of deliveries.
     pub fn handle_all(
         &mut self,
         now: Now,
         inputs: impl IntoIterator<Item = Input>,
         effects: &mut Effects,
     ) {
-        // A process that was held up may have lost its right to serve meanwhile: nothing is done before that is known.
+        // L2: the lease of a suspended process may have expired, so it is checked before any input.
         let is_lease_expired =
             |replication: &Replication| replication.pair.is_lease_expired(now.monotonic);
         if self.replication.as_ref().is_some_and(is_lease_expired) {
@@ -136,7 +135,7 @@ impl Node {
         self.scrub_if_due(now.monotonic, effects);
     }
 
-    /// Does what operators have asked of the engine, and is not the engine's to do.
+    /// Carries out the management requests that concern the node and not the engine.
     fn run_requests(&mut self, requests: Vec<NodeRequest>, now: Now, effects: &mut Effects) {
         for request in requests {
             match request {
@@ -210,19 +209,19 @@ impl Node {
     pub(crate) fn client_input(&mut self, now: Now, input: Input, effects: &mut Effects) {
         match input {
             input if self.activation.serves() => self.serve(now, input, effects),
-            // Whoever leaves has to be known to have left.
+            // The engine counts the clients that have yet to leave.
             input @ Input::Disconnected(_) if self.activation.has_ceased() => {
                 self.serve(now, input, effects);
             }
             Input::Configuration(settings) => self.engine.configure(*settings),
-            // It has come a moment too late.
+            // The node stopped serving just before this client connected.
             Input::Connected(client) => effects.events.push((client, Event::Stopping)),
             // The rest concerns clients, which a passive node does not have, or is reported again periodically.
             _ => {}
         }
     }
 
-    /// An operator does something to the engine, in a turn of its own. `None`, and nothing happens, unless the node serves.
+    /// Runs `action` on the engine in a turn of its own. Returns `None` without calling it unless the node serves.
     pub fn operate<T>(
         &mut self,
         now: Now,
@@ -257,7 +256,7 @@ impl Node {
         all.into_iter().flatten().min()
     }
 
-    /// Another broker serves the same node id, as sure as its answer to what it was asked at this moment.
+    /// The last time at which another broker was known to serve this node id, while this one is passive.
     pub fn served_elsewhere(&self) -> Option<Instant> {
         match &self.store {
             Some(store) => store.held_elsewhere(),
@@ -265,7 +264,7 @@ impl Node {
         }
     }
 
-    /// It may serve in a moment, so that it is worth a client's while to wait here.
+    /// Whether the node may serve in a moment, so that a client should wait here.
     pub fn may_serve_soon(&self) -> bool {
         match (&self.activation, &self.store, &self.replication) {
             (Stage::AwaitingLock, Some(store), _) => store.may_take_over(),
@@ -281,33 +280,33 @@ impl Node {
             .replication
             .as_ref()
             .and_then(|replication| replication.feed.as_ref());
-        // It is the same memory that waits for both disks.
+        // The same buffers wait for both disks.
         feed.map_or(here, |feed| here.max(feed.backlog()))
     }
 
-    /// The engine, to look at.
+    /// The engine.
     pub fn engine(&self) -> &Engine {
         &self.engine
     }
 
-    /// The storage, to look at.
+    /// The storage.
     pub fn storage(&self) -> &Storage {
         &self.storage
     }
 
-    /// Who it is, once known.
+    /// The content of `node.state`, once it has been read.
     pub fn identity(&self) -> Option<&NodeState> {
         self.identity.as_ref()
     }
 
-    /// Its part in its replicated pair, if it is in one.
+    /// The broker's role, if it is in a replicated pair.
     pub fn role(&self) -> Option<&Role> {
         self.replication
             .as_ref()
             .map(|replication| replication.pair.role())
     }
 
-    /// What it waits for.
+    /// The stage of the node's life cycle.
     pub fn activation(&self) -> &Stage {
         &self.activation
     }
@@ -432,7 +431,7 @@ impl Node {
         }
     }
 
-    /// Up to where what has happened may be seen.
+    /// The position up to which the gate may open.
     pub(crate) fn durable(&self) -> Position {
         let stored = self.storage.stored();
         let gate_limit = self.replication.as_ref().and_then(Replication::gate_limit);
@@ -545,7 +544,7 @@ impl Node {
         }
     }
 
-    /// Makes what is known of this broker durable.
+    /// Writes `node.state`, with the current manifest.
     pub(crate) fn write_state(&mut self, writer: Writer, effects: &mut Effects) {
         let manifest = match (&self.startup.salvaged, &self.activation) {
             // A damaged journal must still be found damaged at the next start.
@@ -555,7 +554,7 @@ impl Node {
         self.write_state_with(manifest, writer, effects);
     }
 
-    /// The same with this manifest, which holds a copy of the state and is written first.
+    /// Writes `node.state`, after this manifest with a copy of the state.
     pub(crate) fn write_state_with(
         &mut self,
         manifest: Manifest,
@@ -576,7 +575,7 @@ impl Node {
         }
     }
 
-    /// Serves in this branch. Everything in the log is on the disk.
+    /// Begins to serve in this epoch. The whole journal is stored.
     pub(crate) fn begin(&mut self, now: Now, branch: Branch, effects: &mut Effects) {
         let identity = self.identity.as_ref().expect(IDENTIFIED);
         let durable: Position = self.storage.appended();

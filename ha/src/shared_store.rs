@@ -2,14 +2,13 @@
 //! Two brokers over one disk: the holder of the store's lock serves (`docs/ha-protocol.md`, §5, "Shared store").
 //!
 //! ```text
-//! AwaitingLock ─ locked, and not left to the other ─▶ recovers ─▶ Serving ─ the primary is back ─▶ Stopping ─▶ begins anew
+//! AwaitingLock ─ locked, and not reserved ─▶ recovers ─▶ Serving ─ the primary is back ─▶ Stopping ─▶ restarts
 //!      ▲  │
-//!      └──┘ locked, but left to the primary, which comes back
+//!      └──┘ locked, but reserved for the primary
 //! ```
 //!
-//! There is one log, so neither can be behind; and no clock decides anything: the system lets go of a lock when the process
-//! that holds it is gone, and not before. What is written beside the lock says only what the last one that served wants,
-//! and where both are for their clients.
+//! There is one journal, so neither broker can be behind. No clock is involved: the operating system releases the lock
+//! when its holder is gone. The lock file holds only the last holder's intent and address.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -27,24 +26,24 @@ use crate::pair::HaEvent;
 
 pub use hind_model::ha::StoreSettings;
 
-/// What the last one that served wants to happen while it is gone.
+/// Whether the last holder of a shared store's lock lets the backup take over.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Legacy {
-    /// Nobody has served yet: the primary does first.
+    /// No broker has served yet: the primary goes first.
     #[default]
     None,
-    /// Whoever comes may serve. Also what a broker leaves that dies.
+    /// Either broker may serve. A crash leaves this too.
     Open,
-    /// It has stopped and comes back: the backup waits for the primary.
+    /// The holder has stopped in order: the backup waits for the primary.
     Kept,
-    /// It is about to let go of the lock: whoever waits may serve in a moment.
+    /// The holder is about to release the lock, and the waiting broker may serve.
     Leaving,
 }
 
-/// What is written beside the lock by the one that serves.
+/// What the holder of a shared store's lock writes into the lock file.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Signature {
-    /// What it leaves behind.
+    /// Whether the backup may take over.
     pub legacy: Legacy,
     /// The node id.
     pub node_id: Arc<str>,
@@ -54,59 +53,59 @@ pub struct Signature {
     pub address: Option<Arc<str>>,
 }
 
-/// Something has happened at the lock.
+/// An event at the lock of a shared store.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum StoreEvent {
-    /// Another process held it at this moment; what that one has written.
+    /// Another process held the lock at this time, with this signature.
     Held(Instant, Signature),
-    /// It belongs to this process; what the last holder has written, and what is known of the other half of the pair.
+    /// This process has obtained the lock: the previous holder's signature, and the peer's status.
     Locked(Signature, Other),
-    /// The other half of the pair has come or gone, while this one serves.
+    /// The peer has started or stopped while this broker serves.
     Other(Other),
-    /// What was to be [written](StoreRequest::Sign) is.
+    /// A [signature](StoreRequest::Sign) has been written.
     Signed(Legacy),
-    /// It is lost, though this process has not let go of it; why.
+    /// The lock was lost although this process did not release it, for this reason.
     Lost(String),
 }
 
-/// What is known at the lock of the other half of the pair.
+/// The status of the other broker of a shared store, as its lock shows it.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Other {
-    /// Where its clients reach it, if it has ever been there.
+    /// Its address for clients, if it has ever run.
     pub address: Option<Arc<str>>,
-    /// It runs, and wants the lock.
+    /// It runs, and waits for the lock.
     pub waits: bool,
 }
 
-/// What the host is to do about the lock, in order.
+/// A request to the host about the lock of a shared store, carried out in order.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum StoreRequest {
-    /// Keep it, and open the disk.
+    /// Keep the lock, and open the store.
     Open,
-    /// Let go of it, and ask for it again after a while.
+    /// Release the lock, and request it again after a pause.
     LetGo,
-    /// Write this beside it, and say when it is written.
+    /// Write this signature, and report when it is written.
     Sign(Signature),
 }
 
-/// What a node has that shares its store.
+/// The state of a node with a shared store.
 #[derive(Debug)]
 pub(crate) struct Store {
     settings: StoreSettings,
     signature: Signature,
-    /// Where the other half is.
+    /// The peer's address.
     other: Option<Arc<str>>,
-    /// Another process held the lock then.
+    /// The last time at which another process was seen to hold the lock.
     held: Option<Instant>,
-    /// An operator wants it to serve, whatever was left to whom.
+    /// An operator has forced this broker to serve, although the store may be reserved for the primary.
     forced: bool,
-    /// It stops so that the primary may serve.
+    /// This backup stops so that the primary may serve.
     is_failing_back: bool,
-    /// Whoever waits for the lock knows that it is about to be free.
+    /// The waiting broker knows that the lock is about to be free.
     is_leaving: bool,
-    /// Since when it has left the lock to a primary that wants it, too.
+    /// Since when this backup has left the lock to a waiting primary.
     yields_since: Option<Instant>,
-    /// What clients were told last.
+    /// The topology last published to clients.
     published: Option<Topology>,
     changes: u32,
     /// What was logged last, while it waits.
@@ -138,8 +137,8 @@ impl Store {
         self.forced = true;
     }
 
-    /// Whether the lock is meant for this one: by what the last holder left, and by who wants it. A primary that wants it
-    /// and does not take it is hung, and waited for no longer than a moment.
+    /// Whether this broker may keep the lock. A waiting primary that does not take it is hung, and is given only a few
+    /// seconds.
     fn may_serve(&mut self, legacy: Legacy, other: &Other, now: Instant) -> bool {
         const PRIMARY_TIMEOUT: Duration = Duration::from_secs(3);
         if self.settings.primary || self.forced {
@@ -158,12 +157,12 @@ impl Store {
         self.logged != Some(HaEvent::LeftToPrimary)
     }
 
-    /// Whoever waits takes over when this one stops, whatever the configuration says.
+    /// Lets the waiting broker take over when this one stops, whatever the configuration says.
     pub fn enable_failover_on_shutdown(&mut self) {
         self.settings.failover_on_shutdown = true;
     }
 
-    /// Whether it begins anew when it has stopped.
+    /// Whether the node restarts after it has stopped.
     pub fn restarts(&self) -> bool {
         self.is_failing_back && self.settings.standby.restart_backup
     }
@@ -175,7 +174,7 @@ impl Store {
         }
     }
 
-    /// Tells clients where the node is served, if that is new to them.
+    /// Publishes the topology to clients, if it has changed.
     fn publish_topology(&mut self, epoch: u64, is_here: bool, effects: &mut Effects) {
         let own = self.settings.address.clone();
         let other = self.other.clone();
@@ -203,7 +202,7 @@ impl Store {
 }
 
 impl Node {
-    /// Something has happened at the lock of the store.
+    /// Handles an event at the lock of the store.
     pub(crate) fn on_store_event(&mut self, now: Now, event: StoreEvent, effects: &mut Effects) {
         let store = self.store.as_mut();
         let store = store.expect("only a node with a shared store gets the events of its lock");
@@ -269,18 +268,18 @@ impl Node {
                 effects.notices.push(Notice::StorageFailed(why));
                 self.fail_storage(now, effects);
             }
-            // It was on its way when that changed.
+            // It was in flight when the stage changed.
             StoreEvent::Held(..) | StoreEvent::Locked(..) => {}
         }
     }
 
-    /// Comes up beside its store: nothing is read before the lock is there.
+    /// Waits for the lock; nothing is read before it is obtained.
     pub(crate) fn await_lock(&mut self, effects: &mut Effects) {
         self.activation = Stage::AwaitingLock;
         effects.doors.push(HostCommand::Ajar);
     }
 
-    /// It serves from now on: whoever waits for the lock, and every client, may know.
+    /// Writes this broker's signature and publishes the topology, as it begins to serve.
     pub(crate) fn sign(&mut self, effects: &mut Effects) {
         let Some(store) = &mut self.store else { return };
         let identity = self.identity.as_ref().expect(IDENTIFIED);
@@ -303,8 +302,8 @@ impl Node {
         }
     }
 
-    /// It is about to tell its clients to go. If another one is there for them they hear where to, but not before that one
-    /// knows what they come for: it would send them back. Whether it has to wait for that.
+    /// Before a stop with failover: redirects the clients to the peer, but only after the peer has learnt that the lock
+    /// is about to be free, or it would send them back. Returns whether the stop has to wait for that.
     pub(crate) fn redirect_to_peer(&mut self, effects: &mut Effects) -> bool {
         let Some(store) = &mut self.store else {
             return false;
@@ -313,7 +312,7 @@ impl Node {
             return false;
         }
         if store.is_leaving {
-            // Newer than what this one has said, older than what the next one will say.
+            // Newer than this broker's updates, and older than its successor's.
             let epoch = store.signature.epoch + 1;
             store.publish_topology(epoch, false, effects);
             return false;
@@ -324,7 +323,7 @@ impl Node {
         true
     }
 
-    /// It has stopped in order. Whoever waits learns by that whether to take over.
+    /// After an orderly stop without failover: reserves the store for the primary.
     pub(crate) fn leave_store(&mut self, effects: &mut Effects) {
         let Some(store) = &mut self.store else { return };
         if !store.is_failing_back && !store.settings.failover_on_shutdown {

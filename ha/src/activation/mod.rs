@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How a node becomes active or passive.
+//! The life cycle of a node: recovery, activation and shutdown.
 
 mod recovery;
 mod shutdown;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A node reads back who it is and what its log holds.
+//! Recovery: reads `node.state` and replays the journal.
 
 use bytes::Bytes;
 use hind_engine::notice::Notice;

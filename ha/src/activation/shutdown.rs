@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How a node ends: in order, or because its disk has failed.
+//! Shutdown: an orderly stop, or the end after a storage failure.
 
 use hind_engine::storage::request::Request;
 use hind_model::time::Now;
@@ -48,7 +48,7 @@ impl Node {
         }
     }
 
-    /// Clients are told that it is over here.
+    /// Tells the clients that this broker stops serving.
     pub(crate) fn notify_clients_of_stop(&mut self, now: Now, effects: &mut Effects) {
         self.engine.stop(&mut turn(now, &mut self.storage, effects));
     }

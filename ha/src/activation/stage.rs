@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a node waits for: it recovers its log, takes a new epoch, and serves; or stands by for another one.
+//! The stages of a node: it recovers its journal, enters a new epoch and serves, or stands by for its peer.
 //!
 //! ```text
 //! Idle ─start─▶ ReadingState ─▶ Listing ─▶ Replaying ─▶ Syncing ─▶ Claiming ─▶ Serving ─stop─▶ Stopping ─▶ Marking ─▶ Ended
-//!                   │              │           │           │  half of a pair     ▲                            ▲
+//!                   │              │           │           │  in a pair          ▲                            ▲
 //!                   │              │           │           └──────▶ Standing ────┘                            │
 //!                   └──────────────┴───────────┴── the disk fails or is damaged, or stop ────────────────────┤
-//!                                                                   Serving ─ the other one serves ─▶ Parting ┘
+//!                                                                   Serving ─ the peer is active ───▶ Parting ┘
 //! ```
 
 use std::collections::BTreeSet;
@@ -16,7 +16,7 @@ use hind_engine::storage::{Branch, Replay, Salvage};
 
 use crate::replication::TailCut;
 
-/// What a node waits for.
+/// The stage of a node's life cycle. Each variant names what the node waits for.
 #[derive(Debug, Default)]
 pub enum Stage {
     /// `Input::Start`.
@@ -50,30 +50,30 @@ pub enum Stage {
     Syncing,
     /// The new epoch to be in `node.state`.
     Claiming {
-        /// The branch it will write.
+        /// The epoch that it will write.
         branch: Branch,
     },
-    /// What the machine of its [pair](crate::pair) decides: it follows another broker, or waits for one.
+    /// A decision of its [pair](crate::pair): it replicates from its peer, or waits for it.
     Standing,
-    /// Everything received to be stored; then it serves in this branch.
+    /// Everything received as a replica to be stored; then it serves.
     Arriving {
-        /// The branch it will write.
+        /// The epoch that it will write.
         branch: Branch,
     },
-    /// The end of its log to be set aside and cut off: it is not what the active one has.
+    /// The tail that the active broker lacks to be set aside and cut off.
     Rejoining(TailCut),
     /// Nothing: it serves.
     Serving,
     /// What clients have caused to be stored.
     Stopping,
-    /// The other half of the pair to serve: nothing is answered or delivered here any more.
+    /// The peer to become active. Nothing is answered or delivered here any more.
     Ceased,
-    /// Clients to leave: another broker serves. Then it begins anew, or ends.
+    /// Its clients to leave, because the peer may be active. Then it restarts or stops.
     Parting {
-        /// It begins anew.
+        /// It restarts.
         again: bool,
     },
-    /// The word that it stopped in order to be in `node.state`.
+    /// The stop mark to be in `node.state`.
     Marking,
     /// Nothing more, ever.
     Ended,
@@ -85,7 +85,7 @@ impl Stage {
         matches!(self, Self::Serving | Self::Stopping)
     }
 
-    /// Whether it has served until another one did.
+    /// Whether it has stopped serving in favour of its peer.
     pub fn has_ceased(&self) -> bool {
         matches!(self, Self::Ceased | Self::Parting { .. })
     }

@@ -16,65 +16,66 @@ use crate::identity::{BrokerId, NodeId, VoterSet};
 #[doc(hidden)]
 pub use crate::compat::arbiter::*;
 
-/// Who serves a node id, and who could. Never changed but as a whole, by somebody who knew what stood there.
+/// The arbiter's value for a node id: which broker is active, and which may become so. It changes only by compare-and-set
+/// on the whole value.
 ///
-/// *Invariants*: no value ever comes back: within an epoch the holder stays and the set only grows.
+/// *Invariant*: no value recurs. Within an epoch the holder stays the same, and the in-sync set only grows.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Register {
-    /// Counts up with every holder, and whenever the set shrinks.
+    /// Rises with every new holder, and whenever the in-sync set shrinks.
     pub epoch: u64,
-    /// Who serves, or is to.
+    /// The broker that serves, or is about to.
     pub holder: BrokerId,
-    /// Who holds everything that was acknowledged, in order of their ids: nobody else may become the holder.
+    /// The brokers that hold every acknowledged record, sorted by id. Only they may become the holder.
     pub in_sync: Vec<BrokerId>,
 }
 
-/// What a broker asks, one question at a time. The number of a question is the moment at which it was asked, because a
-/// lease runs from there.
+/// A request to an arbiter. A broker has one in flight at a time, and identifies it by the time of sending, from which a
+/// lease runs.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Question {
-    /// What stands there?
+    /// Read the register.
     Read,
-    /// Make it so, if it is what is expected and nobody else holds the lease. Then the lease is the asker's if it is the
-    /// holder of the new value, and free if it is not.
+    /// Compare-and-set, unless another broker holds the lease. The sender then has the lease if it is the new value's
+    /// holder; otherwise the lease is free.
     Set {
-        /// What has to stand there; `None`: nothing, because this node id has never been served.
+        /// The expected value; `None` if the node id has no register yet.
         expected: Option<Register>,
-        /// What is to stand there.
+        /// The new value.
         value: Register,
     },
 }
 
-/// What an arbiter says.
+/// An arbiter's answer to a [`Question`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Answer {
-    /// It is so, for good.
+    /// The new value is durable.
     Done {
-        /// For how long the lease may be trusted, from the moment at which this was asked.
+        /// How long the lease may be trusted, counted from the sending of the request.
         trusted: Duration,
     },
-    /// Nothing has changed: this stands there.
+    /// Nothing has changed.
     Stands {
-        /// The value, if there is one.
+        /// The current value, if there is one.
         register: Option<Register>,
-        /// Somebody else's lease runs for so long.
+        /// The remaining time of another broker's lease.
         leased: Option<Duration>,
     },
-    /// None: it may be done, or be done later, or not.
+    /// There was no answer. The request may have taken effect, or may still do so.
     Unknown,
 }
 
-/// A question on its way.
+/// A [`Question`] with its sender and subject, as the host passes it to an arbiter.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Asked {
-    /// Its number.
+    /// The time of sending, which identifies the request.
     pub at: Instant,
-    /// About whom.
+    /// The node id of the register.
     pub node: NodeId,
-    /// Who asks.
+    /// The sender.
     pub broker: BrokerId,
-    /// Which brokers vote, if they do.
+    /// The voter set to ask, if the cluster's brokers vote.
     pub electorate: VoterSet,
-    /// What.
+    /// The request.
     pub question: Question,
 }

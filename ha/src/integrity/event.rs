@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the log says about damaged, lost and restored data.
+//! The log events about damaged, lost and restored data.
 
 use std::sync::Arc;
 
 use hind_engine::storage::Level;
 
-/// Something that concerns the integrity of the data directory.
+/// A log event about the integrity of the data directory or of replicated data.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Integrity {
     /// The journal has no usable manifest and gets one of this level. Lost files go unnoticed at this one start.

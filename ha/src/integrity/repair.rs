@@ -43,9 +43,9 @@ struct Held {
     /// `None` once it is repaired or given up.
     damage: Option<String>,
     asked: Option<LinkId>,
-    /// The log has said that it waits for the peer.
+    /// The wait for the peer has been logged.
     is_logged: bool,
-    /// The file may as well be intact, so it is no news if the peer has nothing.
+    /// The file may be intact, so it is not logged if the peer has no copy.
     is_in_doubt: bool,
 }
 

@@ -9,41 +9,41 @@ use super::{AfterHandOver, AfterWrite, HaEvent, Pair, Role, send};
 use crate::identity::Mark;
 use crate::peer::{Message, PeerRole};
 
-/// What the one that serves knows of its replica.
+/// The active broker's view of its replica.
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Active {
-    /// The other one may be in the in-sync set, as far as this one knows: nothing is acknowledged without it.
+    /// The replica may be in the in-sync set, so every acknowledgement needs its disk (A2).
     pub may_be_in: bool,
-    /// How far it has come over the present link.
+    /// The step of the count-in on the current link.
     pub progress: Progress,
-    /// Up to here it has everything on its disk.
+    /// The last position that the replica has reported as synced.
     pub replicated: Position,
-    /// When this one goes on alone, if the replica is gone.
+    /// After the loss of the replica: when this broker continues alone.
     pub alone_at: Option<Instant>,
-    /// Since when it has no lease, and answers nobody.
+    /// Since when client traffic is suspended for lack of a lease.
     pub mute: Option<Instant>,
-    /// No longer than this may it serve without a word of its replica; `None`: that cannot take over by itself.
+    /// The end of the lease that the replica has granted; `None` if this broker holds none.
     pub serves_until: Option<Instant>,
 }
 
-/// How far a replica has come.
+/// The steps of a replica's count-in (A3), in order.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Progress {
-    /// There is none.
+    /// No replica has joined.
     #[default]
     None,
-    /// It reads the log, and acknowledgements do not wait for it.
+    /// The replica catches up. Acknowledgements do not wait for it.
     Following,
-    /// Acknowledgements wait for it. It counts when it has what had been acknowledged before.
+    /// Acknowledgements wait for the replica, which has yet to sync those made before.
     Gated {
-        /// The last of that.
+        /// The last position that was acknowledged without it.
         needs: Position,
     },
-    /// It has everything; that it counts is being made durable.
+    /// The replica has caught up, and the larger in-sync set is being made durable.
     Counting,
-    /// It has been told that it counts.
+    /// [`Message::CountedIn`] has been sent.
     Told,
-    /// It counts, and knows it for good.
+    /// The replica has confirmed that its mark `IN` is durable.
     In,
 }
 
@@ -90,7 +90,7 @@ impl Pair {
         self.active()
     }
 
-    /// The other half has given up every claim and follows from there on.
+    /// A3, step 1: the peer has written `OUT`, and wants the records after `from`.
     pub(super) fn on_join(&mut self, from: Position, view: &mut View<'_>) {
         // The `Join` may have crossed this broker's hand-over or step-down.
         if let Some(active) = self.active() {
@@ -102,7 +102,7 @@ impl Pair {
         }
     }
 
-    /// The replica is given what comes as it comes: A3, step 2.
+    /// A3, step 2: the replica now receives records as they are appended.
     pub fn live(&mut self, view: &mut View<'_>) {
         let needs = view.acknowledged;
         if let Some(active) = self.active()
@@ -113,7 +113,7 @@ impl Pair {
         self.count_if_due(view);
     }
 
-    /// The replica has everything up to here on its disk.
+    /// The replica has synced everything up to `position`.
     pub fn replicated(&mut self, position: Position, view: &mut View<'_>) {
         if let Some(active) = self.active() {
             active.replicated = active.replicated.max(position);
@@ -121,7 +121,7 @@ impl Pair {
         self.count_if_due(view);
     }
 
-    /// A3, steps 3 and 4: its own mark first, then the word.
+    /// A3, steps 3 and 4: writes this broker's mark, which precedes `CountedIn`.
     pub(super) fn count_if_due(&mut self, view: &mut View<'_>) {
         if self.writing.is_some() || self.is_shrink_pending() {
             return;
@@ -152,7 +152,7 @@ impl Pair {
         };
         active.may_be_in = true;
         if active.progress != Progress::Counting {
-            // It has gone in the meantime, and nobody has told it that it counts.
+            // The replica was lost during the write, and has not been told that it is in sync.
             active.alone_at = active.alone_at.or(Some(now));
             return;
         }
@@ -162,7 +162,7 @@ impl Pair {
         send(link, Message::CountedIn { epoch }, view);
     }
 
-    /// The replica could start alone from now on: only now may it be handed over to.
+    /// S4: the replica's mark `IN` is durable. Only now may it be handed over to.
     pub(super) fn on_counted(&mut self, view: &mut View<'_>) {
         let Some(active) = self.active().filter(|it| it.progress == Progress::Told) else {
             // The replica was lost, or has to be counted in again (C7).
@@ -175,7 +175,7 @@ impl Pair {
         self.fail_back_if_due(view);
     }
 
-    /// The other one has everything: it is handed over to if this one is to stop, or if it is the primary.
+    /// Hands over to an in-sync replica if this broker is stopping, or fails back if the replica is the primary.
     pub(super) fn fail_back_if_due(&mut self, view: &mut View<'_>) {
         if !matches!(&self.role, Role::Active(active) if active.progress == Progress::In) {
             return;
@@ -188,7 +188,7 @@ impl Pair {
         }
     }
 
-    /// The replica is gone. Whoever may have a right to take over is waited out; who left in order has given it up.
+    /// The replica is gone. Its right to take over is waited out, unless it left in order and so gave that up.
     pub(super) fn lost_replica(&mut self, orderly: bool, view: &mut View<'_>) {
         if let Role::Frozen { active, .. } = &self.role {
             self.role = Role::Active(*active);
@@ -216,7 +216,7 @@ impl Pair {
         }
     }
 
-    /// The right of the lost replica has run out: a new epoch, of this broker alone.
+    /// Enters a new epoch as sole once the lost replica's right to take over has expired.
     pub(super) fn shrink_if_due(&mut self, view: &mut View<'_>) {
         let now = view.now;
         let Role::Active(active) = &self.role else {
@@ -247,14 +247,14 @@ impl Pair {
         let epoch = branch.epoch;
         view.orders
             .push(Order::Tell(HaEvent::ServesAlone { epoch }));
-        // Who waits because it knew a higher epoch may follow now.
+        // A peer that knew a higher epoch may join now (A5).
         self.broadcast_hello(view);
         if self.stopping {
             self.end(view);
         }
     }
 
-    /// S7: first everything has to be on both sides.
+    /// S7: begins a hand-over by draining.
     pub(super) fn freeze(&mut self, then: AfterHandOver, view: &mut View<'_>) {
         let Role::Active(active) = self.role else {
             unreachable!("S7: only an active broker begins a hand-over");
@@ -269,14 +269,15 @@ impl Pair {
         view.orders.push(Order::Freeze);
     }
 
-    /// Nothing is under way any more, and both disks have everything: resigns, durably, before it says so.
+    /// Both brokers may have synced the whole journal. If so, stops serving and writes that down before `HandOver` is
+    /// sent.
     pub fn drained(&mut self, view: &mut View<'_>) {
         let Role::Frozen { active, then } = self.role else {
             // Client input is also held while the lease has expired.
             return;
         };
         let has_all = active.progress == Progress::In && active.replicated >= view.end;
-        // Who steps out does not take over, and has yet to say that it has gone.
+        // A replica that was asked to step out does not take over, and its `Leave` is yet to come.
         if !has_all || self.step_out_sent || self.writing.is_some() {
             return;
         }
@@ -298,7 +299,7 @@ impl Pair {
         }
     }
 
-    /// The other one serves, or will have to find out by itself.
+    /// Ends a hand-over: the peer is active, or the link to it is lost.
     pub(super) fn finish_hand_over(&mut self, then: AfterHandOver, view: &mut View<'_>) {
         match then {
             AfterHandOver::Stop => self.end(view),
@@ -309,7 +310,7 @@ impl Pair {
         }
     }
 
-    /// A5: of two active ones the lower gives way. It takes a force or a false proof of death to get here.
+    /// A5: of two active brokers, the one with the lower epoch steps down.
     pub(super) fn resolve_split_brain(&mut self, view: &mut View<'_>) {
         if self.resolve_by_voter_set(view) {
             return;
@@ -324,7 +325,7 @@ impl Pair {
         }
     }
 
-    /// The epoch of the other one, if that serves and this one may not beside it.
+    /// The peer's epoch, if the peer is active and outranks this broker.
     pub(super) fn surpassed_by(&self, view: &View<'_>) -> Option<u64> {
         let other = self.links.get(&self.partner?)?.hello.as_ref()?;
         let theirs = (other.epoch, other.primary);
@@ -332,7 +333,7 @@ impl Pair {
         (other.role == PeerRole::Active && is_above).then_some(other.epoch)
     }
 
-    /// Begins anew, and not by serving, as whoever was alone does.
+    /// Restarts after writing a mark with which this broker does not become active by itself.
     pub(super) fn step_down(&mut self, view: &mut View<'_>) {
         self.role = Role::Starting;
         view.state.mark = self.mark_after_serving();

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Who goes on when the two cannot see each other, where a third party decides. `docs/ha-protocol.md`, §5.
+//! Failover with an arbiter. `docs/ha-protocol.md`, §5.
 //!
-//! Whoever is named in the arbiter's register as one that holds everything may become its holder, when the lease of the one
-//! before is over. The holder serves for as long as its lease runs; its replica renews it as well, so that a pair that is whole
-//! does not need its arbiter. Without either it answers nobody until it has a lease again.
+//! A broker in the register's in-sync set may become the holder once the previous holder's lease has expired. The holder
+//! serves while its lease runs. The replica renews that lease too, so an in-sync pair does not need its arbiter. Without
+//! a renewal from either, the holder suspends client traffic.
 
 use std::time::Duration;
 
@@ -17,25 +17,25 @@ use crate::integrity::Integrity;
 use crate::lease::GRANTED;
 use crate::peer::{Message, PeerRole, Rank};
 
-/// The pause after a question that was not answered.
+/// The pause after an unanswered request.
 const RETRY_INTERVAL: Duration = Duration::from_millis(250);
-/// How often a broker that may not serve looks whether that has changed.
+/// How often a broker that may not claim reads the register.
 const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Why the arbiter is asked.
+/// The purpose of a request to the arbiter.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Purpose {
-    /// To know who may serve.
+    /// C1, C4: learn which broker may claim.
     Read,
-    /// To serve.
+    /// C2: become active.
     Claim,
-    /// To go on serving.
+    /// C7: renew the lease.
     Renew,
-    /// Because the replica is gone: nobody else is to hold everything.
+    /// C5: remove the lost replica from the in-sync set.
     Shrink,
-    /// Because the replica holds everything.
+    /// C8: add the replica to the in-sync set.
     Count,
-    /// Because the other one is to serve.
+    /// C9: make the replica the holder.
     HandOver,
 }
 
@@ -46,62 +46,62 @@ struct Pending {
     value: Option<Register>,
 }
 
-/// What one half of a pair knows of its arbiter.
+/// A broker's requests to its arbiter, and what it has learnt from them.
 ///
-/// *Invariants*: one question at a time; nobody follows another one while its own claim is not answered, because it may still
-/// be granted, unless those whom it asks vote no more.
+/// *Invariants*: one request is in flight at a time. A broker does not join its peer while its own claim is unanswered,
+/// because the claim may still be granted, unless the voter set has changed.
 #[derive(Debug, Default)]
 pub(super) struct Arbitration {
     asked: Option<Pending>,
-    /// What stood in the register when it was heard of last.
+    /// The register's last known value.
     known: Option<Register>,
-    /// Until when the arbiter lets nobody else serve.
+    /// The end of the lease from the arbiter.
     held_until: Option<Instant>,
     renew_at: Instant,
-    /// When to ask for anything else, at the earliest.
+    /// The earliest time for any request other than a renewal.
     again_at: Instant,
-    /// It did not answer last time.
+    /// The last request was not answered.
     silent: bool,
-    /// An operator wants this one to serve although it may lack something.
+    /// C10: an operator has forced this broker to claim.
     forced: bool,
-    /// The epoch in which the other one is to serve.
+    /// The epoch in which the peer is to serve after a hand-over.
     hand_over_epoch: Option<u64>,
-    /// That this one has to wait has been said.
+    /// C4: the wait for the peer has been logged.
     has_logged_wait: bool,
-    /// That this one claims in place of a peer that has lost its data has been said.
+    /// D4: this broker claims in place of a peer that has lost its data, and has logged that.
     replaces_peer: bool,
 }
 
 impl Arbitration {
-    /// Until when the arbiter lets nobody else serve.
+    /// The end of the lease from the arbiter.
     pub fn held_until(&self) -> Option<Instant> {
         self.held_until
     }
 
-    /// An operator wants this one to serve: it claims as soon as nobody else has a lease.
+    /// C10: claims as soon as no other broker holds the lease.
     pub fn force(&mut self, now: Instant) {
         self.forced = true;
         self.again_at = now;
     }
 
-    /// Whatever is answered to the question that is on its way counts no more.
+    /// Ignores the answer to the request in flight.
     pub fn give_up(&mut self) {
         self.asked = None;
     }
 
-    /// Nobody else can ask it before that.
+    /// Assumes a lease until `until`, before which no other broker can ask this arbiter.
     pub fn hold(&mut self, until: Instant) {
         self.held_until = Some(until);
     }
 }
 
 impl Pair {
-    /// Whether a third party decides.
+    /// Whether an arbiter decides which broker is active.
     pub(super) fn is_arbitrated(&self) -> bool {
         self.isolation.is_none()
     }
 
-    /// C1: the log is recovered. What this one granted before it came up is forgotten, and so waited out.
+    /// C1: the journal is recovered. L4: grants from before the restart are forgotten, so a full lease is waited out.
     pub(super) fn start_arbitration(&mut self, view: &mut View<'_>) {
         self.granted_until = view.now.after(GRANTED);
         if view.state.mark != Mark::Sole {
@@ -112,7 +112,7 @@ impl Pair {
         self.query_arbiter(view);
     }
 
-    /// C6: the active one is gone. What it was granted is waited out.
+    /// C6: the active broker is lost. Reads the register once the last grant to it has expired.
     pub(super) fn poll_after_loss(&mut self, counted: bool, now: Instant) {
         let until = self.granted_until.max(now);
         self.arbitration.again_at = until;
@@ -121,12 +121,12 @@ impl Pair {
         }
     }
 
-    /// Another one says that it serves: the arbiter knows.
+    /// A5: the peer claims to be active too. The renewal shows which broker is the holder.
     pub(super) fn renew_at_once(&mut self) {
         self.arbitration.renew_at = Instant::default();
     }
 
-    /// C10: the arbiter's word is still needed, which it does not give while another one serves.
+    /// C10: a forced broker still needs the arbiter, which refuses while another broker holds the lease.
     pub(super) fn force_claim(&mut self, view: &mut View<'_>) {
         if !self.voter_set.seats.is_empty() {
             return self.override_voter_set(view);
@@ -135,18 +135,18 @@ impl Pair {
         self.query_arbiter(view);
     }
 
-    /// Another one serves, and this one follows it: an operator's word is of no use any more.
+    /// This broker joins an active peer, which makes a force pointless.
     pub(super) fn cancel_force(&mut self) {
         self.arbitration.forced = false;
     }
 
-    /// Asks what there is to ask.
+    /// Sends the next request to the arbiter, if one is due.
     pub(super) fn query_arbiter(&mut self, view: &mut View<'_>) {
         if !self.is_arbitrated() || self.arbitration.asked.is_some() {
             return;
         }
         if view.is_blank() {
-            // There is nothing that it could serve, and maybe no node id to ask for.
+            // This broker has nothing to serve, and maybe no node id to ask about.
             self.arbitration.again_at = view.now.after(POLL_INTERVAL);
             return;
         }
@@ -163,7 +163,7 @@ impl Pair {
         if purpose == Purpose::Count
             && let Some(active) = self.active()
         {
-            // From now on it may be so, whether there is an answer or not: A2.
+            // A2: the request may take effect even if it is never answered.
             active.may_be_in = true;
         }
         let question = match &value {
@@ -209,7 +209,8 @@ impl Pair {
         }
     }
 
-    /// Why the active one wants an epoch of its own: the replica is gone, or knows a higher epoch than this one's.
+    /// If the active broker needs a new epoch as sole, the epoch to exceed: 0 after the loss of the replica, or the
+    /// higher epoch of an idle peer.
     fn shrink_above(&self, view: &View<'_>) -> Option<u64> {
         match &self.role {
             Role::Active(active) if active.may_be_in && active.progress == Progress::None => {
@@ -252,8 +253,8 @@ impl Pair {
         }
     }
 
-    /// With the replica in the set, if there is one. A value that stands there already is changed all the same: a claim that
-    /// was made on it, and given up, is void from then on.
+    /// C8: the register with both brokers in sync. If it already lists both, the epoch is raised, which voids any claim
+    /// that the peer made on the old value.
     fn register_with_replica(&self, view: &View<'_>) -> Register {
         let me = view.state.broker_id;
         let in_sync = self.both_ids(me);
@@ -271,7 +272,7 @@ impl Pair {
         }
     }
 
-    /// What an arbiter is told that has lost what it knew. A replica that is still reading does not count.
+    /// The value for an arbiter that has lost its register. A replica that is still catching up is left out.
     fn restored_register(&self, view: &View<'_>) -> Register {
         let me = view.state.broker_id;
         let may_be_in = matches!(&self.role, Role::Active(active) | Role::Frozen { active, .. } if active.may_be_in);
@@ -286,7 +287,7 @@ impl Pair {
         }
     }
 
-    /// The highest epoch that the arbiter has spoken of.
+    /// The epoch in the register, as far as it is known.
     pub(super) fn registered_epoch(&self) -> u64 {
         let known = self.arbitration.known.as_ref();
         known.map_or(0, |register| register.epoch)
@@ -302,7 +303,7 @@ impl Pair {
         both
     }
 
-    /// The arbiter has answered the question of that moment, or will not.
+    /// The arbiter's answer to the request that was sent at `asked`.
     pub fn arbitrated(&mut self, asked: Instant, answer: Answer, view: &mut View<'_>) {
         let pending = self.arbitration.asked.take_if(|it| it.at == asked);
         let Some(Pending { at, purpose, value }) = pending else {
@@ -391,7 +392,7 @@ impl Pair {
         }
     }
 
-    /// Something else stands there than was expected, or this was only a look.
+    /// The arbiter has returned its register: after a read, or after a `Set` that expected another value.
     fn on_register_reported(
         &mut self,
         purpose: Purpose,
@@ -401,7 +402,7 @@ impl Pair {
         match &self.role {
             Role::Petitioning => {
                 self.role = Role::Idle;
-                // Whoever serves by now says so; what it said before may be long ago.
+                // The peer's last `Hello` may be old. If it is active by now, it answers with a new one.
                 if let Some(link) = self.partner {
                     let rank = self.rank(view);
                     send(link, Message::Ask(rank), view);
@@ -416,10 +417,10 @@ impl Pair {
         }
     }
 
-    /// Whether this one may serve, and when it may ask for that.
+    /// C1, C2: decides whether this broker may claim, and when.
     fn evaluate_claim(&mut self, leased: Option<Duration>, view: &mut View<'_>) {
         if self.writing.is_some() || !matches!(self.role, Role::Idle | Role::Probing { .. }) {
-            // It follows another one by now.
+            // This broker is joining its peer by now.
             return;
         }
         let (me, now) = (view.state.broker_id, view.now);
@@ -428,8 +429,8 @@ impl Pair {
                 register.in_sync.contains(&me),
                 register.holder == me && self.served_last(view),
             ),
-            // This node id is new to the arbiter, or it has lost what it knew. Whoever held everything once may lack what the
-            // other one has accepted since.
+            // The arbiter does not know this node id, or has lost its register. A broker that was in sync once may lack
+            // what its peer has accepted since.
             None => {
                 let is_sole = view.state.mark == Mark::Sole;
                 (is_sole || self.outranks_other(view), is_sole)
@@ -448,7 +449,7 @@ impl Pair {
             return;
         }
         let free = leased.map_or(now, |leased| now.after(leased));
-        // Nobody but the holder itself has granted anything to the one before.
+        // L4: the last holder has no grants of its own to wait out.
         let at = if was_last {
             free
         } else {
@@ -462,14 +463,14 @@ impl Pair {
         self.arbitration.again_at = at;
     }
 
-    /// What this one holds ends with what it accepted itself. A claim that took effect after it had given up waiting does not
-    /// make it the last one.
+    /// Whether this broker entered the last epoch of its history. A claim that took effect after it was given up does not
+    /// count.
     fn served_last(&self, view: &View<'_>) -> bool {
         let last = view.state.history.last();
         last.is_some_and(|entry| view.state.broker_id.has_entered(entry.branch))
     }
 
-    /// Both look for the active one, and the other one holds no more than this one.
+    /// Whether both brokers are idle, and this one has the higher rank.
     fn outranks_other(&self, view: &View<'_>) -> bool {
         let peer = self.partner.and_then(|link| self.links.get(&link));
         let hello = peer.and_then(|peer| peer.hello.as_ref());
@@ -498,7 +499,8 @@ impl Pair {
         }
     }
 
-    /// C7: a later request of this one has taken effect already, or another one serves.
+    /// C7: the register differs from the expected value. Either an earlier request of this broker took effect late, or
+    /// another broker is the holder.
     fn adopt(&mut self, view: &mut View<'_>) {
         let me = view.state.broker_id;
         let both = self.both_ids(me);
@@ -529,7 +531,7 @@ impl Pair {
         }
     }
 
-    /// C9: this one has resigned, durably, and the arbiter is to know before the other one does.
+    /// C9: the hand-over is durable here. The arbiter learns of it before the peer does.
     pub(super) fn hand_over_by_arbiter(&mut self, epoch: u64, view: &mut View<'_>) {
         self.arbitration.hand_over_epoch = Some(epoch);
         self.arbitration.again_at = view.now;
@@ -543,7 +545,7 @@ impl Pair {
         }
     }
 
-    /// C9: the one that served has stopped, and with it whatever this one had granted.
+    /// C9: the active broker has stopped serving, which voids this broker's grants to it.
     pub(super) fn take_over_by_arbiter(&mut self, epoch: u64, view: &mut View<'_>) {
         let me = view.state.broker_id;
         self.granted_until = view.now;
@@ -557,7 +559,7 @@ impl Pair {
         self.query_arbiter(view);
     }
 
-    /// When there is something to ask.
+    /// When the next request to the arbiter is due.
     pub(super) fn next_query_at(&self) -> Option<Instant> {
         let arbitration = &self.arbitration;
         if !self.is_arbitrated() || arbitration.asked.is_some() {
@@ -580,18 +582,18 @@ impl Pair {
         }
     }
 
-    /// The arbiter is there, so that a hand-over can succeed.
+    /// Whether the arbiter answered the last request, so that a hand-over can succeed.
     pub(super) fn arbiter_answers(&self) -> bool {
         !self.arbitration.silent
     }
 
-    /// The replica may be counted in: nothing under way says that it is gone.
+    /// Whether a shrink is in flight, which a count-in must not overtake.
     pub(super) fn is_shrink_pending(&self) -> bool {
         let asked = self.arbitration.asked.as_ref();
         asked.is_some_and(|asked| asked.purpose == Purpose::Shrink)
     }
 
-    /// The epoch that the other one knows, if that is higher than the one in which this one serves alone.
+    /// A5: the idle peer's epoch, if it is higher than the one in which this broker serves alone.
     pub(super) fn surpassed_by_idle(&self, view: &View<'_>) -> Option<u64> {
         let Role::Active(active) = &self.role else {
             return None;
@@ -603,7 +605,7 @@ impl Pair {
     }
 }
 
-/// Whether something else than its lease is to be asked for.
+/// Whether the in-sync set has to change.
 fn wants_change(active: &Active) -> bool {
     match active.progress {
         Progress::None => active.may_be_in,

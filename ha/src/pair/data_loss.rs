@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! One broker of the pair has lost data: it is damaged, empty, or restored from a backup. The other one's copy then counts,
+//! The rules for a broker that has lost data: it is damaged, empty, or restored from a backup. Its peer's copy then counts,
 //! whichever of them served last. `docs/ha-protocol.md`, D3 to D8.
 
 use std::sync::Arc;

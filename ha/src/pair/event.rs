@@ -11,14 +11,14 @@ use crate::integrity::Integrity;
 /// An event of a replicated pair that the host logs.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum HaEvent {
-    /// A passive broker has come up and waits for its peer (AMQ221109).
+    /// A passive broker has started, and waits for its peer (AMQ221109).
     StandsBy,
-    /// It may be that the other one holds newer messages: this one waits for it.
+    /// This broker waits for its peer, which may hold newer messages.
     WaitsForPeer {
         /// The highest epoch known here.
         epoch: u64,
     },
-    /// It follows the active one (AMQ221025 and the like say how far).
+    /// This broker has begun to replicate from the active one.
     Follows,
     /// The replica holds everything (AMQ221024), and may take over.
     InSync,
@@ -30,93 +30,93 @@ pub enum HaEvent {
     NetworkCheck(super::CheckEvent),
     /// The replica is gone (AMQ222092, or AMQ222091 if it left in order): acknowledgements wait.
     ReplicaLost {
-        /// It has said that it leaves.
+        /// The replica announced that it was leaving.
         orderly: bool,
     },
-    /// Acknowledgements need this broker only, since this epoch.
+    /// The replica has been removed from the in-sync set.
     ServesAlone {
-        /// The epoch.
+        /// The new epoch.
         epoch: u64,
     },
-    /// The active one is gone and its process is dead: this broker takes over (AMQ221037).
+    /// The active broker is gone, and this broker takes over (AMQ221037).
     TakesOver,
-    /// The active one is silent, and nobody can say whether it lives: this broker does not take over.
+    /// The active broker is unreachable but not proven dead, so this broker does not take over.
     MayNotTakeOver,
-    /// It has heard nothing of its replica, which may serve by now: this one stops serving.
+    /// The lease has expired and the replica may be active, so this broker stops serving.
     MayNotServe,
-    /// It has everything, as far as it knows, and meets nobody: it serves.
+    /// Under `available`, this broker found no peer and becomes active.
     MeetsNobody,
-    /// What only this one has acknowledged goes to the active one.
+    /// This broker begins to merge its tail into the active broker.
     Merges {
-        /// Everything behind this position of the log here.
+        /// The last position that both journals share.
         after: Position,
     },
-    /// The active one has all of that.
+    /// The active broker has confirmed the merge.
     Merged {
-        /// But for so many things, which stay where they are.
+        /// The number of unreadable messages, which stay in the set-aside copy.
         left_out: u64,
     },
-    /// What another one had acknowledged alone is here.
+    /// The peer's tail has been merged into this broker.
     TookOver(Taken),
     /// The arbiter does not answer.
     ArbiterSilent,
-    /// It does again.
+    /// The arbiter answers again.
     ArbiterAnswers,
-    /// Neither the arbiter nor the replica promises any more that nobody else serves: this one answers nobody.
+    /// Neither the arbiter nor the replica has renewed the lease: client traffic is suspended.
     LeaseOver,
-    /// It answers again.
+    /// The lease was renewed, and client traffic resumes.
     AnswersAgain,
-    /// An operator has made it active: what the other one acknowledged since this epoch waits for its return.
+    /// An operator has forced the activation. What the peer acknowledged alone is missing until it returns.
     Forced {
         /// The highest epoch known here before.
         epoch: u64,
     },
-    /// An operator wanted that, and there was no need.
+    /// A forced activation was refused, because this broker is not idle.
     NotForced,
-    /// Other brokers vote on this pair from now on; none: it decides by itself.
+    /// The voter set has changed.
     Votes {
-        /// Where they are (`host:port`).
+        /// The voters (`host:port`); empty if the isolation policy applies again.
         seats: Vec<String>,
     },
-    /// It hands over to its peer.
+    /// This broker hands over to its peer.
     HandsOver,
-    /// Two active brokers have met, and this one gives way (AMQ222294).
+    /// Another broker is active, and this one steps down (AMQ222294).
     GivesWay {
-        /// The epoch of the other one.
+        /// The other broker's epoch.
         epoch: u64,
     },
-    /// What this log had and the active one's has not was moved away (AMQ222162).
+    /// The records that the active broker lacks were moved to a directory (AMQ222162).
     SetAside {
-        /// The name of the folder.
+        /// The directory's name.
         directory: String,
         /// How many records it has.
         records: u64,
-        /// The branch of the last of them.
+        /// The epoch and holder of the last of them.
         branch: Branch,
     },
-    /// An older one of those folders goes, because there are as many as may stay (AMQ221055).
+    /// The oldest set-aside directory is deleted, because there are too many (AMQ221055).
     Dropped {
-        /// The name of the folder.
+        /// The directory's name.
         directory: String,
     },
     /// Another process holds the lock of the shared store (AMQ221034, or AMQ221032 and what follows).
     AwaitsLock {
-        /// This one is the primary.
+        /// This broker is the primary.
         primary: bool,
-        /// The node id of the other one, if it has written that.
+        /// The node id that the lock's holder has written, if any.
         node_id: Arc<str>,
     },
-    /// This one holds it (AMQ221035).
+    /// This broker has obtained the lock of the shared store (AMQ221035).
     HasLock {
-        /// This one is the primary.
+        /// This broker is the primary.
         primary: bool,
     },
-    /// The lock is free, but whoever stopped last wants the primary to serve next.
+    /// The lock is free, but its last holder reserved the store for the primary.
     LeftToPrimary,
     /// A backup over a shared store serves (AMQ221010).
     BackupServes,
-    /// The primary waits for the shared store: this one gives way (AMQ221008).
+    /// The primary waits for the shared store, so this backup fails back (AMQ221008).
     PrimaryReturns,
-    /// A broker was turned away that is not the other half of this pair.
+    /// A broker was refused as the peer, for this reason.
     Refused(&'static str),
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The two halves find out who the other one is, and what follows from what both do.
+//! The handshake of a link: the brokers exchange `Hello`, validate each other, and react to each other's role.
 
 use std::sync::Arc;
 
@@ -12,7 +12,7 @@ use crate::peer::{Hello, LinkId, Loss, Message, PeerRequest, PeerRole};
 pub(super) const OTHER_NODE_ID: &str = "it has another node id; check the connectors and group-name, or empty its data directory to add it to this pair";
 
 impl Pair {
-    /// The other side has said who it is, or that it does something else now.
+    /// The peer has introduced itself, or has changed its role.
     pub(super) fn on_hello(&mut self, link: LinkId, hello: Hello, view: &mut View<'_>) {
         if self.yield_to_replacement(link, &hello, view) {
             return;
@@ -27,8 +27,8 @@ impl Pair {
         }
         let broker = hello.broker;
         self.client_topology.set_peer(&hello.address);
-        // Written with the next change: a broker that comes up cut off can tell its clients where else to go.
-        // Between two idle brokers it stays what it was: it shows who the former peer is.
+        // Written with the next change, so that a broker that starts isolated can redirect its clients. Between two idle
+        // brokers it stays as it was, because it identifies the former peer.
         if view.state.peer.is_none() || self.serves() || hello.role == PeerRole::Active {
             view.state.peer = Some(Arc::clone(&hello.address));
         }
@@ -39,7 +39,7 @@ impl Pair {
                 self.refuse_peer(link, "this pair already has both of its brokers", view);
                 return;
             }
-            // It has come back before the old link was known to be lost.
+            // The peer has reconnected before the loss of the old link was noticed.
             view.orders.push(Order::Peer(PeerRequest::HangUp(before)));
             self.on_link_lost(before, Loss::Broken, view);
         }
@@ -50,7 +50,7 @@ impl Pair {
     }
 
     fn refuse_peer(&mut self, link: LinkId, why: &'static str, view: &mut View<'_>) {
-        // In a cluster of several pairs everybody knocks everywhere.
+        // In a cluster of several pairs, every backup dials every primary.
         let is_complete = self.partner.is_some_and(|partner| partner != link);
         if !is_complete && self.refused.insert(why) {
             view.orders.push(Order::Tell(HaEvent::Refused(why)));
@@ -105,14 +105,14 @@ impl Pair {
         }
     }
 
-    /// The other half is there: what follows from what both are.
+    /// Takes the transition that follows from the roles of both brokers.
     pub(super) fn react_to_peer_role(&mut self, view: &mut View<'_>) {
         let Some(link) = self.partner else {
             return;
         };
         let hello = self.paired_hello().clone();
         match (&self.role, hello.role) {
-            // Others vote by now than those whom this one asks, who may be gone for good: what it claims there is void.
+            // The voter set has changed. A claim at the old voters, which may be gone for good, is void.
             (Role::Petitioning, PeerRole::Active)
                 if hello.electorate.version > self.voter_set.version =>
             {
@@ -142,7 +142,7 @@ impl Pair {
         }
     }
 
-    /// Says to everybody who this is now.
+    /// Sends this broker's current state on every link.
     pub(super) fn broadcast_hello(&self, view: &mut View<'_>) {
         for link in self.links.keys() {
             let hello = self.hello(view);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Whether the other side is there, and the lease that rides on the question. `docs/ha-protocol.md`, L1.
+//! The heartbeats of a link, which also carry the leases between the brokers. `docs/ha-protocol.md`, L1.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -9,28 +9,28 @@ use hind_model::time::Instant;
 use crate::lease::HELD;
 use crate::peer::Message;
 
-/// How often each side asks.
+/// The interval between heartbeats.
 pub const PERIOD: Duration = Duration::from_millis(250);
-/// A beat that is not answered for so long means that the other side is out of reach, in one direction or both.
+/// A link is given up when the last answered heartbeat is older than this. That also detects a one-way cut.
 pub const TIMEOUT: Duration = Duration::from_secs(2);
 
-/// The beats of one link.
+/// The heartbeats that this broker sends on one link.
 ///
-/// *Invariants*: a lease runs from the *sending* of the beat that asked for it.
+/// *Invariant*: a lease runs from the *sending* of the heartbeat that requested it.
 #[derive(Debug)]
 pub struct Heartbeats {
     next: Instant,
     nonce: u64,
-    /// Sent and not answered: number and time, oldest first.
+    /// The nonce and time of each unanswered heartbeat, oldest first.
     unanswered: VecDeque<(u64, Instant)>,
-    /// When the latest beat that was answered had been sent.
+    /// When the last answered heartbeat was sent.
     last_answered: Instant,
-    /// Until when the lease that this side holds runs.
+    /// The end of the lease that this broker holds.
     held_until: Option<Instant>,
 }
 
 impl Heartbeats {
-    /// Those of a link that has just opened.
+    /// For a link that has just opened.
     pub fn new(now: Instant) -> Self {
         Self {
             next: now,
@@ -41,12 +41,12 @@ impl Heartbeats {
         }
     }
 
-    /// The next beat, if it is time for one; with a question for a lease if `lease`.
+    /// The next heartbeat, if one is due. It requests a lease if `lease` is set.
     pub fn due(&mut self, now: Instant, lease: bool) -> Option<Message> {
         (self.next <= now).then(|| self.send(now, lease))
     }
 
-    /// A beat to send at once; the period starts again.
+    /// A heartbeat to send at once; the interval starts again.
     pub fn send(&mut self, now: Instant, lease: bool) -> Message {
         self.next = now.after(PERIOD);
         self.nonce += 1;
@@ -57,7 +57,7 @@ impl Heartbeats {
         }
     }
 
-    /// The other side has answered.
+    /// The peer has answered the heartbeat `nonce`.
     pub fn on_echo(&mut self, nonce: u64, lease: bool) {
         while let Some((sent, at)) = self.unanswered.pop_front_if(|(sent, _)| *sent <= nonce) {
             self.last_answered = self.last_answered.max(at);
@@ -67,12 +67,12 @@ impl Heartbeats {
         }
     }
 
-    /// Whether nothing has come back for too long.
+    /// Whether the link has timed out.
     pub fn is_silent(&self, now: Instant) -> bool {
         now.since(self.last_answered) > TIMEOUT
     }
 
-    /// When the latest beat that was answered had been sent.
+    /// When the last answered heartbeat was sent.
     pub fn last_answered(&self) -> Instant {
         self.last_answered
     }
@@ -87,7 +87,7 @@ impl Heartbeats {
         self.held_until.filter(|until| *until > now)
     }
 
-    /// When something is due.
+    /// When the next heartbeat or the timeout is due.
     pub fn deadline(&self) -> Instant {
         self.next
             .min(self.last_answered.after(TIMEOUT + Duration::from_nanos(1)))
@@ -103,7 +103,7 @@ mod tests {
     }
 
     #[test]
-    fn l1_a_lease_runs_from_the_question_and_not_from_the_answer() {
+    fn l1_a_lease_runs_from_the_request_and_not_from_the_reply() {
         let mut heartbeats = Heartbeats::new(at(0));
         assert!(heartbeats.due(at(0), true).is_some());
         heartbeats.on_echo(1, true); // however late this comes
@@ -112,7 +112,7 @@ mod tests {
     }
 
     #[test]
-    fn silence_is_counted_from_the_beat_that_was_answered_last() {
+    fn the_timeout_runs_from_the_last_answered_heartbeat() {
         let mut heartbeats = Heartbeats::new(at(0));
         for n in 0..4 {
             assert!(heartbeats.due(at(n * 250), false).is_some());

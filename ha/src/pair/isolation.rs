@@ -1,15 +1,15 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Who goes on when the two cannot see each other, where no third party can say who lives. `docs/ha-protocol.md`, §6.
+//! Failover without an arbiter: the isolation policies, and the leases between the brokers. `docs/ha-protocol.md`, §6.
 //!
-//! | policy | who goes on | who holds a lease | what it may do with it |
+//! | policy | continues after a cut | holds a lease | the lease permits |
 //! |---|---|---|---|
-//! | `safe` | the active one, when the other's lease is over | the replica | take over, if it is certain that the active one's process is dead |
-//! | `safe-standby` | the replica, when the other's lease is over | the active one | serve |
-//! | `available` | both | nobody | |
+//! | `safe` | the active broker, when the replica's lease has expired | the replica | a takeover on a proof of death |
+//! | `safe-standby` | the replica, when the active broker's lease has expired | the active broker | serving |
+//! | `available` | both | neither | |
 //!
-//! With the first two nobody ever serves beside another; something waits instead. With the last one nothing waits, and what
-//! both have accepted apart is put together when they meet. [`network_check`](super::network_check) changes `safe`
-//! where both brokers have a network check and name no policy.
+//! The first two never let both brokers serve, at the cost of waiting. `available` never waits, and merges after the
+//! split brain. [`network_check`](super::network_check) changes `safe` where both brokers have a network check and name
+//! no policy.
 
 use std::time::Duration;
 
@@ -23,11 +23,11 @@ use crate::lease::{GRANTED, HELD};
 use crate::peer::{LinkId, Loss, Message};
 use crate::policy::IsolationPolicy::{Available, Safe, SafeStandby};
 
-/// How long a broker that goes on in any case looks whether a link that was closed comes back.
+/// Under `available`: how long a replica waits for a closed link to return before it takes over.
 const RECONNECT_WAIT: Duration = Duration::from_millis(500);
 
 impl Pair {
-    /// Whether this side wants a lease with its next beat.
+    /// Whether this broker's heartbeats request a lease.
     pub(super) fn asks_lease(&self) -> bool {
         match (self.isolation, &self.role) {
             (Some(Safe), Role::Replica { counted }) => *counted,
@@ -38,7 +38,7 @@ impl Pair {
         }
     }
 
-    /// The other side asks whether this one is there, and maybe for a lease.
+    /// Answers a heartbeat, and grants a requested lease if the policy allows it (L3).
     pub(super) fn on_beat(&mut self, link: LinkId, nonce: u64, lease: bool, view: &mut View<'_>) {
         let in_set = match (self.isolation, &self.role) {
             (Some(Safe), Role::Active(active) | Role::Frozen { active, .. }) => {
@@ -54,7 +54,7 @@ impl Pair {
         send(link, Message::Echo { nonce, lease }, view);
     }
 
-    /// The other side is there, and maybe grants a lease.
+    /// The peer has answered a heartbeat, and may have granted a lease.
     pub(super) fn on_echo(&mut self, link: LinkId, nonce: u64, lease: bool) {
         let peer = self.link_mut(link);
         peer.heartbeats.on_echo(nonce, lease);
@@ -106,12 +106,12 @@ impl Pair {
         }
     }
 
-    /// The replica is told that it counts: from now on it may take over without a word.
+    /// Under `safe-standby`, `CountedIn` starts the first lease: from then on the replica may take over after silence.
     pub(super) fn first_lease(&self, now: Instant) -> Option<Instant> {
         (self.isolation == Some(SafeStandby)).then(|| now.after(HELD))
     }
 
-    /// Until when this one may serve without a word of its replica, if that could take over.
+    /// The end of the lease under which this broker serves; `None` if it needs none, or is suspended.
     pub fn serves_until(&self) -> Option<Instant> {
         if self.is_arbitrated() {
             return self.leased_until().filter(|_| !self.is_suspended());
@@ -122,19 +122,19 @@ impl Pair {
         }
     }
 
-    /// Whether the replica may serve by now: nothing is answered any more before [`Pair::tick`] has been called.
+    /// Whether the lease has expired. If so, [`Pair::tick`] must be called before anything is acknowledged or delivered.
     pub fn is_lease_expired(&self, now: Instant) -> bool {
         self.serves_until().is_some_and(|until| until <= now)
     }
 
-    /// L2: its lease is over, so that the replica may serve.
+    /// L2: stops serving when the lease from the replica has expired.
     pub(super) fn stop_if_lease_expired(&mut self, view: &mut View<'_>) {
         if !self.is_arbitrated() && self.is_lease_expired(view.now) {
             self.stop_serving(view);
         }
     }
 
-    /// The replica may serve by now: clients are sent away, and this one begins anew.
+    /// The replica may be active by now: disconnects the clients and restarts.
     pub(super) fn stop_serving(&mut self, view: &mut View<'_>) {
         self.stop_serving_for(HaEvent::MayNotServe, view);
     }
@@ -150,8 +150,8 @@ impl Pair {
         }
     }
 
-    /// When the active one may go on without the replica that it has just lost; `None`: not before that is known to be
-    /// dead.
+    /// When the active broker may continue without the replica that it has just lost; `None` if that needs a proof of
+    /// death or the arbiter.
     pub(super) fn shrink_time_after_loss(
         &self,
         serves_until: Option<Instant>,
@@ -165,7 +165,7 @@ impl Pair {
         }
     }
 
-    /// Whether this one would go on at once if it knew that the replica it has lost is dead.
+    /// Whether a proof of the lost replica's death would let this broker continue sooner.
     pub(super) fn waits_out_replica(&self, now: Instant) -> bool {
         let Role::Active(active) = &self.role else {
             return false;
@@ -174,7 +174,7 @@ impl Pair {
         !self.is_arbitrated() && is_lost && active.alone_at.is_none_or(|at| !self.is_due(at, now))
     }
 
-    /// The process of the replica is dead, and its right to take over with it.
+    /// The replica's process is dead, which ends its right to take over.
     pub(super) fn replica_is_dead(&mut self, now: Instant) {
         if !self.is_lease_expired(now)
             && self.waits_out_replica(now)
@@ -185,8 +185,8 @@ impl Pair {
         }
     }
 
-    /// When the right of a replica that has just lost the active one ends (`safe`), or when it takes over whatever has
-    /// become of that one; `None`: it has none.
+    /// For a replica that has just lost the active broker: under `safe` the end of its right to take over, otherwise the
+    /// time of the takeover. `None` if it has no such right.
     pub(super) fn right_after_loss(
         &self,
         peer: &Peer,
@@ -203,7 +203,7 @@ impl Pair {
         }
     }
 
-    /// The time is over in which the active one could have been found dead.
+    /// The wait for a proof of death is over: takes over, or under `safe` becomes idle.
     pub(super) fn take_over_if_due(&mut self, view: &mut View<'_>) {
         let Role::Probing { until } = self.role else {
             return;
@@ -223,8 +223,7 @@ impl Pair {
         }
     }
 
-    /// What a broker holds that has everything and lets the other one serve. With `available` it may serve again if it
-    /// meets nobody.
+    /// The mark of a broker that lets its peer serve. Under `available` it may become active again if it finds no peer.
     pub(super) fn mark_after_serving(&self) -> Mark {
         match self.isolation {
             Some(Available) => Mark::In,
@@ -232,7 +231,7 @@ impl Pair {
         }
     }
 
-    /// `available`: a broker that has everything, as far as it knows, and meets nobody serves.
+    /// Under `available`, a broker that is not `OUT` becomes active if it finds no peer.
     pub(super) fn activate_if_no_peer(&mut self, view: &mut View<'_>) {
         let has_no_peer = self.isolation == Some(Available)
             && matches!(self.role, Role::Idle)
@@ -253,7 +252,7 @@ impl Pair {
         }
     }
 
-    /// The other one would follow, but knows a higher epoch than this one serves in: takes one above it.
+    /// A5: the peer cannot join while it knows a higher epoch, so this broker enters one above it.
     pub(super) fn raise_epoch_if_below(&mut self, view: &mut View<'_>) {
         if let Some(epoch) = self.surpassed_by_idle(view) {
             let branch = view

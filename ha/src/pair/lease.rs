@@ -9,11 +9,11 @@ use super::order::{Order, View};
 use super::{HaEvent, Pair, Progress, Role};
 use crate::policy::ArbiterLoss;
 
-/// For so long its clients wait with a broker that has no lease any more, before they are sent away.
+/// How long clients stay connected to a broker whose lease has expired.
 const SUSPENSION_TIMEOUT: Duration = Duration::from_secs(1);
 
 impl Pair {
-    /// Until when somebody has promised that nobody else serves; `None`: for ever.
+    /// The end of the active broker's lease; `None` if it needs none.
     pub(super) fn leased_until(&self) -> Option<Instant> {
         let (Role::Active(active) | Role::Frozen { active, .. }) = &self.role else {
             return None;
@@ -26,7 +26,7 @@ impl Pair {
         Some(active.serves_until.unwrap_or_default().max(by_arbiter))
     }
 
-    /// Whether it serves, but answers nobody until it has a lease again.
+    /// Whether the broker is active, but suspends client traffic until it has a lease again.
     pub fn is_suspended(&self) -> bool {
         match &self.role {
             Role::Active(active) | Role::Frozen { active, .. } => active.mute.is_some(),
@@ -34,7 +34,7 @@ impl Pair {
         }
     }
 
-    /// L2: answers nobody without a lease, and goes on as soon as there is one.
+    /// L2: suspends client traffic when the lease expires, and resumes it on a renewal.
     pub(super) fn suspend_or_resume(&mut self, view: &mut View<'_>) {
         let over = self.leased_until().is_some_and(|until| until <= view.now);
         if over
@@ -57,7 +57,7 @@ impl Pair {
         view.orders.push(Order::Tell(event));
     }
 
-    /// When its clients are better off elsewhere: the other one may serve by now.
+    /// C5: when a suspended broker disconnects its clients, because the lost replica may be active by then.
     pub(super) fn disconnect_clients_at(&self) -> Option<Instant> {
         let Role::Active(active) = &self.role else {
             return None;

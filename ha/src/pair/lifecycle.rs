@@ -9,7 +9,7 @@ use crate::integrity::Integrity;
 use crate::peer::Message;
 
 impl Pair {
-    /// The log has been recovered and everything in it is synced.
+    /// The journal is recovered and synced: the broker may take part.
     pub fn recovered(&mut self, view: &mut View<'_>) {
         if matches!(self.role, Role::Starting) && self.writing.is_none() {
             self.start_peer_lookup(view);
@@ -45,11 +45,11 @@ impl Pair {
         self.react_to_peer_role(view);
     }
 
-    /// An operator wants this broker to stop in order.
+    /// Begins an orderly stop, with a hand-over if the replica is in sync.
     pub fn stop(&mut self, view: &mut View<'_>) {
         self.stopping = true;
         if self.is_suspended() {
-            // Whatever waits for a lease is not answered any more.
+            // Replies that wait for a lease are never sent.
             view.orders.push(Order::Cease);
             return self.end(view);
         }
@@ -57,7 +57,7 @@ impl Pair {
             Role::Active(active) if active.progress == Progress::In => {
                 self.freeze(AfterHandOver::Stop, view);
             }
-            // It would have to ask its peer when it comes up again: it goes on alone first, which takes no long time.
+            // The shrink comes first, so that the next start need not wait for the peer.
             Role::Active(active) if active.may_be_in => {}
             Role::HandedOver(_) => self.role = Role::HandedOver(AfterHandOver::Stop),
             Role::Frozen { active, .. } => {
@@ -76,7 +76,7 @@ impl Pair {
         }
     }
 
-    /// S8: an operator says that the other one is dead, or that what it holds may wait.
+    /// S8, C10: an operator forces this broker to become active without its peer.
     pub fn force(&mut self, view: &mut View<'_>) {
         if self.damage.is_some() {
             let refused = HaEvent::Integrity(Integrity::DamagedNotForced);

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Two brokers of one node id: who serves, who follows, and who must wait. `docs/ha-protocol.md`, §4 to §6. Who goes on
-//! when they cannot see each other is the [`isolation`]'s to say, or, where there is a third party, the
-//! [`arbitration`]'s.
+//! The state machine of one broker of a replicated pair: it decides whether the broker serves, replicates or waits.
+//! `docs/ha-protocol.md`, §4 to §6. After the loss of the link, `arbitration` decides if there is an arbiter, and
+//! `isolation` otherwise.
 //!
 //! ```text
 //!                 ┌──────── SOLE, consent, hand-over, proof of death ────────┐
@@ -14,8 +14,8 @@
 //! With an arbiter: Idle, Probing ─▶ Petitioning ─▶ Claiming
 //! ```
 //!
-//! The machine knows positions but no records: [`crate::node`] moves those. It never decides by what a clock of another
-//! machine says, and changes its mind only in [`Pair::written`] when a change has to be durable first.
+//! The machine knows positions but no records; [`crate::replication`] moves those. It never relies on another host's
+//! clock. A transition that has to be durable first takes effect in [`Pair::written`].
 
 mod active;
 mod arbitration;
@@ -62,7 +62,7 @@ use topology::ClientTopology;
 #[doc(hidden)]
 pub use crate::compat::pair::*;
 
-/// What is done when `node.state` is durable.
+/// The step that follows when `node.state` is durable.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum AfterWrite {
     Join { from: Position },
@@ -77,7 +77,7 @@ enum AfterWrite {
     OverrideVoterSet,
 }
 
-/// A link, and who is at its other end.
+/// An open link, and the broker at its other end.
 #[derive(Debug)]
 struct Peer {
     heartbeats: Heartbeats,
@@ -91,41 +91,41 @@ struct Peer {
     has_recognized: bool,
 }
 
-/// One half of a pair.
+/// The state machine of one broker of a replicated pair.
 ///
-/// *Invariants*: one change of `node.state` is under way at a time, and while it is, no message is answered that reads or
-/// changes it; only [`Role::Active`] acknowledges; the right to take over lives in memory only and dies with its link.
+/// *Invariants*: one write of `node.state` is in flight at a time, and messages that read or change that state are queued
+/// meanwhile; only an active broker acknowledges; the right to take over is volatile and ends with its link.
 #[derive(Debug)]
 pub struct Pair {
     settings: PairSettings,
     role: Role,
     links: BTreeMap<LinkId, Peer>,
-    /// The link to the other half.
+    /// The link to the other broker of the pair.
     partner: Option<LinkId>,
     writing: Option<AfterWrite>,
-    /// What has been said while a write was under way.
+    /// Messages that arrived during a write of `node.state`.
     held: VecDeque<(LinkId, Message)>,
-    /// Until when the other half may trust what it was granted.
+    /// The end of the last lease granted to the peer.
     granted_until: Instant,
-    /// Who goes on when the two cannot see each other; `None`: an arbiter decides, or brokers that vote.
+    /// The isolation policy in force; `None` while an arbiter or voters decide.
     isolation: Option<IsolationPolicy>,
-    /// The brokers that vote, as it is durable.
+    /// The durable voter set.
     voter_set: VoterSet,
     /// The brokers of the cluster that could vote.
     candidates: Candidates,
-    /// The replica has been told to step out.
+    /// [`Message::StepOut`] has been sent to the replica.
     step_out_sent: bool,
-    /// What the third party says, if there is one.
+    /// The state of the requests to the arbiter, if there is one.
     arbitration: Arbitration,
-    /// Whether the other one's process is dead is being found out.
+    /// The running test of whether the peer's process is dead.
     probe: Option<Probe>,
-    /// When it serves if it has met nobody by then (`available`).
+    /// Under `available`: when this broker becomes active if it finds no peer.
     no_peer_until: Option<Instant>,
-    /// Why brokers were turned away: each reason is said once.
+    /// The reasons for which peers were refused. Each is logged once.
     refused: BTreeSet<&'static str>,
-    /// An operator wants this broker to stop as soon as it can.
+    /// An operator has asked for an orderly stop.
     stopping: bool,
-    /// What clients know of the pair.
+    /// The topology last published to clients.
     client_topology: ClientTopology,
     /// The level of the pair as the log last stated it.
     reported_level: Level,
@@ -141,7 +141,7 @@ pub struct Pair {
 }
 
 impl Pair {
-    /// One that has not started.
+    /// A machine in [`Role::Starting`].
     pub fn new(settings: PairSettings) -> Self {
         Self {
             client_topology: ClientTopology::new(settings.peer_address.clone()),
@@ -171,7 +171,7 @@ impl Pair {
         }
     }
 
-    /// What it waits for.
+    /// The broker's current role.
     pub fn role(&self) -> &Role {
         &self.role
     }
@@ -181,7 +181,7 @@ impl Pair {
         matches!(self.role, Role::Active(_) | Role::Frozen { .. })
     }
 
-    /// Whether an acknowledgement needs the other one's disk, too.
+    /// Whether an acknowledgement needs the replica's disk too.
     pub fn needs_peer(&self) -> bool {
         match &self.role {
             Role::Active(active) | Role::Frozen { active, .. } => active.needs_peer(),
@@ -189,7 +189,7 @@ impl Pair {
         }
     }
 
-    /// The link over which records come or go.
+    /// The link to the other broker of the pair.
     pub fn partner(&self) -> Option<LinkId> {
         self.partner
     }
@@ -199,7 +199,7 @@ impl Pair {
         self.held.iter().any(|(from, _)| *from == link)
     }
 
-    /// Another broker serves, as sure as an answer to what was asked at this moment.
+    /// If the peer is the active broker: when the last heartbeat that it answered was sent.
     pub fn served_elsewhere(&self) -> Option<Instant> {
         let follows = matches!(self.role, Role::Replica { .. } | Role::Merging { .. });
         let peer = self.links.get(&self.partner.filter(|_| follows)?)?;
@@ -228,10 +228,10 @@ impl Pair {
             .min()
     }
 
-    /// Something has happened on a link.
+    /// Handles an event on a link.
     pub fn peer(&mut self, link: LinkId, event: PeerEvent, view: &mut View<'_>) {
         if matches!(event, PeerEvent::Said(_)) && !self.links.contains_key(&link) {
-            // It was on its way when this side hung up.
+            // It was in flight when this broker closed the link.
             return;
         }
         match event {
@@ -254,7 +254,7 @@ impl Pair {
         self.advance(view);
     }
 
-    /// The time has come for something.
+    /// Handles timeouts and sends heartbeats. Call it at [`Pair::deadline`].
     pub fn tick(&mut self, view: &mut View<'_>) {
         let now = view.now;
         self.stop_if_lease_expired(view);
@@ -277,7 +277,7 @@ impl Pair {
         self.advance(view);
     }
 
-    /// What time alone brings about, or what had to wait for a write.
+    /// Runs the transitions that are due by time, or that waited for a write.
     fn advance(&mut self, view: &mut View<'_>) {
         self.run_due_transitions(view);
         self.assert_invariants(view);
@@ -330,7 +330,7 @@ impl Pair {
         self.advance(view);
     }
 
-    /// Another one serves, or may.
+    /// Restarts as a passive broker, or stops if that was requested: the peer may be active.
     fn restart(&mut self, view: &mut View<'_>) {
         if self.stopping {
             self.end(view);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the machine of a pair wants done, and what it is told.
+//! The interface between the pair's state machine and its driver: the state that it sees, and the orders that it gives.
 
 use hind_engine::merge::Tail;
 use hind_engine::storage::{Branch, Position};
@@ -10,73 +10,72 @@ use crate::arbiter::Question;
 use crate::identity::{Mark, NodeState, TailState};
 use crate::peer::PeerRequest;
 
-/// What a turn of the machine sees and may change.
+/// The part of the node that one call of the pair's state machine reads and changes.
 #[derive(Debug)]
 pub struct View<'a> {
-    /// The time.
+    /// The current time.
     pub now: Instant,
-    /// What is durable about this broker. Changes count when [`Order::Write`] has been carried out.
+    /// The content of `node.state`. A change is durable once [`Order::Write`] has been carried out.
     pub state: &'a mut NodeState,
-    /// The last record of the log here.
+    /// The last position in the journal.
     pub end: Position,
-    /// No id of anything in it is higher.
+    /// No id in the journal is higher.
     pub highest_id: u64,
-    /// Up to here everything has been acknowledged to whom it concerned, if this broker serves.
+    /// The position up to which the gate is open, if this broker serves.
     pub acknowledged: Position,
-    /// What is to be done, in order.
+    /// The orders that the call appends.
     pub orders: &'a mut Vec<Order>,
 }
 
 impl View<'_> {
-    /// This broker holds nothing and claims nothing: it may follow whichever node takes it.
+    /// Whether this broker has no data and no claim, so that it may join any node.
     pub(super) fn is_blank(&self) -> bool {
         self.state.is_new() || self.end == Position(0) && self.state.mark == Mark::Out
     }
 }
 
-/// Something that whoever drives the machine has to do, in order.
+/// An action that the driver of the state machine must carry out, in order.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Order {
-    /// Something about links.
+    /// Send a message, close a link or probe an address.
     Peer(PeerRequest),
     /// Ask the arbiter; then call [`Pair::arbitrated`](super::Pair::arbitrated).
     Arbiter(Instant, Question),
     /// Make `node.state` durable; then call [`Pair::written`](super::Pair::written).
     Write,
-    /// Begin this branch and serve clients.
+    /// Begin this epoch in the journal, and serve clients.
     Serve(Branch),
-    /// Nobody else is needed for an acknowledgement from now on: go on in this branch.
+    /// Continue as sole in this epoch: acknowledgements no longer need the replica.
     GoOn(Branch),
-    /// Give the active one whatever of this tail was acknowledged and still counts; then call
-    /// [`Pair::merged`](super::Pair::merged).
+    /// Merge this tail into the active broker; then call [`Pair::merged`](super::Pair::merged).
     Merge(Tail),
-    /// Set aside everything behind this position, cut it off, and start again.
+    /// Set the records after a position aside, cut them off the journal, and restart.
     Cut {
         /// The last record that stays.
         after: Position,
-        /// What becomes of the rest.
+        /// Whether the tail was merged.
         tail: TailState,
     },
-    /// Set the whole log aside, because the other one has all of it and more. Start again.
+    /// Set all files aside and restart, to copy the active broker's.
     Clear,
-    /// Send the log from behind this position, and then everything that comes.
+    /// Send the replica the records after this position, and all new ones.
     Feed(Position),
-    /// Send no more of the log.
+    /// Stop sending records.
     EndFeed,
-    /// Take no more commands of clients; say when everything is durable on both sides ([`Pair::drained`](super::Pair::drained)).
+    /// Hold back client commands, and call [`Pair::drained`](super::Pair::drained) when the journal is stored.
     Freeze,
-    /// Take commands again.
+    /// Take client commands again.
     Thaw,
-    /// Answer nothing, deliver nothing and take no commands of clients, until there is a lease again.
+    /// Suspend client traffic, because the lease has expired.
     Mute,
-    /// Go on where that began.
+    /// Resume client traffic.
     Unmute,
-    /// From now on nothing is answered or delivered.
+    /// Stop acknowledging and delivering, for good.
     Cease,
-    /// Another broker serves: let clients go, and start again as if the process had just come up.
+    /// Disconnect the clients and restart the node, because the peer may be active.
     StartAgain,
-    /// Let clients go, and end.
+    /// Disconnect the clients and stop.
     Stop,
-    /// For the log.
+    /// Log this event.
     Tell(HaEvent),
 }

@@ -1,5 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The half that does not serve: it follows, takes over, asks, or waits. `docs/ha-protocol.md`, §6.
+//! The passive broker: how it joins, resolves its tail, takes part in an election and takes over. `docs/ha-protocol.md`,
+//! §6.
 
 use hind_engine::merge::Tail;
 use hind_engine::storage::{Branch, Position};
@@ -12,17 +13,17 @@ use crate::peer::{Hello, LinkId, Loss, Message, Rank};
 use crate::policy::MergePolicy;
 
 impl Pair {
-    /// How many ends of its log stay that were set aside and are of no use any more.
+    /// `max-saved-replicated-journals-size`; `None` for no limit.
     pub fn saved_max(&self) -> Option<u32> {
         self.settings.saved_max
     }
 
-    /// What becomes of what the other one has acknowledged alone.
+    /// How the records that only one broker acknowledged are treated after a split brain.
     pub fn merge_policy(&self) -> MergePolicy {
         self.settings.merge
     }
 
-    /// It serves as soon as the active one is gone.
+    /// Whether this broker becomes active as soon as the active one is gone.
     pub fn may_take_over(&self) -> bool {
         matches!(
             self.role,
@@ -33,7 +34,7 @@ impl Pair {
         ) || self.lookup_until.is_some()
     }
 
-    /// Takes a new epoch above `seen` for this broker alone; it serves when that is durable.
+    /// Enters a new epoch above `seen` as sole. The broker serves when that is durable.
     pub(super) fn claim(&mut self, seen: u64, view: &mut View<'_>) {
         assert!(!self.serves(), "A4: only a passive broker claims");
         assert!(
@@ -59,14 +60,14 @@ impl Pair {
         }
     }
 
-    /// The other half is active: S3. What this log has and that one has not is cut off before anything else.
+    /// S3: the peer is active. Joins it, or first resolves the tail that only this broker has.
     pub(super) fn follow(&mut self, active: &Hello, view: &mut View<'_>) {
         assert!(
             matches!(self.role, Role::Idle),
             "S3: only an idle broker joins"
         );
         self.cancel_force();
-        // Epochs are counted in each node by itself.
+        // Epochs of different node ids are not comparable.
         let is_other_node = view.is_blank() && active.node != Some(view.state.node_id);
         let is_above = active.epoch >= view.state.epoch
             && active.electorate.version >= view.state.electorate.version;
@@ -151,7 +152,7 @@ impl Pair {
         self.cut(after, tail, view);
     }
 
-    /// The active one has everything for good that only this one had, but for so many things.
+    /// The active broker has confirmed the whole merge. `left_out` messages could not be read here.
     pub fn merged(&mut self, left_out: u64, view: &mut View<'_>) {
         if matches!(self.role, Role::Merging { .. }) {
             view.orders.push(Order::Tell(HaEvent::Merged { left_out }));
@@ -159,7 +160,7 @@ impl Pair {
         }
     }
 
-    /// This broker has durably given up every claim, and may follow.
+    /// The mark `OUT` is durable: asks the active broker for its records.
     pub(super) fn join(&mut self, from: Position, view: &mut View<'_>) {
         // The link may have been lost, or the broker stopped, during the write.
         if let (Role::Idle, Some(link)) = (&self.role, self.partner) {
@@ -209,7 +210,7 @@ impl Pair {
         }
     }
 
-    /// S7: the active one has resigned.
+    /// S7: the active broker has stopped serving and handed over.
     pub(super) fn on_hand_over(&mut self, epoch: u64, view: &mut View<'_>) {
         let counted = matches!(self.role, Role::Replica { counted: true });
         if !counted || epoch <= view.state.epoch {
@@ -223,7 +224,7 @@ impl Pair {
         }
     }
 
-    /// S1: who holds less gives up its claim, durably, before it says so.
+    /// S1: the broker with the lower rank gives up its claim, durably, before it consents.
     pub(super) fn on_ask(&mut self, link: LinkId, theirs: Rank, view: &mut View<'_>) {
         if matches!(self.role, Role::Active(_) | Role::Frozen { .. }) {
             let hello = self.hello(view);
@@ -236,12 +237,12 @@ impl Pair {
         }
         let rank = self.rank(view);
         if theirs < rank {
-            // It does not know that this one looks for its peer, too.
+            // The peer does not know yet that this broker is idle too.
             send(link, Message::Ask(rank), view);
             return;
         }
         if view.state.mark == Mark::Out && view.state.epoch > theirs.epoch {
-            // It has been told so before, and has not heard it.
+            // A repeated `Ask`: the earlier consent was lost.
             let epoch = view.state.epoch;
             send(link, Message::Consent { epoch }, view);
             return;
@@ -258,7 +259,7 @@ impl Pair {
         self.write(AfterWrite::Consent { to: link, epoch }, view);
     }
 
-    /// S2: the other one has less, and will not claim.
+    /// S2: the peer has the lower rank, and will not claim.
     pub(super) fn on_consent(&mut self, epoch: u64, view: &mut View<'_>) {
         if matches!(self.role, Role::Idle) && view.state.mark == Mark::In {
             self.claim(epoch.saturating_sub(1), view);
@@ -275,8 +276,8 @@ impl Pair {
         }
     }
 
-    /// The link to the active one is gone. S6: whoever was counted in over it and still has its right may take over if
-    /// the process is dead, which only its own system can say.
+    /// The link to the active broker is lost. S6: a replica that was counted in over it may take over on a proof of
+    /// death, while its right lasts.
     pub(super) fn lost_active(
         &mut self,
         link: LinkId,
@@ -301,13 +302,13 @@ impl Pair {
             _ if counted => view.orders.push(Order::Tell(HaEvent::MayNotTakeOver)),
             _ => {}
         }
-        // If the other one has come back before the old link was known to be lost it takes this one for a replica still.
+        // A peer that reconnected before the loss was noticed still takes this broker for a replica.
         self.broadcast_hello(view);
     }
 }
 
-/// The end of the log of these branches, behind what it has in common with that of the others. One of the two has begun a
-/// branch there and knows which ids there were.
+/// Identifies the tail after the common position `after`. One of the two histories has an epoch that begins there, which
+/// gives the highest id that both brokers share.
 fn tail_after(after: Position, ours: &[HistoryEntry], theirs: &[HistoryEntry]) -> Tail {
     let first = after.next();
     let branch = ours.iter().rfind(|entry| entry.first <= first);

@@ -21,7 +21,7 @@ const KNOWN_PEER_TIMEOUT: Duration = Duration::from_secs(6);
 const SHORT_TIMEOUT: Duration = Duration::from_millis(1_500);
 
 impl Pair {
-    /// The journal is recovered: begins to wait for the peer, if this broker would otherwise serve without its word.
+    /// The journal is recovered: begins to wait for the peer, if this broker would otherwise serve without asking it.
     pub(super) fn start_peer_lookup(&mut self, view: &mut View<'_>) {
         let address = self.settings.peer_address.clone();
         let wait = match (self.needs_node_id(view), &address) {
@@ -42,7 +42,7 @@ impl Pair {
         }
     }
 
-    /// A probe has been answered. Returns whether it was the inquiry's.
+    /// A probe has been answered. Returns whether it was the lookup's.
     pub(super) fn on_lookup_probe(&mut self, link: LinkId, refused: bool, now: Instant) -> bool {
         if link == LinkId::NONE && refused && self.lookup_until.is_some() {
             self.lookup_until = Some(now);
@@ -50,7 +50,7 @@ impl Pair {
         link == LinkId::NONE
     }
 
-    /// The inquiry ends when the peer has introduced itself, is not running, or has not answered in time.
+    /// The lookup ends when the peer has introduced itself, is not running, or has not answered in time.
     pub(super) fn end_lookup_if_due(&mut self, view: &mut View<'_>) {
         let Some(until) = self.lookup_until else {
             return;

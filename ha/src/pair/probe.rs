@@ -10,21 +10,21 @@ use super::order::{Order, View};
 use super::{HaEvent, Pair, Peer, Role};
 use crate::peer::{LinkId, PeerRequest};
 
-/// How often the address is tried: a process that dies closes its sockets one after the other.
+/// The pause between probes. A dying process closes its sockets one by one, so the first probe may still connect.
 const RETRY_INTERVAL: Duration = Duration::from_millis(20);
 
-/// A question that is asked until the answer is yes, or of no use any more.
+/// A probe that is repeated until the connection is refused, or a proof would come too late.
 #[derive(Debug)]
 pub(super) struct Probe {
     /// The link that was closed.
     link: LinkId,
     address: Arc<str>,
-    /// When to ask again; `None`: an answer is on its way.
+    /// When to probe again; `None` while a probe is in flight.
     pub next: Option<Instant>,
 }
 
 impl Pair {
-    /// Begins to ask about whoever was at the other end of this link.
+    /// Begins to probe the address of the peer behind a closed link.
     pub(super) fn start_probe(&mut self, link: LinkId, peer: &Peer, view: &mut View<'_>) {
         let hello = peer.hello.as_ref();
         let hello =
@@ -42,7 +42,7 @@ impl Pair {
     pub(super) fn probe_again(&mut self, view: &mut View<'_>) {
         let waits = matches!(self.role, Role::Probing { .. }) || self.waits_out_replica(view.now);
         if !waits {
-            // The other one is back, or the time for an answer is over.
+            // The peer is back, or the time for a proof is over.
             self.probe = None;
         }
         if let Some(probe) = &mut self.probe
@@ -54,7 +54,7 @@ impl Pair {
         }
     }
 
-    /// The system has answered. A proof counts as long as the right runs that it is for.
+    /// The result of a probe. A proof counts only while the right that it is for lasts.
     pub(super) fn on_probe_result(&mut self, asked: LinkId, refused: bool, view: &mut View<'_>) {
         let Some(probe) = self.probe.as_mut().filter(|probe| probe.link == asked) else {
             // S6: a late proof is void.

@@ -1,54 +1,54 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a broker of a pair waits for.
+//! The roles of a broker of a pair.
 
 use hind_engine::storage::Position;
 use hind_model::time::Instant;
 
 use super::Active;
 
-/// What a broker of a pair waits for.
+/// The role of a broker of a pair. Each variant names what the broker waits for.
 #[derive(Debug)]
 pub enum Role {
-    /// Its log to be recovered.
+    /// Waits for the journal to be recovered, or for a restart.
     Starting,
-    /// Its peer.
+    /// Waits for the peer or the arbiter.
     Idle,
-    /// The active one to take over what only this one has acknowledged.
+    /// Waits for the active broker to merge the records that only this broker has.
     Merging {
-        /// Behind this position of its log.
+        /// The last position that both journals share.
         after: Position,
     },
-    /// The active one to say where its log goes on.
+    /// Waits for [`JoinAt`](crate::peer::Message::JoinAt).
     Joining {
-        /// The last record here.
+        /// The last position in this broker's journal.
         from: Position,
     },
-    /// Records.
+    /// Receives the active broker's records.
     Replica {
-        /// It is in the in-sync set, and may take over with a proof.
+        /// The replica is in the in-sync set, and may take over.
         counted: bool,
     },
-    /// To hear whether the active's process is dead.
+    /// Has lost the active broker, and waits for a proof of its death or for the end of a lease.
     Probing {
-        /// Its right to take over ends here; or, if the other one's ends, it takes over.
+        /// Under `safe`, the end of the right to take over; otherwise the time of the takeover.
         until: Instant,
     },
-    /// The arbiter to let it serve.
+    /// Waits for the arbiter to grant its claim.
     Petitioning,
-    /// The new epoch to be durable.
+    /// Waits for the new epoch to be durable.
     Claiming,
-    /// Clients: it serves.
+    /// Serves clients.
     Active(Active),
-    /// Everything to be durable on both sides, so that the other can go on.
+    /// Hands over: takes no commands, and waits until both brokers have synced the whole journal.
     Frozen {
-        /// What it was.
+        /// The state of the replica.
         active: Active,
-        /// Why.
+        /// What follows the hand-over.
         then: AfterHandOver,
     },
-    /// The other to serve.
+    /// Has stopped serving, and waits for the peer to become active.
     HandedOver(AfterHandOver),
-    /// Nothing more.
+    /// Has stopped for good.
     Ended,
 }
 
@@ -57,6 +57,6 @@ pub enum Role {
 pub enum AfterHandOver {
     /// The process ends.
     Stop,
-    /// It follows the other one.
+    /// It restarts as the peer's replica.
     Follow,
 }

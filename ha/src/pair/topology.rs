@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What clients are told about a pair: where both are, and which of them serves.
+//! The topology that clients learn of a pair: both addresses, and which broker is active.
 
 use std::sync::Arc;
 
@@ -9,17 +9,17 @@ use hind_model::topology::Topology;
 use super::{Pair, Progress, Role};
 use crate::identity::{NodeId, NodeState};
 
-/// What clients know.
+/// The topology last published to clients.
 ///
-/// *Invariant*: both addresses are told as soon as they are known, whether their brokers run or not: a client that has
-/// lost the one tries the other, in any restart order.
+/// *Invariant*: both addresses are published as soon as they are known, whether or not their brokers run, so that a
+/// client fails over in any restart order.
 #[derive(Debug, Default)]
 pub(super) struct ClientTopology {
-    /// Where the other half is.
+    /// The peer's address.
     other: Option<Arc<str>>,
-    /// The node's id, and how it is written: asked for in every turn.
+    /// The node id and its text, which is needed in every turn.
     id: Option<(NodeId, Arc<str>)>,
-    /// What they were told last, without its age, and in which epoch.
+    /// The epoch and content of the last update, without its event number.
     last: Option<(u64, Topology)>,
     changes: u32,
 }
@@ -32,12 +32,12 @@ impl ClientTopology {
         }
     }
 
-    /// The other half has said where it is.
+    /// The peer has announced its address.
     pub fn set_peer(&mut self, address: &Arc<str>) {
         self.other = Some(Arc::clone(address));
     }
 
-    /// Where it was when it was met last, if nobody has said more since.
+    /// Falls back to the address in `node.state`.
     pub fn set_peer_if_unknown(&mut self, address: Option<&Arc<str>>) {
         self.other = self.other.take().or_else(|| address.cloned());
     }
@@ -55,7 +55,7 @@ impl ClientTopology {
 }
 
 impl Pair {
-    /// How the other one stands by, if this one serves.
+    /// The state of the backup, as management reports it on the active broker.
     pub fn backup(&self) -> Backup {
         match &self.role {
             Role::Active(active) | Role::Frozen { active, .. } => match active.progress {
@@ -70,7 +70,7 @@ impl Pair {
         }
     }
 
-    /// What clients are to know, if that has changed. While this one may be about to serve there are no news.
+    /// The topology for clients, if it has changed. There is no update while this broker may be about to serve.
     pub fn topology_update(&mut self, state: &NodeState) -> Option<Topology> {
         let own = Some(Arc::clone(&self.settings.address));
         let client_topology = &mut self.client_topology;
@@ -81,7 +81,7 @@ impl Pair {
             | Role::Merging { .. }
             | Role::Replica { .. }
             | Role::HandedOver(_) => (other, own),
-            // Nobody knows; the other one may serve and be out of reach from here only.
+            // Unknown: the peer may be active, and unreachable only from here.
             Role::Idle => (None, other),
             Role::Starting
             | Role::Probing { .. }

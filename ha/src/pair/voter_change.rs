@@ -24,12 +24,12 @@ impl Pair {
         self.advance(view);
     }
 
-    /// Whom to ask.
+    /// The pair's durable voter set; empty if no brokers of the cluster vote.
     pub fn voter_set(&self) -> &VoterSet {
         &self.voter_set
     }
 
-    /// Goes by the list that is durable.
+    /// Switches to the voter set in `node.state`.
     pub(super) fn apply_voter_set(&mut self, view: &View<'_>) {
         if self.voter_set == view.state.electorate {
             return;
@@ -49,7 +49,7 @@ impl Pair {
             .next_set(&self.voter_set, follows_cluster, peer_version)
     }
 
-    /// Changes the list as soon as nobody else could claim; a replica that could steps out for that.
+    /// Changes the voter set once no other broker could claim. An in-sync replica is first asked to step out.
     pub(super) fn change_voter_set_if_due(&mut self, view: &mut View<'_>) {
         let Role::Active(active) = self.role else {
             return;
@@ -58,7 +58,7 @@ impl Pair {
             return;
         };
         if active.progress >= Progress::Counting {
-            // Who is to take over does not step out before that.
+            // A replica that is about to be handed over to stays in.
             if let Some(link) = self.partner
                 && !self.stopping
                 && !std::mem::replace(&mut self.step_out_sent, true)
@@ -74,7 +74,7 @@ impl Pair {
         }
     }
 
-    /// The new list is durable, and nobody else has it: until somebody does this one has the right to serve.
+    /// The new voter set is durable. No other broker knows it yet, so this one starts with a lease.
     pub(super) fn on_voter_set_written(&mut self, view: &mut View<'_>) {
         let is_sole = self.active().is_none_or(|active| !active.may_be_in);
         assert!(is_sole, "§7: only a sole broker changes the voter set");
@@ -86,8 +86,8 @@ impl Pair {
         self.broadcast_hello(view);
     }
 
-    /// An operator says that the other one is dead. That may have changed the list since this one has heard of it: this list is to
-    /// count, whatever was said by another one.
+    /// C10: the peer may have changed the voter set without this broker. Raises the version above any that the peer
+    /// wrote.
     pub(super) fn override_voter_set(&mut self, view: &mut View<'_>) {
         let version = &mut view.state.electorate.version;
         *version = version.saturating_add(FORCED_VERSION_STEP);
@@ -122,7 +122,8 @@ impl Pair {
         true
     }
 
-    /// Others are going to vote: gives up its right, and follows again when the active one has said who that is.
+    /// The voter set is about to change: gives up the right to take over, and joins again on the active broker's next
+    /// `Hello`.
     pub(super) fn on_step_out(&mut self, view: &mut View<'_>) {
         if let (Role::Joining { .. } | Role::Replica { .. }, Some(link)) =
             (&self.role, self.partner)

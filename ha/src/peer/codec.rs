@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Messages between peers as bytes.
+//! The encoding of the messages between peers.
 //!
 //! ```text
-//! greeting   "HINDPEER", u32 version, text user, text password     from the one that connects
+//! greeting   "HINDPEER", u32 version, text user, text password     from the broker that connects
 //! answer     "HINDPEER", u32 version, u8: 0 welcome, 1 wrong user or password
 //! frame      u32 length of the rest, u8 kind, fields                both ways from then on
 //! ```
@@ -31,14 +31,14 @@ pub const VERSION: u32 = 3;
 const LEVEL: u64 = 0xffff_ffff << 32;
 /// No frame is longer: records come in pieces far below it, unless one record is larger by itself.
 const FRAME_MAX: usize = (1 << 30) + (1 << 20);
-/// A user and a password that are longer are nobody's.
+/// The limit on the length of a greeting.
 const GREETING_MAX: usize = 4096;
 
-/// Why the bytes of a peer are refused; the link ends.
+/// The error for bytes that are no valid greeting, answer or frame. The link is closed.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Malformed;
 
-/// Who connects.
+/// The credentials with which a broker opens a link.
 #[derive(Clone, PartialEq, Eq, Default)]
 pub struct Greeting {
     /// `cluster-user`.
@@ -56,15 +56,15 @@ impl fmt::Debug for Greeting {
 }
 
 impl Greeting {
-    /// Its bytes.
+    /// The greeting's bytes.
     pub fn encode(&self) -> Bytes {
         self.encode_for(MAGIC, VERSION)
     }
 
-    /// Takes a greeting off the front; `None`: there is more to come.
+    /// Takes a greeting off the front of `input`; `None` if it is incomplete.
     ///
     /// # Errors
-    /// It is none, or of another version.
+    /// The bytes are no greeting, or one of another version.
     pub fn take(input: &mut BytesMut) -> Result<Option<Self>, Malformed> {
         Self::take_for(MAGIC, VERSION, input)
     }
@@ -124,13 +124,13 @@ pub fn answer(welcome: bool) -> Bytes {
     out.freeze()
 }
 
-/// How long an answer is.
+/// The length of an answer, in bytes.
 pub const ANSWER: usize = 13;
 
 /// Whether an answer of [`ANSWER`] bytes is a welcome.
 ///
 /// # Errors
-/// It is no answer, or one of another version.
+/// The bytes are no answer, or one of another version.
 pub fn is_welcome(answer: &[u8]) -> Result<bool, Malformed> {
     match answer.split_last() {
         Some((last, opening))
@@ -247,10 +247,10 @@ fn number(kind: u8, number: u64, frame: &mut BytesMut) {
     frame.u64(number);
 }
 
-/// Takes the next message off the front; `None`: there is more to come.
+/// Takes the next message off the front of `input`; `None` if it is incomplete.
 ///
 /// # Errors
-/// It is none.
+/// The frame is too long, of an unknown kind, or malformed.
 pub fn decode(input: &mut BytesMut) -> Result<Option<Message>, Malformed> {
     let Some(length) = Reader(input).u32() else {
         return Ok(None);

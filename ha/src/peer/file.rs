@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the halves of a pair say about files beside the log.
+//! The messages about pages and large bodies, and their encoding.
 //!
 //! ```text
 //! u8 which: 0 page, 1 body    u64 number    u8 what    u64 offset    u32 crc of the bytes    bytes, to the end
@@ -10,33 +10,33 @@ use hind_engine::storage::file::File;
 use hind_engine::storage::layout::{Reader, Sink};
 use hind_model::id::{LargeId, PageId};
 
-/// About one file.
+/// A message between the brokers of a pair about one page or large body.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum FileMessage {
-    /// I write this to it, where the last write ended.
+    /// The active broker appends to the file.
     Append {
         /// In bytes from its start.
         offset: u64,
-        /// What, in pieces that follow one another.
+        /// The bytes, in consecutive pieces.
         pieces: Vec<Bytes>,
     },
-    /// I write no more to it, and put it on the disk for good.
+    /// The active broker has completed the file, and syncs it.
     Seal,
-    /// I need it no more.
+    /// The active broker deletes the file.
     Delete,
-    /// I lack it: what stands there from this byte on?
+    /// A request for the next piece of a file that the sender lacks.
     Want {
         /// In bytes from its start.
         offset: u64,
     },
-    /// This; fewer than [`PIECE`] bytes are followed by nothing, so far.
+    /// Reply to [`Want`](Self::Want). Fewer than [`PIECE`] bytes mean that the file ends there, so far.
     Piece {
         /// In bytes from its start.
         offset: u64,
-        /// What.
+        /// The file's content from that offset.
         bytes: Bytes,
     },
-    /// There is none, or it cannot be read.
+    /// Reply to [`Want`](Self::Want): the file is missing or unreadable.
     Gone,
     /// A request for the receiver's copy of a part that is damaged at the sender. From level 2 on.
     Fetch {
@@ -54,14 +54,14 @@ pub enum FileMessage {
     },
 }
 
-/// How many bytes of a file are given at once.
+/// The size of a [`FileMessage::Piece`], in bytes.
 pub const PIECE: u32 = 512 * 1024;
 
-/// How long a message is without its bytes and its kind.
+/// The length of a file message without its content and frame kind.
 const HEAD: usize = 22;
 
 impl FileMessage {
-    /// Appends everything but the bytes, which come back, to be sent behind.
+    /// Encodes the head into `out`, and returns the content, which is sent after it.
     pub(super) fn encode<'a>(&'a self, file: File, out: &mut BytesMut) -> &'a [Bytes] {
         let (which, number) = match file {
             File::Page(page) => (0, page.0),
@@ -91,7 +91,7 @@ impl FileMessage {
         bytes
     }
 
-    /// Reads back what stands behind the kind.
+    /// Decodes what follows the frame kind.
     pub(super) fn decode(mut frame: Bytes) -> Option<(File, Self)> {
         if frame.len() < HEAD {
             return None;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the brokers of a pair say to each other, and what a host does about the links between them.
+//! The messages between the brokers of a pair, and the events and requests of their links.
 //!
-//! The host keeps a link to every broker that the configuration names, and tells the node of links that open, speak and
-//! end. Messages of a link arrive in the order in which they were sent, or not at all; a new link is a new beginning.
+//! The host keeps a link to every broker that the configuration names. The messages of a link arrive in order or not at
+//! all, and a new link shares no state with an earlier one.
 
 pub mod codec;
 mod file;
@@ -21,7 +21,7 @@ pub use file::{FileMessage, PIECE};
 #[doc(hidden)]
 pub use crate::compat::peer::*;
 
-/// One link to a peer, for as long as it lasts; numbers are never used again.
+/// Identifies one link to a peer. A host never reuses a number.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub struct LinkId(pub u64);
 
@@ -30,14 +30,14 @@ impl LinkId {
     pub const NONE: Self = Self(0);
 }
 
-/// What a host tells of links.
+/// An event on a link, reported by the host.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum PeerEvent {
-    /// A link is up, and the other side belongs to the cluster.
+    /// The link is open, and the peer has authenticated as a member of the cluster.
     Opened,
-    /// The other side has said this.
+    /// A message has arrived.
     Said(Message),
-    /// The link is gone: nothing of it follows.
+    /// The link has ended; no message of it follows.
     Lost(Loss),
     /// What a [`PeerRequest::Probe`] has found.
     Probed {
@@ -54,51 +54,51 @@ pub enum PeerEvent {
 /// How a link ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Loss {
-    /// The other side, or the system it ran on, has closed it.
+    /// The peer or its operating system has closed it.
     Closed,
-    /// The network says that it is of no use any more.
+    /// It has timed out or failed.
     Broken,
 }
 
-/// What a node wants of a host about links, carried out in order.
+/// A request to the host about a link, carried out in order.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum PeerRequest {
-    /// Say this.
+    /// Send a message.
     Say(LinkId, Message),
-    /// End the link, after what was said.
+    /// Close the link after the messages sent so far.
     HangUp(LinkId),
-    /// Try to connect to this address (`host:port`), as a new client would, and say whether it was refused.
+    /// Connect to this address (`host:port`) as a new client would, and report whether that was refused.
     Probe(LinkId, Arc<str>),
     /// Start a new network check, because this link was lost, and report its result.
     CheckNetwork(LinkId),
 }
 
-/// What a broker says of itself when a link opens, and again when it changes its role.
+/// A broker's identity and state. It is sent when a link opens, and again when the role changes.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Hello {
-    /// Who it is.
+    /// The sender's broker id.
     pub broker: BrokerId,
-    /// For whom it speaks or stands by; `None`: it has never been part of a pair.
+    /// Its node id; `None` if it may join any node.
     pub node: Option<NodeId>,
     /// Brokers pair only within their group.
     pub group: Arc<str>,
     /// The configuration calls it the primary.
     pub primary: bool,
-    /// What it does when it cannot see the other one; `None`: an arbiter decides.
+    /// Its isolation policy; `None` if an arbiter decides.
     pub isolation: Option<IsolationPolicy>,
-    /// What it does.
+    /// Its current role.
     pub role: PeerRole,
     /// The highest epoch it has entered.
     pub epoch: u64,
-    /// What it holds.
+    /// Its mark.
     pub mark: Mark,
-    /// Its branches, oldest first.
+    /// The epochs of its journal, oldest first.
     pub history: Vec<HistoryEntry>,
-    /// Its last record.
+    /// The last position in its journal.
     pub end: Position,
     /// Where its clients and peers reach it (`host:port`).
     pub address: Arc<str>,
-    /// Who votes on this node id, as far as it knows.
+    /// Its voter set.
     pub electorate: VoterSet,
 }
 
@@ -106,32 +106,32 @@ pub struct Hello {
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 #[repr(u8)]
 pub enum PeerRole {
-    /// Nothing that matters to others: it starts, or is about to do something else.
+    /// It is starting, or between two roles.
     Busy,
-    /// Nothing: it looks for the active one.
+    /// It looks for the active broker.
     Idle,
     /// It serves, or is about to.
     Active,
-    /// It follows another one.
+    /// It replicates from the active broker.
     Replica,
 }
 
-/// Who has the better claim to be active, when nobody is: compared field by field.
+/// Orders two idle brokers in an election; the higher one becomes active. Compared field by field.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Rank {
-    /// What it holds.
+    /// The broker's [`Mark`], as a number.
     pub mark: u8,
     /// The highest epoch it has entered.
     pub epoch: u64,
-    /// Its last record.
+    /// The last position in its journal.
     pub end: Position,
     /// The configured primary goes first.
     pub primary: bool,
-    /// Decides what nothing else does.
+    /// Breaks ties.
     pub broker: BrokerId,
 }
 
-/// One message. `docs/ha-protocol.md`, §3.
+/// A message between the brokers of a pair. `docs/ha-protocol.md`, §3.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Message {
     /// The highest format level that the sender supports. It precedes the first [`Hello`] of a link; a broker of
@@ -139,71 +139,71 @@ pub enum Message {
     Level(Level),
     /// The sender offers failover by network check. Sent in reply to a [`Message::Level`] above the first.
     ChecksNetwork,
-    /// Who I am.
+    /// The sender's identity and state.
     Hello(Hello),
     /// To a primary without a node id: the sender is the other broker of its pair. From [`Level::REPAIR`] on.
     Recognized,
-    /// I have this log up to here and follow from there on.
+    /// The sender asks to become the replica.
     Join {
-        /// The last position that both logs have in common; everything behind it is cut here.
+        /// The last position that both journals share, at which the sender's ends.
         from: Position,
     },
-    /// The first record that comes next. Not the one after `from`: the log there begins later, start with nothing.
+    /// Reply to [`Join`](Self::Join): where the stream begins. After a gap, the replica has to give up its journal.
     JoinAt {
-        /// Its position.
+        /// The position of the first record.
         first: Position,
     },
-    /// Records as they stand in the log, whole, in pieces that follow one another.
+    /// Whole records as they are in the journal, in consecutive pieces.
     Records(Vec<Bytes>),
-    /// Everything up to here is synced here, and so is every file that it speaks of.
+    /// The replica has synced the records up to this position, and the files that they refer to.
     Durable(Position),
-    /// Something about a file beside the log.
+    /// A message about a page or large body.
     File(File, FileMessage),
-    /// So many bytes of [`FileMessage::Append`] have been written here, or were not needed, since the link opened.
+    /// Flow control: the bytes of [`FileMessage::Append`] that the replica has written or skipped on this link.
     Taken(u64),
-    /// I have acknowledged what you do not have, and would follow you: how much of it have you taken over already?
+    /// The sender offers to merge a tail that the active broker lacks.
     Tail(Tail),
-    /// So much.
+    /// Reply to [`Tail`](Self::Tail): how far an earlier merge of that tail has progressed.
     Known(Progress),
-    /// The next thing that still counts: an [`Item`](hind_engine::merge::Item). Nothing: that was all.
+    /// The next [`Item`](hind_engine::merge::Item) of the merge; empty at its end.
     Rescue(Bytes),
-    /// So many of those that came over this link are here for good.
+    /// The number of items of this link that are durable on the active broker.
     Merged(u64),
-    /// You are in the in-sync set from now on.
+    /// The replica is in the in-sync set from now on.
     CountedIn {
-        /// In this epoch.
+        /// The active broker's epoch.
         epoch: u64,
     },
-    /// I have noted durably that I am in it.
+    /// Reply to [`CountedIn`](Self::CountedIn): the replica's mark `IN` is durable.
     Counted,
-    /// Step out of it, and follow again when I have said who I am anew: others are going to vote.
+    /// The voter set is about to change: the replica is to leave, and to join again on the next [`Hello`].
     StepOut,
-    /// Are you there? With `lease`: and may I trust for a while that you do not go on without me?
+    /// A heartbeat, which may request a lease.
     Beat {
-        /// Comes back in the echo.
+        /// Repeated in the reply.
         nonce: u64,
         /// Whether a lease is asked for.
         lease: bool,
     },
-    /// I am.
+    /// Reply to [`Beat`](Self::Beat).
     Echo {
-        /// That of the beat.
+        /// The heartbeat's nonce.
         nonce: u64,
         /// The lease is granted.
         lease: bool,
     },
-    /// I leave in order, and have given up my right to take over.
+    /// The replica leaves in order, and has given up its right to take over.
     Leave,
-    /// I have resigned, and you hold everything: serve in this epoch.
+    /// The sender has stopped serving, and the replica has its whole journal.
     HandOver {
-        /// The epoch.
+        /// The epoch in which the replica is to serve.
         epoch: u64,
     },
-    /// I would be active. Have you more than I?
+    /// An idle broker asks for its peer's consent to become active.
     Ask(Rank),
-    /// I have not, and will not claim: be it in this epoch.
+    /// Reply to [`Ask`](Self::Ask): the sender has the lower rank, and will not claim.
     Consent {
-        /// The epoch.
+        /// The epoch in which the receiver is to serve.
         epoch: u64,
     },
 }

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How a seat is asked, and how it remembers.
+//! The vote protocol between a broker and a voter, and the voter's file.
 //!
 //! ```text
-//! greeting   "HINDVOTE", u32 version, text user, text password       from the one that asks
+//! greeting   "HINDVOTE", u32 version, text user, text password       from the broker
 //! frame      u32 length of the rest, fields                          both ways from then on: a question, its answer
-//! question   u64 number, node id, broker id, u64 electorate, u8: 0 look; 1 promise, ballot; 2 accept, ballot, register, bool wanted
-//! answer     u64 number of the question, bool done, vote, u64 nanoseconds of somebody else's lease
-//! vote       u64 electorate, u8: 0 nothing promised; 1, ballot; u8: 0 nothing accepted; 1, ballot, register
+//! question   u64 number, node id, broker id, u64 set version, u8: 0 look; 1 promise, ballot; 2 accept, ballot, register, bool wanted
+//! answer     u64 number of the question, bool done, vote, u64 nanoseconds of another broker's lease
+//! vote       u64 set version, u8: 0 nothing promised; 1, ballot; u8: 0 nothing accepted; 1, ballot, register
 //! ballot     u64 number, broker id
 //! register   u64 epoch, broker id, list of broker ids
 //! file       "HINDVOTE", u32 version, u32 checksum of the rest, list of node ids and votes
@@ -24,22 +24,22 @@ use crate::arbiter::codec::{decode_register, encode_register};
 use crate::identity::{BrokerId, NodeId, list};
 use crate::peer::codec::{Greeting, Malformed};
 
-/// What a connection to a seat, and its file, begin with.
+/// The first bytes of a connection to a voter, and of its file.
 pub const MAGIC: &[u8; 8] = b"HINDVOTE";
-/// The first one knew a single witness, which had one register for all.
+/// Version 1 had a single witness, with one register for all node ids.
 const VERSION: u32 = 2;
-/// No frame is longer.
+/// The limit on the length of a frame.
 const LENGTH_MAX: usize = 4096;
 
-/// The greeting of who asks.
+/// The greeting that a broker sends to a voter.
 pub fn greeting(member: &Greeting) -> Bytes {
     member.encode_for(MAGIC, VERSION)
 }
 
-/// Takes a greeting off the front; `None`: there is more to come.
+/// Takes a greeting off the front of `input`; `None` if it is incomplete.
 ///
 /// # Errors
-/// It is none, or of another version.
+/// The bytes are no greeting, or one of another version.
 pub fn take_greeting(input: &mut BytesMut) -> Result<Option<Greeting>, Malformed> {
     Greeting::take_for(MAGIC, VERSION, input)
 }
@@ -54,10 +54,10 @@ fn frame(fields: impl FnOnce(&mut BytesMut)) -> Bytes {
     out.freeze()
 }
 
-/// Takes the fields of a frame off the front; `None`: there is more to come.
+/// Takes a frame off the front of `input` and returns its fields; `None` if it is incomplete.
 ///
 /// # Errors
-/// It is longer than any.
+/// The frame is too long.
 pub fn take_frame(input: &mut BytesMut) -> Result<Option<Bytes>, Malformed> {
     let Some(length) = Reader(input).u32() else {
         return Ok(None);
@@ -73,7 +73,7 @@ pub fn take_frame(input: &mut BytesMut) -> Result<Option<Bytes>, Malformed> {
     Ok(Some(input.split_to(length).freeze()))
 }
 
-/// The frame of a question; its answer bears the same number.
+/// The frame of a request. The reply carries the same number.
 pub fn encode_question(number: u64, asker: Asker, ask: &Ask) -> Bytes {
     frame(|out| {
         out.u64(number);
@@ -100,7 +100,7 @@ pub fn encode_question(number: u64, asker: Asker, ask: &Ask) -> Bytes {
     })
 }
 
-/// A question, by the fields of its frame.
+/// Decodes the fields of a request frame; `None` if they are malformed.
 pub fn decode_question(fields: &[u8]) -> Option<(u64, Asker, Ask)> {
     let mut from = Reader(fields);
     let number = from.u64()?;
@@ -123,7 +123,7 @@ pub fn decode_question(fields: &[u8]) -> Option<(u64, Asker, Ask)> {
     Some((number, asker, ask))
 }
 
-/// The frame of the answer to the question of that number.
+/// The frame of the reply to request `number`.
 pub fn encode_reply(number: u64, reply: &Reply) -> Bytes {
     let leased = reply.leased.unwrap_or_default().as_nanos();
     frame(|out| {
@@ -134,7 +134,7 @@ pub fn encode_reply(number: u64, reply: &Reply) -> Bytes {
     })
 }
 
-/// An answer, by the fields of its frame.
+/// Decodes the fields of a reply frame; `None` if they are malformed.
 pub fn decode_reply(fields: &[u8]) -> Option<(u64, Reply)> {
     let mut from = Reader(fields);
     let number = from.u64()?;
@@ -189,7 +189,7 @@ fn decode_vote(from: &mut Reader<'_>) -> Option<Vote> {
     })
 }
 
-/// The content of a seat's file.
+/// The content of a voter's file.
 pub fn encode_file<'a>(votes: impl Iterator<Item = (&'a NodeId, &'a Vote)>) -> Bytes {
     let mut fields = BytesMut::new();
     let votes: Vec<_> = votes.collect();
@@ -282,7 +282,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_asked_and_answered_arrives() {
+    fn requests_and_replies_survive_a_round_trip() {
         let asker = Asker {
             node: NodeId([3; 16]),
             broker: BrokerId([4; 16]),

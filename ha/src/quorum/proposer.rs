@@ -1,15 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-//! One register over several [voters](crate::quorum::voter): its value is what a majority accepted. `docs/ha-protocol.md`, §7.
+//! The proposer: reads and changes one register over several [voters](super::voter) by two-phase ballots, as in Paxos.
+//! The register's value is what a majority accepted. `docs/ha-protocol.md`, §7.
 //!
 //! ```text
-//! to read     Look: most have accepted the same ────────────────────────────────▶ that stands there
-//!                   otherwise as below, and what was found is passed on
-//! to change   Promise ─▶ the highest that was accepted is what is expected ─▶ Accept ─▶ done
-//!                        it is something else ─▶ Accept that, not wanted ─▶ that stands there
-//! to renew    Accept in the same ballot; if somebody has begun a higher one, as above
+//! read     Look: a majority accepted one value in one ballot ─────────────────────▶ report it
+//!          otherwise write the found value back, as below
+//! change   Promise ─▶ the highest accepted value is the expected one ─▶ Accept ─▶ done
+//!                     it is another one ─▶ Accept that, without a lease ────────▶ report it
+//! renew    Accept in the standing ballot; after a higher promise, as for a change
 //! ```
-//! A witness is a single seat. With more of them any two majorities have one in common: what was accepted by one is found by
-//! the next, and a lease that most have granted keeps everybody else out.
+//! A witness is a set of one voter. Any two majorities share a voter, so a value that one accepted is found by the next,
+//! and a lease that a majority granted excludes every other broker.
 
 use std::time::Duration;
 
@@ -18,63 +19,63 @@ use super::voter::{Ask, Ballot, Reply};
 use crate::arbiter::{Answer, Asked, Question, Register};
 use crate::lease::HELD;
 
-/// How often an attempt begins anew in a higher ballot before the question is given up.
+/// The number of ballots after which a request is given up.
 const ATTEMPTS: u32 = 4;
 /// The invariant behind each `expect` on `Proposer::poll`.
 const POLLING: &str = "a step belongs to a request that is still open";
 
-/// What comes next.
+/// What the host does after a voter's reply.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Next {
-    /// More answers of the seats.
+    /// Wait for more replies.
     Wait,
-    /// This goes to every seat, as the next step; answers to earlier ones count no more.
+    /// Send this to every voter, and drop the replies to earlier steps.
     Ask(Ask),
-    /// The question is answered.
+    /// The request is decided.
     Answer(Answer),
 }
 
-/// Asks seats, in the name of one broker about one node id.
+/// Runs the ballots of one broker for one node id.
 ///
-/// *Invariants*: one question at a time; never two values in one ballot.
+/// *Invariants*: one request is open at a time; a ballot never proposes two values.
 #[derive(Debug)]
 pub struct Proposer {
-    /// The highest number of a ballot that was heard of.
+    /// The highest ballot number seen.
     number: u64,
-    /// Most have accepted this in that ballot, and may have accepted nothing since.
+    /// The ballot and value that a majority last accepted from this proposer.
     standing: Option<(Ballot, Register)>,
-    /// In this ballot something was to be accepted, and it is not known what has become of that.
+    /// The last ballot in which an `Accept` was sent whose outcome is unknown.
     open: Option<Ballot>,
     poll: Option<Poll>,
     replies: Vec<Option<MaybeReply>>,
 }
 
-/// A seat may be out of reach.
+/// `None` for a voter that is unreachable.
 type MaybeReply = Option<Reply>;
 
-/// A question, and how far it has come.
+/// An open request, and its current step.
 #[derive(Debug)]
 struct Poll {
     asked: Asked,
     step: Step,
     attempts: u32,
-    /// What was asked for may have been accepted already, by this very question.
+    /// The new value has been sent, so a voter may have accepted it.
     is_tried: bool,
 }
 
 #[derive(Clone, PartialEq, Eq, Debug)]
 enum Step {
     Looking,
-    /// Asks for a promise for this ballot.
+    /// Waits for promises.
     Preparing(Ballot),
-    /// What was asked for is to be accepted in it.
+    /// Waits for the new value to be accepted.
     Changing(Ballot),
-    /// What was found is to be accepted in it.
+    /// Waits for the found value to be accepted again.
     Restoring(Ballot, Register),
 }
 
 impl Proposer {
-    /// For so many seats.
+    /// For a set of so many voters.
     pub fn new(voters: usize) -> Self {
         Self {
             number: 0,
@@ -85,7 +86,7 @@ impl Proposer {
         }
     }
 
-    /// Begins with a question; what to ask every seat first. Whatever was asked before is given up.
+    /// Opens a request, and gives up any earlier one. Returns what to send to every voter.
     pub fn begin(&mut self, asked: Asked) -> Ask {
         let step = match (&asked.question, &self.standing) {
             (Question::Read, _) => Step::Looking,
@@ -105,7 +106,7 @@ impl Proposer {
         self.ask()
     }
 
-    /// A seat has answered the latest step, or is out of reach.
+    /// A voter has replied to the current step, or is unreachable (`None`).
     pub fn on_reply(&mut self, voter: usize, reply: MaybeReply) -> Next {
         if self.poll.is_none() {
             // A majority has already decided the request.
@@ -141,7 +142,7 @@ impl Proposer {
         }
     }
 
-    /// What every seat is asked in this step.
+    /// What to send to every voter in the current step.
     fn ask(&mut self) -> Ask {
         self.replies.fill(None);
         let poll = self.poll.as_mut().expect(POLLING);
@@ -168,7 +169,7 @@ impl Proposer {
         Next::Ask(self.ask())
     }
 
-    /// A higher ballot, if there is still time for one.
+    /// Starts a higher ballot, unless the attempts are used up.
     fn retry(&mut self) -> Next {
         let mut poll = self.poll.take().expect(POLLING);
         poll.attempts += 1;
@@ -190,7 +191,7 @@ impl Proposer {
         self.answer(Answer::Stands { register, leased })
     }
 
-    /// Most seats have done it.
+    /// A majority has done what the step asked.
     fn succeeded(&mut self) -> Next {
         let poll = self.poll.as_ref().expect(POLLING);
         match (poll.step.clone(), &poll.asked.question) {
@@ -205,7 +206,7 @@ impl Proposer {
                     }
                     _ => match found {
                         Some(found) => self.enter_step(Step::Restoring(ballot, found)),
-                        // There is nothing that could be passed on.
+                        // There is no value to write back.
                         None => self.stands(None),
                     },
                 }
@@ -223,7 +224,7 @@ impl Proposer {
         }
     }
 
-    /// Most seats have said what they know.
+    /// A majority has reported its state.
     fn on_read_majority(&mut self) -> Next {
         let majority = majority(self.replies.len());
         let highest = self.highest().cloned();
@@ -239,7 +240,7 @@ impl Proposer {
         self.retry()
     }
 
-    /// Most seats will not do it, or are out of reach.
+    /// No majority can do what the step asked.
     fn failed(&mut self) -> Next {
         let majority = majority(self.replies.len());
         let answered = self.replies().count();
@@ -248,7 +249,8 @@ impl Proposer {
             return self.answer(Answer::Unknown);
         }
         if self.leased().is_some() {
-            // Whoever holds it goes on. What this one wanted once may still come to pass if nobody has gone past it.
+            // The lease's holder continues. An earlier `Accept` of this broker may still take effect unless it is
+            // superseded.
             if !self.is_settled() {
                 return self.answer(Answer::Unknown);
             }
@@ -269,7 +271,7 @@ impl Proposer {
         accepted.max_by_key(|(ballot, _)| *ballot)
     }
 
-    /// Whether whatever this one has asked for before can come to nothing any more: most have accepted something later.
+    /// Whether no earlier `Accept` of this proposer can still take effect: a majority has accepted a later ballot.
     fn is_settled(&self) -> bool {
         let majority = majority(self.replies.len());
         let later = self
@@ -278,7 +280,7 @@ impl Proposer {
         self.open.is_none() || later.count() >= majority
     }
 
-    /// How long it takes until most seats are free.
+    /// How long it takes until a majority of the voters has no foreign lease.
     fn leased(&self) -> Option<Duration> {
         let leases = self.replies().map(|reply| reply.leased.unwrap_or_default());
         let mut leases: Vec<_> = leases.collect();
@@ -312,7 +314,7 @@ mod tests {
 
     const DONE: Answer = Answer::Done { trusted: HELD };
 
-    /// Asks those seats that are within reach.
+    /// Runs a request against the reachable voters.
     fn ask(
         voters: &mut [Voter; 3],
         reach: [bool; 3],
@@ -341,12 +343,12 @@ mod tests {
                     Next::Answer(answer) => return answer,
                 }
             }
-            panic!("every seat has answered {ask:?}");
+            panic!("every voter has answered {ask:?}");
         }
     }
 
     #[test]
-    fn what_most_seats_have_accepted_is_found_by_whoever_asks_others() {
+    fn a_value_that_one_majority_accepted_is_found_by_another_majority() {
         let mut voters = <[Voter; 3]>::default();
         let (mut a, mut b) = (Proposer::new(3), Proposer::new(3));
         let first = held_by(A, 1);
@@ -401,7 +403,7 @@ mod tests {
     }
 
     #[test]
-    fn what_only_one_seat_has_accepted_is_void_or_stands_but_never_comes_back() {
+    fn a_value_that_only_one_voter_accepted_never_returns_once_superseded() {
         let mut voters = <[Voter; 3]>::default();
         let (mut a, mut b) = (Proposer::new(3), Proposer::new(3));
         let first = held_by(A, 1);
@@ -413,7 +415,7 @@ mod tests {
             set(None, first.clone()),
             A,
         );
-        // Its claim reaches one seat only: a majority has promised, and then fallen silent.
+        // The claim reaches one voter only: a majority has promised, and then fallen silent.
         let question = set(Some(first.clone()), held_by(B, 2));
         let asked = Asked {
             at: at(2_000),
@@ -434,7 +436,7 @@ mod tests {
                 break;
             }
         }
-        // Nobody has gone past it yet: it may still come to pass.
+        // No later ballot has superseded the claim yet, so it may still take effect.
         let renewal = set(Some(first.clone()), first.clone());
         let before = ask(
             &mut voters,
@@ -453,7 +455,7 @@ mod tests {
             Question::Read,
             B,
         );
-        assert_eq!(read, Answer::Unknown, "one seat has gone past it, not most");
+        assert_eq!(read, Answer::Unknown, "only one voter has superseded it");
         let read = ask(&mut voters, [true; 3], 2_003, &mut b, Question::Read, B);
         assert_eq!(read, stands(first.clone(), Some(1_579)));
         assert_eq!(

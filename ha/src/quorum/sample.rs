@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A pair whose node id is voted on, for the tests of the seats and of those who ask them.
+//! A sample pair for the tests of the voter and the proposer.
 
 use hind_model::time::Instant;
 

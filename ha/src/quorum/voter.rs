@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! One voter: the state that a witness or a voting broker keeps for each node id. `docs/ha-protocol.md`, §7.
 //!
-//! A seat compares ballots and counts time. That there is one register behind all seats is what the
-//! [`voters`](super::proposer) make of it.
+//! A voter only compares ballots and times leases. The [proposer](super::proposer) makes one register of several voters.
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -16,88 +15,89 @@ use crate::lease::GRANTED;
 #[doc(hidden)]
 pub use crate::compat::voter::*;
 
-/// More node ids get no answer: whoever made them up is not to fill the memory.
+/// The limit on node ids, which bounds a voter's memory. Requests about further ones are not answered.
 pub const NODES_MAX: usize = 10_000;
 
-/// An attempt to change a register: the higher one wins.
+/// One attempt to change a register. A higher ballot supersedes a lower one.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub struct Ballot {
-    /// Counts up whenever somebody has to begin anew.
+    /// Rises with every attempt.
     pub number: u64,
-    /// Whose it is; decides between equal numbers.
+    /// The proposing broker, which breaks ties.
     pub broker: BrokerId,
 }
 
-/// Who asks, and for whom.
+/// The sender and subject of a request to a voter.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Asker {
-    /// About whom.
+    /// The node id of the register.
     pub node: NodeId,
-    /// Who.
+    /// The sender.
     pub broker: BrokerId,
-    /// The version of the [list of seats](crate::identity::VoterSet) by which it does so.
+    /// The version of the sender's [voter set](crate::identity::VoterSet).
     pub electorate: u64,
 }
 
-/// What a seat has written down about a node id.
+/// A voter's durable state for one node id.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Vote {
-    /// By which list of seats. What was said by an older one is of no use by this one, and nobody else is asked by it.
+    /// The version of the voter set. A newer version discards this state, and an older one is not answered.
     pub electorate: u64,
-    /// Nothing below this is accepted any more.
+    /// No lower ballot is accepted any more.
     pub promised: Option<Ballot>,
     /// What was accepted last, and in which ballot.
     pub accepted: Option<(Ballot, Register)>,
 }
 
-/// What a seat is asked to do.
+/// A request to one voter.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Ask {
-    /// Nothing but to say what it knows.
+    /// Report the current state.
     Look,
-    /// To accept nothing below this ballot any more.
+    /// Promise to accept no lower ballot.
     Promise(Ballot),
-    /// To accept this.
+    /// Accept a value.
     Accept {
-        /// In this ballot.
+        /// The ballot.
         ballot: Ballot,
-        /// This value.
+        /// The value.
         register: Register,
-        /// The asker wants it so, and the lease with it if it is the holder. Otherwise it only passes on what was found.
+        /// The value is the sender's own, and carries a lease if the sender is its holder. Otherwise the sender only
+        /// writes back a value that it found.
         wanted: bool,
     },
 }
 
-/// What a seat says, whatever it was asked.
+/// A voter's reply to any [`Ask`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Reply {
-    /// It has done so.
+    /// The voter has done what was asked.
     pub done: bool,
-    /// What it has written down by now.
+    /// Its state afterwards.
     pub vote: Vote,
-    /// Somebody else's lease runs for so long.
+    /// The remaining time of another broker's lease.
     pub leased: Option<Duration>,
 }
 
 #[derive(Clone, Debug, Default)]
 struct NodeVote {
     vote: Vote,
-    /// Whose lease runs, and until when.
+    /// The holder and end of the last lease.
     lease: Option<(BrokerId, Instant)>,
 }
 
-/// What one seat knows of all node ids.
+/// One voter's state for all node ids.
 ///
-/// *Invariants*: what was promised and accepted never falls; a lease is granted to one broker at a time, and outlives what its
-/// holder makes of it, whatever their clocks do; one that was granted before the process came up counts as granted at that
-/// moment.
+/// *Invariants*: the promised and accepted ballots never fall within a version of the voter set. A lease is granted to
+/// one broker at a time, and lasts longer here than its holder trusts it. After a restart, every lease counts as just
+/// granted.
 #[derive(Clone, Debug, Default)]
 pub struct Voter {
     nodes: BTreeMap<NodeId, NodeVote>,
 }
 
 impl Voter {
-    /// One that comes up with what was written down.
+    /// A voter that starts with the content of its file.
     pub fn recovered(votes: impl IntoIterator<Item = (NodeId, Vote)>, now: Instant) -> Self {
         let nodes = votes.into_iter().map(|(node, vote)| {
             let holder = vote.accepted.as_ref().map(|(_, register)| register.holder);
@@ -109,13 +109,13 @@ impl Voter {
         }
     }
 
-    /// What has to be written down.
+    /// The state that has to be durable.
     pub fn votes(&self) -> impl Iterator<Item = (&NodeId, &Vote)> {
         self.nodes.iter().map(|(node, entry)| (node, &entry.vote))
     }
 
-    /// The answer to `broker`, and whether [`votes`](Self::votes) have changed: then they have to be durable before it is
-    /// given. `None`: there is no room for another node id, or others vote on this one by now.
+    /// The reply to a request, and whether [`votes`](Self::votes) changed; if so, they must be durable before the reply
+    /// is sent. `None` if [`NODES_MAX`] is reached, or the request has an outdated voter set.
     pub fn ask(&mut self, now: Instant, asker: Asker, ask: Ask) -> Option<(Reply, bool)> {
         let Asker {
             node,
@@ -140,7 +140,7 @@ impl Voter {
         let leased = entry.leased(broker, now);
         if entry.vote.electorate < electorate {
             if leased.is_some() {
-                // Whoever serves has to hear of a new list first, or it would lose its lease to somebody's word.
+                // A new voter set must not end the lease of the broker that serves.
                 return Some((NodeVote::default().reply(false, leased), false));
             }
             entry.vote = Vote {
@@ -179,7 +179,7 @@ impl Voter {
 }
 
 impl NodeVote {
-    /// For how long somebody else's lease runs.
+    /// The remaining time of a lease that another broker holds.
     fn leased(&self, broker: BrokerId, now: Instant) -> Option<Duration> {
         let others = self.lease.filter(|(holder, _)| *holder != broker);
         let running = others.filter(|(_, until)| *until > now);
@@ -258,12 +258,12 @@ mod tests {
             ask(&mut voter, 0, B, accept(high, held_by(B, 1), true)),
             (true, true)
         );
-        // Nobody is promised the same ballot twice: two values in one would both count.
+        // A ballot is promised only once, or two values could be accepted in it.
         assert_eq!(ask(&mut voter, 0, B, Ask::Promise(high)), (false, false));
     }
 
     #[test]
-    fn whoever_holds_the_lease_renews_it_without_a_write_and_nobody_else_is_promised_anything() {
+    fn the_holder_renews_without_a_write_and_no_other_broker_gets_a_promise() {
         let mut voter = Voter::default();
         let first = accept(ballot(1, A), held_by(A, 1), true);
         assert_eq!(ask(&mut voter, 0, A, first.clone()), (true, true));
@@ -281,7 +281,7 @@ mod tests {
     }
 
     #[test]
-    fn whoever_lets_another_one_serve_holds_no_lease() {
+    fn a_hand_over_frees_the_lease() {
         let mut voter = Voter::default();
         ask(&mut voter, 0, A, accept(ballot(1, A), held_by(A, 1), true));
         ask(&mut voter, 1, A, accept(ballot(2, A), held_by(B, 1), true));
@@ -292,7 +292,7 @@ mod tests {
     }
 
     #[test]
-    fn who_passes_on_what_was_found_takes_no_lease_and_ends_none() {
+    fn writing_back_a_found_value_neither_takes_nor_ends_a_lease() {
         let mut voter = Voter::default();
         ask(&mut voter, 0, A, accept(ballot(1, A), held_by(A, 1), true));
         assert_eq!(
@@ -306,7 +306,7 @@ mod tests {
     }
 
     #[test]
-    fn a_seat_that_comes_up_counts_every_lease_as_just_granted() {
+    fn a_restarted_voter_counts_every_lease_as_just_granted() {
         let mut voter = Voter::default();
         ask(&mut voter, 0, A, accept(ballot(1, A), held_by(A, 1), true));
         let votes: Vec<_> = voter
@@ -325,7 +325,7 @@ mod tests {
     }
 
     #[test]
-    fn what_was_said_by_an_older_list_of_seats_is_void_but_for_its_lease() {
+    fn a_newer_voter_set_voids_the_votes_but_not_the_lease() {
         let mut voter = Voter::default();
         let first = accept(ballot(5, A), held_by(A, 1), true);
         ask(&mut voter, 0, A, first.clone());

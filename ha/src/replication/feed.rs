@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The active one gives its log to its replica: first from its files, as fast as the replica stores it, then as it comes.
+//! The active broker's feed of records to its replica: first from the journal's files, at the replica's pace, then live.
 
 use std::collections::VecDeque;
 
@@ -13,48 +13,48 @@ use crate::effect::Effects;
 use crate::node::Node;
 use crate::peer::{FileMessage, Message, PeerRequest};
 
-/// So many segments are on their way to a replica that reads the log, at most.
+/// The limit on segments that are in flight to a replica that catches up.
 const SEGMENTS_AHEAD: usize = 2;
-/// So much may come to the log while the last part of it is read; with more the files are read again.
+/// The limit on new bytes that are buffered while the last segment is read. Beyond it, the files are read again.
 const BEHIND: usize = 32 * 1024 * 1024;
 
-/// A log on its way.
+/// The state of the record stream to the replica.
 #[derive(Debug)]
 pub(crate) struct Feed {
     /// The first record that has not been sent.
     next: Position,
-    /// To be read, up to `until`.
+    /// The segments to read, up to `until`.
     segments: VecDeque<Segment>,
     until: Position,
-    /// One is being read.
+    /// A segment is being read.
     asked: bool,
     /// The end of the last unit in each segment that was sent, as long as the replica has not stored it.
     ahead: VecDeque<Position>,
     phase: Phase,
-    /// What the replica has said over this link to be on its disk, with its files.
+    /// The last position that the replica has reported as `Durable` on this link.
     arrived: Position,
-    /// Sent as it came and not yet there: the last position of each batch, and its bytes.
+    /// The last position and size of each live batch that the replica has not synced yet.
     under_way: VecDeque<(Position, u64)>,
-    /// Bytes of files sent, and how many of them the replica has dealt with.
+    /// The file bytes sent, and those that the replica has reported as `Taken`.
     files: (u64, u64),
 }
 
 /// Where a feed takes records from.
 #[derive(Debug)]
 enum Phase {
-    /// From files.
+    /// From the journal's files.
     Files,
-    /// From files up to here; what has come since is kept.
+    /// From files up to `to`; later batches are buffered.
     Last {
         to: Position,
         behind: Vec<Vec<Bytes>>,
     },
-    /// As they come.
+    /// From each turn's batch.
     Live,
 }
 
 impl Feed {
-    /// The replica has everything up to here on its disk.
+    /// The replica has synced everything up to `position`.
     pub fn arrived(&mut self, position: Position) {
         self.arrived = position;
         while self
@@ -64,19 +64,18 @@ impl Feed {
         {}
     }
 
-    /// The replica has dealt with so many bytes of files.
+    /// The replica has written or skipped so many file bytes.
     pub fn taken(&mut self, bytes: u64) {
         self.files.1 = bytes.min(self.files.0);
     }
 
-    /// Bytes that are on their way to the replica's disk.
+    /// The bytes that are in flight to the replica's disk.
     pub fn backlog(&self) -> u64 {
         let records: u64 = self.under_way.iter().map(|(_, bytes)| bytes).sum();
         records + self.files.0 - self.files.1
     }
 
-    /// Whether the replica is told now of what happens to a file. Until the log goes to it as it comes it reads those files
-    /// that it needs.
+    /// Whether a change to a file is sent to the replica. Until the feed is live, the replica fetches the files it needs.
     pub fn mirrors(&mut self, change: &FileMessage) -> bool {
         let mirrors = matches!(self.phase, Phase::Live);
         if let FileMessage::Append { pieces, .. } = change
@@ -144,7 +143,7 @@ impl Node {
         }
     }
 
-    /// What a turn has appended goes to the replica, too.
+    /// Sends a turn's batch to the replica.
     pub(crate) fn ship(&mut self, batch: &Batch, effects: &mut Effects) {
         let Some(feed) = self
             .replication
@@ -170,7 +169,7 @@ impl Node {
         }
     }
 
-    /// The end of a turn: reads on, if the replica has stored enough, or begins to send what comes.
+    /// The end of a turn: reads the next segment if the replica has stored enough, or makes the feed live.
     pub(crate) fn advance_feed(&mut self, now: Now, effects: &mut Effects) {
         self.begin_feed_if_ready(effects);
         let (stored, appended) = (self.storage.stored(), self.storage.appended());
@@ -196,7 +195,7 @@ impl Node {
                 Phase::Files => feed.until = stored,
             }
             let segments = self.storage.segments_from(feed.next).unwrap_or_default();
-            // Little is left: what comes from now on is kept, so that there is an end.
+            // Little is left. Buffering new batches from now on lets the catch-up end.
             if segments.len() <= 1 && matches!(feed.phase, Phase::Files) {
                 feed.phase = Phase::Last {
                     to: appended,
@@ -229,7 +228,7 @@ impl Node {
             // The replica was lost during the read.
             return;
         };
-        // One that was asked for by a feed that has ended is of no use to this one.
+        // The read may belong to an earlier feed.
         if !feed.asked || feed.segments.front() != Some(&segment) {
             return;
         }
@@ -246,7 +245,7 @@ impl Node {
         if next <= until {
             return self.feed_found_damage(now, &content.damage(segment, next), effects);
         }
-        // A crash may have left a segment without any record of the log. It is not kept for who reads from here on.
+        // A crash may have left a segment without any record. It is not kept for this feed.
         while feed
             .segments
             .pop_front_if(|segment| self.storage.last_in(*segment) < next)
@@ -266,7 +265,7 @@ impl Node {
         self.on_journal_damage(now, damage, effects);
     }
 
-    /// Everything has been sent up to where `behind` begins. The replica holds up nobody while it fetches files.
+    /// Switches to live batches once the replica has synced all that was read, so that its fetching delays no client.
     fn go_live(&mut self, now: Now, effects: &mut Effects) {
         let replication = self.replication.as_mut().expect(PAIRED);
         let feed = replication.feed.as_mut();

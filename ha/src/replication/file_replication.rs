@@ -15,11 +15,11 @@ use crate::effect::Effects;
 use crate::node::Node;
 use crate::peer::{FileMessage, LinkId, Message, PIECE, PeerRequest};
 
-/// Reads of files that the disk has not answered, in the order in which it will, and for whom they are.
+/// The reads of pages and large bodies that are in flight, in order, each with its reader.
 #[derive(Debug, Default)]
 pub(crate) struct Reads(VecDeque<(File, Reader)>);
 
-/// Who reads a file.
+/// The recipient of a read.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Reader {
     /// The engine, which is given the part only if it is intact or beyond repair.
@@ -29,21 +29,21 @@ pub(crate) enum Reader {
     Scrub(Part),
     /// Another attempt at a part that was damaged.
     Retry(Part),
-    /// The other half, whose copy is damaged.
+    /// The peer, whose copy is damaged.
     Repair(LinkId),
-    /// The other half.
+    /// The peer, which fetches the file.
     Peer(LinkId),
-    /// It has begun anew meanwhile, and would take an answer from before for one to what it asks now.
+    /// None: the peer has joined again, and would mistake the result for the reply to a new request.
     Discard,
 }
 
 impl Reads {
-    /// The disk is asked to read the file.
+    /// Registers a read that is sent to the disk.
     pub fn push(&mut self, file: File, reader: Reader) {
         self.0.push_back((file, reader));
     }
 
-    /// Whose read of the file has been answered.
+    /// Removes the oldest read of the file, and returns its reader.
     fn answered(&mut self, file: File) -> Reader {
         let at = self.0.iter().position(|(of, _)| *of == file);
         let read = at.and_then(|at| self.0.remove(at));
@@ -51,7 +51,7 @@ impl Reads {
         reader
     }
 
-    /// The other half asks anew from now on.
+    /// The peer has joined again: drops the results of its earlier requests.
     pub fn forget_peer(&mut self) {
         for (_, reader) in &mut self.0 {
             if let Reader::Peer(_) = reader {
@@ -130,7 +130,7 @@ fn read(completion: &Completion) -> Option<(File, u64)> {
     }
 }
 
-/// What the replica is told of it.
+/// The reply to the peer. A failed read is usual for a deleted file; the scrub reports one that is still needed.
 fn answer(completion: Completion) -> FileMessage {
     match completion {
         Completion::Page(PageCompletion::Read { offset, bytes, .. })
@@ -141,7 +141,7 @@ fn answer(completion: Completion) -> FileMessage {
     }
 }
 
-/// Whether it is the end of a file.
+/// Whether the request deletes a file.
 fn is_delete(request: &Request) -> bool {
     matches!(
         request,
@@ -150,7 +150,7 @@ fn is_delete(request: &Request) -> bool {
 }
 
 impl Node {
-    /// Asks the disk for what a node wants that serves. What that does to files the replica does, too.
+    /// Submits the engine's disk requests, and mirrors their changes to the replica. A delete waits for the replica.
     pub(crate) fn ask_disk(&mut self, mut requests: Vec<Request>, effects: &mut Effects) {
         let stored = self.storage.stored();
         if let Some(replication) = &mut self.replication
@@ -196,8 +196,8 @@ impl Node {
         effects.disk.extend(requests);
     }
 
-    /// Deletes files that nobody needs any more, now that the other half knows that, too: it may be reading its copy from
-    /// here, and would serve without them.
+    /// Deletes files once the replica has synced the record that ends their use. Until then it may be fetching them, and
+    /// would need them after a takeover.
     pub(crate) fn release_deferred_deletes(&mut self, effects: &mut Effects) {
         let durable = self.durable();
         let Some(replication) = &mut self.replication else {
@@ -228,7 +228,7 @@ impl Node {
         effects.disk.push(part.request());
     }
 
-    /// The replica lacks a file from this byte on.
+    /// The peer wants a file from this offset on.
     pub(super) fn read_for_peer(
         &mut self,
         link: LinkId,
@@ -244,7 +244,7 @@ impl Node {
         }
     }
 
-    /// The disk has answered; comes back if that is for the engine and not for the other half.
+    /// Passes a completed read to its reader. Returns it if that is the engine or the merge, and any other completion.
     pub(super) fn route_read(
         &mut self,
         now: Now,

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What one half of a pair does with its log: [`feed`] gives it to the other one, [`standby`] takes it.
+//! Replication of the journal and its files: `feed` sends them, `replica` receives them, and `merge` and `rejoin` resolve
+//! a tail.
 //!
-//! The [machine of the pair](crate::pair) decides, and knows positions only; here are the records, and here its orders
-//! are carried out.
+//! The [pair's state machine](crate::pair) decides, and knows only positions. This module carries out its orders.
 
 mod feed;
 mod file_replication;
@@ -45,30 +45,30 @@ pub(crate) const PAIRED: &str = "only a broker of a replicated pair replicates";
 #[derive(Debug)]
 pub(crate) struct Replication {
     pub pair: Pair,
-    /// Its log, on the way to the other half.
+    /// The record stream to the replica, on the active broker.
     pub feed: Option<Feed>,
     /// Where a replica has joined while this broker rewrites its journal or verifies its files.
     feed_waits: Option<Position>,
     pub repairs: Repairs,
-    /// What clients have asked for since it was frozen.
+    /// Client input that is held back during a hand-over or a suspension.
     frozen: Option<VecDeque<Input>>,
-    /// It is being handed over.
+    /// A hand-over is draining the journal.
     is_handing_over: bool,
-    /// It has no lease: nothing behind this position may be seen.
+    /// Set while the lease has expired: the gate stays at this position.
     suspended_at: Option<Position>,
-    /// What has happened on links, until the log is recovered.
+    /// The events of links, until the journal is recovered.
     early: Option<Vec<(LinkId, PeerEvent)>>,
     /// Requests that came behind a `Hello` that the machine has not handled yet.
     behind_hello: Vec<(LinkId, PeerEvent)>,
-    /// The log of the other half, on the way here.
+    /// The record stream from the active broker, on the replica.
     stream: Stream,
-    /// What the disk reads of files, and for whom.
+    /// The reads of files that are in flight.
     reads: Reads,
-    /// Files that are to go when the other half has everything up to there.
+    /// Deletes of files, each waiting for the replica to reach a position.
     deferred_deletes: VecDeque<(Position, Request)>,
-    /// What this one has alone, if it gives way.
+    /// The merge of this broker's tail into the active broker.
     outgoing_merge: Option<OutgoingMerge>,
-    /// What the other one has alone, if this one serves.
+    /// The merge of the peer's tail into this broker.
     incoming_merge: Option<IncomingMerge>,
 }
 
@@ -92,10 +92,10 @@ impl Replication {
         }
     }
 
-    /// Keeps a client's input if the node is frozen; gives it back if it is not.
+    /// Holds back a client's input while the node is frozen; otherwise returns it.
     pub fn defer_if_frozen(&mut self, input: Input) -> Option<Input> {
         match &mut self.frozen {
-            // What is due stays due.
+            // Deadlines stay due until the node thaws.
             Some(_) if matches!(input, Input::Time) => None,
             Some(kept) => {
                 kept.push_back(input);
@@ -109,7 +109,7 @@ impl Replication {
         self.frozen.is_some()
     }
 
-    /// Up to where the other one has everything.
+    /// The last position that the replica has synced.
     fn replicated(&self) -> Position {
         match self.pair.role() {
             Role::Active(active) | Role::Frozen { active, .. } => active.replicated,
@@ -117,13 +117,13 @@ impl Replication {
         }
     }
 
-    /// Up to where what has happened may be seen, if that is not for this disk alone to say.
+    /// The limit that the replica (A1) or an expired lease (L2) puts on the gate, if any.
     pub fn gate_limit(&self) -> Option<Position> {
         let replicated = self.pair.needs_peer().then(|| self.replicated());
         replicated.into_iter().chain(self.suspended_at).min()
     }
 
-    /// Keeps what clients ask for from now on, or gives back what was kept.
+    /// Freezes or thaws client input, as the flags require. Returns the input that was held back.
     fn hold(&mut self) -> VecDeque<Input> {
         if self.is_handing_over || self.suspended_at.is_some() {
             self.frozen.get_or_insert_default();
@@ -134,7 +134,7 @@ impl Replication {
 }
 
 impl Node {
-    /// Lets the machine of the pair decide, and carries out what it orders.
+    /// Calls the pair's state machine, and carries out its orders.
     pub(crate) fn decide(
         &mut self,
         now: Now,
@@ -176,7 +176,7 @@ impl Node {
         }
     }
 
-    /// Something has happened on a link to another broker.
+    /// Handles an event on a link to another broker.
     pub(crate) fn peer(&mut self, now: Now, link: LinkId, event: PeerEvent, effects: &mut Effects) {
         // Any member of the cluster can open a link, also to a broker without a pair.
         let Some(replication) = &mut self.replication else {
@@ -239,7 +239,7 @@ impl Node {
         }
     }
 
-    /// `node.state` is durable as the machine of the pair wanted it.
+    /// The write of `node.state` that the pair ordered is durable.
     pub(crate) fn pair_written(&mut self, now: Now, effects: &mut Effects) {
         self.decide(now, effects, Pair::written);
         let waiting = std::mem::take(&mut self.replication.as_mut().expect(PAIRED).behind_hello);
@@ -248,7 +248,7 @@ impl Node {
         }
     }
 
-    /// The disk has answered about a page or a body; comes back if that is for the engine.
+    /// Routes a completion about a page or large body. Returns it if it is the engine's.
     pub(crate) fn answered(
         &mut self,
         now: Now,
@@ -264,7 +264,7 @@ impl Node {
         self.on_file_written(completion)
     }
 
-    /// The log is recovered: the machine of the pair hears what has happened, and decides.
+    /// The journal is recovered: passes the queued link events to the pair, and starts it.
     pub(crate) fn stand_by(&mut self, now: Now, effects: &mut Effects) {
         self.activation = Stage::Standing;
         effects.doors.push(HostCommand::Ajar);
@@ -315,7 +315,7 @@ impl Node {
             },
             Order::Tell(event) => {
                 if event == HaEvent::Follows {
-                    // It may have become part of a node id just now.
+                    // The broker may have adopted a node id just now.
                     self.log_node_id(effects);
                 }
                 effects.turnings.push(event);
@@ -337,7 +337,7 @@ impl Node {
         Arc::clone(address.expect("only the paired broker's data is handled"))
     }
 
-    /// The log goes on in a branch of this broker alone.
+    /// Continues the journal in a new epoch, as sole.
     fn start_epoch(&mut self, branch: Branch) {
         let state = self.identity.as_ref().expect(IDENTIFIED);
         assert!(
@@ -359,7 +359,7 @@ impl Node {
         }
     }
 
-    /// Nothing is answered or delivered any more. What clients have asked for since it was frozen is not carried out.
+    /// Stops serving for good. Commands that were held back are dropped.
     fn cease(&mut self, now: Now, effects: &mut Effects) {
         self.activation = Stage::Ceased;
         let kept = self.replication.as_mut().expect(PAIRED).frozen.take();
@@ -368,7 +368,7 @@ impl Node {
         }
     }
 
-    /// Another broker serves: clients are told, and when they have left this one ends or begins anew.
+    /// The peer may be active: notifies the clients, and restarts or stops when they have left.
     fn close_clients(&mut self, now: Now, again: bool, effects: &mut Effects) {
         self.activation = Stage::Parting { again };
         effects.doors.push(HostCommand::Close);
@@ -376,7 +376,7 @@ impl Node {
         self.end_if_left(effects);
     }
 
-    /// Nothing is written any more that clients cause by leaving.
+    /// Restarts or stops once the last client has left. What their leaving causes is not written.
     pub(crate) fn end_if_left(&mut self, effects: &mut Effects) {
         let Stage::Parting { again } = self.activation else {
             return;
@@ -392,7 +392,7 @@ impl Node {
         }
     }
 
-    /// Deletes segments that hold no record, so that their numbers can be used again. Then begins anew.
+    /// Deletes segments that hold no record, so that their numbers can be used again, and restarts.
     fn clear_log(&mut self, effects: &mut Effects) {
         effects.disk.extend(self.storage.clearing());
         self.activation = Stage::Ended;

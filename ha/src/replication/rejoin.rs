@@ -3,7 +3,7 @@
 //! only then cut off. M1.
 //!
 //! ```text
-//! Reading ─▶ Copying ─▶ Noting ─▶ Cutting ─▶ the node begins anew
+//! read ─▶ copy ─▶ list ─▶ cut ─▶ the node restarts
 //! ```
 
 use hind_engine::storage::request::{Request, Segment};
@@ -22,18 +22,18 @@ const REJOINING: &str = "M1: only the end of the node interrupts the cut of a ta
 /// The name of the directories, as in Artemis.
 const DIRECTORY: &str = "oldreplica";
 
-/// What a node waits for that gives up the end of its log.
+/// The progress of setting aside and cutting off the journal's tail.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct TailCut {
     /// The last record that stays; 0 if everything goes.
     after: Position,
-    /// What becomes of the rest.
+    /// Whether the tail was merged.
     state: TailState,
-    /// Where the next one stands.
+    /// The segment of the tail's first record.
     segment: Segment,
-    /// How far into the segment, once that has been read.
+    /// That record's offset, once the segment has been read.
     offset: u64,
-    /// Older ones that go, once `node.state` does not name them any more.
+    /// Older set-aside directories, which are deleted once `node.state` no longer lists them.
     dropped: Vec<String>,
 }
 
@@ -54,7 +54,7 @@ impl TailCut {
 }
 
 impl Node {
-    /// Everything behind this position is to go.
+    /// Sets aside and cuts off the records after `after`, or the whole journal if it cannot be cut there.
     pub(super) fn discard_tail(
         &mut self,
         after: Position,
@@ -97,7 +97,7 @@ impl Node {
         });
     }
 
-    /// The tail has been copied, for good.
+    /// The copy of the tail is synced: lists it in `node.state`.
     pub(crate) fn tail_copied(&mut self, directory: String, effects: &mut Effects) {
         let salt = self.identity.as_ref().expect(IDENTIFIED).broker_id.holder();
         let (new_id, _) = self.random_ids(salt);
@@ -159,7 +159,7 @@ impl Node {
         self.write_state_with(manifest, Writer::Tail, effects);
     }
 
-    /// The copy has been noted.
+    /// `node.state` lists the copy, so the journal may be cut.
     pub(crate) fn tail_listed(&mut self, effects: &mut Effects) {
         let tail = match &mut self.activation {
             Stage::Rejoining(tail) => tail,
@@ -174,7 +174,7 @@ impl Node {
         });
     }
 
-    /// The log ends where the other one leaves it.
+    /// The journal has been cut: restarts the node.
     pub(crate) fn tail_cut(&mut self, effects: &mut Effects) {
         match self.activation {
             Stage::Rejoining(_) => {
@@ -188,8 +188,8 @@ impl Node {
     }
 }
 
-/// Forgets the oldest of those that nobody needs, until no more than so many are left; their folders. What was accepted by
-/// this broker alone and has not been merged is never among them (M7).
+/// Removes the oldest merged or unacknowledged tails beyond `saved_max`, and returns their directories. M7: an
+/// acknowledged tail that is not merged is never removed.
 fn drop_oldest(tails: &mut Vec<SetAside>, saved_max: Option<u32>) -> Vec<String> {
     let is_spare = |tail: &SetAside| matches!(tail.state, TailState::Parked | TailState::Merged);
     let spare = tails.iter().filter(|tail| is_spare(tail)).count();
@@ -214,7 +214,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn m7_the_oldest_spare_ones_go_and_what_is_not_merged_stays() {
+    fn m7_the_oldest_spare_tails_are_dropped_and_unmerged_ones_stay() {
         let tail = |number: u64, state| SetAside {
             branch: Branch {
                 epoch: number,

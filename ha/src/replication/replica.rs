@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The replica takes the log of the active one: writes it, applies it, and says what is on its disk. When it is to serve it
-//! already has the state, whatever its size, and every file that this speaks of: a record waits until its files are there.
+//! The replica's side of replication: it appends and applies the active broker's records, and reports what it has synced.
+//! A record waits until its files are synced, so at a takeover the replica has the whole state and every file that it
+//! refers to.
 
 use std::collections::VecDeque;
 
@@ -22,38 +23,38 @@ use crate::node::Node;
 use crate::pair::Role;
 use crate::peer::{FileMessage, LinkId, Message, PeerRequest};
 
-/// What comes from the active one, and how much of it has been taken.
+/// The record stream from the active broker.
 #[derive(Debug, Default)]
 pub(crate) struct Stream {
-    /// Over which link it comes.
+    /// The link that carries it.
     link: Option<LinkId>,
     phase: Phase,
-    /// What has come and waits for its turn.
+    /// Messages that have arrived and are not processed yet.
     arrived: VecDeque<Message>,
     /// Records that wait for their files.
     next: Option<Stretch>,
     files: ReplicaFiles,
-    /// Files that nothing needs behind this position.
+    /// Files that no record after the given position needs.
     unneeded: VecDeque<(Position, File)>,
-    /// What the active one was told last: what is durable here, and how much of its files has been dealt with.
+    /// The last `Durable` position and `Taken` count that were reported.
     reported: (Position, u64),
 }
 
 /// What a stream waits for.
 #[derive(Debug, Default)]
 enum Phase {
-    /// The disk, to be done with what came over another link.
+    /// The disk, to complete the requests of the previous link.
     #[default]
     Joining,
-    /// The disk, to say which files there are.
+    /// The lists of pages and of large bodies.
     Looking { lists: u8, found: Vec<File> },
-    /// Files that the log speaks of already.
+    /// The files that the journal already refers to.
     Filling,
-    /// Whatever comes.
+    /// More records.
     Following,
 }
 
-/// One piece of the stream.
+/// Concatenates pieces, without a copy if there is only one.
 pub(super) fn concat(mut pieces: Vec<Bytes>) -> Bytes {
     if pieces.len() == 1
         && let Some(only) = pieces.pop()
@@ -68,7 +69,7 @@ pub(super) fn concat(mut pieces: Vec<Bytes>) -> Bytes {
 }
 
 impl Stream {
-    /// It comes over this link, or over none.
+    /// Starts again on another link, or on none.
     fn switch_link(&mut self, link: Option<LinkId>) {
         self.files.leave();
         *self = Self {
@@ -109,7 +110,7 @@ impl Stream {
 }
 
 impl Node {
-    /// The active one has said something about its log or its files.
+    /// Receives records or a file message from the active broker.
     pub(super) fn receive(&mut self, link: LinkId, message: Message, effects: &mut Effects) {
         if self.followed() != Some(link) {
             // Sent before the active broker learnt that this one has left.
@@ -127,14 +128,14 @@ impl Node {
         }
     }
 
-    /// The link to the active one, if this one is its replica.
+    /// The link to the active broker, if this broker is its replica.
     fn followed(&self) -> Option<LinkId> {
         let pair = &self.replication.as_ref().expect(PAIRED).pair;
         let follows = matches!(pair.role(), Role::Replica { .. });
         pair.partner().filter(|_| follows)
     }
 
-    /// What came over another link, and was not taken, comes again.
+    /// Resets the stream if its link has changed. What was not appended is sent again.
     fn sync_stream_link(&mut self) {
         let link = self.followed();
         let replication = self.replication.as_mut().expect(PAIRED);
@@ -144,7 +145,7 @@ impl Node {
         }
     }
 
-    /// The disk has answered a replica; comes back if that was not asked for one.
+    /// Handles a completion about a file on a replica. Returns it on any other node.
     pub(super) fn on_file_written(&mut self, completion: Completion) -> Option<Completion> {
         let stands = matches!(self.activation, Stage::Standing | Stage::Arriving { .. });
         if !stands {
@@ -155,7 +156,7 @@ impl Node {
         None
     }
 
-    /// Takes what has come as far as its files are there.
+    /// Processes the stream as far as its files are synced.
     fn take_stream(&mut self, now: Now, effects: &mut Effects) {
         self.sync_stream_link();
         let stream = &mut self.replication.as_mut().expect(PAIRED).stream;
@@ -196,7 +197,7 @@ impl Node {
         goes_on
     }
 
-    /// The next thing that has come; whether there was one.
+    /// Processes the next message of the stream, and returns whether there was one.
     fn take_next(&mut self, now: Now, link: LinkId, effects: &mut Effects) -> bool {
         let stream = &mut self.replication.as_mut().expect(PAIRED).stream;
         if let Some(stretch) = stream.next.take() {
@@ -241,8 +242,8 @@ impl Node {
         true
     }
 
-    /// The power went before the first record was whole: what is left would pass for the lost beginning of a log that begins
-    /// later than at 1.
+    /// Whether a power loss has left segments without a complete record. They would pass for the lost beginning of a
+    /// journal that starts after position 1.
     fn has_only_stale_segments(&self) -> bool {
         self.storage.appended() == Position(0) && self.storage.clearing().is_some()
     }
@@ -265,7 +266,7 @@ impl Node {
         self.serve_if_arrived(now, effects);
     }
 
-    /// Says to the active one what has been done.
+    /// Reports the replica's progress to the active broker.
     fn report(&mut self, effects: &mut Effects) {
         let stored = self.storage.stored();
         let stream = &mut self.replication.as_mut().expect(PAIRED).stream;
@@ -287,11 +288,11 @@ impl Node {
         }
     }
 
-    /// Deletes files of which it is durable that nothing needs them.
+    /// Deletes files once the record that ends their use is stored.
     fn delete_unneeded_files(&mut self, effects: &mut Effects) {
         let stored = self.storage.stored();
         let stream = &mut self.replication.as_mut().expect(PAIRED).stream;
-        // What waits for its files may have found one of these there.
+        // The waiting records may rely on one of these files.
         if stream.next.is_some() {
             return;
         }
@@ -302,8 +303,8 @@ impl Node {
         }
     }
 
-    /// Serves as soon as everything that was received is on the disk. Files that only the other one could have completed
-    /// go before that: its uploads, and pages that are begun anew.
+    /// Serves as soon as everything received is stored. First deletes the files that only the former active broker could
+    /// have completed: its uploads, and pages that are begun again.
     pub(super) fn serve_if_arrived(&mut self, now: Now, effects: &mut Effects) {
         let Stage::Arriving { branch } = self.activation else {
             return;

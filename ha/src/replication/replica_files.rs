@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a replica has of the files that its log speaks of: pages, and the bodies of large messages.
+//! A replica's copies of the files that its journal refers to: pages, and the bodies of large messages.
 //!
 //! ```text
-//! written by the active one while the link is up     Mirrored ─ it ends ──▶ Sealing ─▶ Whole
-//! from before, or begun before                       Fetched ── all there ─▶ Sealing ─▶ Whole
-//!                                                        └───── not there ─▶ Gone
+//! begun while the link is up     Mirrored ─ sealed ─────▶ Sealing ─▶ Complete
+//! begun before                   Fetched ── last piece ─▶ Sealing ─▶ Complete
+//!                                    └───── not found ──▶ Gone
 //! ```
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -16,75 +16,76 @@ use super::replica::concat;
 use crate::effect::Effects;
 use crate::peer::{FileMessage, LinkId, Message, PIECE, PeerRequest};
 
-/// So many pieces of files are on their way to the replica's disk at a time.
+/// The limit on pieces that are requested or being written.
 const PIECES: usize = 8;
 
-/// One file.
+/// The state of one file on the replica.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum FileState {
-    /// Written here as the active one writes it, from its first byte on; how long it is.
+    /// Written here as the active broker writes it, from its first byte; its length.
     Mirrored(u64),
-    /// Read from the active one.
+    /// Being fetched from the active broker.
     Fetched(Fetch),
-    /// All written; the disk has been asked to keep it.
+    /// Written completely, and being synced.
     Sealing,
-    /// On the disk for good.
+    /// Synced.
     Complete,
-    /// The active one has none: what needs it is gone, too, further on in the log.
+    /// The active broker no longer has it. A later record ends whatever needs it.
     Gone,
 }
 
-/// How far a file has been read.
+/// The progress of a fetch.
 #[derive(Clone, Copy, PartialEq, Eq, Default, Debug)]
 struct Fetch {
-    /// So many bytes are here.
+    /// The bytes received.
     received: u64,
-    /// So many are there at least.
+    /// The file has at least this length on the active broker.
     known_length: u64,
-    /// Nothing more is written to it there.
+    /// The active broker has sealed the file.
     ended: bool,
-    /// A piece is asked for, or waits to be. If that was when `ended` was known, a short piece is the last.
+    /// Set while a piece is requested or queued. `true` if the file was sealed by then, so that a short piece is the
+    /// last.
     asks: Option<bool>,
 }
 
-/// The files of a replica.
+/// The pages and large bodies of a replica.
 ///
-/// *Invariants*: a record is taken into the log only when nothing is [lacking](Copies::lacks) for it; so the log never
-/// speaks of a file that a crash might leave in pieces.
+/// *Invariant*: a record is appended only when no file is [lacking](Self::lacks) for it, so the journal never refers to a
+/// file that a crash could leave incomplete.
 #[derive(Debug, Default)]
 pub(super) struct ReplicaFiles {
     files: BTreeMap<File, FileState>,
-    /// Needed before anything else goes on.
+    /// The files that the next record waits for.
     lacking: BTreeSet<File>,
-    /// To be asked for a piece.
+    /// The files whose next piece is to be requested.
     queue: VecDeque<File>,
-    /// Pieces asked for that have not come.
+    /// The number of requested pieces that have not arrived.
     coming: usize,
-    /// Files of which a piece that has come is being written.
+    /// The files of which a fetched piece is being written.
     writing: BTreeSet<File>,
     /// Requests that the disk has not answered.
     unanswered: usize,
-    /// Bytes written that were mirrored, or not needed.
+    /// The mirrored bytes that were written or skipped.
     taken: u64,
 }
 
 impl ReplicaFiles {
-    /// The disk does nothing for it.
+    /// Whether no disk request is in flight.
     pub fn is_idle(&self) -> bool {
         self.unanswered == 0
     }
 
-    /// Something is needed that is not on the disk.
+    /// Whether a needed file is not synced yet.
     pub fn lacks(&self) -> bool {
         !self.lacking.is_empty()
     }
 
-    /// Bytes of [`FileMessage::Append`] that are done with.
+    /// The bytes of [`FileMessage::Append`] that were written or skipped.
     pub fn taken(&self) -> u64 {
         self.taken
     }
 
-    /// The link is gone: nothing that was asked for comes.
+    /// The link is lost: no requested piece will arrive.
     pub fn leave(&mut self) {
         self.lacking.clear();
         self.queue.clear();
@@ -92,7 +93,8 @@ impl ReplicaFiles {
         self.taken = 0;
     }
 
-    /// What the disk holds is known. What is not needed goes; what is needed and not there, or not whole, is fetched.
+    /// Starts from the files `found` on the disk: deletes those that are not needed, and fetches those that are missing
+    /// or incomplete.
     pub fn begin(&mut self, found: &[File], needed: &BTreeSet<File>, effects: &mut Effects) {
         debug_assert!(self.is_idle(), "nothing is being written");
         let before = std::mem::take(&mut self.files);
@@ -110,7 +112,7 @@ impl ReplicaFiles {
         self.need(needed.iter().copied(), effects);
     }
 
-    /// These have to be on the disk before anything else goes on.
+    /// Makes the next record wait for these files.
     pub fn need(&mut self, files: impl IntoIterator<Item = File>, effects: &mut Effects) {
         for file in files {
             match self.files.get(&file) {
@@ -123,7 +125,7 @@ impl ReplicaFiles {
         }
     }
 
-    /// The active one has done something with a file.
+    /// Repeats the active broker's append or seal.
     pub fn mirror(&mut self, file: File, message: FileMessage, effects: &mut Effects) {
         match message {
             FileMessage::Append { offset, pieces } => {
@@ -154,7 +156,7 @@ impl ReplicaFiles {
             effects.disk.push(file.append(offset, bytes));
             return;
         }
-        // It was begun before this link: read from its start, it is here soon after it has ended there.
+        // The file was begun before this link. Fetching it now lets the copy complete soon after the original.
         self.taken += length;
         let copy = self.files.entry(file);
         let copy = copy.or_insert_with(|| FileState::Fetched(Fetch::default()));
@@ -170,7 +172,7 @@ impl ReplicaFiles {
         effects.disk.push(file.seal());
     }
 
-    /// Nothing more is written to it there.
+    /// The active broker writes no more to the file.
     fn ended(&mut self, file: File) {
         let copy = self.files.entry(file);
         if let FileState::Fetched(fetch) =
@@ -181,7 +183,7 @@ impl ReplicaFiles {
         }
     }
 
-    /// Has the next piece of a file asked for, if there is one and that has not been done.
+    /// Queues a request for the file's next piece, if there is one and it is not requested yet.
     fn ask(&mut self, file: File) {
         if let Some(FileState::Fetched(fetch)) = self.files.get_mut(&file)
             && fetch.asks.is_none()
@@ -192,7 +194,7 @@ impl ReplicaFiles {
         }
     }
 
-    /// Asks for as many pieces as the disk can take.
+    /// Requests as many pieces as the disk can take.
     pub fn fetch(&mut self, from: LinkId, effects: &mut Effects) {
         while self.coming + self.writing.len() < PIECES
             && let Some(file) = self.queue.pop_front()
@@ -209,7 +211,7 @@ impl ReplicaFiles {
         }
     }
 
-    /// A piece that was asked for has come.
+    /// A requested piece has arrived.
     pub fn piece(&mut self, file: File, offset: u64, bytes: Bytes, effects: &mut Effects) {
         self.coming = self.coming.saturating_sub(1);
         let Some(FileState::Fetched(fetch)) = self.files.get_mut(&file) else {
@@ -222,7 +224,7 @@ impl ReplicaFiles {
         };
         let is_last = ended && bytes.len() < PIECE as usize;
         if is_last && fetch.received == 0 && bytes.is_empty() {
-            // No file is empty: it was cut off there by a crash, and nobody can read it.
+            // No intact file is empty: a crash has truncated the original.
             self.coming += 1;
             return self.gone(file, effects);
         }
@@ -232,7 +234,7 @@ impl ReplicaFiles {
             self.writing.insert(file);
             effects.disk.push(file.append(offset, bytes));
         } else if !is_last {
-            // It ended in the meantime, or goes on later.
+            // The file was sealed since the request, or will grow later.
             fetch.asks = None;
             fetch.known_length = fetch.received;
             self.ask(file);
@@ -242,7 +244,7 @@ impl ReplicaFiles {
         }
     }
 
-    /// There is no such file.
+    /// The active broker has no such file.
     pub fn gone(&mut self, file: File, effects: &mut Effects) {
         self.coming = self.coming.saturating_sub(1);
         if let Some(FileState::Fetched(fetch)) = self.files.get(&file) {
@@ -265,7 +267,7 @@ impl ReplicaFiles {
         }
     }
 
-    /// The disk keeps a file for good.
+    /// The disk has synced a file.
     pub fn sealed(&mut self, file: File) {
         self.disk_answered();
         if let Some(copy @ FileState::Sealing) = self.files.get_mut(&file) {
@@ -280,7 +282,7 @@ impl ReplicaFiles {
             left.expect("each completed append or seal of a replica answers a request");
     }
 
-    /// Nobody needs the file, and that is durable.
+    /// Deletes a file after the record that ends its use is durable.
     pub fn delete(&mut self, file: File, effects: &mut Effects) {
         if self
             .files
@@ -291,7 +293,7 @@ impl ReplicaFiles {
         }
     }
 
-    /// All files that there are, whole or not.
+    /// All files, complete or not.
     pub fn files(&self) -> Vec<File> {
         self.files.keys().copied().collect()
     }

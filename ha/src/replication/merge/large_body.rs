@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The body of a large message, on its way into a file of this broker's own.
+//! Copies the body of a merged large message into a file of the active broker.
 
 use bytes::Bytes;
 use hind_engine::storage::file::File;
@@ -10,10 +10,10 @@ use hind_model::message::LargeBody;
 
 use crate::peer::{FileMessage, Message, PIECE};
 
-/// A part that is asked for begins and ends between chunks.
+/// A requested piece begins and ends between chunks.
 const _: () = assert!((PIECE as usize).is_multiple_of(CHUNK));
 
-/// The content is the same; the file is not, because the checksum of a chunk covers the number of its body.
+/// The transfer of one body. Its chunks are written anew, because their checksums cover the body's id.
 #[derive(Debug)]
 pub(super) struct BodyTransfer {
     from: LargeBody,
@@ -27,7 +27,7 @@ pub(super) enum Stage {
     Receiving,
     Sealing,
     Complete,
-    /// The other one has lost it.
+    /// The peer's file is missing or damaged.
     Gone,
 }
 
@@ -41,12 +41,12 @@ impl BodyTransfer {
         }
     }
 
-    /// Its number here.
+    /// The body's id on this broker.
     pub fn to(&self) -> LargeId {
         self.writer.body().id
     }
 
-    /// What comes next of it.
+    /// The request for the next piece.
     pub fn want(&self) -> Message {
         let offset = self.offset();
         Message::File(File::Body(self.from.id), FileMessage::Want { offset })
@@ -56,7 +56,7 @@ impl BodyTransfer {
         self.chunks * CHUNK as u64
     }
 
-    /// Whether it waits for this.
+    /// Whether the message is the reply to that request.
     pub fn waits_for(&self, message: &Message) -> bool {
         let Message::File(File::Body(id), message) = message else {
             return false;
@@ -69,7 +69,7 @@ impl BodyTransfer {
         is_next && *id == self.from.id && self.stage == Stage::Receiving
     }
 
-    /// The part that was asked for, or nothing if the other one has none; what is to be written here.
+    /// Takes the requested piece, or `None` if the peer has no file. Returns the disk requests.
     pub fn take(&mut self, part: Option<Bytes>) -> Vec<Request> {
         assert_eq!(
             self.stage,
@@ -92,7 +92,7 @@ impl BodyTransfer {
         requests
     }
 
-    /// Chunks as they are here; `None` if one is damaged, or none has come.
+    /// Re-encodes the chunks of a piece; `None` if one is damaged, or there is none.
     fn copy(&mut self, mut part: Bytes) -> Option<Vec<Piece>> {
         let chunks = Chunks(self.from);
         let mut pieces = Vec::new();

@@ -1,17 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What one half has acknowledged alone goes to the other one, which serves, before the first follows it: M2 to M10.
+//! The merge after a split brain: the records that only the yielding broker acknowledged are added to the active broker.
+//! `docs/ha-protocol.md`, M2 to M10.
 //!
 //! ```text
-//! gives way                          serves
-//!    Tail ────────────────────────▶    how much of it is here already?
+//! yielding broker                    active broker
+//!    Tail ────────────────────────▶    looks up the progress of an earlier merge
 //!    ◀──────────────────────── Known
 //!    Rescue, Rescue, … ───────────▶    ordinary changes, which pass its gate
-//!    ◀─────────────────── Merged(n)    so many are here for good
-//!    Rescue (nothing) ────────────▶
-//!    ◀─────────────────── Merged(all)  the log of the first is cut, and it follows
+//!    ◀─────────────────── Merged(n)    n items are durable
+//!    Rescue (empty) ──────────────▶
+//!    ◀─────────────────── Merged(all)  the yielding broker cuts its journal and joins
 //! ```
 //!
-//! Until then the log of the first is as it was: whatever breaks, everything is begun again, and what had come stays known.
+//! The yielding broker's journal is unchanged until the end. After any failure the merge starts again, and skips what the
+//! active broker has.
 
 mod large_body;
 mod receiver;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The half that serves.
+//! The active broker's side of a merge: it applies the items of its peer's tail.
 
 use std::collections::VecDeque;
 
@@ -19,23 +19,23 @@ use crate::peer::{FileMessage, LinkId, Message};
 use crate::policy::MergePolicy;
 use crate::replication::PAIRED;
 
-/// What the other half has alone, on its way here.
+/// The peer's tail, while this broker receives it.
 #[derive(Debug)]
 pub(crate) struct IncomingMerge {
-    /// Over which link.
+    /// The link to the peer.
     link: LinkId,
     taking: Taking,
-    /// What has come and waits for its turn; `None`: that was all.
+    /// The items that are not applied yet; `None` ends the merge.
     arrived: VecDeque<Option<Item>>,
-    /// The body of the first of them.
+    /// The transfer of the first item's large body.
     body: Option<BodyTransfer>,
     taken: u64,
-    /// So many things are here for good when this is.
+    /// For each applied item: the position that makes it durable, and the count of items up to it.
     waiting: VecDeque<(Position, u64)>,
 }
 
 impl Node {
-    /// The other half has something that this one lacks.
+    /// The peer offers a tail that this broker lacks.
     pub(in crate::replication) fn on_merge_offer(
         &mut self,
         now: Now,
@@ -44,7 +44,7 @@ impl Node {
         effects: &mut Effects,
     ) {
         if !self.activation.serves() {
-            // It is about to, or has ceased: over the next link the other one will find out which.
+            // M10: this broker is about to serve, or has stopped. The peer finds out which on the next link.
             return self.hang_up(now, link, effects);
         }
         let replication = self.replication.as_mut().expect(PAIRED);
@@ -67,7 +67,7 @@ impl Node {
         merge.filter(|merge| merge.link == link)
     }
 
-    /// A thing that it has.
+    /// An item of the merge has arrived.
     pub(in crate::replication) fn on_merge_item(
         &mut self,
         now: Now,
@@ -95,7 +95,7 @@ impl Node {
         self.hang_up(now, link, effects);
     }
 
-    /// Takes over what has come, as far as its bodies are here.
+    /// Applies the items that have arrived, as far as their large bodies are synced.
     fn apply_merge_items(&mut self, now: Now, effects: &mut Effects) {
         while self.activation.serves()
             && let Some(merge) = &mut self.replication.as_mut().expect(PAIRED).incoming_merge
@@ -139,7 +139,7 @@ impl Node {
         }
     }
 
-    /// Says what is here for good by now.
+    /// Reports to the peer how many items have passed the gate.
     pub(crate) fn confirm_merge(&mut self, effects: &mut Effects) {
         let durable = self.engine.gate().durable();
         let replication = self.replication.as_mut().expect(PAIRED);
@@ -148,7 +148,7 @@ impl Node {
             .incoming_merge
             .take_if(|merge| Some(merge.link) != partner)
         {
-            // When the other one comes back it begins with what is not here.
+            // The next merge starts with the first item that was not applied.
             let body = left.body.map(|copy| copy.to());
             let bodies = body.into_iter().chain(left.taking.bodies());
             effects
@@ -167,7 +167,7 @@ impl Node {
         }
     }
 
-    /// A part of a body has come, or it is not there; comes back if nothing here waits for it.
+    /// Takes the reply to a request for a piece of a body. Returns any other message.
     pub(in crate::replication) fn on_body_piece(
         &mut self,
         now: Now,
@@ -194,7 +194,7 @@ impl Node {
         None
     }
 
-    /// The disk has written to a body; comes back if that was not asked for here.
+    /// Takes a completion about the body that is being transferred. Returns any other.
     pub(in crate::replication) fn on_body_written(
         &mut self,
         now: Now,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The half that gives way.
+//! The yielding broker's side of a merge: it sends its tail to the active broker.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::pair::Role;
 use crate::peer::{LinkId, Message};
 use crate::replication::{PAIRED, Reader};
 
-/// So many things are on their way at a time.
+/// The limit on items in flight (M9).
 const WINDOW: u64 = 256;
 /// The active broker answers an offer at once. Release 0.1.0 drops one that arrives while it writes `node.state`.
 const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
@@ -24,22 +24,22 @@ const ANSWER_TIMEOUT: Duration = Duration::from_secs(5);
 /// The records that only this broker has, while it sends them to the active broker.
 #[derive(Debug)]
 pub(crate) struct OutgoingMerge {
-    /// Over which link.
+    /// The link to the active broker.
     link: LinkId,
     tail: Tail,
     offered_at: Instant,
-    /// Begins when the other one has said what it has.
+    /// The source of items, once `Known` has arrived.
     walk: Option<Giving>,
     sent: u64,
-    /// So many of them are there for good.
+    /// The number of items that the active broker has confirmed.
     confirmed: u64,
-    /// A part of a page is being read: the page, and where in it the part begins.
+    /// The page and offset of the read in flight.
     reads: Option<(PageId, u64)>,
     ended: bool,
 }
 
 impl Node {
-    /// The machine of the pair has found the other one serving without something that was acknowledged here.
+    /// Offers the active broker a tail that it lacks.
     pub(in crate::replication) fn offer_merge(
         &mut self,
         now: Now,
@@ -89,7 +89,7 @@ impl Node {
             .filter(|it| is_merging && it.link == link)
     }
 
-    /// The other one has so much of it.
+    /// The active broker has reported the progress of an earlier merge: sends the rest.
     pub(in crate::replication) fn on_known(
         &mut self,
         link: LinkId,
@@ -114,7 +114,7 @@ impl Node {
         self.send_merge_items(effects);
     }
 
-    /// So many things are there for good.
+    /// The active broker has confirmed so many items.
     pub(in crate::replication) fn on_merged(
         &mut self,
         now: Now,
@@ -183,7 +183,7 @@ impl Node {
         items.for_each(|item| self.send_to_peer(item, effects));
     }
 
-    /// The disk has answered; comes back if that was not asked for here.
+    /// Takes the result of a page read for the merge. Returns any other completion.
     pub(in crate::replication) fn on_merge_page_read(
         &mut self,
         completion: Completion,
@@ -202,7 +202,7 @@ impl Node {
             }
             _ => return Some(completion),
         };
-        // A link that broke may have left a question of an earlier gift.
+        // The read may belong to an earlier merge whose link broke.
         let Some(outgoing) = outgoing.filter(|outgoing| outgoing.reads == Some(part)) else {
             return Some(completion);
         };
