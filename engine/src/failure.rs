@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Why a management operation has failed.
+//! The failure of a management operation.
 
 use hind_model::event::Refusal;
 
-/// Why something was not done, as the client is told; `None`: no reason is given.
+/// The reason for a failed operation, as it is sent to the client. The broker always gives one; `None` would be sent as `null`.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Failure(pub Option<String>);
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What happened that an operator may want to read. Machines do not log; the host turns notices into log lines.
+//! Events for the broker's log. The engine does no I/O, so the host turns notices into log lines.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -10,14 +10,14 @@ use hind_model::time::Instant;
 
 use crate::audit::AuditLogger;
 
-/// One thing worth a log line.
+/// An event that the host logs.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Notice {
     /// A line for the audit log.
     Audit(AuditLogger, String),
-    /// The configuration says something else, and what it names is about to be made (AMQ221056).
+    /// The configuration has changed and is being reloaded (AMQ221056).
     Reconfiguring,
-    /// That is done (AMQ221087).
+    /// The reload is complete (AMQ221087).
     Reconfigured,
     /// An address of the configuration exists (AMQ221080).
     AddressDeployed {
@@ -45,27 +45,27 @@ pub enum Notice {
         /// Its name.
         queue: Arc<str>,
     },
-    /// A message was acknowledged to its sender and reached no queue; said once per address.
+    /// A message was acknowledged to its sender and reached no queue; logged once per address.
     Unrouted {
         /// The address.
         address: Arc<str>,
     },
-    /// A message used up its attempts and is dropped; said once per address.
+    /// A message used up its delivery attempts and is dropped; logged once per address.
     DroppedAfterAttempts {
         /// The queue it was on.
         queue: Arc<str>,
         /// The message.
         message: MessageId,
-        /// How often it was tried.
+        /// Its delivery attempts.
         attempts: u32,
-        /// The dead-letter address, at which nothing takes messages (AMQ222148); `None`: there is none (AMQ222150).
+        /// The dead-letter address, which has no queue for it (AMQ222148); `None`: none is configured (AMQ222150).
         dead_letter_address: Option<Arc<str>>,
     },
-    /// A message expired and is dropped; said once per address.
+    /// A message expired and is dropped; logged once per address.
     DroppedExpired {
         /// The queue it was on.
         queue: Arc<str>,
-        /// The expiry address, at which nothing takes messages (AMQ222146); `None`: there is none (AMQ222147).
+        /// The expiry address, which has no queue for it (AMQ222146); `None`: none is configured (AMQ222147).
         expiry_address: Option<Arc<str>>,
     },
     /// A management operation left selected messages on their queue, because no other queue took them.
@@ -77,40 +77,40 @@ pub enum Notice {
         /// Why no queue took them.
         reason: &'static str,
     },
-    /// A consumer settles fewer messages than it is to (AMQ221048). Rates are messages in a thousand seconds.
+    /// A consumer acknowledges more slowly than its threshold (AMQ221048). Rates are messages per 1,000 seconds.
     SlowConsumer {
         /// Its queue.
         queue: Arc<str>,
         /// Its connection.
         client: ConnectionId,
-        /// Which of that one's consumers.
+        /// Its id on that connection.
         consumer: ConsumerId,
         /// `slow-consumer-threshold`.
         expected: u64,
-        /// What it has settled since it was looked at last.
+        /// Its rate since the last check.
         actual: u64,
     },
     /// A transaction was open for too long and is rolled back (AMQ222103).
     TransactionTimedOut {
-        /// Whose.
+        /// The connection.
         client: ConnectionId,
-        /// Which of its transactions.
+        /// The transaction's id on that connection.
         transaction: TransactionId,
     },
-    /// The same of a branch of a distributed transaction.
+    /// An XA branch was open for too long and is rolled back.
     BranchTimedOut {
-        /// Its name.
+        /// The branch.
         xid: Xid,
     },
     /// A message used up its attempts and went to the dead-letter address (AMQ222149).
     DeadLettered {
         /// The queue it was on.
         queue: Arc<str>,
-        /// Where it went.
+        /// The dead-letter address.
         address: Arc<str>,
         /// The message.
         message: MessageId,
-        /// How often it was tried.
+        /// Its delivery attempts.
         attempts: u32,
     },
     /// The body of a large message cannot be read: the message was taken off the queue.
@@ -124,7 +124,7 @@ pub enum Notice {
         /// What is wrong with it.
         why: String,
     },
-    /// What there is of such a body is kept for the operator.
+    /// The file of an unreadable body has been kept for the operator.
     BodySetAside {
         /// The name it is kept under.
         file: String,
@@ -140,60 +140,60 @@ pub enum Notice {
     },
     /// The disk has reached a limit: addresses follow their `disk-full-policy` (AMQ222210, AMQ224128).
     DiskFull(DiskLimit),
-    /// It no longer has (AMQ222211, AMQ224129).
+    /// The disk is below that limit again (AMQ222211, AMQ224129).
     DiskFree(DiskLimit),
-    /// All addresses together have as much in memory as they may: each follows its `address-full-policy`.
+    /// The global memory limit is reached: each address follows its `address-full-policy`.
     GlobalFull(Fill),
-    /// They no longer have.
+    /// Memory is below the global limit again.
     GlobalNotFull(Fill),
-    /// What is sent to the address goes to pages from now on (AMQ222038).
+    /// The address has started paging (AMQ222038).
     PagingStarted {
         /// The address.
         address: Arc<str>,
         /// How full it is.
         fill: Fill,
     },
-    /// All that was in pages has been read and settled (AMQ224108).
+    /// The address has stopped paging: all its paged messages are acknowledged (AMQ224108).
     PagingStopped {
         /// The address.
         address: Arc<str>,
         /// How full it is.
         fill: Fill,
     },
-    /// Whoever sends to the address waits (AMQ222183).
+    /// The address is full and blocks its producers (AMQ222183).
     AddressBlocked {
         /// The address.
         address: Arc<str>,
         /// How full it is.
         fill: Fill,
     },
-    /// The disk is full, and whoever sends to the address waits (AMQ222212).
+    /// The disk is full and the address blocks its producers (AMQ222212).
     AddressBlockedByDisk {
         /// The address.
         address: Arc<str>,
     },
-    /// They go on (AMQ221046).
+    /// The address no longer blocks its producers (AMQ221046).
     AddressUnblocked {
         /// The address.
         address: Arc<str>,
         /// How full it is.
         fill: Fill,
     },
-    /// What is sent to the address is dropped (AMQ222039); said once per address.
+    /// The address is full and drops messages (AMQ222039); logged once per address.
     AddressDropping {
         /// The address.
         address: Arc<str>,
         /// How full it is; `None`: it is the disk that is full.
         fill: Option<Fill>,
     },
-    /// The address may page no more: `page-full-policy` acts (AMQ224120, AMQ224123).
+    /// The address has reached its page limit: `page-full-policy` applies (AMQ224120, AMQ224123).
     PageLimitReached {
         /// The address.
         address: Arc<str>,
         /// Which limit.
         limit: PageLimit,
     },
-    /// It may again (AMQ224122).
+    /// The address is below its page limit again (AMQ224122).
     PageLimitReleased {
         /// The address.
         address: Arc<str>,
@@ -204,7 +204,7 @@ pub enum Notice {
         address: Arc<str>,
         /// Which page.
         page: PageId,
-        /// What the disk says.
+        /// The I/O error.
         why: String,
     },
     /// Part of a page cannot be read (AMQ222033).
@@ -215,7 +215,7 @@ pub enum Notice {
         page: PageId,
         /// What is wrong with it.
         what: String,
-        /// How many messages a queue has lost by it.
+        /// The number of lost messages.
         lost: u64,
     },
     /// A damaged page is kept for the operator (AMQ222030).
@@ -223,7 +223,7 @@ pub enum Notice {
         /// The name it is kept under.
         file: String,
     },
-    /// A queue reads no more from pages until its consumers settle something (AMQ224127).
+    /// A queue stops depaging until its consumers acknowledge messages (AMQ224127).
     PageReadsHeld {
         /// The address.
         address: Arc<str>,
@@ -245,14 +245,14 @@ pub enum Notice {
         /// What is wrong.
         why: String,
     },
-    /// Part of the journal has been read back.
+    /// Progress of the journal's recovery.
     Recovering {
         /// Segments read so far.
         read: u64,
-        /// Segments there are.
+        /// The number of segments.
         total: u64,
     },
-    /// The journal has been read back.
+    /// The journal has been recovered.
     Recovered {
         /// Messages on durable queues.
         messages: u64,
@@ -272,7 +272,7 @@ pub enum Notice {
     Damaged(String),
     /// The disk failed: the broker stops.
     StorageFailed(String),
-    /// The broker serves (AMQ221007).
+    /// The broker is active (AMQ221007).
     Active,
     /// The node's identity, once known (part of AMQ221001).
     Identified {
@@ -290,7 +290,7 @@ pub(crate) struct RateLimitedCondition {
 }
 
 impl RateLimitedCondition {
-    /// It is there. Whether that is to be said: when it has just come, and the last time it was said is `pause` ago.
+    /// The condition holds. Returns whether to log it: only if it has just started and was last logged at least `pause` ago.
     pub fn begins(&mut self, now: Instant, pause: Duration) -> bool {
         if std::mem::replace(&mut self.lasts, true) {
             return false;
@@ -302,7 +302,7 @@ impl RateLimitedCondition {
         self.said
     }
 
-    /// It has gone. Whether that is to be said: if its coming was.
+    /// The condition has ended. Returns whether to log that: only if its start was logged.
     pub fn ends(&mut self) -> bool {
         self.lasts = false;
         std::mem::take(&mut self.said)
@@ -325,7 +325,7 @@ pub enum DiskLimit {
 pub enum PageLimit {
     /// `page-limit-bytes`.
     Bytes {
-        /// Pages there are.
+        /// The address's pages.
         pages: u64,
         /// Pages that fit into the limit.
         pages_max: u64,
@@ -336,7 +336,7 @@ pub enum PageLimit {
     },
     /// `page-limit-messages`.
     Messages {
-        /// The queue with so many.
+        /// The queue that has reached the limit.
         queue: Arc<str>,
         /// How many it has in pages.
         messages: u64,
@@ -345,7 +345,7 @@ pub enum PageLimit {
     },
 }
 
-/// How much of the memory an address takes, and all addresses together take.
+/// The memory use and limits of an address, and of all addresses together.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Fill {
     /// Bytes of the messages in memory.

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Everything durable, and the one way it changes: [`State::apply`]. Live operation, recovery and a standby call it
-//! with the same records, so they end with the same state.
+//! All durable state, and the only way to change it: [`State::apply`]. The active broker, recovery and a backup apply the same
+//! records, so they reach the same state.
 
 pub(crate) mod deleted_backlog;
 mod digest;
@@ -40,14 +40,14 @@ use crate::storage::record::{
 use duplicate_id_cache::DuplicateIdCaches;
 use prepared::PreparedBranches;
 
-/// A message of the log and the durable queues it is still on.
+/// A message in the journal and the durable queues that it is still on.
 #[derive(Debug)]
 struct Logged {
     message: Arc<Message>,
     queues: SmallVec<[QueueId; 1]>,
 }
 
-/// The queues, by number and by name.
+/// The queues, by id and by name.
 #[derive(Debug, Default)]
 pub struct Queues {
     by_id: RecentMap<QueueId, Queue>,
@@ -57,7 +57,7 @@ pub struct Queues {
 }
 
 impl Queues {
-    /// About so many bytes they take, without what is on them.
+    /// The approximate memory of the queues in bytes, without their messages.
     pub fn weight(&self) -> u64 {
         const EACH: u64 = 3_072;
         self.names + EACH * self.by_id.len() as u64
@@ -68,7 +68,7 @@ impl Queues {
         self.by_id.get(*self.by_name.get(name)?)
     }
 
-    /// The queue of that number.
+    /// The queue with that id.
     pub fn get(&self, id: QueueId) -> Option<&Queue> {
         self.by_id.get(id)
     }
@@ -77,34 +77,34 @@ impl Queues {
         self.by_id.get_mut(id)
     }
 
-    /// All of them by name.
+    /// All queues, sorted by name.
     pub fn iter(&self) -> impl Iterator<Item = &Queue> {
         self.by_name.values().filter_map(|id| self.by_id.get(*id))
     }
 
-    /// All of them, in no order.
+    /// All queues, unordered.
     pub(crate) fn by_id(&self) -> impl Iterator<Item = &Queue> {
         self.by_id.values()
     }
 
-    /// Their numbers by name.
+    /// The ids of all queues, sorted by name.
     pub fn ids(&self) -> Vec<QueueId> {
         self.by_name.values().copied().collect()
     }
 }
 
-/// The durable state of a node, and beside it what only lives while the broker runs (non-durable queues and messages,
-/// places, counters), kept in the same queues.
+/// The durable state of a node. The same queues also hold the volatile state: non-durable queues and messages, delivery state
+/// and counters.
 ///
 /// *Invariants*: a message is in `logged` exactly if its record is live in the log; it lists exactly the durable
 /// queues it is on.
 #[derive(Debug)]
 pub struct State {
-    /// What rules: the configuration, and what operators have made of it since.
+    /// The effective settings: the configuration with the run-time settings applied.
     pub(crate) settings: Arc<Settings>,
     /// The configuration alone.
     pub(crate) configured: Arc<Settings>,
-    /// What operators have set.
+    /// The settings that operators have created through management.
     pub made: MadeSettings,
     /// Addresses.
     pub addresses: Addresses,
@@ -115,10 +115,10 @@ pub struct State {
     /// Ids below this one are reserved: they may have been used even if nothing in the log shows them.
     pub id_counter: u64,
     highest_id: u64,
-    /// The branch being written.
+    /// The start of the current epoch.
     pub branch: Option<BranchStart>,
     logged: MessageMap<Logged>,
-    /// Who needs the bodies of large messages.
+    /// The reference counts of large bodies.
     pub large: References,
     /// Pages.
     pub pages: Pages,
@@ -128,25 +128,25 @@ pub struct State {
     pub client_sessions: ClientSessions,
     /// Prepared branches of distributed transactions.
     pub prepared: PreparedBranches,
-    /// How much of another broker's log has been taken over last.
+    /// The progress of the last merge.
     pub merged: Option<MergedRecord>,
-    /// What all messages in memory take, once it is counted.
+    /// The memory of all messages, once `counting` is set.
     pub(crate) memory: Ledger,
-    /// What those of them take that queues have read from pages.
+    /// The part of it that depaged messages take.
     pub(crate) from_pages: Ledger,
-    /// Whether it is.
+    /// Whether memory is accounted. It is not during replay.
     pub(crate) counting: bool,
-    /// Queues that messages of the log are on and whose own record has not come yet: cleaning writes records again
-    /// behind those that build on them.
+    /// Queues that journal messages refer to and whose own record has not been read yet: compaction can move a record behind
+    /// those that depend on it.
     unnamed: BTreeSet<QueueId>,
-    /// Queues that are gone, and of whose messages some are still in memory.
+    /// Deleted queues that still have messages in memory.
     pub(crate) remains: BTreeMap<QueueId, Queue>,
     /// Queues whose address's record has not come yet, for the same reason.
     unbound: BTreeMap<AddressId, Vec<QueueId>>,
 }
 
 impl State {
-    /// Nothing at all.
+    /// An empty state.
     pub fn new(settings: Arc<Settings>) -> Self {
         Self {
             addresses: Addresses::new(settings.wildcard),
@@ -174,32 +174,32 @@ impl State {
         }
     }
 
-    /// Messages of the log that are still on a queue.
+    /// The number of journal messages that are still on a queue.
     pub fn logged_messages(&self) -> usize {
         self.logged.len()
     }
 
-    /// The messages of the log that are still on a queue, in no order.
+    /// The ids of the journal messages that are still on a queue, unordered.
     pub fn logged_ids(&self) -> impl Iterator<Item = MessageId> {
         self.logged.keys().copied()
     }
 
-    /// No id of anything in the log is higher.
+    /// The highest id in the journal.
     pub fn highest_id(&self) -> u64 {
         self.highest_id
     }
 
-    /// The first id that nothing can have had.
+    /// The lowest id that cannot have been used.
     pub fn next_free_id(&self) -> u64 {
         self.id_counter.max(self.highest_id + 1)
     }
 
-    /// What rules now.
+    /// The effective settings.
     pub(crate) fn settings(&self) -> Arc<Settings> {
         self.settings.clone()
     }
 
-    /// The settings that rule an address, merged.
+    /// The merged settings of all matches that apply to an address.
     pub fn settings_of(settings: &Settings, address: &str) -> Arc<AddressSettings> {
         Arc::new(AddressSettings::merged(
             settings
@@ -208,7 +208,7 @@ impl State {
         ))
     }
 
-    /// Changes the state as the record says. Applying a record again changes nothing.
+    /// Applies a record. Applying it again changes nothing.
     pub fn apply(&mut self, record: &Record, live: &mut Liveness) {
         match record {
             Record::Branch(start) => self.branch = Some(start.clone()),
@@ -343,7 +343,7 @@ impl State {
         }
     }
 
-    /// A message of a page has left a queue, and the memory if it is there from that page.
+    /// Acknowledges a paged message on a queue, and removes it from memory if it was depaged from that place.
     pub(crate) fn acknowledge_paged(
         &mut self,
         queue: QueueId,
@@ -358,7 +358,7 @@ impl State {
         self.pages.acknowledge(queue, place, live);
     }
 
-    /// While the log is read: nobody consumes, and so what may be delivered stands in line at once.
+    /// During replay there are no consumers, so a deliverable message becomes ready at once.
     fn line_up(&mut self, queue: QueueId, message: MessageId) {
         if !self.counting
             && let Some(queue) = self.queues.get_mut(queue)
@@ -420,7 +420,7 @@ impl State {
         of_address.unwrap_or(self.settings.id_cache_size) as usize
     }
 
-    /// Adds an address (also one that is in no log).
+    /// Adds or replaces an address, durable or not.
     pub(crate) fn put_address(&mut self, record: AddressRecord) {
         let id = record.id;
         self.highest_id = self.highest_id.max(id.0);
@@ -433,7 +433,7 @@ impl State {
         self.spread_pause(id);
     }
 
-    /// Adds a queue (also one that is in no log), or replaces what is said of it.
+    /// Adds a queue, durable or not, or replaces its record.
     pub(crate) fn put_queue(&mut self, record: QueueRecord, durable: bool) {
         let (id, address, name) = (record.id, record.address, record.name.clone());
         self.highest_id = self.highest_id.max(id.0);
@@ -456,7 +456,7 @@ impl State {
         self.bind(id, address);
     }
 
-    /// Binds a queue to its address, now or when that is known.
+    /// Binds a queue to its address, now or when the address's record arrives.
     fn bind(&mut self, id: QueueId, address_id: AddressId) {
         let Some(address) = self.addresses.get_mut(address_id) else {
             self.unbound.entry(address_id).or_default().push(id);
@@ -485,8 +485,8 @@ impl State {
         self.leave_behind(queue, live);
     }
 
-    /// After replay: queues whose own record has not come were removed long ago, and their messages with them; so were
-    /// addresses that duplicate ids are known of and that are not there, or were made after those ids.
+    /// After replay: removes what refers to records that were removed and compacted away. These are the messages of queues
+    /// without a record, and the duplicate ids of addresses that are missing or newer than the ids.
     pub(crate) fn forget_strays(&mut self, live: &mut Liveness) {
         for id in self.unnamed.clone() {
             self.remove_queue(id, live);
@@ -518,7 +518,7 @@ impl State {
         queue.len() as u64 + left - queue.cursor.in_memory.messages
     }
 
-    /// What has to be written again to keep a key alive: the record as it would be written now.
+    /// The record of a key with its current state, for compaction to rewrite.
     pub(crate) fn record(&self, key: &Key) -> Option<Record> {
         Some(match key {
             Key::Branch => Record::Branch(self.branch.clone()?),
@@ -541,7 +541,7 @@ impl State {
         })
     }
 
-    /// What the log is to say of a page that stands on the disk.
+    /// The journal record of a sealed page.
     pub(crate) fn page_record(&self, id: PageId) -> Option<PageRecord> {
         let is_logged = |queue| {
             let queue = self.queues.get(queue);
@@ -567,7 +567,7 @@ impl State {
         })
     }
 
-    /// What is durable of what pages hold, a line for each page and queue.
+    /// The durable state of the pages, one line per page and queue.
     pub fn page_lines(&self) -> Vec<String> {
         let record = |(id, _)| self.page_record(id);
         let shares = |page: PageRecord| {
@@ -588,7 +588,7 @@ impl State {
     /// If one does not hold.
     pub fn check(&self) {
         let mut on_queues = 0;
-        // While the log is read there may be queues whose names have not come yet.
+        // During replay, a queue may not have its name yet.
         for queue in self.queues.by_id.values().chain(self.remains.values()) {
             queue.check();
             on_queues += queue
@@ -610,7 +610,7 @@ impl State {
         );
     }
 
-    /// Every body of a message on a queue is needed at least once for each of its places.
+    /// Checks that every large body has at least one reference for each queue entry that uses it.
     fn check_large(&self) {
         let mut places: BTreeMap<LargeId, u64> = BTreeMap::new();
         let queues = self.queues.iter().chain(self.remains.values());
@@ -627,7 +627,7 @@ impl State {
         }
     }
 
-    /// After replay: everything held may be delivered now, or at its time.
+    /// After replay: makes every held message ready, or schedules it.
     pub(crate) fn release_all(&mut self, wall: u64) {
         for id in self.queues.ids() {
             let count = self.message_count(id);
@@ -636,7 +636,7 @@ impl State {
             };
             // Replay does not count paged messages.
             queue.counters.added = queue.counters.added.max(count);
-            // What came after messages that went to pages waits for them.
+            // A message that is newer than a paged one waits behind it.
             let pages = self.pages.after(queue.address_id(), PageId(0));
             let mut pages = pages.filter(|(_, page)| page.left(id) > 0);
             let paged = pages

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Operations of Artemis that Hind lacks: the error gives the reason, or what to do instead.
+//! Artemis operations that Hind does not support. The error gives the reason or an alternative.
 
 use crate::failure::Failure;
 
@@ -70,14 +70,14 @@ const ABSENT: &[(&str, &str)] = &[
         "rebuildPageCounters",
         "the counts of paged messages are always exact",
     ),
-    // Of an acceptor.
+    // An operation of `AcceptorControl`.
     (
         "reload",
         "the broker reloads key stores and trust stores when broker.xml changes, or when they change if sslAutoReload is true",
     ),
 ];
 
-/// Why there is no operation of that name with so many parameters.
+/// The failure for an operation that does not exist with this name and number of parameters.
 pub(super) fn why(name: &str, parameters: usize) -> Failure {
     let known = ABSENT.iter().find(|(absent, _)| *absent == name);
     let known = known.map_or_else(String::new, |(_, why)| format!(": {why}"));

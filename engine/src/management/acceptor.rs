@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The resource `acceptor.NAME`: Artemis's `AcceptorControl`. Doors are opened and closed by the host: here is remembered
-//! what an operator wants.
+//! The resource `acceptor.NAME`: Artemis's `AcceptorControl`. The host opens and closes the sockets; the engine only records
+//! which acceptors an operator has stopped.
 
 use std::sync::Arc;
 
@@ -11,7 +11,7 @@ use super::operation::{Attribute, Call, Operation, Outcome};
 use crate::failure::Failure;
 use crate::routing::notification::FACTORY;
 
-/// What can be read.
+/// The attributes of an acceptor.
 pub(super) const ATTRIBUTES: &[Attribute<AcceptorFacts>] = &[
     Attribute {
         getter: "getName",
@@ -36,7 +36,7 @@ pub(super) const ATTRIBUTES: &[Attribute<AcceptorFacts>] = &[
     },
 ];
 
-/// What can be done.
+/// The operations of an acceptor.
 pub(super) const OPERATIONS: &[&[Operation<usize>]] = &[&[
     Operation {
         name: "start",
@@ -67,7 +67,7 @@ impl Call<'_, '_> {
             return Err(Failure::new(why));
         }
         let management = &mut self.management;
-        // Also of one that is started as far as is known here: its socket may have been taken by somebody else.
+        // Also if the acceptor counts as started: the host may have failed to bind its socket.
         let errand = NodeRequest::StartAcceptor(Arc::clone(&name));
         management.errands.push(errand);
         if management.stopped_acceptors.remove(&name) {

@@ -9,18 +9,18 @@ use crate::audit::AuditLogger::{Base, Resource};
 use crate::context::Context;
 use crate::turn::Turn;
 
-/// Method, number, words.
+/// One line per method: its name, Artemis's audit id, and the text.
 const METHODS: &str = include_str!("audit.tsv");
 
 /// How a request ended.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum End {
-    /// It was carried out, or goes on after this turn.
+    /// It succeeded, or continues as a bulk operation.
     Done,
     Failed,
 }
 
-/// Somebody calls a method or reads an attribute.
+/// Logs that a user calls an operation or reads an attribute.
 pub(super) fn audit_request(
     cx: &Context,
     from: ConnectionId,
@@ -44,7 +44,7 @@ pub(super) fn audit_request(
     }
 }
 
-/// What has come of it.
+/// Logs the result of an operation.
 pub(super) fn audit_end(
     cx: &Context,
     from: ConnectionId,
@@ -95,7 +95,7 @@ fn created_address<'a>(how: &str, text: impl Fn(usize) -> &'a str) -> String {
     format!("{how} address: {} with routing types {}", text(0), text(1))
 }
 
-/// The parameters stand in the order address, name or address, routing type, name; a single one is JSON.
+/// The parameters begin with address and name, or with address, routing type and name. A single parameter is JSON.
 fn created_queue<'a>(how: &str, text: impl Fn(usize) -> &'a str) -> String {
     let routing = text(1);
     match routing {
@@ -113,7 +113,7 @@ fn created_queue<'a>(how: &str, text: impl Fn(usize) -> &'a str) -> String {
     }
 }
 
-/// What the log calls a method, if it has a name for it.
+/// The audit id and text of a method, if Artemis has one for it.
 fn words_of(method: &str) -> Option<(u32, &'static str)> {
     let mut lines = METHODS.lines();
     let line = lines.find_map(|line| line.strip_prefix(method)?.strip_prefix('\t'))?;

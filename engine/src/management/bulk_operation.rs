@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Bulk queue operations: a pass over a queue's messages, a portion per turn, that changes or lists them.
 //!
-//! The messages in memory come first, then those in pages (`sweep/pages.rs`). Messages that a consumer holds are left alone.
+//! The messages in memory come first, then those in [`pages`]. Messages that a consumer holds are left alone.
 
 mod change;
 mod listing;
@@ -30,10 +30,10 @@ pub(super) use listing::{Form, Listing};
 
 /// Messages examined in one turn.
 const PORTION: usize = 1_024;
-/// Sweeps that may be under way at the same time.
+/// Bulk operations that may be in progress at the same time.
 const SWEEPS_MAX: usize = 64;
 
-/// What a sweep does with the messages.
+/// What a bulk operation does with the messages.
 #[derive(Debug)]
 pub(super) enum Task {
     Change(Change),
@@ -49,11 +49,11 @@ pub(crate) struct BulkOperation {
     step: Step,
     /// Younger messages are left alone.
     last: MessageId,
-    /// Paged messages that were met in memory and are still on the queue; their pages show them a second time.
+    /// Paged messages that were visited in memory and are still on the queue; their pages show them a second time.
     met: BTreeSet<MessageId>,
 }
 
-/// What a sweep examines next.
+/// What a bulk operation examines next.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Step {
     /// Ready and scheduled messages; ends when all have been seen.
@@ -62,7 +62,7 @@ enum Step {
     Pages(Place, u64),
     /// Messages after this one that are in memory but wait behind paged ones; ends with the last of them.
     Behind(MessageId),
-    /// Nothing.
+    /// The operation has ended.
     Over,
 }
 
@@ -85,7 +85,7 @@ impl BulkOperation {
     }
 }
 
-/// A sweep and the client that waits for its result.
+/// A bulk operation and the client that waits for its result.
 #[derive(Debug)]
 pub(crate) struct Pending {
     pub session: SessionId,
@@ -94,7 +94,7 @@ pub(crate) struct Pending {
 }
 
 impl Call<'_, '_> {
-    /// Begins a sweep. A short one ends at once; otherwise the reply waits, and the value returned here is not used.
+    /// Starts a bulk operation. A short one ends at once; otherwise the reply is deferred and the returned value is not used.
     pub(super) fn sweep(&mut self, queue: QueueId, task: Task) -> Outcome {
         let is_busy = self.management.sweeps_under_way() >= SWEEPS_MAX;
         let (id, is_change, start) = match &task {
@@ -138,7 +138,7 @@ impl Call<'_, '_> {
 }
 
 impl Management {
-    /// Continues the oldest sweep by one portion, and replies if it has ended.
+    /// Continues the oldest bulk operation by one portion, and replies if it has ended.
     pub(crate) fn continue_bulk_operation(
         &mut self,
         router: &mut Router,
@@ -169,7 +169,7 @@ impl Management {
         let (outcome, is_truncated) = finish_bulk_operation(&router.cx, pending.sweep, turn);
         router.cx.wait_for_everything(from, turn);
         let reply = pending.reply.map(|reply| reply.truncated(is_truncated));
-        // The client may have gone, or may not send to the reply address: then it cannot be told.
+        // There is no reply if the client has disconnected or may not send to the reply address.
         let _ = send_reply(router, from, pending.session, reply, outcome, turn);
     }
 }
@@ -189,7 +189,7 @@ fn finish_bulk_operation(
     }
 }
 
-/// The next portion of what is in memory.
+/// Visits the next portion of the messages in memory.
 fn scan_memory(router: &mut Router, sweep: &mut BulkOperation, turn: &mut Turn<'_>) {
     let mut examined = 0;
     while examined < PORTION

@@ -8,7 +8,7 @@ use crate::address::divert::{ADD_HEADERS, Divert};
 use crate::routing::retroactive::is_retroactive;
 use crate::settings::divert_json::word;
 
-/// What can be read.
+/// The attributes of a divert.
 pub(super) const ATTRIBUTES: &[Attribute<Divert>] = &[
     get("getAddress", |of| (&of.at.deployment.address).into()),
     get("isExclusive", |of| of.at.deployment.exclusive.into()),

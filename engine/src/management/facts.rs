@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What management shows and the engine cannot know: said by the host.
+//! State that management shows and that the host reports to the engine, and the engine's requests to the host.
 
 use std::sync::Arc;
 
@@ -10,20 +10,20 @@ pub use crate::compat::facts::*;
 pub use crate::session::facts::{ConnectionFacts, ProxyFacts};
 pub use hind_model::settings::{AcceptorFacts, BrokerFacts, LockFacts, MessageRbac};
 
-/// How it stands with a lock.
+/// The state of a lock coordinator.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum LockState {
-    /// This broker does not ask for it.
+    /// The coordinator is stopped.
     #[default]
     Stopped,
-    /// It does, and does not hold it.
+    /// It is trying to acquire the lock.
     Unlocked,
-    /// It holds it.
+    /// It holds the lock.
     Locked,
 }
 
 impl LockState {
-    /// As operators read it.
+    /// The name that management shows.
     pub const fn word(self) -> &'static str {
         match self {
             Self::Stopped => "Stopped",
@@ -33,33 +33,33 @@ impl LockState {
     }
 }
 
-/// The other broker of a pair, as far as this one knows.
+/// The state of the backup, as the active broker knows it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Backup {
-    /// It is not there, or there is none.
+    /// No backup is connected or configured.
     #[default]
     Absent,
-    /// It takes over a copy, and has not everything yet.
+    /// It is synchronizing and cannot take over yet.
     Copying,
-    /// It has everything, and may take over.
+    /// It is in sync and may take over.
     InSync,
-    /// It waits for the store that both use, and may take over.
+    /// It waits for the lock of the shared store and may take over.
     Waiting,
 }
 
 /// A management request that the node or the host carries out, not the engine.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum NodeRequest {
-    /// Clients are to come through the acceptor of this name again.
+    /// Start the acceptor of this name.
     StartAcceptor(Arc<str>),
-    /// They are not to come through it any more, and those who have are to go.
+    /// Stop the acceptor of this name and close its connections.
     StopAcceptor(Arc<str>),
-    /// The lock coordinator of this name is to ask for its lock.
+    /// Start the lock coordinator of this name.
     StartLock(Arc<str>),
-    /// It is to let go of it, and not to ask any more.
+    /// Stop the lock coordinator of this name and release its lock.
     StopLock(Arc<str>),
-    /// The other broker of the pair is to serve in place of this one, which ends.
+    /// Hand over to the backup and stop.
     FailOver,
-    /// Another node of the cluster has told how it is reached.
+    /// Add a node that has announced itself to the cluster topology.
     Meet(Member),
 }

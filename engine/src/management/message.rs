@@ -4,8 +4,7 @@
 use hind_model::json::Json;
 use hind_model::message::{Body, Kind, Message, Value};
 
-/// A message as `listMessages` has it: its properties, and its head under their names. Long texts are cut after `limit`
-/// characters.
+/// A message as `listMessages` shows it: its properties and headers. Long texts are cut after `limit` characters.
 pub(super) fn to_map(message: &Message, limit: Option<u32>) -> Json {
     let properties = message.all_properties();
     let properties = properties.map(|(name, value)| (name.to_owned(), shown(value, limit)));
@@ -34,8 +33,8 @@ pub(super) fn to_map(message: &Message, limit: Option<u32>) -> Json {
     Json::Object(members)
 }
 
-/// A message as `browse` has it: what consoles show, with its body. Artemis sends such a thing as serialised Java objects;
-/// this is what its console gets over HTTP.
+/// A message as `browse` shows it, with its body. Artemis sends serialised Java objects; this is the JSON form that its console
+/// gets over HTTP.
 pub(super) fn to_composite(message: &Message, attempts: u32, limit: Option<u32>) -> Json {
     let body = match (&message.body, message.kind) {
         (Body::Inline(_), Kind::Text) if message.is_compressed() => ("text", "[compressed]".into()),

@@ -1,10 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Management: whatever an operator's tools ask of the broker, by messages to the management address (manual, chapter
-//! Management).
+//! The management API, reached by messages to the management address (manual, chapter Management).
 //!
-//! A request names a resource and one of its operations or attributes. Each kind of resource has its tables, in which
-//! name, parameters and function stand in one line: [`broker`], [`address`], [`queue`], [`acceptor`]. `request` reads what
-//! comes and writes what goes back; `view` has the lists that are filtered, sorted and cut into pages.
+//! A request names a resource and one of its operations or attributes. Each kind of resource has tables of these, in the
+//! modules `broker`, `address`, `queue`, `acceptor` and `divert`. [`request`] decodes requests and encodes replies; `view` has
+//! the filtered, sorted and paginated lists; `bulk_operation` has the operations that take several turns.
 
 mod absent;
 mod acceptor;
@@ -52,30 +51,30 @@ pub use hind_model::json;
 const NO_REQUEST: &str =
     "a management request needs the property _AMQ_OperationName or _AMQ_Attribute";
 
-/// What management remembers for itself while the broker runs.
+/// The volatile state of the management API.
 #[derive(Debug, Default)]
 pub(crate) struct Management {
-    /// When the broker began to serve, ms since 1970.
+    /// When the broker became active, in ms since 1970.
     started: u64,
     /// Connections since then.
     connections: u64,
     /// Sessions since then.
     sessions: u64,
-    /// Where the node is served, if that was ever told to clients.
+    /// The topology that was last announced to clients.
     topology: Topology,
     /// The other broker of the pair.
     backup: Backup,
     /// Acceptors that an operator has stopped.
     stopped_acceptors: BTreeSet<Arc<str>>,
-    /// How it stands with the locks of coordinators.
+    /// The state of each lock coordinator.
     locks: BTreeMap<Arc<str>, LockState>,
-    /// What others are to do, until somebody does.
+    /// Requests that the node has not taken yet.
     errands: Vec<NodeRequest>,
-    /// What the disk holds in all and what is free of it, in bytes.
+    /// The size of the disk and its free space, in bytes.
     disk: (u64, u64),
-    /// What takes more than a turn, and who waits for it.
+    /// Bulk operations that can continue, in the order of their turns.
     sweeps: VecDeque<Pending>,
-    /// The same, while a part of a page is read for it.
+    /// Bulk operations that wait for a page read, by page and offset.
     reading: BTreeMap<(PageId, u64), Vec<Pending>>,
 }
 
@@ -85,7 +84,7 @@ impl Management {
         !self.sweeps.is_empty()
     }
 
-    /// How many sweeps have begun and are not over.
+    /// How many bulk operations have started and not ended.
     fn sweeps_under_way(&self) -> usize {
         self.sweeps.len() + self.reading.values().map(Vec::len).sum::<usize>()
     }
@@ -111,23 +110,23 @@ pub(crate) enum Close {
 }
 
 impl Management {
-    /// Tells the engine what clients are told of where the node is served.
+    /// Records the topology that is announced to clients.
     pub(crate) fn set_topology(&mut self, topology: &Topology) {
         self.topology = topology.clone();
     }
 
-    /// What it was told last.
+    /// The topology, once it has been set.
     pub(crate) fn topology(&self) -> Option<&Topology> {
         let topology = &self.topology;
         (!topology.node_id.is_empty()).then_some(topology)
     }
 
-    /// Tells the engine how the other broker of its pair is.
+    /// Records the state of the backup.
     pub(crate) fn set_backup_state(&mut self, backup: Backup) {
         self.backup = backup;
     }
 
-    /// What operators have asked for and somebody else has to do.
+    /// Takes the requests that the node must carry out.
     pub(crate) fn take_node_requests(&mut self) -> Vec<NodeRequest> {
         std::mem::take(&mut self.errands)
     }
@@ -279,7 +278,7 @@ impl Management {
     }
 }
 
-/// Says how it went, if somebody wants to know.
+/// Sends the outcome to the reply address, if the request named one.
 fn send_reply(
     router: &mut Router,
     from: ConnectionId,
@@ -300,13 +299,13 @@ fn send_reply(
         upload: None,
         ticket: None,
     };
-    // However full its address is: who asks may be about to make room, and does not wait for himself.
+    // Flow control is bypassed: the operator may be about to free space, and must not be blocked by the lack of it.
     let target = router.locate(from, session, &reply, turn)?;
     router.accept(from, session, reply, target, Unit::new(), turn);
     Ok(())
 }
 
-/// The filter that somebody gives; none if it is blank.
+/// Parses a filter parameter; `None` if it is blank.
 fn filter(text: Option<&str>) -> Result<Option<Selector>, Failure> {
     let text = text.unwrap_or_default();
     Selector::parse(text).map_err(|error| Refusal::InvalidSelector(error.to_string()).into())

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The tables of management: each resource has one of operations and one of attributes, and whoever asks — a message, a
-//! console — goes through them.
+//! The types of the management tables. Each resource has a table of [`Operation`]s and one of [`Attribute`]s.
 
 use std::sync::Arc;
 
@@ -16,17 +15,17 @@ use crate::turn::Turn;
 
 pub use crate::failure::Failure;
 
-/// How an operation ends: with a value, `null` for none.
+/// The result of an operation; `null` if it returns nothing.
 pub type Outcome = Result<Json, Failure>;
 
-/// What a parameter of an operation has to be. `null` fits every one; whether it will do is the operation's affair.
+/// The type of a parameter. `null` matches every type; the operation decides whether it accepts it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Type {
     /// Text.
     Text,
-    /// A whole number.
+    /// An integer.
     Number,
-    /// A truth value.
+    /// A boolean.
     Flag,
     /// An object.
     Map,
@@ -49,54 +48,54 @@ impl Type {
 pub struct Arguments<'a>(pub &'a [Json]);
 
 impl<'a> Arguments<'a> {
-    /// A text, which may be missing.
+    /// An optional text.
     pub fn text(&self, place: usize) -> Option<&'a str> {
         self.0.get(place)?.as_text()
     }
 
-    /// A text that has to be there.
+    /// A required text.
     ///
     /// # Errors
-    /// It is not.
+    /// The parameter is missing or not a text.
     pub fn name(&self, place: usize) -> Result<Arc<str>, Failure> {
         let text = self.text(place).ok_or(Failure(None))?;
         Ok(text.into())
     }
 
-    /// A whole number, which may be missing.
+    /// An optional integer.
     pub fn number(&self, place: usize) -> Option<i64> {
         let number = self.0.get(place)?;
         number.as_number()
     }
 
-    /// A whole number that has to be there.
+    /// A required integer.
     ///
     /// # Errors
-    /// It is not.
+    /// The parameter is missing or not an integer.
     pub fn count(&self, place: usize) -> Result<i64, Failure> {
         self.number(place).ok_or(Failure(None))
     }
 
-    /// A truth value, which may be missing.
+    /// An optional boolean.
     pub fn flag(&self, place: usize) -> Option<bool> {
         self.0.get(place)?.as_flag()
     }
 
-    /// A truth value that has to be there.
+    /// A required boolean.
     ///
     /// # Errors
-    /// It is not.
+    /// The parameter is missing or not a boolean.
     pub fn truth(&self, place: usize) -> Result<bool, Failure> {
         self.flag(place).ok_or(Failure(None))
     }
 
-    /// The parameter as it came.
+    /// The parameter as JSON; `null` if it is missing.
     pub fn get(&self, place: usize) -> &'a Json {
         self.0.get(place).unwrap_or(&Json::Null)
     }
 }
 
-/// An operation under way: the broker, and who asks.
+/// The context of one management call: the broker's subsystems and the calling session.
 #[derive(Debug)]
 pub struct Call<'a, 't> {
     pub(super) management: &'a mut Management,
@@ -104,7 +103,7 @@ pub struct Call<'a, 't> {
     pub(crate) turn: &'a mut Turn<'t>,
     pub(crate) from: ConnectionId,
     pub(crate) session: SessionId,
-    /// What goes on after this turn; the outcome is to wait for it.
+    /// A bulk operation that continues after this turn; the reply waits for it.
     pub(super) later: Option<BulkOperation>,
     /// A limit has cut the result short.
     pub(super) is_truncated: bool,
@@ -125,7 +124,7 @@ impl Call<'_, '_> {
     }
 }
 
-/// Something to look at, and the time at which.
+/// A resource or list row, with the broker state and the time that its attributes are read from.
 #[derive(Debug)]
 pub struct Look<'a, T: ?Sized> {
     pub(super) management: &'a Management,
@@ -135,7 +134,7 @@ pub struct Look<'a, T: ?Sized> {
     pub(crate) at: &'a T,
 }
 
-/// Whatever is looked at.
+/// Written out, because a derive would require `T: Clone`.
 impl<T: ?Sized> Clone for Look<'_, T> {
     fn clone(&self) -> Self {
         *self
@@ -151,7 +150,7 @@ pub struct Operation<T: 'static> {
     pub name: &'static str,
     /// Its parameters.
     pub takes: &'static [Type],
-    /// What it does.
+    /// Its implementation.
     pub does: fn(&mut Call<'_, '_>, T, Arguments<'_>) -> Outcome,
 }
 
@@ -160,11 +159,12 @@ pub struct Operation<T: 'static> {
 pub struct Attribute<T: ?Sized + 'static> {
     /// The method that reads it in Artemis, `get…` or `is…`: it can be called as an operation, too.
     pub getter: &'static str,
-    /// Its value.
+    /// Reads its value.
     pub read: fn(Look<'_, T>) -> Json,
 }
 
-/// What the attribute with that getter reads, found while the program is compiled: lists show attributes under other names.
+/// The `read` function of the attribute with that getter, resolved at compile time. List columns reuse attributes under other
+/// names.
 pub(crate) const fn reader<T: ?Sized>(
     table: &[Attribute<T>],
     getter: &str,
@@ -210,17 +210,17 @@ pub(crate) fn attribute<T: ?Sized>(
     table.iter().find(|attribute| asked.is(attribute.getter))
 }
 
-/// How an attribute is asked for.
+/// The two ways to name an attribute in a request.
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Asked<'a> {
-    /// By its name, whose first letter may be small.
+    /// By its name, whose first letter may be lower case.
     Name(&'a str),
     /// As an operation without parameters.
     Getter(&'a str),
 }
 
 impl Asked<'_> {
-    /// Whether this getter is meant.
+    /// Whether it names this getter.
     pub fn is(self, getter: &str) -> bool {
         let name = match self {
             Self::Getter(asked) => return asked == getter,

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A message to the management address, read: which resource, which operation or attribute, with what, and where the
-//! answer goes (manual, chapter Management, "Using Management Via Apache Artemis Messages").
+//! Decodes a message to the management address into a request, and encodes the reply (manual, chapter Management, "Using
+//! Management Via Apache Artemis Messages").
 
 use std::borrow::Cow;
 use std::sync::Arc;
@@ -17,33 +17,33 @@ use super::operation::Outcome;
 const RESOURCE: &str = "_AMQ_ResourceName";
 const OPERATION: &str = "_AMQ_OperationName";
 const ATTRIBUTE: &str = "_AMQ_Attribute";
-/// In an answer: whether what was asked has been done.
+/// In a reply: whether the request succeeded.
 const SUCCEEDED: &str = "_AMQ_OperationSucceeded";
 /// In a reply, and only if true: a limit has cut the result short. Artemis has no such property.
 const TRUNCATED: &str = "_AMQ_ResultTruncated";
 const REPLY_TO: &str = "JMSReplyTo";
 const CORRELATION_ID: &str = "JMSCorrelationID";
-/// What MQTT 5.0 has for these; a user property's name follows its place.
+/// The MQTT 5.0 equivalents. A user property's key is the prefix, its index, a dot and its name.
 const RESPONSE_TOPIC: &str = "mqtt.response.topic";
 const CORRELATION_DATA: &str = "mqtt.correlation.data";
 const USER_PROPERTY: &str = "mqtt.ordered.user.property.";
 
-/// How MQTT writes addresses.
+/// The syntax of MQTT topics.
 const MQTT: WildcardSyntax = WildcardSyntax {
     delimiter: '/',
     any_words: '#',
     single_word: '+',
     routing_enabled: true,
 };
-/// So many bytes of parameters are read: they take several times as much while they are looked at.
+/// The maximum size of the parameters in bytes. Parsed, they take several times as much.
 const PARAMETERS_MAX: usize = 1 << 20;
 
-/// What is asked of management.
+/// A management request.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Request {
     /// The resource, as `broker` or `queue.orders`.
     pub resource: String,
-    /// What about it.
+    /// The operation or attribute.
     pub ask: Ask,
 }
 
@@ -57,10 +57,10 @@ pub enum Ask {
 }
 
 impl Request {
-    /// Reads a message; `None` if it asks for nothing.
+    /// Decodes a message; `None` if it names neither an operation nor an attribute.
     ///
     /// # Errors
-    /// The parameters are no JSON array, or too long to be looked at; what is wrong.
+    /// The reason why the parameters are invalid: they are not a JSON array, or too large.
     pub fn read(message: &Message) -> Option<Result<Self, String>> {
         let resource = text(message, RESOURCE).unwrap_or_default();
         let ask = if let Some(operation) = text(message, OPERATION) {
@@ -105,8 +105,8 @@ fn parameters(message: &Message) -> Result<Vec<Json>, String> {
     }
 }
 
-/// The text of a body: as Core clients write it into a message without a type (whether there is any, its length in
-/// bytes, UTF-16 with the low byte first), or plain.
+/// The text of a body: plain UTF-8, or as Core clients write it into an untyped message (a presence byte, the length in bytes,
+/// UTF-16LE).
 fn json_text(body: &[u8]) -> Option<Cow<'_, str>> {
     match body {
         [] | [0, ..] => None,
@@ -115,17 +115,17 @@ fn json_text(body: &[u8]) -> Option<Cow<'_, str>> {
     }
 }
 
-/// Where an answer goes, and what it repeats of its request.
+/// The address of a reply and the properties that it copies from its request.
 #[derive(Clone, Debug)]
 pub(crate) struct Reply {
     message: Message,
-    /// A client of MQTT has asked.
+    /// The request came over MQTT.
     to_mqtt: bool,
     is_truncated: bool,
 }
 
 impl Reply {
-    /// The answer to that message, if its sender wants one.
+    /// The reply to a request; `None` if the request has no reply address.
     pub fn to(request: &Message, syntax: &WildcardSyntax) -> Option<Self> {
         let reply_to = request.properties.text(REPLY_TO);
         let topic = request.properties.text(RESPONSE_TOPIC);
@@ -142,7 +142,7 @@ impl Reply {
             Some(data) => properties.push(CORRELATION_DATA, data),
             None => match request.properties.get(CORRELATION_ID) {
                 Some(id) => properties.push(CORRELATION_ID, id),
-                // Without either, Artemis writes the word.
+                // Without either, Artemis writes "null".
                 None => {
                     let native = request.properties.text(NATIVE_MESSAGE_ID);
                     let id = request.user_id.as_deref().unwrap_or("null");
@@ -162,7 +162,7 @@ impl Reply {
         })
     }
 
-    /// The same, for a result that a limit may have cut short.
+    /// Sets whether a limit has cut the result short.
     pub fn truncated(self, is_truncated: bool) -> Self {
         Self {
             is_truncated,
@@ -170,7 +170,7 @@ impl Reply {
         }
     }
 
-    /// The message that says how it went.
+    /// The reply message for this outcome.
     pub fn message(self, end: Outcome) -> Message {
         let Self {
             mut message,
@@ -180,7 +180,7 @@ impl Reply {
         let succeeded = end.is_ok();
         let result = end.unwrap_or_else(|failure| failure.0.into());
         let mut properties = message.properties.without(&[]);
-        // Nothing to say is no text at all, neither an empty one nor `[null]`: clients read what is there as JSON.
+        // No result is a null text, not an empty one or `[null]`: clients parse any text as JSON.
         if result == Json::Null {
             properties.push(TEXT_IS_NULL, Value::Null);
         } else {
@@ -202,7 +202,7 @@ impl Reply {
     }
 }
 
-/// Clients of JMS name a destination as `queue://name`.
+/// JMS clients name a destination as `queue://name`.
 fn without_scheme(address: &str) -> &str {
     const SCHEMES: [&str; 4] = ["queue://", "topic://", "temp-queue://", "temp-topic://"];
     let mut schemes = SCHEMES.iter();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The resources by their names, and the way from a request to the line of a table.
+//! Resolves a request's resource, checks the permission, and dispatches to the resource's tables.
 
 use hind_model::id::{AddressId, QueueId};
 use hind_model::json::Json;
@@ -13,15 +13,15 @@ use crate::failure::Failure;
 use crate::queue::Queue;
 use crate::routing::Router;
 
-/// Something that can be managed.
+/// A manageable resource.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Resource {
     Broker,
     Address(AddressId),
     Queue(QueueId),
-    /// By its place among the acceptors.
+    /// By its index among the acceptors.
     Acceptor(usize),
-    /// By its place among the diverts.
+    /// By its index among the diverts.
     Divert(usize),
 }
 
@@ -77,7 +77,7 @@ impl Call<'_, '_> {
         }
     }
 
-    /// Whether the user may call a method of a resource, if that is asked.
+    /// Checks that the user may call a method of a resource, if `management-message-rbac` is on.
     fn may_call(&mut self, resource: &str, method: &str) -> Result<(), Failure> {
         let Some(rbac) = &self.router.cx.settings.management.message_rbac else {
             return Ok(());

@@ -8,13 +8,13 @@ use crate::routing::Router;
 use crate::storage::record::{Record, SettingKind, SettingRecord};
 use crate::turn::Turn;
 
-/// So many of them at most: each is looked at where an address is made.
+/// The maximum number of run-time settings: each is examined whenever an address is created.
 const SETTINGS_MAX: usize = 10_000;
 
-/// Keeps a setting, in place of one of the same kind and name. Its text has been read.
+/// Stores a setting, replacing one of the same kind and name. The caller has validated its text.
 ///
 /// # Errors
-/// There are too many.
+/// There are [`SETTINGS_MAX`] settings already.
 pub(super) fn store_setting(
     router: &mut Router,
     from: ConnectionId,
@@ -44,7 +44,7 @@ pub(super) fn store_setting(
     Ok(())
 }
 
-/// Forgets a setting; whether there was one of that name.
+/// Removes a setting. Returns whether it existed.
 pub(super) fn remove_setting(
     router: &mut Router,
     from: ConnectionId,
@@ -67,7 +67,7 @@ pub(super) fn remove_setting(
     true
 }
 
-/// Acts by what rules now.
+/// Makes a changed setting take effect.
 fn apply_setting_change(router: &mut Router, kind: SettingKind, name: &str, turn: &mut Turn<'_>) {
     router.cx.settings = router.cx.state.settings();
     match kind {

@@ -13,10 +13,10 @@ use crate::failure::Failure;
 use crate::turn::Unit;
 
 impl Call<'_, '_> {
-    /// `sendMessage(headers, type, body, durable, user, password, createMessageId)`. The answer is the message's id.
+    /// `sendMessage(headers, type, body, durable, user, password, createMessageId)`. Returns the message's id.
     ///
-    /// It is sent by whoever asks. Artemis logs in with the user and password given: nobody but the host can do that, so
-    /// another name than the asker's own is refused.
+    /// The message is sent as the caller. Artemis logs in with the given user and password; only the host can authenticate, so
+    /// another user's name is refused.
     pub(super) fn send_message(&mut self, address: &str, with: Arguments<'_>) -> Outcome {
         let own = self.router.cx.user_of(self.from, self.session);
         let user = with.text(4).filter(|user| !user.is_empty());
@@ -54,7 +54,7 @@ impl Call<'_, '_> {
             upload: None,
             ticket: None,
         };
-        // What has to be made for it is made first: the next id is the message's.
+        // Auto-create the address and queue first, so that the next id is the message's.
         self.router
             .target(self.from, self.session, &send, self.turn)?;
         let id = self.router.cx.last_id().0 + 1;

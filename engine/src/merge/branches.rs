@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Prepared branches of distributed transactions: their manager will ask the broker that serves for them, whichever of the
-//! two had prepared them.
+//! Merges prepared XA branches: the transaction manager will ask the active broker for them, whichever broker prepared them.
 //!
-//! Who gives way says what a branch acknowledges and sends, piece by piece, and then the branch itself, with which all of it
-//! becomes true here at once. Of the branches that both had prepared it says which still wait there.
+//! The source sends a branch's acknowledgements and messages first, then the branch record, and the target commits them all in
+//! one unit. For the branches that both had prepared, the source lists those that are still in doubt there.
 
 use std::collections::BTreeSet;
 
@@ -25,16 +24,16 @@ use crate::turn::{Turn, Unit};
 /// A message on a queue.
 type At = (QueueId, MessageId);
 
-/// What has come about branches.
+/// The target's state while it merges branches.
 #[derive(Debug, Default)]
 pub(super) struct Branches {
-    /// Of the one that comes next, each with its large body.
+    /// The acknowledgements and messages received for the next branch, each with its large body.
     pieces: Vec<(Record, Option<LargeId>)>,
-    /// Acknowledged by a branch that both had prepared, and gone at the other one.
+    /// Messages that a common branch has acknowledged and that are gone at the source.
     gone: BTreeSet<At>,
 }
 
-/// What a branch does, in the numbers of this broker.
+/// A merged branch, with this broker's ids.
 #[derive(Default)]
 struct Adoption {
     unit: Unit,
@@ -42,17 +41,17 @@ struct Adoption {
 }
 
 impl Taking {
-    /// A piece of the branch that comes next.
+    /// Adds an acknowledgement or message of the next branch.
     pub(super) fn add_piece(&mut self, piece: Record, body: Option<LargeId>) {
         self.branches.pieces.push((piece, body));
     }
 
-    /// Bodies that were taken over for a branch which has not come: nobody needs them if it does not.
+    /// The large bodies received for a branch whose record has not arrived. They are unneeded if it never does.
     pub fn bodies(&self) -> impl Iterator<Item = LargeId> + '_ {
         self.branches.pieces.iter().filter_map(|(_, body)| *body)
     }
 
-    /// Of what branches here have acknowledged the other one says only this is left.
+    /// Notes which messages that local branches have acknowledged are no longer at the source.
     pub(super) fn note_gone(
         &mut self,
         state: &State,
@@ -69,8 +68,8 @@ impl Taking {
     }
 }
 
-/// Branches that both had prepared and that have been ended there are ended here: what they sent comes by itself if
-/// they were committed, and what they had acknowledged is on its queue there if they were not.
+/// Ends the common branches that have ended at the source. If one was committed, its messages arrive as ordinary items; if it
+/// was rolled back, the messages that it had acknowledged are still on their queues at the source.
 pub(super) fn end_finished_branches(
     router: &mut Router,
     taking: &Taking,
@@ -102,7 +101,7 @@ pub(super) fn end_finished_branches(
     }
 }
 
-/// A branch that only the other one has prepared, or that an operator has ended there.
+/// Merges a branch that only the source has prepared, or that was ended heuristically there.
 pub(super) fn adopt_branch(
     router: &mut Router,
     taking: &mut Taking,
@@ -160,8 +159,8 @@ pub(super) fn adopt_branch(
     taking.taken.branches += 1;
 }
 
-/// A message that the branch has taken from a queue. If it waits on that queue here, it is the branch's; if somebody has
-/// it here, it is theirs.
+/// Merges a message that the branch has acknowledged. If it waits on its queue here, the branch takes it; if it is being
+/// delivered here, it stays with its consumer.
 fn adopt_acknowledgement(
     router: &mut Router,
     taking: &Taking,
@@ -198,14 +197,15 @@ fn adopt_acknowledgement(
     }));
 }
 
-/// The branches that the other one lacks or has ended, by number; each counts as a message in the order of what is given.
+/// The ids of the branches that the target lacks or that were ended heuristically. They are sent in id order among the
+/// messages.
 pub(super) fn to_give(state: &State, highest_id: u64) -> impl Iterator<Item = MessageId> + '_ {
     let branches = state.prepared.iter().map(|(record, _)| record);
     let new = branches.filter(move |it| it.id.0 > highest_id || it.heuristic.is_some());
     new.map(|record| MessageId(record.id.0))
 }
 
-/// What branches have acknowledged: it goes with them.
+/// The messages that new branches have acknowledged; they are sent with their branch.
 pub(super) fn acknowledged(state: &State, highest_id: u64) -> BTreeSet<At> {
     let branches = state.prepared.iter().map(|(record, _)| record);
     let new = branches.filter(|record| record.id.0 > highest_id);
@@ -213,14 +213,14 @@ pub(super) fn acknowledged(state: &State, highest_id: u64) -> BTreeSet<At> {
     acknowledged.collect()
 }
 
-/// Those that both had prepared and that still wait here.
+/// The common branches that are still in doubt here.
 pub(super) fn still_waiting(state: &State, highest_id: u64) -> Item {
     let branches = state.prepared.iter().map(|(record, _)| record);
     let waiting = branches.filter(|it| it.id.0 <= highest_id && it.heuristic.is_none());
     Item::Branches(waiting.map(|record| record.id).collect())
 }
 
-/// Everything about the branch of that number, if it is one.
+/// The items that describe the branch with this id; `None` if the id is not a branch's.
 pub(super) fn give(state: &State, id: PreparedId) -> Option<Vec<Item>> {
     let record = state.prepared_record(id)?;
     let (_, branch) = state.prepared.named(&record.xid)?;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The side that gives way: everything it has and the other one lacks, in an order that does not change.
+//! The source of a merge: lists what this broker has and the active broker lacks, in a deterministic order.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -17,33 +17,33 @@ use crate::storage::record::{
     DuplicateIdRecord, LastAddress, MessageRecord, PagePlace, PagedRecord, Record, Route,
 };
 
-/// So many messages are spoken of at a time.
+/// The maximum number of message ids in one [`Item::Left`].
 const AT_ONCE: usize = 100_000;
-/// So much of a page is read at a time, unless one message is larger.
+/// Bytes of a page that are read at once, unless one message is larger.
 const CHUNK: u32 = 1 << 20;
 
-/// A walk along what only this broker has.
+/// Produces the [`Item`]s of a merge from the state of the broker that gives way.
 ///
-/// Its state does not change meanwhile: it does not serve. A walk that is begun anew passes over what the other one has.
+/// The state does not change meanwhile, because the broker is not active. A restarted merge skips what the target already has.
 #[derive(Debug)]
 pub struct Giving {
-    /// Of what both had no id is higher.
+    /// The highest id in the common part of the two journals.
     highest_id: u64,
     known: Progress,
     ready: VecDeque<Item>,
     queues: VecDeque<QueueId>,
-    /// Which branches still wait has not been said.
+    /// [`Item::Branches`] has yet to be sent.
     branches: bool,
-    /// Messages in the log, and prepared branches, by their numbers.
+    /// The ids of the journal's messages and prepared branches that have yet to be sent.
     messages: VecDeque<MessageId>,
-    /// What prepared branches have taken goes with them.
+    /// Messages that are sent with the prepared branch that acknowledged them.
     acknowledged: BTreeSet<(QueueId, MessageId)>,
     pages: VecDeque<PageId>,
-    /// The page that is being read, and where that goes on.
+    /// The page, offset and length of the next read.
     reading: Option<(PageId, u64, u32)>,
     rest: bool,
     left_out: u64,
-    /// For a salvaged state: the acknowledgements that have yet to be given.
+    /// For a salvaged state: the acknowledgements that have yet to be sent.
     salvaged: Option<VecDeque<Consumed>>,
 }
 
@@ -92,12 +92,12 @@ impl Consumed {
     }
 }
 
-/// What comes next.
+/// The next step of a [`MergeSource`].
 #[derive(Debug)]
 pub enum Step {
-    /// Something for the other one.
+    /// Send this item to the target.
     Give(Item),
-    /// This part of a page is needed: [`Giving::read`].
+    /// Read this part of a page and pass it to [`MergeSource::read`].
     Read {
         /// The page.
         page: PageId,
@@ -106,12 +106,12 @@ pub enum Step {
         /// How many bytes.
         length: u32,
     },
-    /// That was all.
+    /// All items have been produced.
     End,
 }
 
 impl Giving {
-    /// A walk along a state of which the other one has the ids up to `highest_id`, and as much more as it says.
+    /// A merge to a target that has the ids up to `highest_id` and has already merged as far as `known`.
     pub fn new(state: &State, highest_id: u64, known: Progress) -> Self {
         let durable = state.queues.iter().filter(|queue| queue.durable);
         let logged = state.logged_ids().filter(|id| id.0 > highest_id);
@@ -137,8 +137,8 @@ impl Giving {
         }
     }
 
-    /// The same for a state salvaged from a damaged journal. A message that such a state lacks may be lost rather than
-    /// consumed, so the other broker is told only of these acknowledgements.
+    /// Adapts the merge to a state salvaged from a damaged journal. A message that such a state lacks may be lost rather than
+    /// consumed, so only these acknowledgements are sent.
     #[must_use]
     pub fn salvaged(self, consumed: impl Iterator<Item = Consumed>) -> Self {
         let common = consumed.filter(|it| it.message.0 <= self.highest_id);
@@ -149,7 +149,7 @@ impl Giving {
         }
     }
 
-    /// What cannot be given: messages that the disk no longer has.
+    /// How many messages or parts of pages were skipped because they could not be read.
     pub fn left_out(&self) -> u64 {
         self.left_out
     }
@@ -185,7 +185,7 @@ impl Giving {
         }
     }
 
-    /// A queue, and what is left there of what both had.
+    /// Queues the items for a queue: its records, and which of the common messages remain on it.
     fn speak_of(&mut self, id: QueueId, state: &State) {
         let Some(queue) = state.queues.get(id) else {
             return;
@@ -230,7 +230,7 @@ impl Giving {
         });
     }
 
-    /// A message of the log, for the queues that it waits on, or a prepared branch.
+    /// Queues the items for a prepared branch, or for a journal message with its remaining routes.
     fn add_logged(&mut self, id: MessageId, state: &State) {
         if let Some(branch) = branches::give(state, PreparedId(id.0)) {
             return self.ready.extend(branch);
@@ -253,13 +253,13 @@ impl Giving {
             self.reading = Some((id, 0, CHUNK));
             return;
         }
-        // The log has all of it: it was read back into memory.
+        // The journal holds all messages of an unsealed page, and recovery has loaded them.
         for unwritten in &page.unwritten {
             self.add_paged(id, unwritten.index, unwritten.record.clone(), state);
         }
     }
 
-    /// A part of the page that was asked for, or nothing if the disk cannot read it.
+    /// Takes the result of a [`Step::Read`]; `None` if the read failed.
     pub fn read(&mut self, bytes: Option<&Bytes>, state: &State) {
         let Some((id, offset, length)) = self.reading.take() else {
             return;
@@ -289,7 +289,7 @@ impl Giving {
         }
     }
 
-    /// A message of a page, if a queue still wants it and the other one lacks it.
+    /// Queues a paged message, if it is still on a queue and the target lacks it.
     fn add_paged(&mut self, id: PageId, index: u32, record: MessageRecord, state: &State) {
         let place = PagePlace { page: id, index };
         let is_known = self.known.place.is_some_and(|known| place <= known);
@@ -324,7 +324,7 @@ impl Giving {
         }
     }
 
-    /// Client sessions, retained messages, and ids of messages that must not be accepted twice.
+    /// Queues the MQTT sessions, retained messages and duplicate ids.
     fn add_rest(&mut self, state: &State) {
         self.ready.extend(sessions::apart(state, self.highest_id));
         let retained = state.retained.iter();

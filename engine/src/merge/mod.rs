@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Two brokers of a pair have both accepted messages, each without the other: what the one that gives way has goes to the
-//! other one. `docs/ha-protocol.md`, M2 to M6.
+//! Merges the states of a pair after a split brain, in which both brokers accepted messages. `docs/ha-protocol.md`, M2 to M6.
 //!
-//! The one that gives way says what is left of the messages both had ([`Item::Left`], [`Item::LeftInPages`]), so that what
-//! was consumed there is not consumed again, and then everything that only it has, as records of its own log.
-//! [`Giving`] walks along its state, [`Taking`] makes the same true in a broker that serves.
+//! The *source* is the broker that gives way; the *target* stays active. The source first lists which of the common messages it
+//! still has ([`Item::Left`], [`Item::LeftInPages`]), so that those it has delivered are not delivered again. It then sends
+//! everything that only it has, as records of its own journal. [`MergeSource`] produces the items and [`MergeTarget`] applies
+//! them.
 
 mod branches;
 mod giving;
@@ -24,54 +24,54 @@ pub use crate::storage::record::merged::Progress;
 pub use giving::{Consumed, Giving, Step};
 pub use taking::{PARKED, Taken, Taking};
 
-/// The end of a log that is no part of the pair's any more: by where it leaves the common part, which is true of no other.
+/// The part of a journal that has diverged from the pair's. It is identified by where it leaves the common part.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Tail {
-    /// The branch of its first record.
+    /// The epoch of its first record.
     pub branch: Branch,
     /// The last record before it.
     pub after: Position,
-    /// No id of anything in the common part is higher.
+    /// The highest id in the common part.
     pub highest_id: u64,
 }
 
-/// What one broker tells another of what it has.
+/// One unit of data that the source of a merge sends to the target.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Item {
-    /// Something that only it has, or (addresses and queues) what the rest speaks of.
+    /// A record that only the source has, or an address or queue that later items refer to.
     Record(Record),
-    /// Of the messages with these ids that both had on the queue, only some are left.
+    /// Which of a queue's common messages in an id range remain at the source.
     Left {
         /// The queue.
         queue: QueueId,
-        /// The first and the last id that is spoken of.
+        /// The first and last id of the range.
         of: (MessageId, MessageId),
-        /// Those that are left, ascending.
+        /// The remaining messages, ascending.
         messages: Vec<MessageId>,
     },
-    /// The same for messages in pages that both had: all that is left for the queue.
+    /// Which of a queue's messages in common pages remain at the source.
     LeftInPages {
         /// The queue.
         queue: QueueId,
         /// By page, ascending.
         pages: Vec<(PageId, IndexSet)>,
     },
-    /// Of the prepared branches that both had only these still wait.
+    /// The common prepared branches that are still in doubt at the source.
     Branches(Vec<PreparedId>),
-    /// What the prepared branch that comes next acknowledges or sends.
+    /// An acknowledgement or message of the next prepared branch.
     OfBranch(Record),
 }
 
-/// What stands in the place of a record's kind.
+/// The first byte of an item that is not a record. The values lie above all record kinds.
 const LEFT: u8 = 200;
 const LEFT_IN_PAGES: u8 = 201;
 const BRANCHES: u8 = 202;
 const OF_BRANCH: u8 = 203;
-/// An index set without anything in it, and the number of its page.
+/// The smallest encoding of a page's entry: its id and an empty index set.
 const PAGE_MIN: usize = 16;
 
 impl Item {
-    /// The body of the message that it is, if that lies in a file.
+    /// The large body of the item's message, if it has one.
     pub fn large_body(&self) -> Option<LargeBody> {
         let (Self::Record(record) | Self::OfBranch(record)) = self else {
             return None;
@@ -85,7 +85,7 @@ impl Item {
         message.body.large()
     }
 
-    /// Its bytes, as [`Item::decode`] reads them.
+    /// Encodes the item for [`Item::decode`].
     pub fn encode(&self) -> Bytes {
         let mut out = BytesMut::with_capacity(256);
         match self {
@@ -124,7 +124,7 @@ impl Item {
         out.freeze()
     }
 
-    /// Reads bytes back; `None` if they are malformed.
+    /// Decodes an item; `None` if the bytes are malformed.
     pub fn decode(bytes: &[u8]) -> Option<Self> {
         let (kind, payload) = bytes.split_first()?;
         let mut from = Reader(payload);
@@ -180,7 +180,7 @@ fn decode(bytes: &[u8]) -> Option<Record> {
 }
 
 impl Progress {
-    /// What a record says of a tail; nothing if it speaks of another one.
+    /// The progress that a record states for this tail; none if the record is about another tail.
     pub(crate) fn of(tail: &Tail, record: Option<&MergedRecord>) -> Self {
         let same = record.filter(|it| (it.branch, it.after) == (tail.branch, tail.after));
         same.map_or(Self::default(), |it| it.progress)

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Client sessions that only one broker has known: the client finds its subscriptions whichever of the two it comes back to.
+//! Merges MQTT sessions that only the source has, so that a client finds its subscriptions on the active broker.
 //!
-//! What was on its way to the client comes again under new packet ids.
+//! Messages that were in flight to the client are delivered again under new packet ids.
 
 use hind_model::client_session::SessionExpiry;
 use hind_model::id::{ClientSessionId, SubscriptionId};
@@ -15,7 +15,7 @@ use crate::state::State;
 use crate::storage::record::{ClientSessionRecord, Record, SubscriptionRecord};
 use crate::turn::Turn;
 
-/// A session of the other broker. If its client has one here that is the one; if it has ended here it stays ended.
+/// Merges a session. A local session of the same client wins, and a session that has ended here stays ended.
 pub(super) fn take_client_session(
     cx: &mut Context,
     taking: &mut Taking,
@@ -46,7 +46,7 @@ pub(super) fn take_client_session(
     }
 }
 
-/// A subscription of one of these, if the session has none of that filter here. Its queue is here, or is made.
+/// Merges a subscription, unless the local session has one with that filter. Creates its queue if necessary.
 pub(super) fn take_subscription(
     router: &mut Router,
     taking: &Taking,
@@ -83,7 +83,7 @@ pub(super) fn take_subscription(
     }
 }
 
-/// Sessions, and subscriptions in others, that are not in the common part.
+/// The items for sessions and subscriptions that are not in the common part.
 pub(super) fn apart(state: &State, highest_id: u64) -> Vec<Item> {
     let sessions = &state.client_sessions;
     let mut items = Vec::new();

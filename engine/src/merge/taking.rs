@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The side that serves: takes over what another broker of its node id has accepted alone.
+//! The target of a merge: the active broker applies what its peer has accepted alone.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -26,53 +26,53 @@ use crate::storage::record::{
 };
 use crate::turn::{Turn, Unit};
 
-/// What the name of a queue begins with whose messages wait for an operator; the name of the queue they were on follows.
+/// The name prefix of queues whose merged messages wait for an operator. The name of the original queue follows.
 pub const PARKED: &str = "parked.";
 
-/// A tail that is being taken over.
+/// The active broker's state while it merges a [`Tail`].
 ///
-/// Numbers of the other log mean nothing here, but for those of the common part: its queues are known by their names.
+/// The source's ids are valid here only in the common part; its other queues are matched by name.
 #[derive(Debug)]
 pub struct Taking {
     tail: Tail,
-    /// What is taken over waits for an operator, on queues of its own.
+    /// Merged messages go to [`PARKED`] queues.
     parks: bool,
     pub(super) progress: Progress,
     pub(super) branches: Branches,
     addresses: BTreeMap<AddressId, AddressRecord>,
     queues: BTreeMap<QueueId, QueueRecord>,
-    /// Client sessions there, and what they are here.
+    /// The local session for each of the source's MQTT sessions.
     pub(super) sessions: BTreeMap<ClientSessionId, ClientSessionId>,
     pub(super) taken: Taken,
 }
 
-/// What has been taken over.
+/// The statistics of a merge.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Taken {
-    /// Messages that only the other one had.
+    /// Messages that only the source had.
     pub messages: u64,
-    /// Messages that were consumed there and are not delivered here any more.
+    /// Messages that were removed here because the source had delivered them.
     pub consumed: u64,
-    /// Messages that were sent here as well, by their duplicate id.
+    /// Messages that were dropped because their duplicate id was known here.
     pub duplicates: u64,
     /// Prepared branches of distributed transactions.
     pub branches: u64,
-    /// Large messages whose content the other one no longer has.
+    /// Large messages whose body the source no longer has.
     pub without_body: u64,
 }
 
 impl Taking {
-    /// How much there is.
+    /// The statistics so far.
     pub fn taken(&self) -> Taken {
         self.taken
     }
 
-    /// Whether what has this id there is not in the common part.
+    /// Whether an id of the source lies outside the common part.
     pub(super) fn is_new(&self, id: u64) -> bool {
         id > self.tail.highest_id
     }
 
-    /// What says how far it has come.
+    /// The record that stores the progress of the merge.
     pub(super) fn progress(&self) -> Record {
         Record::Merged(MergedRecord {
             branch: self.tail.branch,
@@ -81,20 +81,19 @@ impl Taking {
         })
     }
 
-    /// A queue of that name there.
+    /// The source's id of the queue with this name.
     pub(super) fn queue_named(&self, name: &str) -> Option<QueueId> {
         let found = self.queues.values().find(|queue| *queue.name == *name);
         found.map(|queue| queue.id)
     }
 
-    /// The next one is a message whose large body the other one no longer has.
+    /// Counts a message that is skipped because the source no longer has its large body.
     pub fn pass_over(&mut self) {
         self.taken.without_body += 1;
     }
 }
 
-/// Begins to take over a tail, or goes on with it. With `parks` its messages are not delivered with the others, but wait for
-/// an operator on queues whose names begin with [`PARKED`].
+/// Starts or resumes the merge of a tail. With `parks`, its messages wait for an operator on [`PARKED`] queues.
 pub(crate) fn begin_merging(cx: &Context, tail: Tail, parks: bool) -> (Taking, Progress) {
     let progress = Progress::of(&tail, cx.state.merged.as_ref());
     let taking = Taking {
@@ -110,12 +109,12 @@ pub(crate) fn begin_merging(cx: &Context, tail: Tail, parks: bool) -> (Taking, P
     (taking, progress)
 }
 
-/// A number for the body of a large message that comes with a tail.
+/// Allocates a local id for the body of a merged large message.
 pub(crate) fn body_to_merge(cx: &mut Context, turn: &mut Turn<'_>) -> LargeId {
     LargeId(cx.new_id(turn))
 }
 
-/// Takes over what the other broker says; its large body, if it has one, is on the disk here under that number.
+/// Applies one item. `body` is the local id under which its large body, if any, has been stored.
 pub(crate) fn merge_item(
     router: &mut Router,
     taking: &mut Taking,
@@ -147,7 +146,7 @@ pub(crate) fn merge_item(
             let id = record.id;
             let is_made = !record.auto_created && taking.is_new(id.0);
             taking.queues.insert(id, record);
-            // Subscribers count on it though nothing may have come for them yet.
+            // Its subscribers rely on it, even if it has no messages yet.
             if is_made && !taking.parks {
                 queue_to_merge(router, taking, id, turn);
             }
@@ -187,7 +186,7 @@ pub(crate) fn merge_item(
     }
 }
 
-/// A message that both had was consumed there. Returns 1 if it was still waiting here.
+/// Removes a common message that the source has delivered. Returns 1 if it was still waiting here.
 fn remove_consumed(
     cx: &mut Context,
     queue: QueueId,
@@ -227,7 +226,7 @@ fn remove_consumed(
     1
 }
 
-/// A message that only the other one has, for the queues it was still on there.
+/// Merges a message that only the source has, onto the queues that it was still on there.
 fn take_message(
     router: &mut Router,
     taking: &mut Taking,
@@ -271,15 +270,15 @@ fn take_message(
     taking.taken.messages += 1;
 }
 
-/// Unless a message has it by the end of the turn the body is not needed.
+/// Lets the body be deleted unless a message refers to it by the end of the turn.
 pub(super) fn drop_body(cx: &mut Context, body: Option<LargeId>) {
     if let Some(body) = body {
         cx.state.large.offered(body);
     }
 }
 
-/// The queue of that name here. One that only the other broker knows is made; so is one to which messages are sent by its
-/// name. Who has ended a subscription here does not want it back.
+/// The local queue for a queue of the source. It is created if only the source has it, or if it is an anycast queue. A
+/// multicast queue that was deleted here is a cancelled subscription and stays deleted.
 pub(super) fn queue_to_merge(
     router: &mut Router,
     taking: &Taking,
@@ -314,7 +313,7 @@ pub(super) fn queue_to_merge(
     Some(router.create_queue(None, queue, turn))
 }
 
-/// Where the messages of a queue wait for an operator.
+/// The [`PARKED`] queue for a queue's messages; created if necessary.
 fn parking_queue(router: &mut Router, queue: &str, turn: &mut Turn<'_>) -> QueueId {
     let name: Arc<str> = format!("{PARKED}{queue}").into();
     if let Some(queue) = router.cx.state.queues.named(&name) {
@@ -335,8 +334,8 @@ fn parking_queue(router: &mut Router, queue: &str, turn: &mut Turn<'_>) -> Queue
     router.create_queue(None, queue, turn)
 }
 
-/// Of the messages both had on a queue these are left: the others were consumed there, and are not delivered here unless
-/// somebody has them already.
+/// Removes the common messages of an id range that are not in `left`, unless they are being delivered here. Returns their
+/// number.
 fn remove_all_consumed(
     cx: &mut Context,
     queue: QueueId,
@@ -363,7 +362,7 @@ fn remove_all_consumed(
     gone.len() as u64
 }
 
-/// The same in pages. The last page that both had may have gone on differently on either side: it stays as it is.
+/// As [`remove_all_consumed`], for paged messages. The last common page may have diverged, so it is left unchanged.
 fn remove_consumed_pages(
     cx: &mut Context,
     queue: QueueId,
@@ -406,7 +405,7 @@ fn remove_consumed_pages(
     taken
 }
 
-/// The later one stays.
+/// Merges a retained message; the newer one wins.
 fn take_retained(
     router: &mut Router,
     record: &MessageRecord,

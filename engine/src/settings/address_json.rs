@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Address settings as JSON, in the words and the order of Artemis's `AddressSettings`: what `getAddressSettingsAsJSON`
-//! answers and `addAddressSettings` is given.
+//! Address settings as JSON, with the member names and order of Artemis's `AddressSettings`: the result of
+//! `getAddressSettingsAsJSON` and the parameter of `addAddressSettings`.
 
 use std::time::Duration;
 
@@ -16,7 +16,7 @@ use crate::failure::Failure;
 /// The one duration that is written in seconds.
 const IN_SECONDS: &str = "slowConsumerCheckPeriod";
 
-/// A type of settings, and how it is written. Where there may be none, that is a negative number or an empty text.
+/// The JSON form of a setting's type. An absent optional value is a negative number or an empty text.
 trait Written: Sized {
     fn show(&self) -> Json;
     fn read(value: &Json) -> Option<Self>;
@@ -105,11 +105,11 @@ impl Written for Option<Duration> {
 
 impl Written for Factor {
     fn show(&self) -> Json {
-        // For people to read: nothing is decided by it.
+        // For display only, so floating point cannot affect determinism.
         (self.millionths() as f64 / 1e6).into()
     }
 
-    /// What is written is read as text, so that it means the same on every machine.
+    /// Parses the decimal text rather than a float, so that the result is the same on every machine.
     fn read(value: &Json) -> Option<Self> {
         let text = match value {
             Json::Number(_) | Json::Fraction(_) => value.to_string(),
@@ -159,7 +159,7 @@ words!(
 
 macro_rules! settings {
     ($($field:ident $name:literal,)+) => {
-        /// What is written, and nothing else.
+        /// The settings that are set, as a JSON object.
         pub(crate) fn to_json(settings: &AddressSettingsOverrides) -> Json {
             let all = [$(($name, settings.$field.as_ref().map_or(Json::Null, Written::show))),+];
             let written = all.into_iter().filter(|(_, value)| *value != Json::Null);
@@ -169,11 +169,11 @@ macro_rules! settings {
             }))
         }
 
-        /// Takes one over; `None`: the value is of no use there.
+        /// Sets one setting; `None` if its name is unknown or its value invalid.
         fn set(settings: &mut AddressSettingsOverrides, name: &str, value: &Json) -> Option<()> {
             match name {
                 $($name => settings.$field = Some(Written::read(value)?),)+
-                // What Artemis's AMQP federation alone goes by.
+                // Only Artemis's AMQP federation uses it.
                 "queuePrefetch" => {}
                 _ => return None,
             }
@@ -266,10 +266,10 @@ settings! {
     initial_queue_buffer_size "initialQueueBufferSize",
 }
 
-/// Reads what `addAddressSettings` is given.
+/// Parses the JSON parameter of `addAddressSettings`.
 ///
 /// # Errors
-/// It is no object, a member is not known or its value of no use, or a page would be larger than the address.
+/// The text is not a JSON object, a member is unknown or invalid, or the page size exceeds the address's maximum size.
 pub(crate) fn parse(text: &str) -> Result<AddressSettingsOverrides, Failure> {
     let members = match Json::parse(text) {
         Ok(Json::Object(members)) => members,
@@ -283,7 +283,7 @@ pub(crate) fn parse(text: &str) -> Result<AddressSettingsOverrides, Failure> {
     read(members.map(|(name, value)| (name.as_str(), value)))
 }
 
-/// Settings of these names; what is `null` is not written.
+/// Reads settings from named values; `null` leaves a setting unset.
 pub(crate) fn read<'a>(
     members: impl Iterator<Item = (&'a str, &'a Json)>,
 ) -> Result<AddressSettingsOverrides, Failure> {
@@ -294,7 +294,7 @@ pub(crate) fn read<'a>(
                 return Err(Failure::new("Invalid argument on maxSizeBytes"));
             }
             (IN_SECONDS, Json::Number(seconds)) => seconds.saturating_mul(1_000).into(),
-            // It means the same as −1: a message never dies.
+            // Like −1, it means unlimited.
             ("maxDeliveryAttempts", Json::Number(0)) => Json::Number(-1),
             _ => value.clone(),
         };

@@ -15,7 +15,7 @@ pub(crate) fn word(routing: DivertRouting) -> &'static str {
     }
 }
 
-/// A divert as an operator describes it, for the log.
+/// A divert as the JSON that the journal stores.
 pub(crate) fn to_json(divert: &DivertDeployment) -> Json {
     let mut members = vec![
         ("name", (&divert.name).into()),
@@ -43,10 +43,10 @@ pub(crate) fn to_json(divert: &DivertDeployment) -> Json {
     Json::object(members)
 }
 
-/// Reads a divert that is described so.
+/// Parses a divert from JSON.
 ///
 /// # Errors
-/// It is no object, or lacks what a divert needs, or a member is of no use.
+/// The text is not a JSON object, a required member is missing, or a member is invalid.
 pub(crate) fn parse(text: &str) -> Result<DivertDeployment, Failure> {
     let members = match Json::parse(text) {
         Ok(Json::Object(members)) => members,
@@ -56,7 +56,7 @@ pub(crate) fn parse(text: &str) -> Result<DivertDeployment, Failure> {
     of(members.map(|(name, value)| (name.as_str(), value)))
 }
 
-/// A divert of these members; what is `null` is not said.
+/// Reads a divert from named values; `null` leaves a member unset.
 pub(crate) fn of<'a>(
     members: impl Iterator<Item = (&'a str, &'a Json)>,
 ) -> Result<DivertDeployment, Failure> {
@@ -86,7 +86,7 @@ pub(crate) fn of<'a>(
     Err(Failure::new(why))
 }
 
-/// Takes over one member; `None`: its value is of no use.
+/// Sets one member; `None` if its name is unknown or its value invalid.
 pub(crate) fn set(divert: &mut DivertDeployment, name: &str, value: &Json) -> Option<()> {
     match name {
         "name" => divert.name = value.as_text()?.into(),
@@ -115,7 +115,7 @@ pub(crate) fn set(divert: &mut DivertDeployment, name: &str, value: &Json) -> Op
             };
         }
         "transformer-configuration" => {
-            // Any other is a Java class, which would have changed the messages in its own way.
+            // Any other transformer is a Java class, whose effect on messages Hind cannot reproduce.
             let class = value.get("class-name").and_then(Json::as_text);
             class.filter(|class| *class == ADD_HEADERS)?;
             divert.headers = pairs(value.get("properties").unwrap_or(&Json::Null))?;

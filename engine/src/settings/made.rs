@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Settings that operators make while the broker runs. They outlive a restart, and where they name the same match as the
-//! configuration they rule in its place.
+//! Settings that operators create through management. They survive a restart, and override the configured settings of the same
+//! match.
 
 use std::collections::BTreeMap;
 
@@ -8,25 +8,25 @@ use hind_model::id::SettingId;
 
 use crate::storage::record::{SettingKind, SettingRecord};
 
-/// All of them.
+/// The address settings, security settings and diverts that operators have created through management.
 ///
-/// *Invariant*: there is one of a kind and name.
+/// *Invariant*: kind and name identify a setting.
 #[derive(Debug, Default)]
 pub struct MadeSettings(pub(crate) BTreeMap<SettingId, SettingRecord>);
 
 impl MadeSettings {
-    /// What the log says of one.
+    /// The journal record of a setting.
     pub fn record(&self, id: SettingId) -> Option<SettingRecord> {
         self.0.get(&id).cloned()
     }
 
-    /// The one of that name.
+    /// The setting of that kind and name.
     pub fn named(&self, kind: SettingKind, name: &str) -> Option<&SettingRecord> {
         let mut all = self.of(kind);
         all.find(|record| *record.name == *name)
     }
 
-    /// All of a kind, the oldest first.
+    /// The settings of a kind, the oldest first.
     pub fn of(&self, kind: SettingKind) -> impl Iterator<Item = &SettingRecord> {
         self.0.values().filter(move |record| record.kind == kind)
     }

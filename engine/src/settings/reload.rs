@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The configuration says something else while the broker runs (manual, chapter Configuration Reload).
+//! The settings that a configuration reload can change (manual, chapter Configuration Reload).
 
 use hind_model::address::settings::AddressSettingsOverrides;
 use hind_model::security::permissions::Permissions;
@@ -8,18 +8,18 @@ use hind_model::settings::{AcceptorFacts, DivertDeployment, Matches};
 use super::{AddressDeployment, Settings};
 use crate::audit::Audit;
 
-/// What counts as soon as the configuration says it; everything else of [`Settings`] waits for a restart.
+/// The part of [`Settings`] that a reload applies. The rest takes effect at a restart.
 #[derive(Clone, PartialEq, Debug)]
 pub struct Reloadable {
     /// Addresses and queues that must exist.
     pub addresses: Vec<AddressDeployment>,
-    /// Where messages go beside the address they are sent to, or instead.
+    /// The configured diverts.
     pub diverts: Vec<DivertDeployment>,
-    /// What was written per match.
+    /// Address settings per match.
     pub address_settings: Matches<AddressSettingsOverrides>,
     /// Permissions per match.
     pub security: Matches<Permissions>,
-    /// What the audit log is told.
+    /// The enabled audit loggers.
     pub audit: Audit,
     /// What management shows of the acceptors.
     pub acceptors: Vec<AcceptorFacts>,

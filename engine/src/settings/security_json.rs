@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Permissions as JSON: for each of them the roles that have it, which is how they are set, and for each role what it may,
-//! which is how they are shown.
+//! Security settings as JSON. They are set as a list of roles per permission, and shown as the permissions of each role.
 
 use std::collections::BTreeSet;
 
@@ -25,10 +24,10 @@ pub(crate) const ORDER: [Permission; 12] = [
     Permission::Edit,
 ];
 
-/// Reads `{"send": ["role", …], …}`. A permission that is not named is nobody's.
+/// Parses `{"send": ["role", …], …}`. No role has a permission that is omitted.
 ///
 /// # Errors
-/// It is no such object.
+/// The text does not have that form, or names an unknown permission.
 pub(crate) fn parse(text: &str) -> Result<Permissions, Failure> {
     let wrong = |why: &str| Failure::new(format!("security settings: {why}"));
     let members = match Json::parse(text) {
@@ -53,7 +52,7 @@ pub(crate) fn parse(text: &str) -> Result<Permissions, Failure> {
     Ok(permissions)
 }
 
-/// What [`parse`] reads, of lists with commas in the order of [`ORDER`].
+/// Builds the JSON that [`parse`] reads from comma-separated lists of roles, in the order of [`ORDER`].
 pub(crate) fn of_lists<'a>(lists: impl Iterator<Item = Option<&'a str>>) -> Json {
     let members = ORDER.iter().zip(lists).map(|(permission, roles)| {
         let roles = roles.unwrap_or_default().split(',').map(str::trim);
@@ -63,7 +62,7 @@ pub(crate) fn of_lists<'a>(lists: impl Iterator<Item = Option<&'a str>>) -> Json
     Json::object(members)
 }
 
-/// Every role that may do something, with what it may, in the order of [`ORDER`].
+/// Every role that has a permission, with its permissions in the order of [`ORDER`].
 pub(crate) fn roles(permissions: &Permissions) -> Vec<(String, [bool; 12])> {
     let named = ORDER.iter().flat_map(|it| permissions.roles(*it));
     let named: BTreeSet<&String> = named.collect();

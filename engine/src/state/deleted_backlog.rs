@@ -11,7 +11,7 @@ use crate::storage::Liveness;
 const PORTION: usize = 2_048;
 
 impl State {
-    /// The queue has been deleted; the first of its messages leave.
+    /// Takes over a deleted queue and removes the first portion of its messages.
     pub(crate) fn leave_behind(&mut self, mut queue: Queue, live: &mut Liveness) {
         let id = queue.id();
         queue.consumers.clear();
@@ -21,14 +21,14 @@ impl State {
         self.clear(id, PORTION, live);
     }
 
-    /// The next messages of deleted queues leave.
+    /// Removes the next portion of messages.
     pub(crate) fn clear_remains(&mut self, live: &mut Liveness) {
         if let Some(id) = self.remains.keys().next().copied() {
             self.clear(id, PORTION, live);
         }
     }
 
-    /// All messages of deleted queues leave, those of one address or of all.
+    /// Removes all messages of the deleted queues of one address, or of all addresses.
     pub(crate) fn clear_all_remains(&mut self, of: Option<AddressId>, live: &mut Liveness) {
         let remains = self.remains.values();
         let wanted = remains.filter(|queue| of.is_none_or(|of| queue.address_id() == of));
@@ -62,7 +62,7 @@ impl State {
         !self.remains.is_empty()
     }
 
-    /// Whether they are of queues of this address.
+    /// Whether a deleted queue of this address still has messages in memory.
     pub(crate) fn has_remains_of(&self, address: AddressId) -> bool {
         let mut remains = self.remains.values();
         remains.any(|queue| queue.address_id() == address)

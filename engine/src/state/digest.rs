@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Whether two states are equal without comparing them. The simulator asks it all the time, so nothing is written out
-//! that can be hashed as it lies.
+//! A hash of the durable state, to compare two states cheaply. The simulator calls it constantly, so data is hashed in place
+//! rather than formatted where possible.
 
 use std::fmt::{self, Write};
 use std::hash::{Hash, Hasher};
@@ -10,7 +10,7 @@ use rustc_hash::FxHasher;
 
 use super::State;
 
-/// A number that follows from everything said to it.
+/// A hasher that also accepts formatted text.
 #[derive(Default)]
 struct Digest(FxHasher);
 
@@ -27,7 +27,7 @@ impl Digest {
     }
 
     fn message(&mut self, message: &Message) {
-        // All fields by name: a new one has to be thought of here.
+        // No `..`: a new field must be added to the hash.
         let Message {
             id,
             address,
@@ -59,7 +59,7 @@ impl Digest {
 }
 
 impl State {
-    /// A number that is equal for two states exactly if (but for collisions) everything durable in them is equal.
+    /// A hash that is equal for two states if their durable parts are equal, and otherwise only by collision.
     pub fn durable_digest(&self) -> u64 {
         let mut digest = Digest::default();
         for address in self.addresses.iter() {

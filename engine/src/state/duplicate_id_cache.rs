@@ -15,7 +15,7 @@ use crate::storage::record::DuplicateIdRecord;
 #[derive(Debug, Default)]
 pub struct DuplicateIdCaches {
     by_address: BTreeMap<Arc<str>, DuplicateIdCache>,
-    /// The address of each sequence, for the log's cleaning, which knows nothing else of an id.
+    /// The address of each sequence. Compaction knows an id only by its sequence.
     by_sequence: FxHashMap<u64, Arc<str>>,
 }
 
@@ -42,7 +42,7 @@ impl DuplicateIdCaches {
         cache.map_or(0, |cache| cache.by_id.len())
     }
 
-    /// Remembers an id; calls `forgotten` with the sequence of every id that has to go for it.
+    /// Adds an id; calls `forgotten` with the sequence of every id that it evicts.
     pub(crate) fn insert(
         &mut self,
         record: &DuplicateIdRecord,
@@ -79,7 +79,7 @@ impl DuplicateIdCaches {
         }
     }
 
-    /// Keeps what `belongs` says, by address and sequence; calls `forgotten` with every other sequence.
+    /// Keeps the ids that `belongs` accepts, by address and sequence; calls `forgotten` with every other sequence.
     pub(crate) fn retain(
         &mut self,
         belongs: impl Fn(&str, u64) -> bool,
@@ -99,7 +99,7 @@ impl DuplicateIdCaches {
         self.by_address.retain(|_, cache| !cache.by_age.is_empty());
     }
 
-    /// The entry of that sequence, to be written again.
+    /// The record of that sequence, for compaction to rewrite.
     pub(crate) fn record(&self, sequence: u64) -> Option<DuplicateIdRecord> {
         let address = self.by_sequence.get(&sequence)?;
         let id = self.by_address.get(address)?.by_age.get(&sequence)?;

@@ -9,20 +9,20 @@ use super::State;
 use crate::address::pages::Stage;
 use crate::storage::file::File;
 
-/// Messages in memory and messages in pages are counted apart, because pages are apart.
+/// Messages in memory and in pages have separate reference counts.
 impl State {
-    /// How many need the body.
+    /// The number of references to a body.
     pub fn large_count(&self, body: LargeId) -> u64 {
         self.large.count(body) + self.pages.large.count(body)
     }
 
-    /// All bodies that somebody needs, ascending.
+    /// All referenced bodies, ascending.
     pub fn large_bodies(&self) -> BTreeSet<LargeId> {
         let bodies = self.large.bodies().chain(self.pages.large.bodies());
         bodies.collect()
     }
 
-    /// The bodies let go since the last look that nobody has taken up again.
+    /// The bodies that were released since the last call and have no reference now.
     pub(crate) fn take_unneeded_bodies(&mut self) -> Vec<LargeId> {
         let mut unneeded = self.large.take_let_go();
         unneeded.extend(self.pages.large.take_let_go());
@@ -34,7 +34,7 @@ impl State {
 }
 
 impl State {
-    /// Whether something that the log says needs the file.
+    /// Whether the durable state refers to the file.
     pub fn needs(&self, file: File) -> bool {
         match file {
             File::Page(id) => {
@@ -55,7 +55,7 @@ impl State {
         page.map(|page| page.written)
     }
 
-    /// All files that it needs.
+    /// All files that the durable state refers to.
     pub fn files(&self) -> BTreeSet<File> {
         let pages = self.pages.iter().map(|(id, _)| File::Page(id));
         let pages = pages.filter(|page| self.needs(*page));

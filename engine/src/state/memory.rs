@@ -14,14 +14,14 @@ use crate::queue::Entry;
 use crate::storage::record::PagePlace;
 
 /// A message is charged to the address of the queue it is on, once however many queues of that address hold it.
-/// Nothing is charged before [`State::recount`]: while the log is read, queues come before their addresses.
+/// Nothing is charged before [`State::recount`]: during replay, queues may come before their addresses.
 impl State {
-    /// What all messages in memory take.
+    /// The memory of all messages.
     pub fn memory(&self) -> Ledger {
         self.memory
     }
 
-    /// A message comes to a queue, held.
+    /// Puts a message on a queue, held back from delivery.
     pub(crate) fn put_on(
         &mut self,
         queue: QueueId,
@@ -42,7 +42,7 @@ impl State {
         }
     }
 
-    /// A message leaves a queue's memory.
+    /// Removes a message from a queue's memory.
     pub(crate) fn take_off(&mut self, queue: QueueId, message: MessageId) -> Option<Entry> {
         let on = self.queues.get_mut(queue)?;
         let address = on.address_id();
@@ -52,7 +52,7 @@ impl State {
         Some(entry)
     }
 
-    /// A message on a queue came from a page: read in its turn, or found `ahead` of it for a consumer.
+    /// Marks a message on a queue as depaged: in order, or `ahead` of its turn for a consumer.
     pub(crate) fn mark_paged(
         &mut self,
         queue: QueueId,
@@ -87,8 +87,8 @@ impl State {
         }
     }
 
-    /// A retained message, or one of a prepared branch, is charged to all addresses together and not to its own: what an
-    /// address may hold is for what waits there, and its policy could do nothing against what stays.
+    /// Charges a retained message, or one of a prepared branch, to the global total only. An address's limit is for messages
+    /// that wait on it, and its policy could not reduce these.
     pub(crate) fn charge_apart(&mut self, message: &Message) {
         if self.counting {
             self.memory.add(weight(message));
@@ -133,7 +133,7 @@ impl State {
         self.memory.subtract(weight(&entry.message));
     }
 
-    /// What is charged to no address.
+    /// The memory that is charged to no address.
     fn apart(&self) -> Ledger {
         let (retained, prepared) = (self.retained.memory(), self.prepared.memory());
         Ledger {
@@ -142,7 +142,7 @@ impl State {
         }
     }
 
-    /// Counts everything anew and keeps count from then on.
+    /// Counts all memory from scratch and turns accounting on.
     pub(crate) fn recount(&mut self) {
         self.counting = true;
         self.memory = self.apart();
@@ -157,7 +157,7 @@ impl State {
                 shared.push((queue.address_id(), queue.id(), messages));
                 continue;
             }
-            // Nobody shares what is on it: the queue has counted.
+            // The only queue of its address shares no messages, so its own totals apply.
             let Ledger { messages, bytes } = queue.held.all;
             address.large_bytes += queue.held.large_bytes;
             for ledger in [&mut address.memory, &mut self.memory] {
@@ -172,10 +172,10 @@ impl State {
         }
     }
 
-    /// What the ledgers should say.
+    /// Recomputes the ledgers and compares them.
     ///
     /// # Panics
-    /// If they say something else.
+    /// If they differ.
     pub(crate) fn check_ledgers(&self) {
         if !self.counting {
             return;

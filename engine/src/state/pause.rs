@@ -6,7 +6,7 @@ use hind_model::id::AddressId;
 use super::State;
 
 impl State {
-    /// Tells the queues of an address whether that is paused.
+    /// Copies an address's pause state to its queues.
     pub(crate) fn spread_pause(&mut self, id: AddressId) {
         let Some(address) = self.addresses.get(id) else {
             return;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Prepared branches: what is durable of distributed transactions.
+//! Prepared XA branches: the durable state of distributed transactions.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -14,15 +14,15 @@ use crate::session::transaction::Operation;
 use crate::storage::Liveness;
 use crate::storage::record::{Key, PreparedRecord, PreparedSendRecord};
 
-/// A branch that waits for its transaction manager, or has been ended by an operator.
+/// An XA branch that is in doubt, or that an operator has ended heuristically.
 #[derive(Debug, Default)]
 pub struct PreparedBranch {
-    /// What the log says of it; `None` only while the log is read.
+    /// Its journal record; `None` only during replay.
     record: Option<PreparedRecord>,
-    /// What it sends, in order.
+    /// The messages that it sends, in order.
     sends: BTreeMap<MessageId, PreparedSendRecord>,
-    /// What it settles that is in no log, or otherwise than by an acknowledgement: after a restart that has not
-    /// happened, and the messages are delivered again.
+    /// Settlements that are not in the journal: of non-durable messages, or other than acknowledgements. A restart loses them,
+    /// and the messages are delivered again.
     volatile: Vec<Operation>,
 }
 
@@ -32,12 +32,12 @@ impl PreparedBranch {
         self.sends.values().map(|send| &*send.message.message)
     }
 
-    /// What the log says of them.
+    /// The journal records of those messages.
     pub(crate) fn sends(&self) -> impl Iterator<Item = &PreparedSendRecord> {
         self.sends.values()
     }
 
-    /// Everything it does when it commits, in no other order than its transaction had.
+    /// The operations of its commit: the sends, the acknowledgements, then the volatile ones.
     fn operations(&self) -> Vec<Operation> {
         let send = |send: &PreparedSendRecord| {
             Operation::Send(Send {
@@ -60,10 +60,10 @@ impl PreparedBranch {
     }
 }
 
-/// All of them.
+/// All prepared XA branches.
 ///
-/// *Invariants*: `by_xid` names exactly the branches with a record; `memory` is the sum of what their messages weigh; the
-/// numbers of a branch's messages lie between its own and that of the next branch.
+/// *Invariants*: `by_xid` has exactly the branches with a record; `memory` is the total weight of their messages; the ids of a
+/// branch's messages lie between its own id and that of the next branch.
 #[derive(Debug, Default)]
 pub struct PreparedBranches {
     branches: BTreeMap<PreparedId, PreparedBranch>,
@@ -72,47 +72,47 @@ pub struct PreparedBranches {
 }
 
 impl PreparedBranches {
-    /// The branch of that name.
+    /// The branch with that XID.
     pub fn named(&self, xid: &Xid) -> Option<(&PreparedRecord, &PreparedBranch)> {
         let branch = self.branches.get(self.by_xid.get(xid)?)?;
         Some((branch.record.as_ref()?, branch))
     }
 
-    /// All of them, the one that was prepared first at the front.
+    /// All branches, in the order in which they were prepared.
     pub fn iter(&self) -> impl Iterator<Item = (&PreparedRecord, &PreparedBranch)> {
         let branches = self.branches.values();
         branches.filter_map(|branch| Some((branch.record.as_ref()?, branch)))
     }
 
-    /// How many there are.
+    /// The number of branches.
     pub fn len(&self) -> usize {
         self.branches.len()
     }
 
-    /// There are none.
+    /// Whether there are no branches.
     pub fn is_empty(&self) -> bool {
         self.branches.is_empty()
     }
 
-    /// What their messages take in memory.
+    /// The memory of their messages.
     pub fn memory(&self) -> Ledger {
         self.memory
     }
 
-    /// What the branch does when it commits.
+    /// The operations of the branch's commit.
     pub(crate) fn operations(&self, id: PreparedId) -> Vec<Operation> {
         let branch = self.branches.get(&id);
         branch.map(PreparedBranch::operations).unwrap_or_default()
     }
 
-    /// Remembers what of a branch is in no log.
+    /// Sets the operations of a branch that are not in the journal.
     pub(crate) fn add_volatile(&mut self, id: PreparedId, operations: Vec<Operation>) {
         if let Some(branch) = self.branches.get_mut(&id) {
             branch.volatile = operations;
         }
     }
 
-    /// What is durable, a line for each thing.
+    /// The durable state, one line per record.
     pub fn lines(&self) -> Vec<String> {
         let branch = |branch: &PreparedBranch| {
             let sends = branch.sends.values().map(|send| format!("{send:?}"));
@@ -150,8 +150,7 @@ impl PreparedBranches {
     }
 }
 
-/// Records about prepared branches. The messages of one may come before its own record when cleaning has written that
-/// again.
+/// Applies the records of prepared branches. Compaction can move a branch's record behind its messages.
 impl State {
     pub(crate) fn apply_prepared(&mut self, record: &PreparedRecord, live: &mut Liveness) {
         let branch = self.prepared.branches.entry(record.id).or_default();
@@ -199,14 +198,14 @@ impl State {
         }
     }
 
-    /// What has to be written again to keep a message of a branch alive.
+    /// The record of a branch's message, for compaction to rewrite.
     pub(crate) fn prepared_send_record(&self, id: MessageId) -> Option<PreparedSendRecord> {
         let mut branches = self.prepared.branches.range(..PreparedId(id.0));
         let (_, branch) = branches.next_back()?;
         branch.sends.get(&id).cloned()
     }
 
-    /// The same for a branch itself.
+    /// The record of a branch.
     pub(crate) fn prepared_record(&self, id: PreparedId) -> Option<PreparedRecord> {
         self.prepared.branches.get(&id)?.record.clone()
     }
@@ -221,7 +220,7 @@ impl State {
         }
     }
 
-    /// After replay: what a prepared branch has acknowledged is given to nobody.
+    /// After replay: withholds from delivery the messages that prepared branches have acknowledged.
     pub(crate) fn reserve_acknowledged(&mut self) {
         let branches = self.prepared.branches.values();
         let records = branches.filter_map(|branch| branch.record.as_ref());

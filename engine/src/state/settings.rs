@@ -12,13 +12,13 @@ use crate::storage::Liveness;
 use crate::storage::record::{Key, SettingKind, SettingRecord};
 
 impl State {
-    /// Something has been set, or set anew.
+    /// Adds or replaces a run-time setting.
     pub(crate) fn apply_setting(&mut self, record: &SettingRecord) {
         self.made.0.insert(record.id, record.clone());
         self.rule(record.kind, &record.name, Some(&record.text));
     }
 
-    /// What the configuration says counts again.
+    /// Removes a run-time setting, so that the configured one applies again.
     pub(crate) fn apply_setting_removed(&mut self, id: SettingId, live: &mut Liveness) {
         if let Some(record) = self.made.0.remove(&id) {
             self.rule(record.kind, &record.name, None);
@@ -26,7 +26,7 @@ impl State {
         live.dead(Key::Setting(id));
     }
 
-    /// Lets a setting rule; `None`: that of the configuration, if it has one.
+    /// Overrides the setting of a match; `None` restores the configured one, if there is one.
     fn rule(&mut self, kind: SettingKind, pattern: &str, text: Option<&str>) {
         override_setting(
             Arc::make_mut(&mut self.settings),
@@ -40,7 +40,7 @@ impl State {
         }
     }
 
-    /// Lets everything that has been made rule over what is configured. What addresses have of it is still to be merged.
+    /// Applies all run-time settings over the configuration. The caller then merges each address's settings again.
     pub(super) fn let_made_rule(&mut self) {
         let settings = Arc::make_mut(&mut self.settings);
         for record in self.made.0.values() {
@@ -62,7 +62,7 @@ impl State {
         }
     }
 
-    /// Addresses that a match of the address settings is about.
+    /// The addresses that a match of the address settings applies to.
     pub(crate) fn ruled_by(&self, pattern: &str) -> Vec<AddressId> {
         let matches = &self.settings.address_settings;
         let addresses = self.addresses.iter();
@@ -74,7 +74,7 @@ impl State {
 }
 
 impl State {
-    /// This is configured now. What operators have made goes on ruling where it names the same match.
+    /// Applies a reloaded configuration. Run-time settings still override those of the same match.
     pub(crate) fn configure(&mut self, anew: Reloadable) {
         anew.apply_to(Arc::make_mut(&mut self.configured));
         self.settings = Arc::clone(&self.configured);
@@ -87,8 +87,8 @@ impl State {
     }
 }
 
-/// Lets a setting rule; `None`: that of the configuration, if it has one. What cannot be read, because a later version
-/// has written it, changes nothing.
+/// Overrides the setting of a match; `None` restores the configured one, if there is one. A text that cannot be parsed, because
+/// a later version wrote it, counts as `None`.
 fn override_setting(
     settings: &mut Settings,
     configured: &Settings,
@@ -107,7 +107,7 @@ fn override_setting(
             let ruling = made.or_else(|| configured.security.get(pattern).cloned());
             settings.security.put(pattern, ruling);
         }
-        // The engine makes them when it has the log behind it.
+        // The router deploys diverts after recovery.
         SettingKind::Divert => {}
     }
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The files beside the log, as one kind of thing: whoever copies them does not care what is in them.
+//! Page files and large-message files as one type, for code that copies or verifies files without decoding them.
 
 use bytes::Bytes;
 use hind_model::id::{LargeId, PageId};
@@ -10,12 +10,12 @@ use super::request::{
     Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
 };
 
-/// A file that records speak of.
+/// A file that journal records refer to.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum File {
-    /// That of a page.
+    /// A page's file.
     Page(PageId),
-    /// That of the body of a large message.
+    /// The file of a large message's body.
     Body(LargeId),
 }
 
@@ -28,7 +28,7 @@ impl File {
         }
     }
 
-    /// Overwrite a damaged part with these bytes.
+    /// The request to overwrite a damaged part with these bytes.
     pub fn patch(self, offset: u64, bytes: Bytes) -> Request {
         match self {
             Self::Page(page) => Request::Page(PageRequest::Patch {
@@ -60,7 +60,7 @@ impl File {
         }
     }
 
-    /// Write this to its end, which is at `offset`; at 0 the file is created.
+    /// The request to append at `offset`, the end of the file. At 0 it creates the file.
     pub fn append(self, offset: u64, bytes: Bytes) -> Request {
         match self {
             Self::Page(page) => Request::Page(PageRequest::Append {
@@ -76,7 +76,7 @@ impl File {
         }
     }
 
-    /// Everything appended is to be on the disk for good.
+    /// The request to sync the complete file and its directory entry.
     pub fn seal(self) -> Request {
         match self {
             Self::Page(page) => Request::Page(PageRequest::Seal(page)),
@@ -84,7 +84,7 @@ impl File {
         }
     }
 
-    /// Read `length` bytes from `offset` on, or as many as there are.
+    /// The request to read up to `length` bytes from `offset`.
     pub fn read(self, offset: u64, length: u32) -> Request {
         match self {
             Self::Page(page) => Request::Page(PageRequest::Read {
@@ -100,7 +100,7 @@ impl File {
         }
     }
 
-    /// It is not needed any more.
+    /// The request to delete the file.
     pub fn delete(self) -> Request {
         match self {
             Self::Page(page) => Request::Page(PageRequest::Delete(page)),
@@ -110,7 +110,7 @@ impl File {
 }
 
 impl Record {
-    /// The files that have to be on the disk, whole, before this stands in a log.
+    /// The files that must be complete on the disk before this record is in a journal.
     pub fn files(&self) -> Vec<File> {
         let body = |message: &Message| message.body.large().map(|large| File::Body(large.id));
         match self {

@@ -1,21 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Where two logs of a node id part.
+//! Finds the position at which two journals of one node diverge.
 
 use super::{Branch, Position};
 
-/// What a broker says of its log.
+/// The epoch history and the end of a broker's journal.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct History<'a> {
-    /// The branches entered, in this order, each with the position that its first record had, or would have had if it was
-    /// never written. One that begins at or before the first position of those in front of it has replaced them. What the
-    /// log begins with is in it, too.
+    /// The epochs entered, in order, each with the position of its first record (even if that was never written). An epoch that
+    /// begins at or before the first position of earlier ones has replaced them. The epoch at the start of the journal is
+    /// included.
     pub branches: &'a [(Branch, Position)],
     /// The last position in the log.
     pub end: Position,
 }
 
 impl History<'_> {
-    /// The branches that records stand in, each with the first position and the last.
+    /// The epochs that have records, each with its first and last position.
     fn stretches(&self) -> Vec<(Branch, Position, Position)> {
         let mut stretches = Vec::with_capacity(self.branches.len());
         let mut last = self.end;
@@ -29,9 +29,9 @@ impl History<'_> {
     }
 }
 
-/// The last position up to which both logs hold the same records; 0 if there is none. A position is written once in a
-/// branch, by its holder, and everything before it has been taken over by whoever has it: so it is the last position at
-/// which both are in the same branch.
+/// The last position up to which both journals hold the same records; 0 if there is none. Within an epoch only its holder
+/// writes a position, and only once, and a broker that has a record also has the history before it. So this is the last
+/// position at which both journals are in the same epoch.
 pub fn last_common(ours: History<'_>, theirs: History<'_>) -> Position {
     let theirs = theirs.stretches();
     let mut common = Position(0);
@@ -50,7 +50,7 @@ pub fn last_common(ours: History<'_>, theirs: History<'_>) -> Position {
 mod tests {
     use super::*;
 
-    /// A branch by its epoch and holder, and its first position.
+    /// An epoch, its holder and its first position.
     type Entry = (u64, u64, u64);
 
     fn common(ours: (&[Entry], u64), theirs: (&[Entry], u64)) -> u64 {
@@ -146,7 +146,7 @@ mod tests {
     #[test]
     fn logs_without_a_branch_in_common_have_nothing_in_common() {
         assert_eq!(common((&[(1, 1, 1)], 50), (&[(1, 2, 1)], 50)), 0);
-        // What they had in common has been given up by one of them.
+        // One of them has released the common records.
         assert_eq!(common((&[(1, 1, 1)], 50), (&[(1, 1, 60)], 90)), 0);
     }
 }

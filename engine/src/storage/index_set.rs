@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A set of small numbers that are handed out in order, such as the places of messages in a page.
+//! A compact set of small, mostly consecutive numbers, such as the indices of messages in a page.
 
 use crate::storage::layout::{Reader, Sink};
 
-/// A set of numbers below 2³², a bit each from the first 64 in which there is one to the last.
+/// A bit set of numbers below 2³², which stores only the 64-bit words between its lowest and highest member.
 ///
 /// *Invariants*: `len` counts the bits; no words without a bit at either end.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
@@ -15,23 +15,23 @@ pub struct IndexSet {
 }
 
 impl IndexSet {
-    /// How many numbers there are.
+    /// The number of members.
     pub fn len(&self) -> u32 {
         self.len
     }
 
-    /// There are none.
+    /// Whether the set is empty.
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// Whether the number is there.
+    /// Whether the number is a member.
     pub fn contains(&self, index: u32) -> bool {
         self.word(index)
             .is_some_and(|at| self.words[at] & bit(index) != 0)
     }
 
-    /// Adds a number; whether it was not there.
+    /// Adds a number. Returns whether it was new.
     pub fn insert(&mut self, index: u32) -> bool {
         let word = index / 64;
         if self.words.is_empty() {
@@ -52,7 +52,7 @@ impl IndexSet {
         new
     }
 
-    /// Takes a number out; whether it was there.
+    /// Removes a number. Returns whether it was a member.
     pub fn remove(&mut self, index: u32) -> bool {
         let Some(at) = self.word(index).filter(|_| self.contains(index)) else {
             return false;
@@ -78,7 +78,7 @@ impl IndexSet {
         words.flat_map(|(bits, word)| ones(*bits).map(move |bit| word * 64 + bit))
     }
 
-    /// Those that are in both.
+    /// The numbers that are in both sets.
     #[must_use]
     pub fn intersection(&self, other: &Self) -> Self {
         let mut both = Self::default();
@@ -92,7 +92,7 @@ impl IndexSet {
         both
     }
 
-    /// Bytes it takes in memory beside itself.
+    /// Its heap memory in bytes.
     pub fn heap(&self) -> usize {
         self.words.capacity() * size_of::<u64>()
     }
@@ -107,7 +107,7 @@ impl IndexSet {
             self.words.pop();
         }
         let empty = self.words.iter().take_while(|word| **word == 0).count();
-        // Moving what is left costs as much as there is of it: only now and then.
+        // Shifting costs as much as the remaining words, so it is amortised.
         if empty > 0 && (self.words.is_empty() || empty * 2 >= self.words.len()) {
             self.words.drain(..empty);
             self.before += u32::try_from(empty).expect("words of 32-bit numbers");
@@ -173,7 +173,7 @@ mod tests {
         let (mut set, mut expected) = (IndexSet::default(), BTreeSet::new());
         for step in 0..20_000_u64 {
             let index = u32::try_from(random.number() % 700).expect("small");
-            // First more come than go, then more go.
+            // Insertions dominate at first, removals later.
             if random.number() % 20_000 > step {
                 assert_eq!(set.insert(index), expected.insert(index));
             } else {

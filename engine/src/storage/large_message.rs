@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The file of a large message's body: chunks, each with a checksum behind it. FORMAT.md, "Large messages".
+//! The file of a large message's body: chunks, each followed by a checksum. FORMAT.md, "Large messages".
 
 use std::mem;
 
@@ -7,19 +7,19 @@ use bytes::{BufMut, Bytes, BytesMut};
 use hind_model::id::LargeId;
 use hind_model::message::LargeBody;
 
-/// How long a chunk is in the file, its checksum included; the last one may be shorter.
+/// The size of a chunk in the file, with its checksum. The last chunk may be shorter.
 pub const CHUNK: usize = 128 * 1024;
-/// How long the checksum is.
+/// The size of the checksum.
 const CHECKSUM: usize = 4;
-/// How much of the body a whole chunk holds.
+/// The body bytes in a full chunk.
 const HELD: usize = CHUNK - CHECKSUM;
 
 /// A part of a file.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Span {
-    /// Where it begins, in bytes.
+    /// Its offset in bytes.
     pub offset: u64,
-    /// How long it is.
+    /// Its length in bytes.
     pub length: u32,
 }
 
@@ -28,12 +28,12 @@ pub struct Span {
 pub struct Chunks(pub LargeBody);
 
 impl Chunks {
-    /// How many there are.
+    /// The number of chunks.
     pub fn count(self) -> u64 {
         self.0.size.div_ceil(HELD as u64)
     }
 
-    /// Where the chunk of that number (from 0) stands.
+    /// The span of the chunk with that number (from 0).
     ///
     /// # Panics
     /// If there is no such chunk.
@@ -47,7 +47,7 @@ impl Chunks {
         }
     }
 
-    /// What the chunk holds of the body, if what was read is that chunk, whole and unchanged.
+    /// The body bytes of a chunk; `None` if the bytes that were read do not verify as that chunk.
     pub fn open(self, number: u64, mut read: Bytes) -> Option<Bytes> {
         if read.len() != self.span(number).length as usize {
             return None;
@@ -63,13 +63,12 @@ pub(super) fn chunk_is_intact(body: LargeId, number: u64, chunk: &[u8]) -> bool 
     parts.is_some_and(|(held, written)| checksum(body, number, held).to_le_bytes() == *written)
 }
 
-/// CRC-32C over the number of the body, the number of the chunk and what it holds, so that a chunk in the wrong place is
-/// as bad as a changed one.
+/// CRC-32C over the body's id, the chunk's number and its content, so that a misplaced chunk is detected too.
 fn checksum(body: LargeId, number: u64, held: &[u8]) -> u32 {
     crc32c::crc32c_append(checksum_of_place(body, number), held)
 }
 
-/// The checksum of a chunk that holds nothing yet.
+/// The checksum of an empty chunk.
 fn checksum_of_place(body: LargeId, number: u64) -> u32 {
     let mut place = [0; 16];
     place[..8].copy_from_slice(&body.0.to_le_bytes());
@@ -77,28 +76,28 @@ fn checksum_of_place(body: LargeId, number: u64) -> u32 {
     crc32c::crc32c(&place)
 }
 
-/// What is to be appended to the file: a chunk, or a part of one.
+/// Bytes to append to the file: a chunk, or a part of one.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Piece {
-    /// Where the last one ended.
+    /// The end of the previous piece.
     pub offset: u64,
-    /// What it holds, and at the end of a chunk its checksum.
+    /// Body bytes, followed by the checksum at the end of a chunk.
     pub bytes: Bytes,
-    /// How much of the body it holds.
+    /// The number of body bytes.
     pub held: u64,
 }
 
-/// Cuts a body into chunks as it arrives. Holds what has come of the last one, unless memory is scarce.
+/// Splits a body into chunks as it arrives. Buffers the incomplete last chunk, unless memory is scarce.
 #[derive(Debug)]
 pub struct Writer {
     body: LargeBody,
     chunk: BytesMut,
-    /// Bytes of the unfinished chunk that have been given out already, and their checksum.
+    /// The length and checksum of the part of the incomplete chunk that has been handed out already.
     given: (usize, u32),
 }
 
 impl Writer {
-    /// For the file of that number, which does not exist yet.
+    /// A writer for the new file of that id.
     pub fn new(id: LargeId) -> Self {
         Self {
             body: LargeBody { id, size: 0 },
@@ -107,7 +106,7 @@ impl Writer {
         }
     }
 
-    /// What has come so far.
+    /// The body's id and its size so far.
     pub fn body(&self) -> LargeBody {
         self.body
     }
@@ -117,8 +116,7 @@ impl Writer {
         self.chunk.capacity() as u64
     }
 
-    /// More of the body; what is to be written: the chunks it completes, and if memory is `scarce` the rest as well, so
-    /// that nothing is held.
+    /// Adds bytes of the body and returns the pieces to write: the completed chunks and, if memory is `scarce`, the rest too.
     pub fn push(&mut self, mut bytes: &[u8], scarce: bool) -> Vec<Piece> {
         let mut pieces = Vec::new();
         while !bytes.is_empty() {
@@ -146,7 +144,7 @@ impl Writer {
         pieces
     }
 
-    /// What is left over when the body has ended.
+    /// The last piece, at the end of the body.
     pub fn finish(&mut self) -> Option<Piece> {
         if self.given.0 + self.chunk.len() == 0 {
             return None;
@@ -162,7 +160,7 @@ impl Writer {
         })
     }
 
-    /// What there is of the last chunk leaves the memory, and where in the file it goes.
+    /// Takes the buffered part of the last chunk, with its offset in the file.
     fn give(&mut self) -> (u64, BytesMut) {
         let number = (self.body.size - 1) / HELD as u64;
         let (given, before) = match self.given {

@@ -6,8 +6,7 @@ use std::sync::Arc;
 
 use bytes::{BufMut, BytesMut};
 
-/// Where a payload goes: a buffer, or a counter that only learns how long it will be. One encoder serves both, so that
-/// the two cannot disagree.
+/// The destination of an encoder: a buffer, or a [`Counter`] of the length. One encoder serves both, so they cannot disagree.
 pub trait Sink {
     /// Appends bytes.
     fn put(&mut self, bytes: &[u8]);
@@ -32,20 +31,20 @@ pub trait Sink {
         self.put(numbers.map(u64::to_le_bytes).as_flattened());
     }
 
-    /// How many of something follow.
+    /// The length of a list, as a u32.
     fn count(&mut self, n: usize) {
         self.u32(
             u32::try_from(n).expect("lists and texts of a record are bounded far below 4 GiB"),
         );
     }
 
-    /// A length and so many bytes.
+    /// A length, then the bytes.
     fn block(&mut self, bytes: &[u8]) {
         self.count(bytes.len());
         self.put(bytes);
     }
 
-    /// A length and so much UTF-8.
+    /// A length, then UTF-8.
     fn text(&mut self, text: &str) {
         self.block(text.as_bytes());
     }
@@ -111,35 +110,35 @@ impl<'a> Reader<'a> {
         self.array()
     }
 
-    /// Bits, none of them outside `known`.
+    /// A byte of flags, none of them outside `known`.
     pub fn bits(&mut self, known: u8) -> Option<u8> {
         self.u8().filter(|bits| bits & !known == 0)
     }
 
-    /// How many follow, each at least `each` bytes long: refused when the payload cannot hold them, so that a list is
-    /// never reserved larger than what is there.
+    /// The length of a list whose elements take at least `each` bytes. Refused if the payload cannot hold them, so that a bad
+    /// length cannot cause a large allocation.
     pub fn count(&mut self, each: usize) -> Option<usize> {
         let n = self.u32()? as usize;
         (n.checked_mul(each)? <= self.0.len()).then_some(n)
     }
 
-    /// A length and so many bytes.
+    /// A length, then the bytes.
     pub fn block(&mut self) -> Option<&'a [u8]> {
         let n = self.u32()? as usize;
         self.take(n)
     }
 
-    /// A length and so much UTF-8.
+    /// A length, then UTF-8.
     pub fn text(&mut self) -> Option<&'a str> {
         std::str::from_utf8(self.block()?).ok()
     }
 
-    /// Text that will be shared.
+    /// A text as an `Arc`.
     pub fn shared_text(&mut self) -> Option<Arc<str>> {
         self.text().map(Arc::from)
     }
 
-    /// Nothing may be left over.
+    /// Succeeds only if the payload has been read completely.
     pub fn end(self) -> Option<()> {
         self.0.is_empty().then_some(())
     }

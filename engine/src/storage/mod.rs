@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Durable formats and their machines: produces requests, never touches a file. FORMAT.md has the layout byte by byte.
+//! The durable formats and their state machines. They produce disk requests and do no I/O. FORMAT.md has the layout.
 
 pub mod file;
 pub mod history;
@@ -23,8 +23,7 @@ pub use level::Level;
 
 use std::fmt;
 
-/// The index of a record in the log of a node: counts up by one per record from 1 over branches and restarts; 0 is
-/// "before the first".
+/// The index of a record in a node's journal. It counts from 1 across epochs and restarts; 0 is before the first record.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Position(pub u64);
 
@@ -36,7 +35,7 @@ impl Position {
     }
 }
 
-/// Who may speak for a node id: an epoch and its holder. Every record is stamped with it.
+/// An epoch and the broker that holds it. Every record is stamped with both.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Branch {
     /// Counts up with every activation and every change of the in-sync set.

@@ -9,20 +9,20 @@ use bytes::{Bytes, BytesMut};
 /// Bodies of at least this many bytes become a piece of their own; smaller ones are copied.
 pub(super) const OWN_PIECE: usize = 16 * 1024;
 
-/// Pieces that follow one another. The buffer grows by steps of `STEP` bytes; up to `KEPT` full ones are used again when nobody
-/// reads them any more. Where much is written, fresh memory costs more than what is written into it: a page fault for each 4 KiB.
+/// A sequence of byte pieces. The buffer grows by steps of `STEP` bytes, and up to `KEPT` full buffers are reused once no piece
+/// refers to them. Under load, fresh memory costs more than filling it: a page fault per 4 KiB.
 #[derive(Debug, Default)]
 pub(super) struct Pieces<const STEP: usize, const KEPT: usize> {
     pub buffer: BytesMut,
     pieces: Vec<Bytes>,
     /// Full buffers, the oldest first.
     full: VecDeque<BytesMut>,
-    /// `buffer` has memory of its own, and is worth being kept.
+    /// `buffer` has been allocated and is worth keeping.
     has_begun: bool,
 }
 
 impl<const STEP: usize, const KEPT: usize> Pieces<STEP, KEPT> {
-    /// Room for `n` bytes in one stretch of the buffer. What is there is cut off rather than moved.
+    /// Reserves `n` contiguous bytes. Existing bytes become a piece rather than being moved.
     pub fn reserve(&mut self, n: usize) {
         if self.buffer.capacity() - self.buffer.len() < n {
             self.cut();
@@ -30,7 +30,7 @@ impl<const STEP: usize, const KEPT: usize> Pieces<STEP, KEPT> {
         }
     }
 
-    /// An empty buffer with room for `n` bytes in place of the one that is full.
+    /// Replaces the full buffer with an empty one of at least `n` bytes.
     fn renew(&mut self, n: usize) {
         if self.buffer.try_reclaim(n) {
             return;
@@ -43,13 +43,13 @@ impl<const STEP: usize, const KEPT: usize> Pieces<STEP, KEPT> {
         }
     }
 
-    /// A body that is not copied.
+    /// Adds a body as a piece of its own, without a copy.
     pub fn share(&mut self, body: &Bytes) {
         self.cut();
         self.pieces.push(body.clone());
     }
 
-    /// Everything so far.
+    /// Takes all pieces.
     pub fn take(&mut self) -> Vec<Bytes> {
         self.cut();
         mem::take(&mut self.pieces)

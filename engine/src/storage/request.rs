@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! All that is ever asked of a disk, and all it ever answers. The real host and the simulator execute the same requests.
+//! The disk interface: all requests and their completions. The real host and the simulator execute the same requests.
 
 use bytes::Bytes;
 use hind_model::id::{LargeId, PageId};
@@ -7,8 +7,8 @@ use hind_model::id::{LargeId, PageId};
 use super::journal::HEADER;
 use super::{Content, Position};
 
-/// One journal file, numbered in the order of use; the number is also its generation, so that a recycled file's old
-/// content never passes for new.
+/// The number of a journal file, in the order of use. It is also the file's generation, so that the old content of a recycled
+/// file is never read as new.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]
 pub struct Segment(pub u64);
 
@@ -22,7 +22,7 @@ impl Segment {
 /// A request to the disk. Requests are carried out in order; several batches may share one sync.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Request {
-    /// Write a batch. Answered by [`Completion::Stored`] when it (and everything before it) is where `sync` demands.
+    /// Write a batch. Answered by [`Completion::Stored`] when it and all earlier batches are written, and synced if required.
     Batch(Batch),
     /// The segment holds nothing live any more: its file may be recycled or deleted. No answer.
     Release(Segment),
@@ -36,7 +36,7 @@ pub enum Request {
     WriteManifest(Bytes),
     /// Read `journal.manifest`. Answered by [`Completion::Manifest`].
     ReadManifest,
-    /// Which segments exist? Answered by [`Completion::Segments`], ascending.
+    /// List the segments. Answered by [`Completion::Segments`], ascending.
     ListSegments,
     /// Read a whole segment; a missing file reads as an empty one. Answered by [`Completion::Segment`].
     ReadSegment(Segment),
@@ -53,13 +53,12 @@ pub enum Request {
     /// Sync every segment that exists, and the directory (after a crash, what was read may not be on disk yet).
     /// Answered by [`Completion::Synced`].
     SyncAll,
-    /// Copy this segment and all behind it into a new directory beside the journal's, for good. Answered by
+    /// Copy this segment and all later ones into a new directory beside the journal's, and sync them. Answered by
     /// [`Completion::SetAside`].
     SetAside {
         /// The first of them.
         from: Segment,
-        /// The directory's name but for the number that is put behind it: `oldreplica` makes `oldreplica.1`, or the first
-        /// number above all there are.
+        /// The directory's name without its number: `oldreplica` gives `oldreplica.1`, or the number above all existing ones.
         directory: String,
     },
     /// Copy exactly these segments into a new `oldreplica.N`, as [`Request::SetAside`] does. A failure stops nothing.
@@ -73,18 +72,17 @@ pub enum Request {
     },
     /// Delete a directory that was set aside. Answered by [`Completion::Dropped`], also if it was not there.
     DropAside(String),
-    /// The log ends here, for good: the segment's file is cut off at this byte, or deleted if that is its first, and all
-    /// segments behind it are deleted. None of that content is ever seen again, not even in a recycled file. Answered by
-    /// [`Completion::Cut`].
+    /// Cut the log durably: truncate the segment's file at this byte, or delete it at offset 0, and delete all later segments.
+    /// The removed content never reappears, not even in a recycled file. Answered by [`Completion::Cut`].
     Cut {
         /// The last segment that is left, or the first that is not.
         segment: Segment,
         /// In bytes from its start.
         offset: u64,
     },
-    /// Something about page files; see [`PageRequest`].
+    /// A request about page files.
     Page(PageRequest),
-    /// Something about the bodies of large messages; see [`LargeRequest`].
+    /// A request about the bodies of large messages.
     Large(LargeRequest),
 }
 
@@ -92,7 +90,7 @@ pub enum Request {
 /// the journal's: nothing of the journal waits for them.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum PageRequest {
-    /// Which page files exist? Answered by [`PageCompletion::Pages`].
+    /// List the page files. Answered by [`PageCompletion::Pages`].
     List,
     /// Write to the end of a page's file. A write at offset 0 creates the file, or empties the one there is. Not synced.
     /// Answered by [`PageCompletion::Appended`].
@@ -101,11 +99,10 @@ pub enum PageRequest {
         page: PageId,
         /// Where in its file, in bytes from its start: where the last write ended.
         offset: u64,
-        /// What, in pieces that follow one another.
+        /// The bytes, in consecutive pieces.
         pieces: Vec<Bytes>,
     },
-    /// Everything appended to the page is to be on the disk, and so is the file's name; nothing is written to it after.
-    /// Answered by [`PageCompletion::Sealed`].
+    /// Sync the file and its directory entry; it is not written afterwards. Answered by [`PageCompletion::Sealed`].
     Seal(PageId),
     /// Read a part of a page. Answered by [`PageCompletion::Read`] or [`PageCompletion::Unreadable`].
     Read {
@@ -125,7 +122,7 @@ pub enum PageRequest {
         /// The intact bytes.
         bytes: Bytes,
     },
-    /// Nothing of the page is needed any more: delete the file, unless it was set aside. No answer.
+    /// Delete the file, unless it was set aside. No answer.
     Delete(PageId),
     /// The file is damaged: keep it for the operator under another name; reads still find it. Answered by
     /// [`PageCompletion::SetAside`].
@@ -135,7 +132,7 @@ pub enum PageRequest {
 /// A request about the bodies of large messages.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum LargeRequest {
-    /// Which files exist? Answered by [`LargeCompletion::Files`].
+    /// List the files. Answered by [`LargeCompletion::Files`].
     List,
     /// Write to the end of a body's file; a write at offset 0 creates it. Not synced. Answered by
     /// [`LargeCompletion::Appended`].
@@ -144,10 +141,10 @@ pub enum LargeRequest {
         body: LargeId,
         /// Where the last write ended.
         offset: u64,
-        /// What.
+        /// The bytes.
         bytes: Bytes,
     },
-    /// Everything appended is to be on the disk, and so is the file's name. Answered by [`LargeCompletion::Sealed`].
+    /// Sync the file and its directory entry. Answered by [`LargeCompletion::Sealed`].
     Seal(LargeId),
     /// Read a part. Answered by [`LargeCompletion::Read`] or [`LargeCompletion::Unreadable`].
     Read {
@@ -167,18 +164,17 @@ pub enum LargeRequest {
         /// The intact bytes.
         bytes: Bytes,
     },
-    /// Nobody needs the body any more (or its upload was abandoned): delete the file, if there is one that was not set
-    /// aside. No answer.
+    /// Delete the file, if it exists and was not set aside. No answer.
     Delete(LargeId),
     /// The file is damaged: keep it for the operator under another name; reads still find it. Answered by
     /// [`LargeCompletion::SetAside`].
     SetAside(LargeId),
 }
 
-/// What a turn (or several) changed, written and synced as one.
+/// The records of one or more turns, written and synced together.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Batch {
-    /// In ascending place. A segment that does not exist yet is created by its first write, which is at offset 0.
+    /// Ascending by segment and offset. The first write of a segment is at offset 0 and creates its file.
     pub writes: Vec<Write>,
     /// Whether `Stored` has to wait for `fdatasync` of every segment written since the last sync.
     pub sync: bool,
@@ -187,8 +183,7 @@ pub struct Batch {
 }
 
 impl Batch {
-    /// Its records as they go to a replica, in pieces that follow one another: the same bytes, shared. Segment headers are
-    /// left out; notes are not, a replica passes over them.
+    /// The batch's bytes for a replica, shared and in consecutive pieces. Segment headers are omitted; notes are included.
     pub fn stream(&self) -> Vec<Bytes> {
         let mut stream = Vec::new();
         for write in &self.writes {
@@ -205,14 +200,14 @@ impl Batch {
     }
 }
 
-/// Bytes for one place of one segment.
+/// Bytes to write at one offset of one segment.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Write {
     /// Which segment.
     pub segment: Segment,
     /// Where in it, in bytes from its start.
     pub offset: u64,
-    /// What, in pieces that follow one another.
+    /// The bytes, in consecutive pieces.
     pub pieces: Vec<Bytes>,
 }
 
@@ -228,10 +223,10 @@ impl Write {
     }
 }
 
-/// What the disk answers.
+/// The completion of a [`Request`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum Completion {
-    /// All batches up to this position are where their `sync` flags demand.
+    /// All batches up to this position are written, and synced if required.
     Stored(Position),
     /// `node.state` has been replaced.
     StateWritten,
@@ -247,7 +242,7 @@ pub enum Completion {
     Segment(Segment, Content),
     /// Everything that exists is synced.
     Synced,
-    /// The segments have been copied into this directory, and are synced there with its name.
+    /// The segments have been copied into this directory, and both they and the directory entry are synced.
     SetAside(String),
     /// The directory into which the segments have been copied and synced, or why they have not.
     CopiedAside(Result<String, String>),
@@ -255,71 +250,70 @@ pub enum Completion {
     Dropped,
     /// The log has been cut, and that is synced.
     Cut,
-    /// A read, write or sync failed; nothing after it was carried out and nothing ever will be. The text says what,
-    /// where and why.
+    /// A read, write or sync failed, and no later request is carried out. The text gives the operation, the file and the error.
     Failed(String),
-    /// Something about page files.
+    /// The completion of a [`PageRequest`].
     Page(PageCompletion),
-    /// Something about the bodies of large messages.
+    /// The completion of a [`LargeRequest`].
     Large(LargeCompletion),
 }
 
-/// What the disk answers about page files.
+/// The completion of a [`PageRequest`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum PageCompletion {
     /// The pages that have a file, ascending.
     Pages(Vec<PageId>),
-    /// The next append to the page has been written; how many bytes it was.
+    /// The next append to the page has been written, with its length in bytes.
     Appended(PageId, u64),
-    /// The page is on the disk for good.
+    /// The page's file and its directory entry are synced.
     Sealed(PageId),
-    /// What was read.
+    /// The result of a read.
     Read {
-        /// Of which page.
+        /// The page.
         page: PageId,
         /// From which byte on.
         offset: u64,
         /// As many as asked for, or fewer at the end of the file.
         bytes: Bytes,
     },
-    /// The page has no file, or reading it failed; why.
+    /// The page has no file, or reading it failed.
     Unreadable {
         /// Which page.
         page: PageId,
-        /// From which byte on was asked.
+        /// The requested offset.
         offset: u64,
-        /// Why.
+        /// The I/O error.
         why: String,
     },
     /// The page's file has been kept under this name.
     SetAside(PageId, String),
 }
 
-/// What the disk answers about the bodies of large messages.
+/// The completion of a [`LargeRequest`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum LargeCompletion {
     /// The bodies that have a file, ascending.
     Files(Vec<LargeId>),
-    /// The next append to the body has been written; how many bytes it was.
+    /// The next append to the body has been written, with its length in bytes.
     Appended(LargeId, u64),
-    /// The body is on the disk for good.
+    /// The body's file and its directory entry are synced.
     Sealed(LargeId),
-    /// What was read.
+    /// The result of a read.
     Read {
-        /// Of which body.
+        /// The body.
         body: LargeId,
         /// From which byte on.
         offset: u64,
         /// As many as asked for, or fewer at the end of the file.
         bytes: Bytes,
     },
-    /// The body has no file, or reading it failed; why.
+    /// The body has no file, or reading it failed.
     Unreadable {
         /// Which body.
         body: LargeId,
-        /// From which byte on was asked.
+        /// The requested offset.
         offset: u64,
-        /// Why.
+        /// The I/O error.
         why: String,
     },
     /// The body's file has been kept under this name; empty: there was none.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What there is to know about an address.
+//! The attributes of an address.
 
 use hind_model::json::Json;
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What is done to an address.
+//! The operations of an address.
 
 use hind_model::id::AddressId;
 use hind_model::json::Json;
@@ -28,7 +28,7 @@ pub(super) const OPERATIONS: &[Operation<AddressId>] = &[
         call.shut(id, true).map(|_| true.into())
     }),
     operation("unblock", &[], |call, id, _| call.shut(id, false)),
-    // Pages go as soon as nothing of them is left.
+    // A page is deleted as soon as its last message is acknowledged.
     operation("schedulePageCleanup", &[], |_, _, _| Ok(Json::Null)),
     operation("clearDuplicateIdCache", &[], |call, id, _| {
         let address = call
@@ -73,7 +73,7 @@ pub(super) const OPERATIONS: &[Operation<AddressId>] = &[
 ];
 
 impl Call<'_, '_> {
-    /// Whoever sends to the address waits, until it is opened again.
+    /// Blocks or unblocks the producers of the address.
     fn shut(&mut self, id: AddressId, shut: bool) -> Outcome {
         if let Some(address) = self.router.cx.state.addresses.get_mut(id) {
             address.shut = shut;

@@ -10,7 +10,7 @@ use super::operation::{Arguments, Call, Operation, Outcome, Type};
 
 pub(super) use attributes::ATTRIBUTES;
 
-/// What can be done.
+/// The operation tables of an address.
 pub(super) const OPERATIONS: &[&[Operation<AddressId>]] = &[control::OPERATIONS];
 
 const fn operation(

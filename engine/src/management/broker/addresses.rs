@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What is asked of the broker about its addresses.
+//! The broker's operations on addresses.
 
 use hind_model::address::routing_type::RoutingType;
 use hind_model::event::Refusal;
@@ -62,7 +62,7 @@ impl Call<'_, '_> {
         self.describe_address(&name)
     }
 
-    /// Its routing types are these from now on, and no others.
+    /// Replaces the routing types of an address.
     fn update_address(&mut self, with: Arguments<'_>) -> Outcome {
         let name = with.name(0)?;
         let state = &self.router.cx.state;
@@ -89,7 +89,7 @@ impl Call<'_, '_> {
         self.describe_address(&name)
     }
 
-    /// With `true` its queues go, too, whoever consumes from them.
+    /// `deleteAddress(name, force)`. With `force` its queues are deleted too, even if they have consumers.
     fn delete_address(&mut self, with: Arguments<'_>) -> Outcome {
         let name = with.name(0)?;
         let address = self.router.cx.state.addresses.named(&name);
@@ -126,7 +126,7 @@ impl Call<'_, '_> {
         bindings.collect::<Vec<_>>().join(",")
     }
 
-    /// The names in the order of the alphabet, whatever the case.
+    /// The address names, sorted case-insensitively.
     fn address_names(&self, separator: &str) -> String {
         let addresses = self.router.cx.state.addresses.iter();
         let mut names: Vec<&str> = addresses.map(|address| &*address.record.name).collect();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What there is to know about the broker. What only repeats the configuration is among the facts that the host gives.
+//! The attributes of the broker. Those that only repeat the configuration come from the host, in `BrokerFacts::configuration`.
 
 use std::time::Duration;
 
@@ -61,7 +61,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         if total == 0 {
             return 0.0.into();
         }
-        // For people to read: nothing is decided by it.
+        // For display only, so floating point cannot affect determinism.
         (1.0 - free as f64 / total as f64).into()
     }),
     get("getDivertNames", |of| {
@@ -176,7 +176,7 @@ fn acceptors(of: Look<'_, ()>) -> impl Iterator<Item = (Json, Json, Json)> {
     acceptors.map(move |it| ((&it.name).into(), factory(), acceptor::parameters(it)))
 }
 
-/// What operators of Kubernetes wait for.
+/// `getStatus`, which Kubernetes operators poll.
 fn status(of: Look<'_, ()>) -> Json {
     let facts = &of.cx.settings.management;
     let server = Json::object([

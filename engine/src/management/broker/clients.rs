@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What is asked of the broker about those who are connected, and how they are sent away.
+//! The broker's operations that list and close connections, sessions and consumers.
 
 use hind_model::event::Event;
 use hind_model::id::ConnectionId;
@@ -172,7 +172,7 @@ impl Call<'_, '_> {
         addresses.filter(|it| it.contains(containing)).collect()
     }
 
-    /// Tells these clients to go, in the way of their protocol; whether there were any.
+    /// Closes the matching connections, each as its protocol prescribes. Returns whether any matched.
     fn send_away(&mut self, which: impl Fn(&ConnectionRow) -> bool) -> Outcome {
         let rows = connection_rows(&self.router.cx).filter(which);
         let clients: Vec<ConnectionId> = rows.map(|it| it.id).collect();
@@ -184,7 +184,7 @@ impl Call<'_, '_> {
         Ok((!clients.is_empty()).into())
     }
 
-    /// `closeSessionWithID(connection, session)`. A connection with no other session has no use any more.
+    /// `closeSessionWithID(connection, session)`. Closing a connection's only session closes the connection.
     fn close_session(&mut self, with: Arguments<'_>) -> Outcome {
         let (on, name) = (with.text(0), with.text(1).unwrap_or_default());
         let Some(session) = self.sessions_on(on).find(|it| it.name() == name) else {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Diverts that operators make, change and end while the broker runs. What they make is there again after a restart; what
-//! they change of the configuration's own is not, as in Artemis.
+//! The broker's operations that create, update and destroy diverts. A created divert survives a restart. As in Artemis, a
+//! change to a divert of `broker.xml` does not.
 
 use hind_model::json::Json;
 
@@ -13,7 +13,7 @@ use crate::management::runtime_settings::{remove_setting, store_setting};
 use crate::settings::divert_json::{of, parse, set, to_json};
 use crate::storage::record::SettingKind;
 
-/// The first seven parameters of `createDivert`.
+/// The first six parameters of `createDivert`.
 const FIELDS: [&str; 6] = [
     "name",
     "routing-name",
@@ -93,7 +93,7 @@ fn missing(name: &str) -> Failure {
     Failure::new(format!("AMQ229012: No binding for divert {name}"))
 }
 
-/// The divert that the parameters describe; its routing type, if there is one, stands at `routing`.
+/// The divert that the parameters describe. `routing` is the index of its optional routing type.
 fn described(
     with: Arguments<'_>,
     properties: &Json,
@@ -121,7 +121,7 @@ fn transformer(class: &Json, properties: &Json) -> Json {
 }
 
 impl Call<'_, '_> {
-    /// Making the same again changes nothing.
+    /// Creating an identical divert again changes nothing.
     fn create_divert(&mut self, divert: &DivertDeployment) -> Outcome {
         if let Some(known) = self.router.diverts().named(&divert.name) {
             if known.deployment == *divert {
@@ -134,7 +134,7 @@ impl Call<'_, '_> {
         self.keep_divert(divert)
     }
 
-    /// Changes what is said, and lets the rest be.
+    /// Changes the given members and keeps the others.
     fn update_divert(&mut self, changes: &[(String, Json)]) -> Outcome {
         let name = changes.iter().find(|(name, _)| name == "name");
         let name = name.and_then(|(_, name)| name.as_text()).unwrap_or("null");

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Lock coordinators: whoever holds a lock opens the acceptors that are bound to it. The host asks for the locks; here is
-//! remembered how it stands with them.
+//! Lock coordinators: the broker that holds a lock opens the acceptors that are bound to it. The host acquires the locks; the
+//! engine records their state.
 
 use std::sync::Arc;
 
@@ -51,7 +51,7 @@ impl Call<'_, '_> {
 }
 
 impl Management {
-    /// Tells the engine how it stands with a lock. Acceptors open with it, also if an operator had stopped them before.
+    /// Records the state of a lock. Its acceptors follow the lock, even if an operator had stopped them.
     pub(crate) fn set_lock_state(&mut self, cx: &Context, name: Arc<str>, state: LockState) {
         let acceptors = cx.settings.management.acceptors.iter();
         for acceptor in acceptors.filter(|it| it.lock.as_ref() == Some(&name)) {
@@ -60,7 +60,7 @@ impl Management {
         self.locks.insert(name, state);
     }
 
-    /// How it stands with a lock.
+    /// The last reported state of a lock.
     pub(in crate::management) fn lock_state(&self, name: &Arc<str>) -> LockState {
         let locks = &self.locks;
         locks.get(name).copied().unwrap_or_default()

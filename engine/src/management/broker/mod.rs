@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The resource `broker`: Artemis's `ActiveMQServerControl`. Its operations stand in a table for each noun they are about.
+//! The resource `broker`: Artemis's `ActiveMQServerControl`. Its operations are split into one table per subject.
 
 mod addresses;
 mod attributes;
@@ -16,7 +16,7 @@ use super::operation::{Arguments, Call, Operation, Outcome, Type};
 
 pub(super) use attributes::ATTRIBUTES;
 
-/// What can be done.
+/// The operation tables of the broker.
 pub(super) const OPERATIONS: &[&[Operation<()>]] = &[
     addresses::OPERATIONS,
     queues::OPERATIONS,

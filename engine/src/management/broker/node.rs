@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What is asked of the broker about itself and its place among others.
+//! The broker's operations on the node itself: topology and failover.
 
 use std::sync::Arc;
 
@@ -31,8 +31,8 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
 ];
 
 impl Management {
-    /// The nodes that are known, each with its brokers that run: this one and its backup, or nobody if it is alone, as with
-    /// Artemis. `live` is the older word for `primary`.
+    /// The known nodes, each with its running brokers. As in Artemis, the list is empty for a standalone broker. `live` is the
+    /// older name of `primary`.
     fn network_topology(&self) -> Json {
         let topology = &self.topology;
         let backup = topology.backup.as_ref();
@@ -45,7 +45,7 @@ impl Management {
     }
 }
 
-/// A node of which it is known who serves.
+/// A node as JSON; `None` if its active broker is unknown.
 fn shown(node_id: &Arc<str>, active: Option<&Arc<str>>, backup: Option<&Arc<str>>) -> Option<Json> {
     let active = active?;
     let mut node = vec![

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What is said of a queue that is to be made or changed, by the names of Artemis's `QueueConfiguration`.
+//! The requested configuration of a queue to create or update, with the member names of Artemis's `QueueConfiguration`.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::failure::Failure;
 use crate::management::operation::Arguments;
 use crate::queue::Queue;
 
-/// A queue as somebody wants it; what is not said is left to the address settings, or stays as it is.
+/// A requested queue configuration. An unset field takes its value from the address settings, or is unchanged in an update.
 #[derive(Clone, PartialEq, Debug, Default)]
 pub(super) struct Plan {
     pub name: String,
@@ -30,10 +30,10 @@ pub(super) struct Plan {
 }
 
 impl Plan {
-    /// The plan that these parameters make, each meaning what `fields` says at its place.
+    /// Reads positional parameters; `fields` gives the name of each.
     ///
     /// # Errors
-    /// One of them is of no use there.
+    /// A value is invalid for its field.
     pub fn of(fields: &[&str], arguments: Arguments<'_>) -> Result<Self, Failure> {
         let mut plan = Self::default();
         for (place, field) in fields.iter().enumerate() {
@@ -48,7 +48,7 @@ impl Plan {
     /// Reads a JSON object, whose values may be written as text.
     ///
     /// # Errors
-    /// It is none, it has no name, or a value is of no use.
+    /// The text is not a JSON object, has no name, or has an invalid value.
     pub fn parse(text: &str) -> Result<Self, Failure> {
         let object = match Json::parse(text) {
             Ok(Json::Object(object)) if object.iter().any(|(field, _)| field == "name") => {
@@ -67,7 +67,7 @@ impl Plan {
         Ok(plan)
     }
 
-    /// What `null` says is that nothing is said; fields that mean nothing here are left out, as Artemis does.
+    /// Sets one field. `null` leaves it unset, and unknown fields are ignored, as in Artemis.
     fn set(&mut self, field: &str, value: &Json) -> Result<(), Failure> {
         if *value == Json::Null {
             return Ok(());
@@ -122,12 +122,12 @@ impl Plan {
         }
     }
 
-    /// Where the queue is to be bound: its own name says it, unless something else does.
+    /// The address to bind the queue to; by default the queue's name.
     pub fn address(&self) -> Arc<str> {
         self.address.as_deref().unwrap_or(&self.name).into()
     }
 
-    /// Whether the address may be made.
+    /// Whether a missing address may be created.
     pub fn makes_address(&self, settings: &AddressSettings) -> bool {
         self.auto_create_address
             .unwrap_or(settings.auto_create_addresses)
@@ -137,7 +137,7 @@ impl Plan {
 /// The routing type of that name.
 ///
 /// # Errors
-/// There is none; as Java says it.
+/// The name is unknown. The text is that of Java's `Enum.valueOf`.
 pub(super) fn routing_type(word: &str) -> Result<RoutingType, Failure> {
     RoutingType::from_word(word.trim()).ok_or_else(|| {
         const ENUM: &str = "org.apache.activemq.artemis.api.core.RoutingType";
@@ -159,7 +159,7 @@ impl<'a> Value<'a> {
         Ok(Some(text).filter(|text| !text.is_empty()).map(Into::into))
     }
 
-    /// As Java's `Boolean.valueOf`: what is not "true" is false.
+    /// As Java's `Boolean.valueOf`: any text but "true" is false.
     fn flag(self) -> Result<bool, Failure> {
         let text = || {
             self.1
@@ -180,7 +180,7 @@ impl<'a> Value<'a> {
             .ok_or_else(|| self.of_no_use())
     }
 
-    /// A number, where a negative one stands for none.
+    /// A number; a negative one means unlimited.
     fn count(self) -> Result<Option<u32>, Failure> {
         let number = self.number()?;
         match u32::try_from(number) {
@@ -200,7 +200,7 @@ impl<'a> Value<'a> {
     }
 }
 
-/// A queue in the words of `createQueue` and `updateQueue`.
+/// A queue as the text that `createQueue` and `updateQueue` return.
 pub(super) fn describe(queue: &Queue) -> String {
     use std::fmt::Write;
     let options = &queue.options;
@@ -217,7 +217,7 @@ pub(super) fn describe(queue: &Queue) -> String {
         add("maxConsumers", max);
     }
     add("purgeOnNoConsumers", &options.purge_on_no_consumers);
-    // Artemis says so, and means whether the queue was made by its use.
+    // Under this name Artemis prints whether the queue was auto-created.
     add("autoCreateAddress", &queue.record.auto_created);
     add("exclusive", &options.exclusive);
     add("lastValue", &options.last_value);
@@ -308,7 +308,7 @@ pub(super) fn to_json(queue: &Queue, creates_address: bool, is_fqqn: bool) -> Js
         ("auto-created", queue.record.auto_created.into()),
         ("fqqn", is_fqqn.into()),
     ];
-    // What is not there is not said.
+    // Unset members are omitted.
     Json::object(
         members
             .into_iter()

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What is asked of the broker about its queues: `createQueue` and its kin come with from one to twenty-one parameters.
+//! The broker's operations on queues. The overloads of `createQueue` have from 1 to 21 parameters.
 
 use std::sync::Arc;
 
@@ -56,7 +56,7 @@ const CHANGED: [&str; 6] = [
     "user",
 ];
 
-/// Those of the longer ones.
+/// The parameters of the longer forms of `updateQueue`.
 const CHANGED_MORE: [&str; 14] = [
     "name",
     "routing-type",
@@ -250,7 +250,7 @@ impl Call<'_, '_> {
         Ok(shown.map(|it| it.to_string()).into())
     }
 
-    /// Makes a queue. Who may ask management for it needs no permission of the address, as in Artemis.
+    /// Creates a queue. As in Artemis, the `manage` permission suffices: no permission on the address is checked.
     fn create(&mut self, plan: &Plan, or_existing: bool) -> Result<QueueId, Failure> {
         if let Some(queue) = self.router.cx.state.queues.named(&plan.name) {
             if or_existing {
@@ -285,7 +285,7 @@ impl Call<'_, '_> {
         Ok(describe(queue).into())
     }
 
-    /// Changes what the plan says; the rest stays as it is.
+    /// Changes the fields that are set and keeps the others.
     fn update(&mut self, plan: Plan) -> Result<&Queue, Failure> {
         let name: Arc<str> = plan.name.as_str().into();
         let missing = || Refusal::QueueMissing(name.clone());
@@ -374,7 +374,7 @@ impl Call<'_, '_> {
         Ok(Json::Null)
     }
 
-    /// Those of that routing type, or all.
+    /// The names of the queues of that routing type, or of all queues.
     pub(super) fn queue_names(&self, routing: Option<&str>) -> Vec<&Arc<str>> {
         let routing = routing.unwrap_or_default().to_uppercase();
         let queues = self.router.cx.state.queues.iter();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Address settings and security settings, asked for and set while the broker runs.
+//! The broker's operations that read and change address settings and security settings.
 
 use hind_model::address::settings::{AddressSettings, AddressSettingsOverrides};
 use hind_model::json::Json;
@@ -13,8 +13,7 @@ use crate::management::runtime_settings::{remove_setting, store_setting};
 use crate::settings::{address_json, security_json};
 use crate::storage::record::SettingKind;
 
-/// The parameters of the oldest forms of `addAddressSettings`, behind the match; each form goes on where the one before it
-/// ends.
+/// The positional parameters of `addAddressSettings` after the match. Each overload takes a prefix of this list.
 const SETTINGS: [(&str, Type); 57] = [
     ("deadLetterAddress", Text),
     ("expiryAddress", Text),
@@ -89,7 +88,7 @@ const DEFAULTS: &str = r#"{
     "enableMetrics": true
 }"#;
 
-/// The match and what is behind it.
+/// The parameter types of the longest `addAddressSettings`: the match, then [`SETTINGS`].
 const TYPES: [Type; 58] = {
     let mut types = [Text; 58];
     let mut place = 0;
@@ -99,7 +98,7 @@ const TYPES: [Type; 58] = {
     }
     types
 };
-/// The match, and lists of roles with commas.
+/// The parameter types of `addSecuritySettings`: the match, then comma-separated lists of roles.
 const ROLES: &[Type] = &[Text; 13];
 
 pub(super) const OPERATIONS: &[Operation<()>] = &[
@@ -167,7 +166,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         call.router.cx.forget_grants();
         Ok(Json::Null)
     }),
-    // Who has logged in is remembered by nobody.
+    // There is no authentication cache.
     operation("clearAuthenticationCache", &[], |_, (), _| Ok(Json::Null)),
 ];
 
@@ -194,7 +193,7 @@ impl Call<'_, '_> {
         Ok(Json::Null)
     }
 
-    /// Settings for a match, from now on and after a restart.
+    /// Stores the address settings of a match. They survive a restart.
     fn set_address(&mut self, pattern: &str, settings: &AddressSettingsOverrides) -> Outcome {
         check(self.router.cx.settings.address_settings.admits(pattern))?;
         let text = address_json::to_json(settings).to_string();
@@ -209,7 +208,7 @@ impl Call<'_, '_> {
         self.permit(with, &text)
     }
 
-    /// Permissions for a match, in place of those it has.
+    /// Replaces the permissions of a match.
     fn permit(&mut self, with: Arguments<'_>, text: &str) -> Outcome {
         let pattern = with.name(0)?;
         security_json::parse(text)?;
@@ -219,7 +218,7 @@ impl Call<'_, '_> {
         Ok(Json::Null)
     }
 
-    /// Takes back what was set for a match: the configuration rules again.
+    /// Removes the run-time settings of a match, so that the configured ones apply again.
     fn unset(&mut self, kind: SettingKind, with: Arguments<'_>, is_configured: bool) -> Outcome {
         let pattern = with.name(0)?;
         let was_set = remove_setting(self.router, self.from, (kind, &pattern), self.turn);
@@ -232,7 +231,7 @@ impl Call<'_, '_> {
     }
 }
 
-/// What each role may on an address: its name, and a truth value for each permission.
+/// The roles on an address, each as a list of its name and one boolean per permission.
 pub(in crate::management) fn roles_on(cx: &Context, address: &str) -> Json {
     let roles = permissions_on(cx, address).into_iter().map(|(role, may)| {
         let may = may.into_iter().map(Json::from);
@@ -241,7 +240,7 @@ pub(in crate::management) fn roles_on(cx: &Context, address: &str) -> Json {
     Json::List(roles.collect())
 }
 
-/// The same with a name for each.
+/// As [`roles_on`], with each role as an object.
 pub(in crate::management) fn roles_as_json(cx: &Context, address: &str) -> Json {
     let roles = permissions_on(cx, address).into_iter().map(|(role, may)| {
         let may = security_json::ORDER.iter().zip(may);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Prepared branches whose transaction manager does not come back: what an operator sees and decides.
+//! The broker's operations that list prepared XA branches and end them heuristically.
 
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE;
@@ -26,7 +26,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         &[],
         |call, (), _| {
             let details = call.details();
-            // Artemis says nothing at all where there are none.
+            // Artemis returns an empty text rather than an empty list.
             Ok(match details.is_empty() {
                 true => "".into(),
                 false => Json::List(details).to_string().into(),
@@ -47,7 +47,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
     }),
 ];
 
-/// The name by which Artemis's operators call a branch: both its parts and its format in base 64, as URLs may have it.
+/// The XID as Artemis's operators name it: branch qualifier, global id and format in URL-safe base 64.
 fn name(xid: &Xid) -> String {
     // Artemis takes the remainder by 255, not by 256.
     let format = (0..4).map(|place| ((xid.format >> (8 * place)) % 0xff).to_le_bytes()[0]);
@@ -56,7 +56,7 @@ fn name(xid: &Xid) -> String {
     URL_SAFE.encode(&bytes)
 }
 
-/// A message that a prepared branch takes or sends, in the words of Artemis's `CoreTransactionDetail`.
+/// A message that a prepared branch acknowledges or sends, as Artemis's `CoreTransactionDetail` shows it.
 fn detail(operation: &str, message: &Message) -> Json {
     let kind = match message.kind {
         Kind::Default => "Default",
@@ -74,7 +74,7 @@ fn detail(operation: &str, message: &Message) -> Json {
 }
 
 impl Call<'_, '_> {
-    /// Branches that wait, or that an operator has ended so, with the time at which they were prepared.
+    /// The branches with this heuristic outcome (`None`: in doubt), each with the time at which it was prepared.
     fn branches(&self, ended: Option<Heuristic>) -> Vec<(Xid, u64)> {
         let branches = self.router.cx.state.prepared.iter();
         let branches = branches.filter(|(record, _)| record.heuristic == ended);
@@ -113,7 +113,7 @@ impl Call<'_, '_> {
         details.collect()
     }
 
-    /// Ends the branch of that name; false if there is none that waits.
+    /// Ends a branch heuristically. Returns false if no branch of that name is in doubt.
     fn end_branch(&mut self, asked: Option<&str>, how: Heuristic) -> Outcome {
         let waiting = self.branches(None).into_iter().map(|(xid, _)| xid);
         let found = waiting

@@ -45,17 +45,17 @@ enum Selection {
     Filter(Option<Selector>),
 }
 
-/// An action, its selection, and what it has done so far.
+/// An action, its selection and its progress.
 #[derive(Debug)]
 pub(in crate::management) struct Change {
     action: Action,
     selection: Selection,
-    /// It ends after so many messages.
+    /// The operation ends after this many messages.
     count_max: u64,
     changed: u64,
     /// Selected messages that stay because no queue takes them.
     kept: u64,
-    /// What ended it early.
+    /// The failure that ended the operation early.
     failure: Option<Failure>,
 }
 

@@ -14,17 +14,17 @@ use crate::management::message::{shown, to_composite, to_map};
 pub(in crate::management) enum Form {
     /// A list of maps.
     Maps,
-    /// The same as JSON text.
+    /// That list as JSON text.
     MapsAsText,
     /// A list as consoles show it, with bodies.
     Composites,
     /// The first map as JSON text.
     First,
-    /// The same inside a list, which holds an empty map if there is no message.
+    /// The first map inside a list, as JSON text; an empty map if there is no message.
     FirstInList,
     /// The first message's timestamp.
     FirstTimestamp,
-    /// The milliseconds since then.
+    /// The first message's age in milliseconds.
     FirstAge,
     /// The number of messages.
     Count,
@@ -32,16 +32,16 @@ pub(in crate::management) enum Form {
     CountBy(Option<String>),
 }
 
-/// What is wanted, and what has been found so far.
+/// A request to list or count messages, and its result so far.
 #[derive(Debug)]
 pub(in crate::management) struct Listing {
     /// Lists scheduled messages, not the ready ones.
     pub of_scheduled: bool,
-    /// So many more messages are examined, matching or not; if there are further ones, the result is truncated.
+    /// How many more messages are examined, matching or not. If there are further ones, the result is truncated.
     pub examined_max: usize,
-    /// So many more matches are skipped.
+    /// How many more matches are skipped.
     pub skipped: usize,
-    /// It is complete with so many rows.
+    /// The listing is complete with this many rows.
     pub rows_wanted: usize,
     /// If there are more rows than this, the result is truncated.
     pub rows_max: usize,

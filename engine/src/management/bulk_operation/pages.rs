@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A sweep through what a queue has in pages: read for it alone, a part at a time, and taken into memory for no longer than
-//! something is done to it.
+//! The paged part of a bulk operation. Pages are read in chunks for the operation alone, and a message is loaded into its queue
+//! only while it is changed.
 
 use std::sync::Arc;
 
@@ -25,7 +25,7 @@ use crate::turn::Turn;
 const CHUNK: u64 = 256 * 1024;
 
 impl Management {
-    /// A part of a page has been read: sweeps that wait for it go on.
+    /// Continues the bulk operations that wait for this chunk of a page.
     pub(crate) fn scan_chunk(
         &mut self,
         router: &mut Router,
@@ -45,7 +45,7 @@ impl Management {
         }
     }
 
-    /// A part of a page cannot be read: sweeps go on behind what is in its file.
+    /// A chunk cannot be read: the bulk operations that wait for it skip the rest of the page's file.
     pub(crate) fn skip_unreadable_chunk(&mut self, cx: &mut Context, page: PageId, offset: u64) {
         let end = cx.state.pages.get(page).map_or(u32::MAX, |of| of.in_file);
         let waiting = self.reading.remove(&(page, offset));
@@ -61,14 +61,14 @@ impl Management {
     }
 }
 
-/// Whether a queue has something that a sweep through what is ready and scheduled does not see.
+/// Whether a queue has messages in pages, or in memory behind paged ones. A scan of ready and scheduled messages misses both.
 pub(super) fn has_paged_backlog(cx: &Context, id: QueueId) -> bool {
     let queue = cx.state.queues.get(id);
     let behind = queue.is_some_and(|queue| !queue.cursor.after.is_empty());
     behind || next_place(cx, id, Place::default()).is_some()
 }
 
-/// The next portion of what stands in pages. Which part of a page has to be read first, if one has.
+/// Visits the next portion of the paged messages, or returns the page and offset that must be read first.
 pub(super) fn scan_pages(
     router: &mut Router,
     depager: &mut Depager,
@@ -100,7 +100,7 @@ pub(super) fn scan_pages(
     None
 }
 
-/// What a part of a page has for a sweep, which goes on behind it.
+/// Decodes the messages of a chunk that concern the operation, and advances the operation past the chunk.
 fn look_through_chunk(
     cx: &Context,
     sweep: &mut BulkOperation,
@@ -138,7 +138,7 @@ fn look_through_chunk(
     found
 }
 
-/// Does it to messages of a page, wherever they are by now: those that the sweep takes and no consumer has.
+/// Applies the task to messages of a page, whether or not they have been depaged since. Skips those that a consumer holds.
 fn visit_paged(
     router: &mut Router,
     sweep: &mut BulkOperation,
@@ -178,7 +178,7 @@ fn visit_paged(
     }
 }
 
-/// The next portion of what came after messages in pages.
+/// Visits the next portion of the messages in memory that wait behind paged ones.
 pub(super) fn scan_after_pages(
     router: &mut Router,
     sweep: &mut BulkOperation,

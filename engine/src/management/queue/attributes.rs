@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What there is to know about a queue. Where Artemis has a number for "none" or "any", so has this.
+//! The attributes of a queue. As in Artemis, -1 stands for "none" or "unlimited".
 
 use std::time::Duration;
 
@@ -44,7 +44,7 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<Queue>] = &[
         of.at.delivering.durable_whole_size().into()
     }),
     get("getDurableMessageCount", |of| match of.at.durable {
-        // What stands in pages is counted as if all of it was durable.
+        // All paged messages are counted as durable.
         true => (of.at.held.durable.messages + in_pages(of)).into(),
         false => 0_u64.into(),
     }),

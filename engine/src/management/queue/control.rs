@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What is done to a queue and to its messages.
+//! The operations that change a queue or its messages.
 
 use hind_model::address::name::split_fqqn;
 use hind_model::address::queue_options::QueueOptionsOverrides;
@@ -125,7 +125,7 @@ pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
         let shown = consumers.map(|it| it.to_json()).collect();
         Ok(Json::List(shown).to_string().into())
     }),
-    // Whatever was asked before has been done.
+    // Earlier requests have always completed.
     operation("flushExecutor", &[], |_, _, _| Ok(Json::Null)),
     operation("resetMessagesAdded", &[], |call, id, _| {
         call.reset(id, |counters| counters.added = 0)
@@ -154,7 +154,7 @@ fn priority(with: Arguments<'_>) -> Result<u8, Failure> {
 }
 
 impl Call<'_, '_> {
-    /// Everything that no consumer has.
+    /// Removes every message that no consumer holds.
     fn purge(&mut self, id: QueueId) -> Outcome {
         Ok(self
             .router

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What is asked of a queue about its message groups.
+//! The operations on a queue's message groups.
 
 use hind_model::id::QueueId;
 use hind_model::json::Json;
@@ -25,7 +25,7 @@ pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
 ];
 
 impl Call<'_, '_> {
-    /// Every group that a consumer has, and which one that is.
+    /// Lists every assigned group with its consumer.
     fn groups(&self, id: QueueId) -> Outcome {
         let queue = self.router.cx.state.queues.get(id).ok_or(Failure(None))?;
         let groups = queue.groups().into_iter().flat_map(|groups| groups.iter());

@@ -13,7 +13,7 @@ use super::operation::{Arguments, Call, Operation, Outcome, Type};
 pub(super) use attributes::ATTRIBUTES;
 pub(super) use messages::GETTERS;
 
-/// What can be done.
+/// The operation tables of a queue.
 pub(super) const OPERATIONS: &[&[Operation<QueueId>]] = &[
     messages::OPERATIONS,
     GETTERS,

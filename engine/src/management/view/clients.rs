@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The columns of `listConnections`, `listSessions`, `listConsumers` and `listProducers`, in the order of Artemis 2.44. What
-//! is not kept here is left out: what a consumer has accepted in open transactions, and how much a producer has sent.
+//! The columns of `listConnections`, `listSessions`, `listConsumers` and `listProducers`, in the order of Artemis 2.44. Hind
+//! does not track a consumer's acknowledgements in open transactions or a producer's totals, so those columns are omitted.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -25,7 +25,7 @@ pub(in crate::management) struct ConnectionRow {
     pub users: String,
     pub client_id: Option<Arc<str>>,
     pub sessions: usize,
-    /// Where it has sent to last.
+    /// The address that it last sent to.
     pub sends_to: Option<Arc<str>>,
 }
 
@@ -72,14 +72,14 @@ impl ConnectionRow {
 }
 
 impl SessionRow {
-    /// Its name in the whole broker.
+    /// Its id, unique in the broker.
     pub fn name(&self) -> String {
         format!("{}-{}", self.connection.id, self.id)
     }
 }
 
 impl ConsumerRow {
-    /// As lists in JSON show it.
+    /// The consumer as the `list…AsJSON` operations show it.
     pub fn to_json(&self) -> Json {
         let filter = (!self.filter.is_empty()).then(|| ("filter", self.filter.as_str().into()));
         let members = [
@@ -197,7 +197,7 @@ pub(in crate::management) const CONSUMERS: List<ConsumerRow> = List {
     sorted_by: "id",
 };
 
-/// Who has sent something.
+/// A producer is a session whose connection has sent a message.
 pub(in crate::management) const PRODUCERS: List<SessionRow> = List {
     columns: &[
         column("id", Text, |of| of.at.name().into()),

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Lists that consoles and `artemis queue stat` show: filtered, sorted and cut into pages.
+//! The filtered, sorted and paginated lists that consoles and `artemis queue stat` show.
 //!
-//! What is wanted comes as a JSON object: `field`, `operation` and `value` of a filter, `sortField` and `sortOrder`. The
-//! answer is a text that holds `{"data":[…],"count":N}`, N being how many passed the filter.
+//! The options are a JSON object: `field`, `operation` and `value` of a filter, `sortField` and `sortOrder`. The result is the
+//! text `{"data":[…],"count":N}`, where N counts the rows that match the filter.
 
 mod addresses;
 pub(crate) mod clients;
@@ -21,13 +21,13 @@ pub(super) use clients::{
 };
 pub(super) use queues::QUEUES;
 
-/// Rows in one answer at most, whatever is asked for.
+/// The maximum number of rows in one reply.
 pub(super) const ROWS_MAX: usize = 10_000;
 
 /// One column of a list.
 #[derive(Debug)]
 pub(super) struct Column<T: 'static> {
-    /// What the member is called.
+    /// The name of its JSON member.
     pub name: &'static str,
     /// How the value is shown.
     pub shown: Shown,
@@ -38,22 +38,22 @@ pub(super) struct Column<T: 'static> {
 /// How a value is shown.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) enum Shown {
-    /// As text, whatever it is.
+    /// Converted to text.
     Text,
-    /// As it is.
+    /// With its own JSON type.
     Plain,
     /// Not at all: for the filter only.
     Never,
 }
 
-/// What a list is about: its columns, and the one it is sorted by unless another is asked for.
+/// The columns of a list and its default sort column.
 #[derive(Debug)]
 pub(super) struct List<T: 'static> {
     pub columns: &'static [Column<T>],
     pub sorted_by: &'static str,
 }
 
-/// Which rows are wanted, and in which order.
+/// The filter and sort order of a request.
 #[derive(Debug)]
 struct Wanted<'a, T: 'static> {
     filter: Option<(&'a Column<T>, Test)>,
@@ -82,7 +82,7 @@ impl<T> List<T> {
     /// Answers `listX(options, page, pageSize)`. Pages count from 1; with -1 for either there is only one.
     ///
     /// # Errors
-    /// The options are no JSON object, or name a column or operation that there is not.
+    /// The options are not valid JSON, or name an unknown column or operation.
     pub fn answer<'a>(
         &self,
         rows: impl Iterator<Item = Look<'a, T>>,
@@ -149,7 +149,7 @@ impl<T> List<T> {
         })
     }
 
-    /// The column of that name, as it is shown or as Artemis's own constants are called (`MESSAGE_COUNT`).
+    /// Finds a column by its JSON name or by the name of Artemis's enum constant (`MESSAGE_COUNT`).
     fn column(&self, name: &str) -> Result<&'static Column<T>, Failure> {
         let plain = name.replace('_', "");
         let mut columns = self.columns.iter();
@@ -185,7 +185,7 @@ impl Operation {
 }
 
 impl Test {
-    /// As Artemis compares: numbers with numbers, and what is contained in a number is nothing.
+    /// Compares as Artemis does: numbers numerically, and `CONTAINS` never matches a number.
     fn passes(&self, value: &Json) -> bool {
         match value {
             Json::Number(number) => self.passes_number(*number),

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The batch being collected: one buffer that records are encoded into, cut into pieces only where a large body goes
-//! between them or the segment changes.
+//! Collects a batch: records are encoded into one buffer, which is split only around a large body or at a new segment.
 
 use std::mem;
 
@@ -13,7 +12,7 @@ use super::head::{CHECKED_FROM, HEAD, Head, generation, record_size};
 
 /// The buffer grows by steps of this.
 const CHUNK: usize = 256 * 1024;
-/// So many full ones wait to be used again: what is under way to the disk when much is written.
+/// Full buffers kept for reuse: about as many as are in flight to the disk under load.
 const KEPT: usize = 8;
 
 /// Collects the writes of a batch.
@@ -21,7 +20,7 @@ const KEPT: usize = 8;
 pub(super) struct Collector {
     pieces: Pieces<CHUNK, KEPT>,
     writes: Vec<Write>,
-    /// A record's payload but for its body.
+    /// A record's payload without its body.
     envelope: Vec<u8>,
     /// Where the bytes in `pieces` begin.
     place: Option<(Segment, u64)>,
@@ -34,7 +33,7 @@ impl Collector {
         self.bytes == 0
     }
 
-    /// What follows stands at `offset` of `segment`.
+    /// Continues at `offset` of `segment`.
     pub fn go_to(&mut self, segment: Segment, offset: u64) {
         self.finish_write();
         self.place = Some((segment, offset));
@@ -46,9 +45,9 @@ impl Collector {
         self.bytes += bytes.len() as u64;
     }
 
-    /// Encodes the payload of the record that follows; how long it is, in bytes.
+    /// Encodes the payload of the next record and returns its length in bytes.
     pub fn encode(&mut self, record: &Record) -> usize {
-        /// What few records need is not kept.
+        /// A buffer larger than this is freed: few records need it.
         const LONG: usize = 64 * 1024;
         if self.envelope.capacity() > LONG {
             self.envelope = Vec::new();
@@ -58,7 +57,7 @@ impl Collector {
         self.envelope.len() + record.body().map_or(0, Bytes::len)
     }
 
-    /// Puts a record there: the head, what has been encoded of it, and its body.
+    /// Appends the record that was [encoded](Self::encode) last: its head, its envelope and its body.
     pub fn record(&mut self, segment: Segment, head: &Head, body: Option<&Bytes>) {
         let size = record_size(head.payload);
         let body = body.filter(|body| !body.is_empty());
@@ -88,7 +87,7 @@ impl Collector {
         self.bytes += size as u64;
     }
 
-    /// Takes a record over from another log: all of it but the generation, which is this segment's.
+    /// Appends a record from the replication stream unchanged, except for the generation, which becomes this segment's.
     pub fn foreign(&mut self, segment: Segment, record: &Bytes) {
         const GENERATION: usize = 4;
         let own_piece = record.len() >= OWN_PIECE;
@@ -121,7 +120,7 @@ impl Collector {
         });
     }
 
-    /// The writes so far; what follows stands directly behind them.
+    /// Takes the writes so far. Later records continue directly after them.
     pub fn take(&mut self) -> Vec<Write> {
         self.finish_write();
         if let (Some((_, offset)), Some(last)) = (&mut self.place, self.writes.last()) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A segment as read: its bytes, and its records verified and decoded by whoever read it, beside the node's turn.
+//! A segment as read from the disk. The reading thread verifies and decodes its records, outside the node's turn.
 
 use std::fmt;
 use std::ops::{Deref, Range};
@@ -15,8 +15,8 @@ use super::header::{Found, HEADER, Header};
 
 /// The whole content of a segment's file.
 ///
-/// *Invariants*: `records` are all that verify one behind the other from the header on. Whether they belong to the log is
-/// for [`Replay`](super::Replay) to say.
+/// *Invariants*: `records` are the consecutive records after the header that verify. [`Replay`](super::Replay) decides whether
+/// they belong to the log.
 #[derive(Clone)]
 pub struct Content {
     bytes: Bytes,
@@ -24,18 +24,18 @@ pub struct Content {
     pub(super) records: Vec<Verified>,
 }
 
-/// A record whose checksum is right.
+/// A record with a valid checksum.
 #[derive(Clone)]
 pub(super) struct Verified {
     pub head: Head,
     pub offset: usize,
-    /// `None`: of a form that is not known.
+    /// `None`: the format is unknown.
     pub record: Option<Record>,
 }
 
 impl Content {
-    /// Verifies and decodes what the file of `segment` holds: most of the work of a recovery, and it needs nothing but
-    /// the bytes. Bodies are copies; no bytes whatever make it panic.
+    /// Verifies and decodes the file of `segment`. This is most of the work of recovery, and needs only the bytes. Bodies are
+    /// copied. No input makes it panic.
     pub fn of(segment: Segment, bytes: Bytes) -> Self {
         let mut records = Vec::new();
         let header = match Header::find(&bytes, segment) {
@@ -65,7 +65,7 @@ impl Content {
     /// The records at `from` to `to`, both included, as a replica [follows](super::Storage::follow) them: in pieces of
     /// whole records, each about 256 KiB long or one record. The bytes are shared.
     ///
-    /// Nothing behind `to` is looked at, so it may still be being written.
+    /// Nothing after `to` is examined, so that part may still be being written.
     pub fn stream(&self, from: Position, to: Position) -> Vec<Bytes> {
         const PIECE: usize = 256 * 1024;
         let mut pieces: Vec<Range<usize>> = Vec::new();
@@ -75,7 +75,7 @@ impl Content {
         for record in records.take_while(|record| record.head.position <= to) {
             let end = record.offset + record_size(record.head.payload);
             match pieces.last_mut() {
-                // Notes between two records go along.
+                // Notes between two records are included.
                 Some(last) if end - last.start <= PIECE => last.end = end,
                 _ => pieces.push(record.offset..end),
             }
@@ -84,13 +84,13 @@ impl Content {
         pieces.map(|piece| self.bytes.slice(piece)).collect()
     }
 
-    /// The last position in it that is not behind `to`.
+    /// The segment's last position at or before `to`.
     pub fn last_up_to(&self, to: Position) -> Option<Position> {
         let positions = self.in_order().map(|record| record.head.position);
         positions.take_while(|position| *position <= to).last()
     }
 
-    /// The last position in it that is not behind `to` and with which a unit ends: no replica takes less than a unit.
+    /// The segment's last position at or before `to` that ends a unit. A replica accepts only complete units.
     pub fn last_whole_up_to(&self, to: Position) -> Option<Position> {
         let records = self.in_order();
         let records = records.take_while(|record| record.head.position <= to);
@@ -121,7 +121,7 @@ impl Content {
         }
     }
 
-    /// Its records without the notes, as long as they follow one another.
+    /// The records without the notes, up to the first one that is out of sequence.
     fn in_order(&self) -> impl Iterator<Item = &Verified> {
         let header = self.header.as_ref();
         let mut next = header.map_or(Position(0), |header| header.first);
@@ -146,7 +146,7 @@ impl Deref for Content {
     }
 }
 
-/// What is in the records is in the bytes.
+/// The records are derived from the bytes.
 impl PartialEq for Content {
     fn eq(&self, other: &Self) -> bool {
         self.bytes == other.bytes

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What recovery refuses to go past.
+//! Damage to the journal, which stops recovery.
 
 use std::fmt;
 

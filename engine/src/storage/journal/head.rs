@@ -16,7 +16,7 @@ pub(crate) const PAYLOAD_MAX: usize = 1 << 30;
 /// Where the bytes under the checksum begin.
 pub(crate) const CHECKED_FROM: usize = 8;
 
-/// What a head says.
+/// The decoded head of a record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Head {
     pub kind: u8,
@@ -26,7 +26,7 @@ pub(crate) struct Head {
     pub payload: usize,
 }
 
-/// The low bits of a segment's number.
+/// The low 32 bits of a segment's number.
 pub(crate) fn generation(segment: Segment) -> u32 {
     (segment.0 & u64::from(u32::MAX)) as u32
 }
@@ -54,8 +54,7 @@ impl Head {
         bytes
     }
 
-    /// The head at `offset` of a segment's bytes if it looks like one of this generation and its record fits; the
-    /// checksum is not looked at.
+    /// The head at `offset`, if it is plausible for this generation and its record fits. The checksum is not verified.
     pub fn peek(bytes: &[u8], offset: usize, generation: u32) -> Option<Self> {
         let head: &[u8; HEAD] = bytes.get(offset..)?.first_chunk()?;
         let number = |at: usize| u64_at(head, at);
@@ -87,21 +86,21 @@ impl Head {
         (checksum == u32_at(record, 0)).then(|| (head, &record[HEAD..]))
     }
 
-    /// The same of a record that comes first in bytes of another log, whatever its generation is there.
+    /// As [`verify`](Self::verify), for the first record of a piece of the replication stream, whatever its generation.
     pub fn verify_foreign(bytes: &[u8]) -> Option<(Self, &[u8])> {
         let head: &[u8; HEAD] = bytes.first_chunk()?;
         Self::verify(bytes, 0, u32_at(head, 4))
     }
 
-    /// Whether the record may stand at `next`, behind one of `branch`: it is of the same one, or begins one whose epoch is
-    /// not lower. Not for notes.
+    /// Whether the record may be at `next`, after a record of `branch`: it is of the same epoch, or starts one that is not
+    /// lower. Not for notes.
     pub fn follows(&self, next: Position, branch: Option<Branch>) -> bool {
         let begins = self.kind == kind::BRANCH
             && branch.is_none_or(|before| before.epoch <= self.branch.epoch);
         self.position == next && (branch == Some(self.branch) || begins)
     }
 
-    /// Whether what was decoded can stand behind this head.
+    /// Whether the decoded record is consistent with this head.
     pub fn suits(&self, record: &Record) -> bool {
         match record {
             Record::Branch(start) => start.branch == self.branch && !self.more,
@@ -109,7 +108,7 @@ impl Head {
         }
     }
 
-    /// The position claimed by a synced mark at `offset`, if one verifies there.
+    /// The *synced* position of the note at `offset`, if one verifies there.
     pub fn mark(bytes: &[u8], offset: usize, generation: u32) -> Option<Position> {
         let peeked = Self::peek(bytes, offset, generation)?;
         if peeked.kind != kind::SYNCED || peeked.payload != 16 {

@@ -12,21 +12,21 @@ const VERSION: u32 = 1;
 /// Positions at or above this are never reached (a million a second for 290,000 years).
 pub(crate) const POSITION_MAX: u64 = 1 << 63;
 
-/// What a header says.
+/// The decoded header of a segment.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) struct Header {
     pub segment: Segment,
     /// The position of the first record, or the one that would have followed.
     pub first: Position,
-    /// The branch of the first record.
+    /// The epoch of the first record.
     pub branch: Branch,
     /// Everything up to here was synced when this was written.
     pub synced: Position,
-    /// How large the file is meant to be, in bytes.
+    /// The intended size of the file in bytes.
     pub file_size: u64,
 }
 
-/// What stands where a header should be.
+/// What the start of a segment's file holds.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Found {
     /// A header of this segment.
@@ -60,7 +60,7 @@ impl Header {
         bytes
     }
 
-    /// Looks at the start of the file of `segment`.
+    /// Examines the start of the file of `segment`.
     pub fn find(bytes: &[u8], segment: Segment) -> Found {
         if bytes.iter().zip(MAGIC).any(|(&b, m)| b != m && b != 0) {
             return Found::Foreign;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Which records are still needed, where they stand, and which segment may go. FORMAT.md, "Cleaning".
+//! Tracks which records are live, where they are, and which segment can be released. FORMAT.md, "Compaction".
 
 use std::collections::{BTreeMap, VecDeque};
 
@@ -10,13 +10,13 @@ use super::super::record::Key;
 use super::super::request::Segment;
 use crate::storage::journal::locations::{Location, Locations};
 
-/// What is live, per key and per segment.
+/// The live records of the journal, per key and per segment.
 ///
-/// A page that does not stand on the disk yet has no home but *pins* every segment that one of its messages stands in:
-/// these are never written again, the page is put on the disk instead.
+/// An unsealed page has no location. It *pins* every segment that holds one of its messages; compaction does not rewrite these,
+/// but has the page sealed instead.
 ///
-/// *Invariants*: a key has at most one home, the segment of its latest record; a segment's live bytes are the sum of
-/// the sizes of the keys whose home it is and of what pins it; segments ascend.
+/// *Invariants*: a key has at most one location, the segment of its latest record; a segment's live bytes are the total size of
+/// the records located in it or pinning it; segments ascend.
 #[derive(Debug, Default)]
 pub struct Liveness {
     locations: Locations,
@@ -35,15 +35,15 @@ struct Usage {
     file_size: u64,
     live_bytes: u64,
     live_keys: usize,
-    /// Every key that was ever at home here, in order of arrival.
+    /// Every key that was ever located here, in order of arrival.
     keys: Vec<Key>,
-    /// How many of `keys` have been handed out for cleaning.
+    /// How many of `keys` have been handed out for compaction.
     handed_out: usize,
-    /// Nothing is live: may go once everything up to here is synced.
+    /// Set once nothing is live: the segment can be released when this position is synced.
     needs: Option<Position>,
 }
 
-/// How much room the log takes.
+/// The disk space that the journal takes.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Footprint {
     /// Files.
@@ -55,8 +55,8 @@ pub struct Footprint {
 }
 
 impl Liveness {
-    /// The key's record is not needed any more: the message has left its last durable queue, the queue is removed …
-    /// Called when the record that says so has been applied. Unknown keys are ignored.
+    /// Marks a key as dead, for example when a message has left its last durable queue. Call it when the record that ends the
+    /// key has been applied. Unknown keys are ignored.
     pub fn dead(&mut self, key: Key) {
         if let Key::OpenPage(page) = key {
             self.unpin(page);
@@ -83,7 +83,7 @@ impl Liveness {
         self.len() == 0
     }
 
-    /// Bytes of records of a page that does not stand on the disk yet.
+    /// Bytes of the journal records of an unsealed page.
     pub fn pinned_by(&self, page: PageId) -> u64 {
         self.pins.get(&page).map_or(0, |pins| pins.values().sum())
     }
@@ -101,7 +101,7 @@ impl Liveness {
         }
     }
 
-    /// A segment follows the last one.
+    /// Adds a segment after the last one.
     pub(super) fn open(&mut self, segment: Segment, first: Position, file_size: u64) {
         assert!(
             self.segments
@@ -133,7 +133,7 @@ impl Liveness {
         Some((usage.segment, usage.file_size))
     }
 
-    /// Takes the segments after this one, in which nothing has settled, off the log; each with its file's size.
+    /// Removes the segments after this one, in which no key is located. Returns each with its file's size.
     pub(super) fn disown_after(&mut self, segment: Segment) -> Vec<(Segment, u64)> {
         let from = self
             .segments
@@ -147,7 +147,7 @@ impl Liveness {
             .collect()
     }
 
-    /// The key's latest record now stands in `segment`, `size` bytes long.
+    /// Records that the key's latest record is in `segment` and `size` bytes long.
     pub(super) fn settle(&mut self, key: Key, segment: Segment, size: u64) {
         if let Key::OpenPage(page) = key {
             self.pin(page, segment, size);
@@ -210,18 +210,18 @@ impl Liveness {
         self.segments.len() > 1 && self.total_bytes > 2 * self.live_bytes + 2 * file_size
     }
 
-    /// The next keys to move out of the oldest segment, until their records make up `budget` bytes.
+    /// The next keys to rewrite from the oldest segment, until their records make up `budget` bytes.
     pub(super) fn portion(&mut self, budget: u64) -> Vec<Key> {
         let mut portion = Vec::new();
         let Some(oldest) = self.segments.front_mut() else {
             return portion;
         };
         if oldest.live_keys == 0 {
-            // It waits for a sync, or for somebody who reads it.
+            // The segment waits for a sync, or for a replica that reads it.
             return portion;
         }
         if oldest.handed_out == oldest.keys.len() {
-            // Whoever still lives here after all were handed out was not written again: once more from the start.
+            // The keys that are still located here were handed out but not rewritten: start again.
             oldest.handed_out = 0;
         }
         let mut bytes = 0;
@@ -246,8 +246,8 @@ impl Liveness {
         portion
     }
 
-    /// End of a turn that has appended up to `appended`: the oldest segments that nothing lives in any more may go
-    /// once that is synced. What has to be synced for all of them, if there are any.
+    /// At the end of a turn: marks the oldest segments without live keys for release once `appended` is synced. Returns the
+    /// position that all marked segments wait for, if there are any.
     pub(super) fn retire(&mut self, appended: Position) -> Option<Position> {
         let older = self.segments.len().saturating_sub(1);
         let mut needed = None;
@@ -260,7 +260,7 @@ impl Liveness {
         needed
     }
 
-    /// The oldest segment, if it may go now that everything up to `synced` is synced, and holds nothing from `keep` on.
+    /// Releases the oldest segment if it waits for no position after `synced` and holds no position from `keep` on.
     pub(super) fn release(&mut self, synced: Position, keep: Option<Position>) -> Option<Segment> {
         let oldest = self.segments.front()?;
         let next = self.segments.get(1)?;

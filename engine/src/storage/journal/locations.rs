@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Where the latest record of each live key stands: one entry per message in the log, so it is kept small.
+//! The location of each live key's latest record. There is an entry per journal message, so entries are packed.
 
 use std::collections::BTreeMap;
 
@@ -9,16 +9,16 @@ use super::super::record::Key;
 use super::super::request::Segment;
 use super::head::generation;
 
-/// Where a key's latest record stands, and how large it is.
+/// The segment and size of a key's latest record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Location {
     pub segment: Segment,
     pub size: u64,
 }
 
-/// The homes of all live keys.
+/// The locations of all live keys.
 ///
-/// *Invariants*: all homes are within 2³² segments below `newest`, so that the low bits of a number tell the segment.
+/// *Invariants*: all locations are within 2³² segments below `newest`, so the low 32 bits identify a segment.
 #[derive(Debug, Default)]
 pub(super) struct Locations {
     messages: MessageMap<Packed>,
@@ -45,7 +45,7 @@ impl Locations {
         packed.map(|packed| self.unpack(*packed))
     }
 
-    /// The key moves here; where it was before.
+    /// Sets a key's location and returns the previous one.
     pub fn insert(&mut self, key: Key, home: Location) -> Option<Location> {
         self.newest = self.newest.max(home.segment);
         let packed = Packed {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The log: a ring of segments, appended at one end and cleaned at the other.
+//! The journal, or log: a ring of segments, appended at one end and compacted at the other.
 //!
-//! Reading order: [`Storage`] (appending), `head` and `header` (bytes), [`Liveness`] (what may go), [`Replay`] (reading
-//! back).
+//! Reading order: [`Storage`] (appending), `head` and `header` (bytes), [`Liveness`] (live records), `compaction` (when records
+//! are rewritten), [`Replay`] (recovery).
 
 mod collector;
 mod content;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Reading the log back: what is whole, where it ends, and whether it may end there. FORMAT.md, "Recovery".
+//! Recovery of the journal: reads its complete units, finds its end, and tells a torn tail from damage. FORMAT.md, "Recovery".
 
 use std::collections::VecDeque;
 
@@ -17,10 +17,10 @@ use super::liveness::Liveness;
 /// Where recovered records go, in log order and by whole units.
 pub type Visitor<'a> = dyn FnMut(&mut Liveness, Position, Record) + 'a;
 
-/// Reads the segments of a log, oldest first, and hands out what is whole.
+/// Reads the segments of a journal, oldest first, and hands out the records of complete units.
 ///
-/// *Invariants*: positions handed out ascend by one; a unit is handed out only when its last record has been read and
-/// no later segment can replace it; no bytes whatever make it panic.
+/// *Invariants*: positions handed out ascend by one; a unit is handed out only when its last record has been read and no later
+/// segment can replace it; no input makes it panic.
 #[derive(Debug)]
 pub struct Replay {
     to_read: VecDeque<Segment>,
@@ -50,30 +50,30 @@ struct Gap {
     segment: Segment,
     offset: usize,
     position: Position,
-    /// What shows that the place was synced, and so is damaged rather than torn.
+    /// The evidence that this position was synced, and so is damaged rather than torn.
     proof: Option<String>,
-    /// Bytes that belong to the log behind it.
+    /// Bytes of records after it.
     torn_bytes: u64,
 }
 
-/// What was recovered.
+/// The result of a recovery.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Recovered {
     /// How many records were handed out.
     pub records: u64,
-    /// Bytes behind the end that had been written but never acknowledged, and were cut.
+    /// Bytes after the end that had been written but never acknowledged, and were cut.
     pub torn_bytes: u64,
     /// The position of the last record.
     pub last: Position,
-    /// The branch of the last record, or that in which the log was begun if it has none yet; `None` without any log.
+    /// The epoch of the last record, or of the first segment if it has no records; `None` without a journal.
     pub branch: Option<Branch>,
-    /// The highest epoch that anything readable speaks of, also what was cut: the next one has to be above it.
+    /// The highest epoch in any readable data, including what was cut. The next epoch must be above it.
     pub highest_epoch: u64,
     /// Records of an older epoch that were written too late, and were not handed out.
     pub late: Vec<LateTail>,
 }
 
-/// What [`Storage`] goes on from.
+/// The recovered state that [`Storage`] resumes from.
 #[derive(Debug)]
 pub(super) struct Tail {
     pub last: Position,
@@ -175,7 +175,7 @@ impl Replay {
         self.branch.is_some_and(|own| branch.epoch < own.epoch)
     }
 
-    /// Whether the log goes on in the segment of this header.
+    /// Whether the log continues in the segment of this header.
     fn enter(
         &mut self,
         header: &Header,
@@ -272,12 +272,12 @@ impl Replay {
         self.late.push(tail);
     }
 
-    /// Drops the open unit if the header shows that an earlier recovery had found it not whole.
+    /// Drops the open unit if the header shows that an earlier recovery found it incomplete.
     fn cut_unit(&mut self, header: &Header) {
         let Some(first) = self.unit.first().map(|held| held.position) else {
             return;
         };
-        // A later run begins behind what it recovered and says so: the unit was not of it.
+        // A later run's header states how far it recovered, and the unit lies beyond that.
         let began_later = self.branch != Some(header.branch);
         let cut_earlier = began_later && header.synced < first;
         if first == header.first || cut_earlier {
@@ -308,7 +308,7 @@ impl Replay {
         Ok(false)
     }
 
-    /// Takes records as long as they follow one another; where they end.
+    /// Accepts records while they are in sequence. Returns the offset after the last one.
     fn read_records(
         &mut self,
         segment: Segment,
@@ -346,7 +346,7 @@ impl Replay {
         Ok(end)
     }
 
-    /// Whether the record comes next: `Some(true)` if it counts, `Some(false)` if it is a note.
+    /// `Some(true)` for the next record, `Some(false)` for a note in sequence, `None` otherwise.
     fn follows(&self, head: &Head) -> Option<bool> {
         if head.kind == kind::SYNCED {
             let same_branch = self.branch == Some(head.branch);
@@ -385,20 +385,20 @@ impl Replay {
         out(&mut self.live, held.position, held.record);
     }
 
-    /// Forgets the records of a unit that is not whole.
+    /// Drops the records of an incomplete unit.
     fn drop_unit(&mut self) {
         if let Some(first) = self.unit.first() {
             self.next = first.position;
             self.branch = first.before;
             self.torn_bytes += self.unit.iter().map(|held| held.size).sum::<u64>();
-            // What was begun after its first record holds nothing else, and would mislead a later recovery once
-            // the segment of that record is gone.
+            // Segments begun after its first record hold nothing else, and would mislead a later recovery once the segment of
+            // that record is released.
             self.stale.extend(self.live.disown_after(first.segment));
             self.unit.clear();
         }
     }
 
-    /// Looks behind the end for marks that show the end to be damage, and for how much is cut.
+    /// Searches after the end for notes that prove damage, and measures the torn bytes.
     fn look_for_marks(&mut self, segment: Segment, bytes: &[u8], from: usize) {
         let generation = generation(segment);
         let mut torn_to = from;
@@ -425,7 +425,7 @@ impl Replay {
         }
     }
 
-    /// Something says that everything up to `synced` was on the disk.
+    /// Records evidence that everything up to `synced` was synced.
     fn prove(&mut self, synced: Position, what: &str) {
         if let Some(gap) = &mut self.gap
             && synced >= gap.position
@@ -452,8 +452,8 @@ impl Replay {
         }
     }
 
-    /// All segments have been read: `storage`, which is new, goes on from here. Everything recovered counts as stored,
-    /// so the host has to sync it before anything is answered.
+    /// After the last segment: resumes the new `storage` from here. Everything recovered counts as stored, so the host must
+    /// sync it before any client gets a reply.
     pub fn finish(mut self, storage: &mut Storage) -> Result<Recovered, Damage> {
         assert!(self.to_read.is_empty(), "every segment has been read");
         if let Some(gap) = self.gap.take() {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The one owner of the log.
+//! [`Storage`]: appends records, builds batches, and releases segments.
 
 mod catch_up;
 mod follow;
@@ -24,32 +24,32 @@ pub use follow::{Foreign, Stretch};
 use scarcity::Reclaim;
 pub use scarcity::Scarcity;
 
-/// Sizes of files that are made larger for one record are multiples of this.
+/// The size of a file that is enlarged for one record is a multiple of this.
 const LARGE_FILE_STEP: u64 = 4096;
 
-/// The one owner of the journal: gives every record its position, collects what a turn appends into a batch, knows
-/// what is stored and what is still needed.
+/// The owner of the journal: assigns positions, collects a turn's records into a batch, and tracks what is stored and live.
 ///
-/// Calls: [`append`](Self::append) and [`live`](Self::live) while a turn changes state, [`cleaning`](Self::cleaning)
-/// and [`take_batch`](Self::take_batch) at its end, [`on_stored`](Self::on_stored) when the disk has answered.
+/// Calls: [`append`](Self::append) and [`live`](Self::live) while a turn changes state,
+/// [`keys_to_compact`](Self::keys_to_compact) and [`take_batch`](Self::take_batch) at its end, [`on_stored`](Self::on_stored)
+/// when the disk has answered.
 ///
-/// *Invariants*: nothing is appended before [`begin`](Self::begin); `synced ≤ stored ≤ appended`; a unit (records
-/// appended with `more`, up to and with the first without) is never split by a branch or by the end of a turn.
+/// *Invariants*: nothing is appended before [`begin`](Self::begin); `synced ≤ stored ≤ appended`; a unit (records appended with
+/// `more`, up to and including the first without) is never split by an epoch start or by the end of a turn.
 #[derive(Debug)]
 pub struct Storage {
     settings: JournalSettings,
     branch: Option<Branch>,
-    /// How the branch began, to be written again when its segment is cleaned.
+    /// The start of the current epoch, kept for compaction to rewrite.
     branch_start: Option<BranchStart>,
     appended: Position,
     stored: Position,
     /// Up to here everything was not only written but synced.
     synced: Position,
-    /// What the last mark in the log says.
+    /// The *synced* position of the last note.
     marked: Position,
-    /// Segments have been given up because of records up to here: [`Note::whole_from`].
+    /// Segments have been released because of records up to here: [`Note::whole_from`].
     whole_from: Position,
-    /// The last record said that its unit goes on.
+    /// The last record did not end its unit.
     unit_open: bool,
     current: Option<Current>,
     last_segment: Segment,
@@ -59,18 +59,18 @@ pub struct Storage {
     /// Batches handed out and not yet stored.
     under_way: VecDeque<UnderWay>,
     live: Liveness,
-    /// Segments that recovery found to hold nothing of the log; they go before any other.
+    /// Segments in which recovery found nothing of the log. They are released before any other.
     stale: Stale,
-    /// While the records are another broker's.
+    /// Set on a replica.
     follower: Option<Follower>,
-    /// Segments that hold this position or a later one are read by somebody.
+    /// A replica is reading the segments that hold this position or a later one.
     keep: Option<Position>,
     /// A damaged segment: compaction runs until it is released.
     rewrite: Option<Segment>,
     peer_synced: PeerSynced,
-    /// Asked of the disk beside the journal and not yet taken by the host.
+    /// Requests about pages and large bodies that the host has not taken yet.
     asked: Vec<Request>,
-    /// To be asked for when everything up to the position is synced.
+    /// Requests that wait until their position is synced.
     asked_when_synced: VecDeque<(Position, Request)>,
     /// Bytes of all batches, pages and large bodies handed out.
     issued: u64,
@@ -95,13 +95,13 @@ struct UnderWay {
 #[derive(Debug, Default)]
 struct Stale {
     segments: Vec<(Segment, u64)>,
-    /// They may go when this is synced: then the log goes on behind them.
+    /// They can be released when this position is synced: then the log continues after them.
     needs: Option<Position>,
 }
 
 impl Storage {
-    /// A log of which nothing is known yet: recovery ([`Replay`]) or, where there is nothing to recover,
-    /// [`begin`](Self::begin) comes first.
+    /// An empty journal. Recovery ([`Replay`](super::Replay)) comes next or, if there is nothing to recover,
+    /// [`begin`](Self::begin).
     pub fn new(settings: JournalSettings) -> Self {
         Self {
             settings,
@@ -131,19 +131,18 @@ impl Storage {
         }
     }
 
-    /// Asks the disk for something beside the journal: pages, large messages.
+    /// Queues a disk request about pages or large bodies.
     pub fn ask(&mut self, request: Request) {
         self.issued += scarcity::appended_by(&request);
         self.asked.push(request);
     }
 
-    /// Asks the disk for several things.
+    /// Queues several disk requests.
     pub fn ask_all(&mut self, requests: impl IntoIterator<Item = Request>) {
         requests.into_iter().for_each(|request| self.ask(request));
     }
 
-    /// Asks the disk for something as soon as everything appended so far is synced: what gives up a file whose content
-    /// is not needed because of a record.
+    /// Queues a disk request until everything appended so far is synced: for deleting a file that a record has made obsolete.
     pub fn ask_when_synced(&mut self, request: Request) {
         if self.synced >= self.appended {
             self.asked.push(request);
@@ -152,19 +151,19 @@ impl Storage {
         }
     }
 
-    /// End of a turn: what has been asked for, in order.
+    /// At the end of a turn: takes the queued requests, in order.
     pub fn asked(&mut self) -> impl Iterator<Item = Request> + '_ {
         self.asked.drain(..)
     }
 
-    /// The settings it was made with.
+    /// The journal's settings.
     pub fn settings(&self) -> &JournalSettings {
         &self.settings
     }
 
-    /// Begins a branch, after everything recovered has been synced ([`Request::SyncAll`]). The first one of a run
-    /// opens a new segment: an old file is never written to again. `branch.epoch` is above every epoch ever begun on
-    /// this disk (`node.state` knows), also above those whose records were lost with a torn tail.
+    /// Starts an epoch, after everything recovered has been synced ([`Request::SyncAll`]). The first epoch of a run opens a new
+    /// segment: an old file is never written again. `branch.epoch` is above every epoch ever started on this disk (`node.state`
+    /// records it), including those whose records were lost with a torn tail.
     pub fn begin(&mut self, branch: Branch, in_sync: Vec<[u8; 16]>) {
         self.start(BranchStart {
             branch,
@@ -173,7 +172,7 @@ impl Storage {
         });
     }
 
-    /// [`begin`](Self::begin), with everything a branch start says.
+    /// As [`begin`](Self::begin), with a complete [`BranchStart`].
     pub fn start(&mut self, start: BranchStart) {
         assert!(!self.unit_open, "a branch begins between units");
         assert!(
@@ -181,10 +180,10 @@ impl Storage {
                 .is_none_or(|old| old != start.branch && old.epoch <= start.branch.epoch),
             "a branch is begun once, in a higher epoch"
         );
-        // What a replica has read of a unit whose end has not come is dropped, as a recovery drops it.
+        // A replica drops an incomplete unit, as recovery does.
         self.follower = None;
         if self.current.is_some() && self.collector.is_empty() {
-            // Before the branch changes: a note is of the branch of the record that it stands behind.
+            // Before the epoch changes: a note carries the epoch of the record before it.
             self.note_synced();
         }
         self.branch = Some(start.branch);
@@ -196,13 +195,13 @@ impl Storage {
         self.stale.needs.get_or_insert(begun);
     }
 
-    /// The branch that records are stamped with; the last one recovered before [`begin`](Self::begin).
+    /// The epoch that records are stamped with; before [`begin`](Self::begin), the last one recovered.
     pub fn branch(&self) -> Option<Branch> {
         self.branch
     }
 
-    /// Appends a record. `more`: its unit goes on with the next record, and replay applies all of it or nothing.
-    /// `sync`: `Stored` has to mean that it is on the disk.
+    /// Appends a record. `more`: its unit continues with the next record, and replay applies all of it or nothing. `sync`: the
+    /// batch must be synced before it counts as stored.
     pub fn append(&mut self, record: &Record, more: bool, sync: bool) -> Position {
         assert!(
             !matches!(record, Record::Synced(_) | Record::Branch(_)),
@@ -235,7 +234,7 @@ impl Storage {
         position
     }
 
-    /// Everything appended in this turn is to be synced when it is stored, whatever its records asked for.
+    /// Has this turn's batch synced, even if its records do not require that.
     pub fn sync_collected(&mut self) {
         self.sync |= !self.collector.is_empty();
     }
@@ -245,19 +244,19 @@ impl Storage {
         self.appended
     }
 
-    /// Everything up to here is stored as it asked to be.
+    /// Every record up to here is written, and synced if it required that.
     pub fn stored(&self) -> Position {
         self.stored
     }
 
-    /// End of a turn: what it appended, if anything.
+    /// At the end of a turn: takes its records as a batch, if there are any.
     pub fn take_batch(&mut self) -> Option<Batch> {
         assert!(!self.unit_open, "a turn ends between units");
         let retired = self.live.retire(self.appended);
         if let Some(needed) = retired.filter(|needed| *needed > self.whole_from)
             && self.current.is_some()
         {
-            // In the batch that they wait for, so that it is known wherever one of them is missing.
+            // The note goes into the batch that the release waits for, so every log without these segments has it.
             self.whole_from = needed;
             self.note();
         }
@@ -268,7 +267,7 @@ impl Storage {
         let under_way = UnderWay {
             end: self.appended,
             bytes: self.collector.bytes,
-            // A file must not be given up before what replaces its records is really on the disk.
+            // A file must not be released before the records that replace it are synced.
             sync: mem::take(&mut self.sync) || release_waits,
         };
         self.under_way.push_back(under_way);
@@ -280,8 +279,8 @@ impl Storage {
         })
     }
 
-    /// Before an orderly stop, when the last batch is stored: a batch of only a mark, so that afterwards every record
-    /// is known to have been synced. `None` if the log says so already.
+    /// Before an orderly stop, when the last batch is stored: a batch with only a note, which proves that every record was
+    /// synced. `None` if the log proves that already.
     pub fn seal(&mut self) -> Option<Batch> {
         let idle = self.under_way.is_empty() && self.collector.is_empty();
         if idle && self.current.is_some() && self.synced > self.marked {
@@ -291,7 +290,7 @@ impl Storage {
         self.take_batch()
     }
 
-    /// The disk has answered: everything up to `position` is stored. What may now be given up.
+    /// The disk has stored everything up to `position`. Returns the releases and deletions that were waiting for that.
     pub fn on_stored(&mut self, position: Position) -> Vec<Request> {
         assert!(position <= self.appended, "stored is what was appended");
         while let Some(first) = self.under_way.front().filter(|b| b.end <= position) {
@@ -321,7 +320,7 @@ impl Storage {
         requests
     }
 
-    /// What is still needed; `apply` tells it what is not.
+    /// The live records. `State::apply` reports dead keys to it.
     pub fn live(&mut self) -> &mut Liveness {
         &mut self.live
     }
@@ -363,7 +362,7 @@ impl Storage {
         handed_out + self.collector.bytes
     }
 
-    /// How much room the log takes.
+    /// The disk space that the journal takes.
     pub fn footprint(&self) -> Footprint {
         let mut footprint = self.live.footprint();
         footprint.segments += self.stale.segments.len();
@@ -376,7 +375,7 @@ impl Storage {
         footprint
     }
 
-    /// A mark, if more has been synced than the log says. It takes no position but repeats the one before it.
+    /// Appends a note if more has been synced than the last one states. A note repeats the preceding position.
     fn note_synced(&mut self) {
         if self.synced > self.marked {
             self.note();
@@ -392,7 +391,7 @@ impl Storage {
         self.put(&Record::Synced(note), self.appended, false);
     }
 
-    /// Encodes a record into the segment that has room for it; where it stands and how large it is.
+    /// Encodes a record into a segment that has space for it. Returns the segment and the record's size.
     fn put(&mut self, record: &Record, position: Position, more: bool) -> (Segment, u64) {
         let branch = self
             .branch
@@ -422,7 +421,7 @@ impl Storage {
         let current = self.current.as_mut().expect("a segment is open");
         current.offset += size;
         if current.file_size > self.settings.file_size {
-            // Made larger for one record: it stands alone, so that the file goes with it.
+            // An enlarged segment holds only its one record, so that the file can be released with it.
             current.offset = current.file_size;
         }
         current.segment
@@ -453,7 +452,7 @@ impl Storage {
         self.collector.raw(&header.encode());
     }
 
-    /// Goes on behind what was recovered.
+    /// Resumes after recovery.
     pub(super) fn resume(&mut self, tail: replay::Tail) {
         assert!(self.branch.is_none(), "recovery comes first");
         self.branch = tail.branch;

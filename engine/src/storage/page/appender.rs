@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Makes the bytes of one page's file, to be appended a portion at a time.
+//! Encodes a page's file, to be appended a portion at a time.
 
 use std::mem;
 
@@ -20,7 +20,7 @@ pub fn entry_size(record: &MessageRecord) -> u64 {
     size(record.payload_len()) as u64
 }
 
-/// Collects what is to be appended to one page's file.
+/// Collects the bytes to append to one page's file.
 ///
 /// *Invariants*: what [`Appender::take`] hands out follows, without a gap, what it handed out before.
 #[derive(Debug)]
@@ -46,7 +46,7 @@ impl Appender {
         }
     }
 
-    /// Collects one message, and says how many bytes it occupies in the file ([`entry_size`]).
+    /// Collects one message and returns its size in the file ([`entry_size`]).
     pub fn push(&mut self, index: u32, record: &MessageRecord) -> u64 {
         let payload = record.payload_len();
         let size = size(payload);

@@ -11,13 +11,13 @@ use super::super::record::{LastAddress, MessageRecord};
 use super::head::{ALIGNMENT, CHECKED_FROM, HEAD, Head};
 use super::header::{FIXED, Found, PageHeader};
 
-/// The entries of one chunk of a page's file, in order; damaged ones are passed over and reported.
+/// The entries of one chunk of a page's file, in order. Damaged ones are skipped and reported.
 ///
-/// A reader begins with a chunk at offset 0 of any length; [`Entries::resume`] then says where the next one has to begin
-/// and how long it has to be at least. What cannot be verified is a damaged stretch, which ends where an entry verifies
-/// again: a head has a checksum of its own, so that damage to a payload costs that entry and no search.
+/// A reader starts with a chunk of any length at offset 0; [`Entries::resume`] gives the offset and minimum length of the next.
+/// A damaged range ends where an entry verifies again. A head has its own checksum, so a damaged payload costs only that entry
+/// and needs no search.
 ///
-/// A file cut off between two entries looks whole: only who knows how many there were misses something.
+/// A file that is truncated between two entries looks intact; only the message count in the journal reveals the loss.
 #[derive(Debug)]
 pub struct Entries<'a> {
     page: PageId,
@@ -32,13 +32,13 @@ pub struct Entries<'a> {
     damaged: Vec<Range<u64>>,
 }
 
-/// Where reading has to go on after a chunk.
+/// Where reading continues after a chunk.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Resume {
     /// Where the next chunk begins, in bytes from the start of the file.
     pub offset: u64,
-    /// How many bytes of it are needed before anything can be read: the length of the entry there if its head has been
-    /// seen. A chunk that is shorter because the file ends is the last one.
+    /// The minimum length of the next chunk: that of its first entry, if the head has been read. A chunk that is shorter
+    /// because the file ends is the last one.
     pub at_least: usize,
 }
 
@@ -57,7 +57,7 @@ enum Step<'a> {
     Entry(Entry<'a>, usize),
     Header(PageHeader, usize),
     Damaged(usize),
-    /// The chunk is exhausted; so many bytes are needed from here on.
+    /// The chunk is exhausted; this many bytes are needed from here on.
     Cut(usize),
 }
 
@@ -85,7 +85,7 @@ impl<'a> Entries<'a> {
         self.header.as_ref()
     }
 
-    /// Where reading has to go on, when the iteration has ended.
+    /// Where reading continues, once the iteration has ended.
     pub fn resume(&self) -> Resume {
         Resume {
             offset: self.place(),
@@ -93,13 +93,12 @@ impl<'a> Entries<'a> {
         }
     }
 
-    /// The stretches of the file that could not be verified, so far, ascending. One that goes over the end of the chunk
-    /// goes on at the beginning of the next chunk's.
+    /// The damaged ranges of the file so far, ascending. A range that reaches the end of the chunk may continue in the next.
     pub fn damaged(&self) -> &[Range<u64>] {
         &self.damaged
     }
 
-    /// Where in the file the next byte to be read stands.
+    /// The file offset of the next byte to read.
     fn place(&self) -> u64 {
         self.offset + self.at as u64
     }
@@ -189,7 +188,7 @@ impl<'a> Iterator for Entries<'a> {
 }
 
 impl Entry<'_> {
-    /// The message, with copies of what it keeps; `None` if the payload is malformed although its checksum is right.
+    /// Decodes the message into copies of its parts; `None` if the payload is malformed despite a valid checksum.
     pub fn decode(&self, addresses: &mut LastAddress) -> Option<MessageRecord> {
         MessageRecord::decode_keeping(Reader(self.payload), addresses, Bytes::copy_from_slice)
     }

@@ -14,7 +14,7 @@ pub(super) const CHECKED_FROM: usize = 8;
 /// No payload may be longer.
 const PAYLOAD_MAX: usize = 1 << 30;
 
-/// What a head says.
+/// The decoded head of an entry.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(super) struct Head {
     /// Over everything from [`CHECKED_FROM`] to the end of the entry, padding included.
@@ -23,7 +23,7 @@ pub(super) struct Head {
     pub index: u32,
 }
 
-/// Bytes an entry with a payload so long occupies.
+/// The size of an entry with a payload of this length.
 pub(super) fn size(payload: usize) -> usize {
     (HEAD + payload).next_multiple_of(ALIGNMENT)
 }
@@ -50,8 +50,8 @@ impl Head {
         bytes
     }
 
-    /// The head at the start of `bytes`, if one of this page verifies there: then its length is to be believed, whether
-    /// or not the payload is.
+    /// The head at the start of `bytes`, if it verifies for this page. Its length can then be trusted even if the payload is
+    /// damaged.
     pub fn verify(bytes: &[u8], page: PageId) -> Option<Self> {
         if bytes.get(4..8)? != generation(page) || bytes.get(20..HEAD)? != [0; 4] {
             return None;

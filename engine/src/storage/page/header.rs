@@ -12,26 +12,26 @@ pub(super) const FIXED: usize = 64;
 const NAME_MAX: usize = 4096 - FIXED;
 const MAGIC: [u8; 8] = *b"HINDPAGE";
 const VERSION: u32 = 1;
-/// Where the length of the name stands.
+/// The offset of the name's length.
 const NAME_LENGTH: usize = 32;
 
-/// What the header of a page's file says.
+/// The header of a page's file.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PageHeader {
     /// Which page.
     pub page: PageId,
-    /// The address it is of.
+    /// The page's address.
     pub address: AddressId,
     /// The address's name, for an operator who finds the file; only the first 4,032 bytes of it are kept.
     pub name: String,
 }
 
-/// What stands where a header should be.
+/// What the start of a page's file holds.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub(super) enum Found {
     /// A header of this page, and how long it is with its name and padding.
     Header(PageHeader, usize),
-    /// The start of something that may be a header so long.
+    /// The bytes end within a possible header of this length.
     Cut(usize),
     /// No header of this page.
     Nothing,
@@ -57,7 +57,7 @@ impl PageHeader {
         bytes
     }
 
-    /// Looks at the start of the file of `page`, or as much of it as is there.
+    /// Examines the start of the file of `page`, which may be incomplete.
     pub(super) fn find(bytes: &[u8], page: PageId) -> Found {
         let Some(fixed) = bytes.first_chunk::<FIXED>() else {
             return Found::Cut(FIXED);

@@ -1,8 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The content of a page's file: a header that tells an operator whose it is, and entries, one per message. FORMAT.md,
-//! "Pages".
+//! The format of a page's file: a header that names its address, and one entry per message. FORMAT.md, "Pages".
 //!
-//! Pure: [`Appender`] makes the bytes, [`Entries`] reads them back, chunk by chunk.
+//! [`Appender`] encodes the file and [`Entries`] decodes it, chunk by chunk.
 
 mod appender;
 mod entries;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Addresses and queues: what exists, with its properties.
+//! The records of addresses and queues.
 
 use std::sync::Arc;
 
@@ -14,29 +14,29 @@ const AUTO_CREATED: u8 = 4;
 const PAUSED: u8 = 8;
 const TEMPORARY: u8 = 16;
 
-/// An address.
+/// The journal record of an address.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct AddressRecord {
-    /// Its number.
+    /// Its id.
     pub id: AddressId,
     /// Its name.
     pub name: Arc<str>,
-    /// Has anycast queues, or may.
+    /// Whether it supports anycast queues.
     pub anycast: bool,
-    /// Has multicast queues, or may.
+    /// Whether it supports multicast queues.
     pub multicast: bool,
-    /// Made by use rather than by configuration or an operator.
+    /// Created on first use rather than by the configuration or an operator.
     pub auto_created: bool,
-    /// No message passes while paused (persisted pauses only).
+    /// Paused persistently.
     pub paused: bool,
-    /// Goes with its last queue: it was made for one that goes with its connection.
+    /// Created for a temporary queue, and deleted with its last queue.
     pub temporary: bool,
 }
 
-/// A queue.
+/// The journal record of a queue.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct QueueRecord {
-    /// Its number.
+    /// Its id.
     pub id: QueueId,
     /// Its name, unique in the broker.
     pub name: Arc<str>,
@@ -44,15 +44,15 @@ pub struct QueueRecord {
     pub address: AddressId,
     /// Its routing type.
     pub routing: RoutingType,
-    /// Only messages selected by this enter; empty = all.
+    /// Its filter; empty if it has none.
     pub filter: Arc<str>,
-    /// Who made it; empty = the broker itself.
+    /// The user that created it; empty if the broker did.
     pub user: Arc<str>,
-    /// Everything else about it, in name order: numbers, flags and texts by the names broker.xml uses.
+    /// Its other options as texts, sorted by their names in broker.xml.
     pub options: Vec<(Arc<str>, Arc<str>)>,
-    /// Made by use rather than by configuration or an operator.
+    /// Created on first use rather than by the configuration or an operator.
     pub auto_created: bool,
-    /// Paused, and to stay so after a restart.
+    /// Paused persistently.
     pub paused: bool,
 }
 

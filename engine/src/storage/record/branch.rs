@@ -1,19 +1,19 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The first record of a branch.
+//! The first record of an epoch.
 
 use super::super::layout::{Reader, Sink};
 use crate::storage::Branch;
 
 const FORCED: u8 = 1;
 
-/// The first record of a branch: what an election has to know of it.
+/// The first record of an epoch, with the facts that an election needs.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct BranchStart {
     /// Epoch and holder.
     pub branch: Branch,
     /// The broker ids (16 bytes each) that hold everything acknowledged before this record.
     pub in_sync: Vec<[u8; 16]>,
-    /// Set by an operator's force.
+    /// An operator forced the activation.
     pub forced: bool,
 }
 

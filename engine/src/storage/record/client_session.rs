@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Client sessions: what of them outlives their connections.
+//! The records of MQTT sessions and their subscriptions.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -20,35 +20,35 @@ const IDENTIFIED: u8 = 16;
 const SHARED: u8 = 32;
 const OWED: u8 = 64;
 
-/// Beside a QoS.
+/// A flag in the byte of a flight's QoS.
 const IN_PAGE: u8 = 128;
 
 const RETAIN: u8 = 1;
 const ANYCAST: u8 = 2;
 const MULTICAST: u8 = 4;
 
-/// A client session with the packets on their way, as a whole.
+/// The complete state of an MQTT session, with its in-flight packets.
 #[derive(Clone, PartialEq, Debug)]
 pub struct ClientSessionRecord {
-    /// Its number.
+    /// Its id.
     pub id: ClientSessionId,
-    /// Whose it is.
+    /// The MQTT client identifier.
     pub client_id: Arc<str>,
     /// How long it outlives its connection.
     pub expiry: SessionExpiry,
     /// Since when it has had no connection, ms since 1970; 0 = it has one.
     pub left: u64,
-    /// What its client wants to be said when it is gone.
+    /// The client's will.
     pub will: Option<Arc<SignedWill>>,
-    /// Messages with the client, by packet id.
+    /// Unacknowledged outbound messages, by packet id.
     pub sent: Vec<(PacketId, Flight)>,
-    /// Packet ids whose messages the client has, and has not forgotten; in the order in which it said so.
+    /// Packet ids of outbound QoS 2 messages between PUBREC and PUBCOMP, in the order of their PUBRECs.
     pub received: Vec<PacketId>,
     /// Packet ids of QoS 2 messages that the client has sent and not released.
     pub inbound: Vec<PacketId>,
 }
 
-/// A message under a packet id.
+/// An in-flight message of an MQTT session.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Flight {
     /// The queue it is on.
@@ -57,33 +57,33 @@ pub struct Flight {
     pub message: MessageId,
     /// 1 or 2.
     pub qos: Qos,
-    /// Where it stands in a page, if it does: there it can be settled before it has been read.
+    /// Its place in a page, if it is paged: it can then be acknowledged without being read.
     pub place: Option<PagePlace>,
 }
 
-/// A will, and who answers for it.
+/// A will, with the identity that it is published as.
 #[derive(Clone, PartialEq, Debug)]
 pub struct SignedWill {
-    /// What is sent.
+    /// The will.
     pub will: Will,
-    /// With whose permissions.
+    /// The user whose permissions apply.
     pub identity: Identity,
 }
 
 /// A subscription of a client session.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SubscriptionRecord {
-    /// Its number.
+    /// Its id.
     pub id: SubscriptionId,
     /// The session.
     pub session: ClientSessionId,
     /// The name of the queue it reads.
     pub queue: Arc<str>,
-    /// Other sessions may read it, too.
+    /// Whether it is a shared subscription.
     pub shared: bool,
-    /// What the client said.
+    /// The filter and options from SUBSCRIBE.
     pub subscription: ClientSubscription,
-    /// Copies of retained messages are still to come to it: those of addresses behind the one of these words.
+    /// Set while retained messages are still being copied to it: the words of the last address copied.
     pub owed: Option<Vec<Box<str>>>,
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a record is live by.
+//! The keys by which records stay live.
 
 use hind_model::id::{
     AddressId, ClientSessionId, MessageId, PageId, PreparedId, QueueId, SettingId, SubscriptionId,
@@ -7,10 +7,10 @@ use hind_model::id::{
 
 use super::Record;
 
-/// What stays live in the log until it is replaced or ends; what has no key is never live by itself.
+/// The identity of a record that stays live until it is replaced or ended. A record without a key is never live.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]
 pub enum Key {
-    /// The current branch start.
+    /// The start of the current epoch.
     Branch,
     /// A message that is still on a durable queue.
     Message(MessageId),
@@ -22,9 +22,9 @@ pub enum Key {
     Queue(QueueId),
     /// The id counter.
     IdCounter,
-    /// A page that stands on the disk.
+    /// A sealed page.
     Page(PageId),
-    /// The messages of a page that does not; it is never written again but put on the disk.
+    /// The messages of an unsealed page. Compaction has the page sealed instead of rewriting them.
     OpenPage(PageId),
     /// A retained message.
     Retained(MessageId),
@@ -32,13 +32,13 @@ pub enum Key {
     ClientSession(ClientSessionId),
     /// A subscription of a client session.
     Subscription(SubscriptionId),
-    /// A prepared branch, or one that an operator has ended.
+    /// An XA branch that is prepared or was ended heuristically.
     Prepared(PreparedId),
     /// A message of a prepared branch.
     PreparedSend(MessageId),
-    /// A setting that an operator has made.
+    /// A setting that an operator has created.
     Setting(SettingId),
-    /// How much of another broker's log has been taken over.
+    /// The progress of the last merge.
     Merged,
 }
 

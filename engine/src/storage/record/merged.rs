@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! How much of another broker's log has been taken over.
+//! The record of a merge's progress.
 
 use hind_model::id::MessageId;
 
@@ -7,7 +7,7 @@ use super::page::PagePlace;
 use crate::storage::layout::{Reader, Sink};
 use crate::storage::{Branch, Position};
 
-/// How much of a tail is in the log of who takes it over.
+/// How much of a tail the target of a merge has stored.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Progress {
     /// Messages in memory up to this one.
@@ -16,14 +16,14 @@ pub struct Progress {
     pub place: Option<PagePlace>,
 }
 
-/// So much of a [tail](crate::merge::Tail) is in this log.
+/// The journal record of how far a [tail](crate::merge::Tail) has been merged.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct MergedRecord {
-    /// The branch of the tail's first record.
+    /// The epoch of the tail's first record.
     pub branch: Branch,
     /// The last record before the tail.
     pub after: Position,
-    /// How much.
+    /// How far the merge has progressed.
     pub progress: Progress,
 }
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A message with its places.
+//! The record of a message and its routes.
 
 use std::sync::Arc;
 
@@ -15,25 +15,25 @@ const HAS_USER_ID: u8 = 2;
 const LARGE: u8 = 4;
 const PUBLISHED: u8 = 8;
 const ORIGINAL: u8 = 16;
-/// How AMQP has encoded it is there as a whole, the body beside it for others.
+/// The AMQP encoding covers the whole message; the body is stored beside it for other protocols.
 const WHOLE: u8 = 32;
-/// Its application properties stand there, and not among the others.
+/// The application properties are read from the AMQP encoding, not from the properties block.
 const LENDS: u8 = 64;
-/// In the byte that says how it was published: two bits of QoS, and these.
+/// Flags in the MQTT publication byte, after two bits of QoS.
 const RETAIN: u8 = 4;
 const STORED: u8 = 8;
 const ROUTE_BYTES: usize = 20;
 
-/// A message with its places.
+/// The journal record of a message and the queues that it is on.
 #[derive(Clone, PartialEq, Debug)]
 pub struct MessageRecord {
-    /// Its id is set.
+    /// The message, with its id set.
     pub message: Arc<Message>,
     /// The durable queues it is on.
     pub routes: SmallVec<[Route; 1]>,
 }
 
-/// A message's place on one queue.
+/// A message's state on one queue.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct Route {
     /// The queue.
@@ -44,7 +44,7 @@ pub struct Route {
     pub scheduled: u64,
 }
 
-/// The texts of the message before, shared with the next one if that has the same: most neighbours do.
+/// The address and client id of the previously decoded message. The next message usually has the same and shares them.
 #[derive(Debug, Default)]
 pub struct LastAddress {
     address: Option<Arc<str>>,
@@ -60,8 +60,7 @@ impl LastAddress {
     }
 }
 
-/// What messages read one after the other share, to be cheaper together: the text of the address, if it is the same,
-/// and the allocations that hold their bytes.
+/// What consecutively decoded messages share: the address text, and the allocations that hold their bytes.
 #[derive(Debug, Default)]
 pub(crate) struct Neighbours {
     address: LastAddress,
@@ -73,8 +72,8 @@ pub(crate) struct Neighbours {
 struct Room(BytesMut);
 
 impl Room {
-    /// Bytes allocated at once. A message that stays when all its neighbours have gone keeps so many alive: few enough
-    /// to bear, and enough to ask the system for memory a twentieth as often.
+    /// Bytes allocated at once. A message that outlives its neighbours keeps this much alive, which is tolerable, and
+    /// allocations become about twenty times rarer.
     const SIZE: usize = 32 * 1024;
 
     /// A copy: a slice would keep the whole segment's buffer alive as long as the message.
@@ -91,7 +90,7 @@ impl Room {
 }
 
 impl MessageRecord {
-    /// What ends the payload and is worth not copying; nothing if the body lies in a file.
+    /// The inline body, which ends the payload and need not be copied; `None` for a large message.
     pub(in crate::storage) fn body(&self) -> Option<&Bytes> {
         self.message.body.inline()
     }
@@ -103,7 +102,7 @@ impl MessageRecord {
         counter.0 + self.body().map_or(0, Bytes::len)
     }
 
-    /// Everything but the body's bytes, which follow and end the payload unless they lie in a file.
+    /// Encodes everything but the bytes of an inline body, which follow and end the payload.
     pub(in crate::storage) fn encode_envelope(&self, out: &mut impl Sink) {
         let message = &*self.message;
         let bit = |set: bool, bit: u8| if set { bit } else { 0 };
@@ -149,14 +148,13 @@ impl MessageRecord {
         }
     }
 
-    /// Reads a payload back and copies what it keeps: a slice would keep the whole segment's buffer alive as long as the
-    /// message.
+    /// Decodes a payload into copies: a slice would keep the whole segment's buffer alive as long as the message.
     pub(in crate::storage) fn decode(from: Reader<'_>, near: &mut Neighbours) -> Option<Self> {
         let Neighbours { address, room } = near;
         Self::decode_keeping(from, address, |part| room.copy(part))
     }
 
-    /// Reads a payload back; `keep` says how a part of it is kept.
+    /// Decodes a payload; `keep` copies or shares each part that the message retains.
     pub(in crate::storage) fn decode_keeping(
         mut from: Reader<'_>,
         addresses: &mut LastAddress,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the log says: the only way durable state ever changes. One file per family; FORMAT.md, "Payloads".
+//! The journal's records, through which all durable state changes. One file per family; FORMAT.md, "Payloads".
 
 use std::sync::Arc;
 
@@ -40,13 +40,13 @@ pub use page::{Mark, PagePlace, PageRecord, PagedRecord, Share};
 pub use prepared::{Heuristic, PreparedRecord, PreparedSendRecord};
 pub use setting::{SettingKind, SettingRecord};
 
-/// One user record. State is the fold of these over time; applying one twice is the same as once.
+/// A journal record. The durable state is the result of applying all records in order; applying one twice changes nothing.
 #[derive(Clone, PartialEq, Debug)]
 pub enum Record {
-    /// The first record of a branch.
+    /// The first record of an epoch.
     Branch(BranchStart),
-    /// A message and every durable queue it is on. Written again, with what is left of the list, when the segment it
-    /// stood in is cleaned: the later one replaces the earlier.
+    /// A message and every durable queue that it is on. Compaction rewrites it with the remaining queues; the later record
+    /// replaces the earlier.
     Message(MessageRecord),
     /// The message has left the queue.
     Acknowledge {
@@ -75,38 +75,38 @@ pub enum Record {
     },
     /// A duplicate id has been seen on an address.
     DuplicateId(DuplicateIdRecord),
-    /// An address exists, with these properties (again: replaces).
+    /// Creates or replaces an address.
     Address(AddressRecord),
     /// An address is gone.
     AddressRemoved(AddressId),
-    /// A queue exists, with these properties (again: replaces).
+    /// Creates or replaces a queue.
     Queue(QueueRecord),
     /// A queue is gone, with everything on it.
     QueueRemoved(QueueId),
     /// Ids below this one may have been used.
     IdCounter(u64),
-    /// A message goes to a page. Needed until the page stands on the disk or nothing of it is left.
+    /// A paged message. Live until its page is sealed or has no messages left.
     Paged(PagedRecord),
-    /// A page stands on the disk, whole (again: says what is left of it).
+    /// A sealed page. A later record of the same page lists what remains of it.
     Page(PageRecord),
     /// The message in the page has left the queue.
     PageAcknowledge {
         /// The queue.
         queue: QueueId,
-        /// Where the message stands.
+        /// Its place in the page.
         place: PagePlace,
         /// Which message it is.
         message: MessageId,
     },
-    /// What is to be remembered of the message in the page for the queue.
+    /// The delivery count and schedule of a paged message on a queue.
     PageMark {
         /// The queue.
         queue: QueueId,
-        /// Where the message stands.
+        /// Its place in the page.
         place: PagePlace,
         /// Which message it is.
         message: MessageId,
-        /// What.
+        /// The delivery count and schedule.
         mark: Mark,
     },
     /// Nothing of the page is left for the queue.
@@ -118,13 +118,13 @@ pub enum Record {
     },
     /// The message is the retained one of its address, in place of one with a lower id. It has no routes.
     Retained(MessageRecord),
-    /// The retained message is none any more.
+    /// Removes a retained message.
     RetainedRemoved(MessageId),
-    /// A client session exists, with all that is on its way (again: replaces).
+    /// Creates or replaces an MQTT session, with its in-flight packets.
     ClientSession(ClientSessionRecord),
-    /// A client session is over, with its subscriptions (their queues have records of their own).
+    /// Removes an MQTT session and its subscriptions. Their queues have records of their own.
     ClientSessionRemoved(ClientSessionId),
-    /// A client session has lost its connection, or its client has left.
+    /// An MQTT session has lost its connection.
     ClientSessionLeft {
         /// The session.
         session: ClientSessionId,
@@ -132,12 +132,12 @@ pub enum Record {
         at: u64,
         /// How long it lasts from then on.
         expiry: SessionExpiry,
-        /// Whether it still has its will; else that was sent or dropped.
+        /// Whether it still has its will; otherwise that was published or discarded.
         will: bool,
     },
-    /// A client session has a subscription (again: replaces).
+    /// Creates or replaces a subscription.
     Subscription(SubscriptionRecord),
-    /// It no longer has it.
+    /// Removes a subscription.
     SubscriptionRemoved(SubscriptionId),
     /// A message goes to the client under this packet id.
     PacketSent {
@@ -145,21 +145,21 @@ pub enum Record {
         session: ClientSessionId,
         /// The id.
         packet: PacketId,
-        /// What.
+        /// The message.
         flight: Flight,
     },
-    /// The message has left the queue because the client has it.
+    /// The client has acknowledged the message, which leaves its queue.
     PacketAcknowledged {
         /// The session.
         session: ClientSessionId,
         /// Its id.
         packet: PacketId,
-        /// What.
+        /// The message.
         flight: Flight,
         /// The id stays in use until `PacketCompleted` (QoS 2); else it is free.
         received: bool,
     },
-    /// The packet id is free, whatever it stood for.
+    /// The packet id is free again.
     PacketCompleted {
         /// The session.
         session: ClientSessionId,
@@ -173,30 +173,28 @@ pub enum Record {
         /// The id.
         packet: PacketId,
     },
-    /// The client will not send it again.
+    /// The client has released the packet id (PUBREL).
     PacketReleased {
         /// The session.
         session: ClientSessionId,
         /// The id.
         packet: PacketId,
     },
-    /// A branch of a distributed transaction is prepared, or an operator has ended it (again: replaces). Its sends stand
-    /// beside it.
+    /// Creates or replaces an XA branch that is prepared or was ended heuristically. Its messages have records of their own.
     Prepared(PreparedRecord),
     /// A message that a prepared branch sends when it commits.
     PreparedSend(PreparedSendRecord),
-    /// Nothing is to be remembered of the branch any more.
+    /// Removes an XA branch.
     PreparedEnded(PreparedId),
-    /// An operator has set something while the broker ran (again: replaces).
+    /// Creates or replaces a run-time setting.
     Setting(SettingRecord),
-    /// The configuration alone counts again.
+    /// Removes a run-time setting, so that the configured one applies again.
     SettingRemoved(SettingId),
-    /// The duplicate ids of the address are forgotten, whatever address has its name now.
+    /// Clears the duplicate ids of the address that has this name now.
     DuplicateIdsCleared(Arc<str>),
-    /// So much of another broker's log has been taken over (again, or of another one: replaces).
+    /// The progress of a merge. It replaces that of any earlier merge.
     Merged(MergedRecord),
-    /// Storage's own note. It takes no position, is not replicated, and neither appended nor replayed by anybody but
-    /// storage.
+    /// A note of the storage layer, which alone appends and reads it. It takes no position and is not replicated.
     Synced(Note),
 }
 
@@ -283,7 +281,7 @@ impl Record {
         }
     }
 
-    /// What ends the payload and is worth not copying.
+    /// The inline body, which ends the payload and need not be copied.
     pub(crate) fn body(&self) -> Option<&Bytes> {
         match self {
             Self::Message(record) | Self::Retained(record) => record.body(),

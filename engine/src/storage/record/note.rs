@@ -1,16 +1,16 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What storage notes for itself between the records.
+//! Notes: the storage layer's bookkeeping between records.
 
 use super::super::layout::{Reader, Sink};
 use crate::storage::Position;
 
-/// What was true of one disk when this was written there.
+/// The sync state of one disk at the time the note was written to it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Note {
-    /// Everything up to this position was synced. What is unreadable below it was not torn by a crash but damaged later.
+    /// Everything up to this position was synced. An unreadable record below it is damaged, not torn by a crash.
     pub synced: Position,
-    /// Segments have been given up, or may be from here on, because of records up to this position: a log that ends
-    /// before it is no whole state.
+    /// Segments have been or may be released because of records up to this position. A log that ends before it does not hold a
+    /// complete state.
     pub whole_from: Position,
 }
 

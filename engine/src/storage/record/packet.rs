@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What is said of one packet of a client session.
+//! The encoding of the records about one packet of an MQTT session.
 
 use hind_model::id::ClientSessionId;
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the log says of pages: messages that go to one, pages that stand on the disk, and what was taken from them.
+//! The records of paging: paged messages, sealed pages, and what remains of them on each queue.
 
 use std::collections::BTreeMap;
 
@@ -14,7 +14,7 @@ use crate::storage::index_set::IndexSet;
 pub struct PagePlace {
     /// The page.
     pub page: PageId,
-    /// Which message of it, from 0.
+    /// The message's index in it, from 0.
     pub index: u32,
 }
 
@@ -35,7 +35,7 @@ impl PagePlace {
 /// A message that goes to a page instead of its queues' memory.
 #[derive(Clone, PartialEq, Debug)]
 pub struct PagedRecord {
-    /// Where it stands.
+    /// Its place in the page.
     pub place: PagePlace,
     /// The address whose page it is.
     pub address: AddressId,
@@ -59,7 +59,7 @@ impl PagedRecord {
     }
 }
 
-/// A page that stands on the disk, with what is still to be delivered from it.
+/// A sealed page, with the messages that remain to be delivered from it.
 #[derive(Clone, PartialEq, Debug)]
 pub struct PageRecord {
     /// The page.
@@ -87,11 +87,11 @@ pub struct PageRecord {
 pub struct Share {
     /// Messages not yet acknowledged.
     pub pending: IndexSet,
-    /// Of those: deliveries without success, and times before which they are not to be delivered.
+    /// Delivery counts and schedules of pending messages.
     pub marks: BTreeMap<u32, Mark>,
 }
 
-/// What is remembered of a message in a page for one queue.
+/// The delivery count and schedule of a paged message on one queue.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Mark {
     /// Deliveries without success.

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Branches of distributed transactions that are prepared, or that an operator has ended instead of their transaction
-//! manager.
+//! The records of XA branches that are prepared or were ended heuristically.
 
 use bytes::Bytes;
 use hind_model::address::routing_type::RoutingType;
@@ -9,26 +8,25 @@ use hind_model::id::{MessageId, PreparedId, QueueId, Xid};
 use super::super::layout::{Reader, Sink};
 use super::message::{MessageRecord, Neighbours};
 
-/// What an operator has done with a prepared branch.
+/// The outcome that an operator has forced on a prepared branch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Heuristic {
-    /// Carried it out.
+    /// Committed.
     Committed,
-    /// Undone it.
+    /// Rolled back.
     RolledBack,
 }
 
-/// A prepared branch without its messages; or, once an operator has ended it, what is remembered of that until the
-/// transaction manager says that it may be forgotten.
+/// A prepared XA branch without its messages. After a heuristic outcome it remains until the transaction manager forgets it.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct PreparedRecord {
-    /// Its number here.
+    /// Its id in this broker.
     pub id: PreparedId,
-    /// Its name.
+    /// Its XID.
     pub xid: Xid,
     /// When it was prepared, ms since 1970.
     pub at: u64,
-    /// How an operator has ended it; `None`: it waits.
+    /// The heuristic outcome; `None` while it is in doubt.
     pub heuristic: Option<Heuristic>,
     /// Messages that leave their queues when it commits, in the order in which they were acknowledged.
     pub acknowledged: Vec<(QueueId, MessageId)>,
@@ -83,7 +81,7 @@ impl PreparedRecord {
     }
 }
 
-/// A message that a prepared branch sends when it commits: it gets another number then, and its places.
+/// A message that a prepared branch sends when it commits. It is routed and gets a new id then.
 #[derive(Clone, PartialEq, Debug)]
 pub struct PreparedSendRecord {
     /// The branch.

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Settings that operators make while the broker runs, beside those of its configuration.
+//! The records of settings that operators create through management.
 
 use std::sync::Arc;
 
@@ -7,12 +7,12 @@ use hind_model::id::SettingId;
 
 use super::super::layout::{Reader, Sink};
 
-/// What a setting is about.
+/// The kind of a run-time setting.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum SettingKind {
-    /// The settings of the addresses that a pattern matches.
+    /// Address settings for a match.
     Address,
-    /// Who may do what on the addresses that a pattern matches.
+    /// Security settings for a match.
     Security,
     /// A divert.
     Divert,
@@ -22,16 +22,16 @@ impl SettingKind {
     const ALL: [Self; 3] = [Self::Address, Self::Security, Self::Divert];
 }
 
-/// One setting.
+/// The journal record of a run-time setting.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct SettingRecord {
-    /// Its number.
+    /// Its id.
     pub id: SettingId,
-    /// What it is about.
+    /// Its kind.
     pub kind: SettingKind,
-    /// Which of those: the pattern, or the name of the divert. There is one of a kind and name.
+    /// The match, or the name of the divert. Kind and name identify a setting.
     pub name: Arc<str>,
-    /// What is set, as JSON in the words of Artemis's management.
+    /// The value as JSON, with the member names of Artemis's management API.
     pub text: Arc<str>,
 }
 

@@ -1,22 +1,21 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a broker's own files tell a replica that joins while it goes on writing.
+//! Queries for a replica that catches up from the segments while the active broker keeps writing.
 
 use super::super::super::Position;
 use super::super::super::request::{Request, Segment};
 use super::Storage;
 
 impl Storage {
-    /// The first position that the log still has. Whoever reads from here to the end has the complete state (FORMAT.md,
-    /// "Cleaning"), whatever has been given up before.
+    /// The first position that the log still has. Reading from here to the end gives the complete state (FORMAT.md,
+    /// "Compaction").
     pub fn oldest(&self) -> Position {
         let oldest = self.live.firsts().next();
         oldest.map_or(self.appended.next(), |(_, first)| first)
     }
 
-    /// The segments that hold this position and everything behind it that is stored, ascending; none if nothing is. To be
-    /// read with [`Request::ReadSegment`] while the log grows: [`Content::stream`](super::super::Content::stream), up to
-    /// what was [`stored`](Self::stored) when this was asked. `None` if the log begins later, or ends before that: then a
-    /// replica has to begin anew, from [`oldest`](Self::oldest) on.
+    /// The segments that hold the stored records from this position on, ascending. Read them with [`Request::ReadSegment`] and
+    /// [`Content::stream`](super::super::Content::stream), up to what is [`stored`](Self::stored) at this call. `None` if the
+    /// log begins after the position or ends before it: the replica must then start empty, from [`oldest`](Self::oldest).
     pub fn segments_from(&self, position: Position) -> Option<Vec<Segment>> {
         if position < self.oldest() || position > self.appended.next() {
             return None;
@@ -35,16 +34,15 @@ impl Storage {
         Some(segments.drain(from..).map(|(segment, _)| segment).collect())
     }
 
-    /// The last position that the log has in this segment. A crash may have left more in it: that was cut off, and the next
-    /// segment begins with the same position.
+    /// The last position of the log in this segment. The file may hold further records that were cut after a crash.
     pub fn last_in(&self, segment: Segment) -> Position {
         let mut behind = self.live.firsts().skip_while(|(it, _)| *it <= segment);
         let next = behind.next().map(|(_, first)| Position(first.0 - 1));
         next.unwrap_or(self.appended)
     }
 
-    /// The segment that holds this position. Where in it is for [`Content::offset_of`](super::super::Content::offset_of)
-    /// to say. `None` if the log does not have it.
+    /// The segment that holds this position; `None` if the log does not have it.
+    /// [`Content::offset_of`](super::super::Content::offset_of) gives the offset.
     pub fn segment_of(&self, position: Position) -> Option<Segment> {
         if position > self.appended {
             return None;
@@ -54,20 +52,19 @@ impl Storage {
         last.map(|(segment, _)| segment)
     }
 
-    /// Whether the log would be a whole state if it [ended](Request::Cut) here. If not, something from before has been
-    /// written again behind this position and given up where it stood: then a replica that has to cut its log here begins
-    /// anew instead ([`clearing`](Self::clearing)).
+    /// Whether the log would hold a complete state if it were [cut](Request::Cut) here. If not, compaction has moved an earlier
+    /// record after this position and released its segment, and a replica must start empty instead
+    /// ([`clear_request`](Self::clear_request)).
     pub fn is_whole_at(&self, position: Position) -> bool {
         position >= self.whole_from && position.next() >= self.oldest()
     }
 
-    /// Somebody reads the log from here on: no segment that holds this position or a later one is released until another
-    /// one, or `None`, is named.
+    /// Keeps the segments that hold this position or a later one from being released, until the next call.
     pub fn keep_from(&mut self, position: Option<Position>) {
         self.keep = position;
     }
 
-    /// What to ask of the disk before a replica begins anew, with new storage: nothing if it is empty.
+    /// The request that deletes all segments before a replica starts with new storage; `None` if there are none.
     pub fn clearing(&self) -> Option<Request> {
         let stale = self.stale.segments.iter().map(|(segment, _)| *segment);
         let log = self.live.firsts().map(|(segment, _)| segment);

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The log of a replica: the active broker's records as they are, in segments of its own. FORMAT.md, "Branches and
-//! replicas".
+//! The journal of a replica: the active broker's records, unchanged, in segments of its own. FORMAT.md, "Epochs and replicas".
 
 use std::fmt;
 
@@ -14,13 +13,13 @@ use super::super::manifest::PeerSynced;
 use super::super::replay::Visitor;
 use super::Storage;
 
-/// Why a piece of the stream was refused. Nothing of it was taken: the peer is to be left, and the stream begins again
-/// behind [`Storage::appended`].
+/// Why a piece of the replication stream was refused. None of it was accepted: the replica must disconnect, and the next stream
+/// starts after [`Storage::appended`].
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub struct Foreign {
-    /// Where in the piece the record begins that cannot be taken, in bytes.
+    /// The offset of the refused record in the piece, in bytes.
     pub offset: usize,
-    /// The position that was to come next.
+    /// The expected position.
     pub next: Position,
     /// What is wrong with it.
     pub what: &'static str,
@@ -38,27 +37,27 @@ impl fmt::Display for Foreign {
 
 impl std::error::Error for Foreign {}
 
-/// What a replica has read and not yet taken into its log.
+/// What a replica has read and not yet appended.
 #[derive(Debug, Default)]
 pub(super) struct Follower {
-    /// Records of a unit whose end has not come.
+    /// The records of an incomplete unit.
     unit: Vec<Received>,
     near: Neighbours,
-    /// What the latest note of the stream says.
+    /// The *synced* position of the stream's latest note.
     peer_synced: PeerSynced,
 }
 
-/// A record of the stream whose checksum is right.
+/// A record of the stream with a valid checksum.
 #[derive(Debug)]
 struct Received {
     head: Head,
     record: Record,
-    /// Head, payload and the zeros behind it.
+    /// Head, payload and padding.
     bytes: Bytes,
 }
 
 impl Received {
-    /// Takes the first record off a piece, or says what is wrong with it.
+    /// Splits the first record off a piece, or returns why it is invalid.
     fn split_off(piece: &mut Bytes, near: &mut Neighbours) -> Result<Self, &'static str> {
         let (head, payload) = Head::verify_foreign(piece).ok_or("is no whole record")?;
         let size = record_size(head.payload);
@@ -77,12 +76,12 @@ impl Received {
     }
 }
 
-/// Records of the stream that come next, in whole units, and are not in the log yet.
+/// Complete units from the replication stream that are verified and not yet appended.
 #[derive(Debug)]
 pub struct Stretch(Vec<Received>);
 
 impl Stretch {
-    /// What they say, in order.
+    /// The records, in order.
     pub fn records(&self) -> impl Iterator<Item = &Record> {
         self.0.iter().map(|received| &received.record)
     }
@@ -97,23 +96,23 @@ impl Storage {
     /// A replica takes a piece of the stream: [`read_ahead`](Self::read_ahead), and at once [`take`](Self::take).
     ///
     /// # Errors
-    /// As those of `read_ahead`.
+    /// As for [`read_ahead`](Self::read_ahead).
     pub fn follow(&mut self, bytes: Bytes, out: &mut Visitor<'_>) -> Result<(), Foreign> {
         let stretch = self.read_ahead(bytes)?;
         self.take(stretch, out);
         Ok(())
     }
 
-    /// Reads a piece of the stream: whole records, as [`Batch::stream`](super::super::super::request::Batch) and
-    /// [`Content::stream`](super::super::Content) give them. What comes back are the records of the units that end in it,
-    /// which have to be [taken](Self::take) before the next piece is read. Records of a unit whose end has not come are
-    /// kept, in memory, until the stream is [left](Self::leave_stream).
+    /// Verifies a piece of the stream: complete records, as [`Batch::stream`](crate::storage::request::Batch::stream) and
+    /// [`Content::stream`](crate::storage::Content::stream) produce them. Returns the units that end in it, which must be
+    /// [taken](Self::take) before the next piece is read. An incomplete unit is kept in memory until it ends or the stream is
+    /// [left](Self::leave_stream).
     ///
-    /// An empty log begins with whatever position comes first; its disk must be empty, too, unless that is 1: see
-    /// [`clearing`](Self::clearing).
+    /// An empty log starts at the first position that arrives. Unless that is 1, the disk must be empty too: see
+    /// [`clear_request`](Self::clear_request).
     ///
     /// # Errors
-    /// A checksum is wrong, a record does not come next or is of no known form. Then nothing has been taken.
+    /// A record has a bad checksum or an unknown format, or is out of sequence. Nothing has been accepted then.
     pub fn read_ahead(&mut self, bytes: Bytes) -> Result<Stretch, Foreign> {
         assert!(!self.unit_open, "whoever appends does not follow");
         let mut follower = self.follower.take().unwrap_or_default();
@@ -126,9 +125,9 @@ impl Storage {
         read.map(Stretch)
     }
 
-    /// Takes into the log what was read last, and hands out each record to be applied before the next one is taken: what it
-    /// ends may begin anew with a later one, as a page does. They are collected for the next
-    /// [`take_batch`](Self::take_batch) and always synced.
+    /// Appends the units that were read last. Each record is handed out to be applied before the next is appended, because a
+    /// later record may revive a key that it ends, as for a page. The records go into the next
+    /// [`take_batch`](Self::take_batch), which is always synced.
     pub fn take(&mut self, stretch: Stretch, out: &mut Visitor<'_>) {
         for received in stretch.0 {
             let (position, record) = self.take_over(received);
@@ -136,13 +135,13 @@ impl Storage {
         }
     }
 
-    /// The stream has ended. What was read of it and not taken comes again with the next one, which begins behind
+    /// Ends the stream. Records that were read and not taken come again in the next one, which starts after
     /// [`appended`](Self::appended).
     pub fn leave_stream(&mut self) {
         self.follower = None;
     }
 
-    /// The records of all units that are whole now.
+    /// Returns the records of the units that this piece completes.
     fn read_stream(&self, follower: &mut Follower, piece: Bytes) -> Result<Vec<Received>, Foreign> {
         let Follower {
             unit,
@@ -175,7 +174,7 @@ impl Storage {
         Ok(whole)
     }
 
-    /// Puts a record with its unit, if it comes next, and the unit with those that are whole, if it ends.
+    /// Adds a record to the open unit if it is in sequence, and moves the unit to `whole` if the record ends it.
     fn arrange(
         &self,
         received: Received,
@@ -184,7 +183,7 @@ impl Storage {
     ) -> Result<(), &'static str> {
         let head = received.head;
         if unit.first().map(|first| first.head.position) == Some(head.position) {
-            // The unit was cut where it came from, or the stream has begun anew.
+            // The sender has cut the unit, or restarted the stream.
             unit.clear();
         }
         if !self.goes_on(last(unit, whole), &head) {
@@ -197,13 +196,12 @@ impl Storage {
         Ok(())
     }
 
-    /// Whether a record comes next, behind the one `before` it or behind the log.
+    /// Whether a record follows `before`, or the end of the log.
     fn goes_on(&self, before: Option<&Head>, head: &Head) -> bool {
         match before {
             Some(before) => head.follows(before.position.next(), Some(before.branch)),
             None if self.branch.is_some() => head.follows(self.appended.next(), self.branch),
-            // An empty log. Segments without anything readable would pass for the lost beginning of a log that begins
-            // later than at 1.
+            // An empty log. If it starts after position 1, stale segments would look like its lost beginning.
             None => {
                 let first = head.position.0;
                 first == 1 || (2..POSITION_MAX).contains(&first) && self.stale.segments.is_empty()

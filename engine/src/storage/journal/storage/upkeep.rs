@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What guards the journal's files against loss and rot: its manifest, its scrub, and the rewrite of a damaged segment.
+//! The journal's protection against lost and corrupted files: its manifest, its scrub, and the rewrite of a damaged segment.
 
 use super::super::super::Position;
 use super::super::super::request::Segment;
@@ -29,12 +29,12 @@ impl Storage {
         }
     }
 
-    /// The peer has reported how far its own journal is synced.
+    /// Records how far the peer has reported its own journal synced.
     pub fn hear_peer_synced(&mut self, peer_synced: PeerSynced) {
         self.peer_synced = self.peer_synced.max(peer_synced);
     }
 
-    /// The most that the peer has reported.
+    /// The highest position that the peer has reported.
     pub fn peer_synced(&self) -> PeerSynced {
         self.peer_synced
     }
