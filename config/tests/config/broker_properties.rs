@@ -215,7 +215,7 @@ fn an_invalid_value_is_an_error_where_security_or_storage_depends_on_it() {
         ),
         (
             "securityRoles.#.a.send=si",
-            "broker.properties:1:1: securityRoles.#.a.send: \"si\" is not a valid value for it; expected true or false",
+            "broker.properties:1:1: securityRoles.#.a.send: \"si\" is not a valid value; expected true or false",
         ),
     ];
     for (properties, expected) in table {

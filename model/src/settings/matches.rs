@@ -397,7 +397,7 @@ mod tests {
     }
 
     #[test]
-    fn a_literal_pattern_rules_only_the_name_it_spells() {
+    fn a_literal_pattern_matches_only_its_own_text() {
         let patterns = &["#", "(a.#)", "a.#", "a.b", "a.*"];
         check(patterns, "a.b", &["a.b", "a.*", "a.#", "#"]);
         check(patterns, "a.#", &["(a.#)", "a.*", "a.#", "#"]);
