@@ -221,20 +221,14 @@ impl State {
                 message,
                 count,
             } => {
-                if let Some(entry) = self
-                    .queues
-                    .get_mut(*queue)
-                    .and_then(|queue| queue.entry_mut(*message))
-                {
+                let on = self.queues.get_mut(*queue);
+                if let Some(entry) = on.and_then(|on| on.entry_mut(*message)) {
                     entry.attempts = *count;
                 }
             }
             Record::Scheduled { queue, message, at } => {
-                if let Some(entry) = self
-                    .queues
-                    .get_mut(*queue)
-                    .and_then(|queue| queue.entry_mut(*message))
-                {
+                let on = self.queues.get_mut(*queue);
+                if let Some(entry) = on.and_then(|on| on.entry_mut(*message)) {
                     entry.scheduled = *at;
                 }
                 self.line_up(*queue, *message);

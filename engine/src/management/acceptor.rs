@@ -59,11 +59,12 @@ pub(super) fn parameters(acceptor: &AcceptorFacts) -> Json {
 impl Call<'_, '_> {
     fn start_acceptor(&mut self, place: usize) -> Outcome {
         let name = self.acceptor(place)?;
-        let lock = self.router.cx.settings.management.acceptors[place]
-            .lock
-            .as_ref();
+        let acceptors = &self.router.cx.settings.management.acceptors;
+        let lock = acceptors[place].lock.as_ref();
         if let Some(lock) = lock.filter(|it| self.management.lock_state(it) != LockState::Locked) {
-            let why = format!("this broker does not hold the lock of {lock}");
+            let why = format!(
+                "Cannot start acceptor {name}: this broker does not hold the lock of coordinator {lock}"
+            );
             return Err(Failure::new(why));
         }
         let management = &mut self.management;
@@ -88,7 +89,8 @@ impl Call<'_, '_> {
 
     fn acceptor(&self, place: usize) -> Result<Arc<str>, Failure> {
         let acceptors = &self.router.cx.settings.management.acceptors;
-        let acceptor = acceptors.get(place).ok_or(Failure(None))?;
+        let missing = || Failure::new("The acceptor is no longer configured");
+        let acceptor = acceptors.get(place).ok_or_else(missing)?;
         Ok(Arc::clone(&acceptor.name))
     }
 }

@@ -10,9 +10,11 @@ mod pages;
 use std::collections::BTreeSet;
 
 use hind_model::id::{ConnectionId, MessageId, QueueId, SessionId};
+use hind_model::json::Json;
 use hind_model::message::Message;
 
 use super::operation::{Call, Outcome};
+use super::relocate::Subject;
 use super::request::Reply;
 use super::{Management, send_reply};
 use crate::context::Context;
@@ -133,7 +135,7 @@ impl Call<'_, '_> {
             return Err(busy());
         }
         self.later = Some(sweep);
-        Ok(hind_model::json::Json::Null)
+        Ok(Json::Null)
     }
 }
 
@@ -228,7 +230,7 @@ fn visit(router: &mut Router, sweep: &mut BulkOperation, id: MessageId, turn: &m
     match &mut sweep.task {
         Task::List(listing) => listing.add(&entry.message, entry.attempts, is_scheduled),
         Task::Change(change) => {
-            let subject = crate::management::relocate::Subject {
+            let subject = Subject {
                 from: sweep.from,
                 queue: sweep.queue,
                 message: id,

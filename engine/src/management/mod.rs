@@ -5,7 +5,6 @@
 //! modules `broker`, `address`, `queue`, `acceptor` and `divert`. [`request`] decodes requests and encodes replies; `view` has
 //! the filtered, sorted and paginated lists; `bulk_operation` has the operations that take several turns.
 
-mod absent;
 mod acceptor;
 mod address;
 mod audit;
@@ -21,6 +20,7 @@ pub mod request;
 mod resource;
 mod runtime_settings;
 mod send;
+mod unsupported;
 mod view;
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
@@ -49,7 +49,7 @@ use request::{Ask, Reply, Request};
 pub use hind_model::json;
 
 const NO_REQUEST: &str =
-    "a management request needs the property _AMQ_OperationName or _AMQ_Attribute";
+    "Invalid management request: set the property _AMQ_OperationName or _AMQ_Attribute";
 
 /// The volatile state of the management API.
 #[derive(Debug, Default)]
@@ -183,9 +183,8 @@ impl Management {
         send: &Send,
         turn: &mut Turn<'_>,
     ) -> Result<Option<Executed>, Refusal> {
-        router
-            .cx
-            .authorize(from, session, Permission::Manage, &send.message.address)?;
+        let cx = &mut router.cx;
+        cx.authorize(from, session, Permission::Manage, &send.message.address)?;
         if let Some(packet) = send.packet {
             if is_duplicate_packet(&mut router.cx, from, packet, turn)? {
                 return Ok(None);

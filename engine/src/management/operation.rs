@@ -3,17 +3,22 @@
 
 use std::sync::Arc;
 
-use hind_model::id::{ConnectionId, SessionId};
+use hind_model::id::{AddressId, ConnectionId, QueueId, SessionId};
 use hind_model::json::Json;
 use hind_model::time::Now;
 
 use super::bulk_operation::BulkOperation;
 use super::{Close, Management};
+use crate::address::registry::Address;
 use crate::context::Context;
+use crate::queue::Queue;
 use crate::routing::Router;
 use crate::turn::Turn;
 
 pub use crate::failure::Failure;
+
+/// The start of a failure of [`Arguments`]. They do not know their operation, so [`Operation::call`] adds its name.
+const INVALID_PARAMETER: &str = "invalid parameter";
 
 /// The result of an operation; `null` if it returns nothing.
 pub type Outcome = Result<Json, Failure>;
@@ -58,8 +63,8 @@ impl<'a> Arguments<'a> {
     /// # Errors
     /// The parameter is missing or not a text.
     pub fn name(&self, place: usize) -> Result<Arc<str>, Failure> {
-        let text = self.text(place).ok_or(Failure(None))?;
-        Ok(text.into())
+        let text = self.text(place).map(Into::into);
+        text.ok_or_else(|| self.invalid(place, "a string"))
     }
 
     /// An optional integer.
@@ -73,7 +78,8 @@ impl<'a> Arguments<'a> {
     /// # Errors
     /// The parameter is missing or not an integer.
     pub fn count(&self, place: usize) -> Result<i64, Failure> {
-        self.number(place).ok_or(Failure(None))
+        let number = self.number(place);
+        number.ok_or_else(|| self.invalid(place, "an integer"))
     }
 
     /// An optional boolean.
@@ -86,12 +92,20 @@ impl<'a> Arguments<'a> {
     /// # Errors
     /// The parameter is missing or not a boolean.
     pub fn truth(&self, place: usize) -> Result<bool, Failure> {
-        self.flag(place).ok_or(Failure(None))
+        let flag = self.flag(place);
+        flag.ok_or_else(|| self.invalid(place, "true or false"))
     }
 
     /// The parameter as JSON; `null` if it is missing.
     pub fn get(&self, place: usize) -> &'a Json {
         self.0.get(place).unwrap_or(&Json::Null)
+    }
+
+    fn invalid(&self, place: usize, expected: &str) -> Failure {
+        let (number, found) = (place + 1, self.get(place));
+        Failure::new(format!(
+            "{INVALID_PARAMETER} {number}: expected {expected}, found {found}"
+        ))
     }
 }
 
@@ -112,6 +126,19 @@ pub struct Call<'a, 't> {
 }
 
 impl Call<'_, '_> {
+    /// The queue that an operation is called on.
+    pub(super) fn queue(&self, id: QueueId) -> Result<&Queue, Failure> {
+        let queue = self.router.cx.state.queues.get(id);
+        queue.ok_or_else(|| Failure::new(format!("The queue with id {} no longer exists", id.0)))
+    }
+
+    /// The address that an operation is called on.
+    pub(super) fn address(&self, id: AddressId) -> Result<&Address, Failure> {
+        let address = self.router.cx.state.addresses.get(id);
+        address
+            .ok_or_else(|| Failure::new(format!("The address with id {} no longer exists", id.0)))
+    }
+
     /// A resource or row as attributes and columns read it.
     pub(super) fn look<'a, T: ?Sized>(&'a self, at: &'a T) -> Look<'a, T> {
         Look {
@@ -152,6 +179,19 @@ pub struct Operation<T: 'static> {
     pub takes: &'static [Type],
     /// Its implementation.
     pub does: fn(&mut Call<'_, '_>, T, Arguments<'_>) -> Outcome,
+}
+
+impl<T> Operation<T> {
+    /// Runs the operation on a resource.
+    pub(super) fn call(&self, call: &mut Call<'_, '_>, on: T, parameters: &[Json]) -> Outcome {
+        let outcome = (self.does)(call, on, Arguments(parameters));
+        outcome.map_err(|failure| match &failure.0 {
+            Some(why) if why.starts_with(INVALID_PARAMETER) => {
+                Failure::new(format!("Cannot call {}: {why}", self.name))
+            }
+            _ => failure,
+        })
+    }
 }
 
 /// One attribute of a resource `T`.

@@ -43,13 +43,8 @@ pub(super) fn move_message(
 ) -> Result<bool, Refusal> {
     let copy = copy_with_origin(&router.cx, subject, turn.now.wall);
     let routed = route_to_queue(router, copy, to, None, turn)?;
-    Ok(put_copy(
-        router,
-        subject,
-        routed,
-        Some(Departure::Acknowledged),
-        turn,
-    ))
+    let departure = Some(Departure::Acknowledged);
+    Ok(put_copy(router, subject, routed, departure, turn))
 }
 
 /// As `move_message`, but the original stays and the copy does not name it.
@@ -103,13 +98,8 @@ pub(super) fn retry_message(
         }
         copy => route_to_queue(router, copy, queue, Some(address), turn)?,
     };
-    Ok(put_copy(
-        router,
-        subject,
-        routed,
-        Some(Departure::Acknowledged),
-        turn,
-    ))
+    let departure = Some(Departure::Acknowledged);
+    Ok(put_copy(router, subject, routed, departure, turn))
 }
 
 /// Gives a message another priority, behind the messages that have it already. A stored message cannot change, so it is
@@ -146,14 +136,8 @@ pub(super) fn change_priority(
             count,
         });
     }
-    remove_message(
-        &mut router.cx,
-        queue,
-        subject.message,
-        Departure::Replaced,
-        &mut unit,
-        turn,
-    );
+    let (cx, why) = (&mut router.cx, Departure::Replaced);
+    remove_message(cx, queue, subject.message, why, &mut unit, turn);
     router.cx.commit(Some(subject.from), &unit, true, turn);
     router.enqueue_routed(Some(subject.from), routed, turn);
     if let Some(queue) = router.cx.state.queues.get_mut(queue) {
@@ -185,12 +169,7 @@ pub(super) fn deliver_now(
         let at = 0;
         let record = Record::Scheduled { queue, message, at };
         cx.commit(None, &[record], true, turn);
-    } else if let Some(entry) = cx
-        .state
-        .queues
-        .get_mut(queue)
-        .and_then(|queue| queue.entry_mut(message))
-    {
+    } else if let Some(entry) = of.entry_mut(message) {
         entry.scheduled = 0;
     }
     cx.make_ready(queue, message, turn.now);
@@ -217,10 +196,8 @@ pub(super) fn has_undelivered_target(
         return Ok(false);
     };
     let has_queue = !router.cx.state.addresses.reach(target.address).is_empty();
-    match router
-        .flow
-        .refuses_at_once(&router.cx, &router.pages, target.address)
-    {
+    let (cx, pages) = (&router.cx, &router.pages);
+    match router.flow.refuses_at_once(cx, pages, target.address) {
         Some(refusal) if has_queue => Err(refusal),
         _ => Ok(has_queue || !router.diverts().of(&name).is_empty()),
     }
@@ -298,17 +275,15 @@ fn route_if_admitted(
     routing: Option<RoutingType>,
     turn: &mut Turn<'_>,
 ) -> Result<Option<Routed>, Refusal> {
-    if let Some(refusal) = router
-        .flow
-        .refuses_at_once(&router.cx, &router.pages, address)
-    {
+    let (cx, pages) = (&router.cx, &router.pages);
+    if let Some(refusal) = router.flow.refuses_at_once(cx, pages, address) {
         return Err(refusal);
     }
     let target = Target {
         address,
         queue: None,
     };
-    let is_admitted = !drops(&router.cx, &router.pages, address);
+    let is_admitted = !drops(cx, pages, address);
     Ok(is_admitted.then(|| router.route_to(copy.into(), target, routing, None, turn)))
 }
 
@@ -326,14 +301,8 @@ fn put_copy(
     let mut unit = Unit::new();
     routed.records(&mut unit);
     if let Some(why) = departure {
-        remove_message(
-            &mut router.cx,
-            subject.queue,
-            subject.message,
-            why,
-            &mut unit,
-            turn,
-        );
+        let cx = &mut router.cx;
+        remove_message(cx, subject.queue, subject.message, why, &mut unit, turn);
     }
     router.cx.commit(Some(subject.from), &unit, true, turn);
     router.enqueue_routed(Some(subject.from), routed, turn);

@@ -93,15 +93,21 @@ fn text(message: &Message, name: &str) -> Option<String> {
 fn parameters(message: &Message) -> Result<Vec<Json>, String> {
     let body = match &message.body {
         Body::Inline(body) if body.len() <= PARAMETERS_MAX => body,
-        _ => return Err(format!("parameters take at most {PARAMETERS_MAX} bytes")),
+        _ => {
+            return Err(format!(
+                "Invalid parameters: the body must not be a large message or exceed {PARAMETERS_MAX} bytes"
+            ));
+        }
     };
     let Some(text) = json_text(body) else {
         return Ok(Vec::new());
     };
     match Json::parse(&text) {
         Ok(Json::List(parameters)) => Ok(parameters),
-        Ok(_) => Err("parameters are a JSON array".to_owned()),
-        Err(why) => Err(format!("parameters are a JSON array: {why}")),
+        Ok(_) => Err("Invalid parameters: the body must be a JSON array".to_owned()),
+        Err(why) => Err(format!(
+            "Invalid parameters: the body must be a JSON array: {why}"
+        )),
     }
 }
 

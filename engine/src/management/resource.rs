@@ -5,9 +5,9 @@ use hind_model::id::{AddressId, QueueId};
 use hind_model::json::Json;
 use hind_model::security::permissions::Permission;
 
-use super::operation::{Arguments, Asked, Attribute, Call, Operation, Outcome, attribute, find};
+use super::operation::{Asked, Attribute, Call, Operation, Outcome, attribute, find};
 use super::request::{Ask, Request};
-use super::{absent, acceptor, address, broker, divert, queue};
+use super::{acceptor, address, broker, divert, queue, unsupported};
 use crate::address::registry::Address;
 use crate::failure::Failure;
 use crate::queue::Queue;
@@ -65,7 +65,7 @@ impl Call<'_, '_> {
                     && let Some(getter) = getters.find(|it| Asked::Name(attribute).is(it.name))
                     && self.may_call(name, getter.name).is_ok()
                 {
-                    return (getter.does)(self, id, Arguments(&[]));
+                    return getter.call(self, id, &[]);
                 }
                 let read = resource.and_then(|it| self.read(it, Asked::Name(attribute)));
                 let read = read.filter(|(getter, _)| self.may_call(name, getter).is_ok());
@@ -109,7 +109,7 @@ impl Call<'_, '_> {
             None if parameters.is_empty() => asked(),
             found => found,
         };
-        found.unwrap_or_else(|| Err(absent::why(name, parameters.len())))
+        found.unwrap_or_else(|| Err(unsupported::failure(name, parameters.len())))
     }
 
     fn run<T>(
@@ -120,7 +120,7 @@ impl Call<'_, '_> {
         parameters: &[Json],
     ) -> Option<Outcome> {
         let operation = find(tables, name, parameters)?;
-        Some((operation.does)(self, on, Arguments(parameters)))
+        Some(operation.call(self, on, parameters))
     }
 
     /// The getter and the value of an attribute, if there is one of that name.

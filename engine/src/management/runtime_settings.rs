@@ -22,14 +22,10 @@ pub(super) fn store_setting(
     text: String,
     turn: &mut Turn<'_>,
 ) -> Result<(), Refusal> {
-    let known = router
-        .cx
-        .state
-        .made
-        .named(kind, name)
-        .map(|record| record.id);
-    if known.is_none() && router.cx.state.made.0.len() >= SETTINGS_MAX {
-        return Err(Refusal::LimitReached("settings made by management"));
+    let existing = &router.cx.state.made;
+    let known = existing.named(kind, name).map(|record| record.id);
+    if known.is_none() && existing.0.len() >= SETTINGS_MAX {
+        return Err(Refusal::LimitReached("settings created through management"));
     }
     let record = SettingRecord {
         id: known.unwrap_or_else(|| SettingId(router.cx.new_id(turn))),
@@ -37,9 +33,8 @@ pub(super) fn store_setting(
         name: name.into(),
         text: text.into(),
     };
-    router
-        .cx
-        .commit(Some(from), &[Record::Setting(record)], true, turn);
+    let unit = [Record::Setting(record)];
+    router.cx.commit(Some(from), &unit, true, turn);
     apply_setting_change(router, kind, name, turn);
     Ok(())
 }
@@ -51,18 +46,11 @@ pub(super) fn remove_setting(
     (kind, name): (SettingKind, &str),
     turn: &mut Turn<'_>,
 ) -> bool {
-    let Some(id) = router
-        .cx
-        .state
-        .made
-        .named(kind, name)
-        .map(|record| record.id)
-    else {
+    let Some(record) = router.cx.state.made.named(kind, name) else {
         return false;
     };
-    router
-        .cx
-        .commit(Some(from), &[Record::SettingRemoved(id)], true, turn);
+    let unit = [Record::SettingRemoved(record.id)];
+    router.cx.commit(Some(from), &unit, true, turn);
     apply_setting_change(router, kind, name, turn);
     true
 }

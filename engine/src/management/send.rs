@@ -27,13 +27,15 @@ impl Call<'_, '_> {
         }
         let number = with.number(1).unwrap_or(0);
         let kind = u8::try_from(number).ok().and_then(Kind::from_number);
-        let kind = kind.ok_or_else(|| Failure::new(format!("no message has the type {number}")))?;
+        let kind = kind.ok_or_else(|| Failure::new(format!("Invalid message type {number}")))?;
         let text = with.text(2).unwrap_or_default();
         let body = match kind {
             Kind::Text => text.as_bytes().to_vec(),
-            _ => STANDARD
-                .decode(text)
-                .map_err(|error| Failure::new(format!("the body is no base 64: {error}")))?,
+            _ => STANDARD.decode(text).map_err(|error| {
+                Failure::new(format!(
+                    "The body of a non-text message must be base64: {error}"
+                ))
+            })?,
         };
         let mut message = Message::new(address.into(), kind, bytes::Bytes::from(body));
         message.durable = with.flag(3).unwrap_or(false);
@@ -55,12 +57,10 @@ impl Call<'_, '_> {
             ticket: None,
         };
         // Auto-create the address and queue first, so that the next id is the message's.
-        self.router
-            .target(self.from, self.session, &send, self.turn)?;
-        let id = self.router.cx.last_id().0 + 1;
-        let (from, session) = (self.from, self.session);
-        self.router
-            .send_with(from, session, send, Unit::new(), self.turn)?;
+        let (router, from, session) = (&mut *self.router, self.from, self.session);
+        router.target(from, session, &send, self.turn)?;
+        let id = router.cx.last_id().0 + 1;
+        router.send_with(from, session, send, Unit::new(), self.turn)?;
         Ok(id.to_string().into())
     }
 }

@@ -86,9 +86,8 @@ pub(super) fn end_finished_branches(
         id, acknowledged, ..
     } in ended
     {
-        router
-            .cx
-            .commit(None, &[Record::PreparedEnded(id)], true, turn);
+        let unit = [Record::PreparedEnded(id)];
+        router.cx.commit(None, &unit, true, turn);
         for (queue, message) in acknowledged {
             if taking.branches.gone.contains(&(queue, message)) {
                 let why = Departure::Acknowledged;

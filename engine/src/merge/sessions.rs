@@ -57,15 +57,10 @@ pub(super) fn take_subscription(
         return;
     };
     let filter = &record.subscription.filter;
-    let is_here = router
-        .cx
-        .state
-        .client_sessions
-        .subscription(session, filter);
+    let sessions = &router.cx.state.client_sessions;
+    let is_here = sessions.subscription(session, filter).is_some();
     let queue = taking.queue_named(&record.queue);
-    if is_here.is_some()
-        || queue.is_some_and(|queue| queue_to_merge(router, taking, queue, turn).is_none())
-    {
+    if is_here || queue.is_some_and(|queue| queue_to_merge(router, taking, queue, turn).is_none()) {
         return;
     }
     let is_without_own = record.subscription.no_local;
@@ -75,9 +70,8 @@ pub(super) fn take_subscription(
         owed: None,
         ..record
     };
-    router
-        .cx
-        .commit(None, &[Record::Subscription(record)], true, turn);
+    let unit = [Record::Subscription(record)];
+    router.cx.commit(None, &unit, true, turn);
     if is_without_own {
         exclude_publishers(&mut router.cx);
     }

@@ -200,22 +200,12 @@ fn remove_consumed(
         if in_memory.is_none_or(|place| place == Place::Delivering) {
             return 0;
         }
-        remove_messages(
-            cx,
-            None,
-            queue,
-            &[message],
-            Departure::Acknowledged,
-            true,
-            turn,
-        );
+        let why = Departure::Acknowledged;
+        remove_messages(cx, None, queue, &[message], why, true, turn);
         return 1;
     };
-    let share = cx
-        .state
-        .pages
-        .get(place.page)
-        .and_then(|page| page.share(queue));
+    let page = cx.state.pages.get(place.page);
+    let share = page.and_then(|page| page.share(queue));
     if !share.is_some_and(|share| share.pending.contains(place.index)) {
         return 0;
     }

@@ -273,9 +273,13 @@ settings! {
 pub(crate) fn parse(text: &str) -> Result<AddressSettingsOverrides, Failure> {
     let members = match Json::parse(text) {
         Ok(Json::Object(members)) => members,
-        Ok(_) => return Err(Failure::new("address settings are a JSON object")),
+        Ok(_) => {
+            return Err(Failure::new(
+                "Invalid address settings: expected a JSON object",
+            ));
+        }
         Err(why) => {
-            let why = format!("address settings are a JSON object: {why}");
+            let why = format!("Invalid address settings: expected a JSON object: {why}");
             return Err(Failure::new(why));
         }
     };
@@ -298,8 +302,11 @@ pub(crate) fn read<'a>(
             ("maxDeliveryAttempts", Json::Number(0)) => Json::Number(-1),
             _ => value.clone(),
         };
-        set(&mut settings, name, &meant)
-            .ok_or_else(|| Failure::new(format!("address settings: {name} cannot be {value}")))?;
+        set(&mut settings, name, &meant).ok_or_else(|| {
+            Failure::new(format!(
+                "Invalid address settings: {name} is unknown or cannot be {value}"
+            ))
+        })?;
     }
     if let (Some(page), Some(Some(max))) = (settings.page_size_bytes, settings.max_size_bytes)
         && page > max
@@ -340,14 +347,14 @@ mod tests {
     #[test]
     fn what_is_of_no_use_is_named() {
         for (text, why) in [
-            ("[]", "address settings are a JSON object"),
+            ("[]", "Invalid address settings: expected a JSON object"),
             (
                 r#"{"maxSizeByte":1}"#,
-                "address settings: maxSizeByte cannot be 1",
+                "Invalid address settings: maxSizeByte is unknown or cannot be 1",
             ),
             (
                 r#"{"maxSizeBytes":"much"}"#,
-                r#"address settings: maxSizeBytes cannot be "much""#,
+                r#"Invalid address settings: maxSizeBytes is unknown or cannot be "much""#,
             ),
             (
                 r#"{"maxSizeBytes":10,"pageSizeBytes":11}"#,

@@ -25,12 +25,9 @@ pub(crate) fn to_json(divert: &DivertDeployment) -> Json {
         ("filter-string", divert.filter.as_str().into()),
         ("routing-type", word(divert.routing).into()),
     ];
-    members.extend(
-        divert
-            .routing_name
-            .iter()
-            .map(|name| ("routing-name", name.into())),
-    );
+    if let Some(name) = &divert.routing_name {
+        members.push(("routing-name", name.into()));
+    }
     if !divert.headers.is_empty() {
         let headers = divert.headers.iter();
         let headers = headers.map(|(name, value)| (&**name, Json::from(value)));
@@ -48,12 +45,29 @@ pub(crate) fn to_json(divert: &DivertDeployment) -> Json {
 /// # Errors
 /// The text is not a JSON object, a required member is missing, or a member is invalid.
 pub(crate) fn parse(text: &str) -> Result<DivertDeployment, Failure> {
-    let members = match Json::parse(text) {
-        Ok(Json::Object(members)) => members,
-        _ => return Err(Failure::new(format!("a divert is a JSON object: {text}"))),
-    };
+    let members = parse_object(text)?;
     let members = members.iter();
     of(members.map(|(name, value)| (name.as_str(), value)))
+}
+
+/// Parses the members of a divert's JSON object.
+///
+/// # Errors
+/// The text is not a JSON object.
+pub(crate) fn parse_object(text: &str) -> Result<Vec<(String, Json)>, Failure> {
+    let why = match Json::parse(text) {
+        Ok(Json::Object(members)) => return Ok(members),
+        Ok(_) => "expected a JSON object".to_owned(),
+        Err(why) => why,
+    };
+    Err(Failure::new(format!("Invalid divert configuration: {why}")))
+}
+
+/// The failure for a member that [`set`] has refused.
+pub(crate) fn invalid_member(name: &str, value: &Json) -> Failure {
+    Failure::new(format!(
+        "Invalid divert configuration: {name} is unknown or cannot be {value}"
+    ))
 }
 
 /// Reads a divert from named values; `null` leaves a member unset.
@@ -71,15 +85,14 @@ pub(crate) fn of<'a>(
         routing_name: None,
     };
     for (name, value) in members.filter(|(_, value)| **value != Json::Null) {
-        set(&mut divert, name, value)
-            .ok_or_else(|| Failure::new(format!("a divert's {name} cannot be {value}")))?;
+        set(&mut divert, name, value).ok_or_else(|| invalid_member(name, value))?;
     }
     let why = if divert.name.is_empty() {
         "AMQ229015: Must specify a name for each divert. This one will not be deployed."
     } else if divert.address.is_empty() {
-        "a divert needs an address"
+        "Invalid divert configuration: address is missing"
     } else if divert.forwarding.is_empty() {
-        "a divert needs a forwarding-address"
+        "Invalid divert configuration: forwarding-address is missing"
     } else {
         return Ok(divert);
     };

@@ -29,23 +29,23 @@ pub(crate) const ORDER: [Permission; 12] = [
 /// # Errors
 /// The text does not have that form, or names an unknown permission.
 pub(crate) fn parse(text: &str) -> Result<Permissions, Failure> {
-    let wrong = |why: &str| Failure::new(format!("security settings: {why}"));
+    let wrong = |why: &str| Failure::new(format!("Invalid security settings: {why}"));
     let members = match Json::parse(text) {
         Ok(Json::Object(members)) => members,
-        Ok(_) => return Err(wrong("they are a JSON object")),
+        Ok(_) => return Err(wrong("expected a JSON object")),
         Err(why) => return Err(wrong(&why)),
     };
     let mut permissions = Permissions::default();
     for (name, roles) in &members {
         let permission = Permission::from_xml(name);
-        let permission =
-            permission.ok_or_else(|| wrong(&format!("there is no permission {name}")))?;
+        let permission = permission.ok_or_else(|| wrong(&format!("unknown permission {name}")))?;
         let Json::List(roles) = roles else {
-            return Err(wrong(&format!("{name} is no list of roles")));
+            return Err(wrong(&format!("{name} must be a list of role names")));
         };
         for role in roles {
             let role = role.as_text();
-            let role = role.ok_or_else(|| wrong(&format!("{name} is no list of roles")))?;
+            let role =
+                role.ok_or_else(|| wrong(&format!("{name} must be a list of role names")))?;
             permissions.grant(permission, role);
         }
     }

@@ -6,12 +6,13 @@ use std::sync::Arc;
 use hind_model::id::MessageId;
 use hind_model::message::Message;
 
+use super::State;
 use crate::retained::Put;
 use crate::storage::Liveness;
 use crate::storage::record::Key;
 
 /// Records about retained messages.
-impl crate::state::State {
+impl State {
     pub(crate) fn apply_retained(&mut self, message: &Arc<Message>, live: &mut Liveness) {
         match self.retained.put(message) {
             Put::Added(before) => {

@@ -71,9 +71,7 @@ impl State {
         });
         ruled.map(|address| address.record.id).collect()
     }
-}
 
-impl State {
     /// Applies a reloaded configuration. Run-time settings still override those of the same match.
     pub(crate) fn configure(&mut self, anew: Reloadable) {
         anew.apply_to(Arc::make_mut(&mut self.configured));

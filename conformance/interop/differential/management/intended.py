@@ -18,9 +18,9 @@ ERRORS = {
     "views/queues-bad-operation": "No enum constant for the operation LIKE",
 }
 DIVERT_ERRORS = {
-    "diverts/create-existing": "there is another divert @.divert already",
-    "diverts/create-without-address": "a divert needs an address",
-    "diverts/create-without-forwarding-address": "a divert needs a forwarding-address",
+    "diverts/create-existing": "A different divert named @.divert already exists",
+    "diverts/create-without-address": "Invalid divert configuration: address is missing",
+    "diverts/create-without-forwarding-address": "Invalid divert configuration: forwarding-address is missing",
 }
 MISSING_ATTRIBUTES = ("ActivationSequence*|AsyncConnectionExecutionEnabled*|Connectors*|MessageCounterMaxDayCount*"
                       "|MessageCounterSamplePeriod*|MessageExpiryThreadPriority*|*ThreadPoolMaxSize*")

@@ -5,7 +5,6 @@ use hind_model::id::AddressId;
 use hind_model::json::Json;
 
 use super::operation;
-use crate::failure::Failure;
 use crate::management::operation::Type::{Flag, Map, Number, Text};
 use crate::management::operation::{Arguments, Call, Operation, Outcome};
 use crate::queue_operation::pause::{pause_address, resume_address};
@@ -25,40 +24,30 @@ pub(super) const OPERATIONS: &[Operation<AddressId>] = &[
         Ok(Json::Null)
     }),
     operation("block", &[], |call, id, _| {
-        call.shut(id, true).map(|_| true.into())
+        call.set_blocked(id, true).map(|_| true.into())
     }),
-    operation("unblock", &[], |call, id, _| call.shut(id, false)),
+    operation("unblock", &[], |call, id, _| call.set_blocked(id, false)),
     // A page is deleted as soon as its last message is acknowledged.
     operation("schedulePageCleanup", &[], |_, _, _| Ok(Json::Null)),
     operation("clearDuplicateIdCache", &[], |call, id, _| {
-        let address = call
-            .router
-            .cx
-            .state
-            .addresses
-            .get(id)
-            .ok_or(Failure(None))?;
-        let name = address.record.name.clone();
+        let name = call.address(id)?.record.name.clone();
         let any = call.router.cx.state.duplicates.len(&name) > 0;
         if any {
             let cleared = Record::DuplicateIdsCleared(name);
-            call.router
-                .cx
-                .commit(Some(call.from), &[cleared], true, call.turn);
+            let cx = &mut call.router.cx;
+            cx.commit(Some(call.from), &[cleared], true, call.turn);
         }
         Ok(any.into())
     }),
     operation("purge", &[], |call, id, _| {
         let address = call.router.cx.state.addresses.get(id);
         let queues = address.map_or_else(Vec::new, |address| address.queues.clone());
-        let mut gone = 0;
+        let router = &mut *call.router;
+        let mut purged = 0;
         for queue in queues {
-            gone += call
-                .router
-                .purges
-                .purge_queue(&mut call.router.cx, queue, call.turn);
+            purged += router.purges.purge_queue(&mut router.cx, queue, call.turn);
         }
-        Ok(gone.into())
+        Ok(purged.into())
     }),
     operation(
         "sendMessage",
@@ -74,7 +63,7 @@ pub(super) const OPERATIONS: &[Operation<AddressId>] = &[
 
 impl Call<'_, '_> {
     /// Blocks or unblocks the producers of the address.
-    fn shut(&mut self, id: AddressId, shut: bool) -> Outcome {
+    fn set_blocked(&mut self, id: AddressId, shut: bool) -> Outcome {
         if let Some(address) = self.router.cx.state.addresses.get_mut(id) {
             address.shut = shut;
         }
@@ -82,14 +71,7 @@ impl Call<'_, '_> {
     }
 
     fn send_to_address(&mut self, id: AddressId, with: Arguments<'_>) -> Outcome {
-        let address = self
-            .router
-            .cx
-            .state
-            .addresses
-            .get(id)
-            .ok_or(Failure(None))?;
-        let name = address.record.name.clone();
+        let name = self.address(id)?.record.name.clone();
         self.send_message(&name, with)
     }
 }

@@ -70,10 +70,8 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         names.collect::<Vec<_>>().into()
     }),
     get("getGlobalMaxSize", |of| {
-        of.cx
-            .settings
-            .global_max_bytes
-            .map_or(Json::Number(-1), Into::into)
+        let max = of.cx.settings.global_max_bytes;
+        max.map_or(Json::Number(-1), Into::into)
     }),
     get("getIDCacheSize", |of| of.cx.settings.id_cache_size.into()),
     get("getManagementAddress", |of| {
@@ -83,16 +81,12 @@ pub(in crate::management) const ATTRIBUTES: &[Attribute<()>] = &[
         (&of.cx.settings.management.notification_address).into()
     }),
     get("getMaxDiskUsage", |of| {
-        of.cx
-            .settings
-            .max_disk_usage
-            .map_or(Json::Number(-1), Into::into)
+        let max = of.cx.settings.max_disk_usage;
+        max.map_or(Json::Number(-1), Into::into)
     }),
     get("getMessageExpiryScanPeriod", |of| {
-        of.cx
-            .settings
-            .expiry_scan_period
-            .map_or(Json::Number(-1), millis)
+        let period = of.cx.settings.expiry_scan_period;
+        period.map_or(Json::Number(-1), millis)
     }),
     get("getName", |of| (&of.cx.settings.management.name).into()),
     get("getNodeID", |of| (&of.cx.node_id).into()),

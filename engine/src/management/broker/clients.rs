@@ -176,10 +176,9 @@ impl Call<'_, '_> {
     fn send_away(&mut self, which: impl Fn(&ConnectionRow) -> bool) -> Outcome {
         let rows = connection_rows(&self.router.cx).filter(which);
         let clients: Vec<ConnectionId> = rows.map(|it| it.id).collect();
+        let cx = &mut self.router.cx;
         for client in &clients {
-            self.router
-                .cx
-                .send_event(*client, Event::Stopping, self.turn);
+            cx.send_event(*client, Event::Stopping, self.turn);
         }
         Ok((!clients.is_empty()).into())
     }

@@ -10,7 +10,7 @@ use crate::failure::Failure;
 use crate::management::operation::Type::{Flag, Map, Text};
 use crate::management::operation::{Arguments, Call, Operation, Outcome};
 use crate::management::runtime_settings::{remove_setting, store_setting};
-use crate::settings::divert_json::{of, parse, set, to_json};
+use crate::settings::divert_json::{invalid_member, of, parse, parse_object, set, to_json};
 use crate::storage::record::SettingKind;
 
 /// The first six parameters of `createDivert`.
@@ -43,7 +43,9 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         |call, (), with| {
             let properties = match with.text(7).unwrap_or_default() {
                 "" => Json::Null,
-                text => Json::parse(text).map_err(Failure::new)?,
+                text => Json::parse(text).map_err(|why| {
+                    Failure::new(format!("Invalid transformer properties: {why}"))
+                })?,
             };
             call.create_divert(&described(with, &properties, 8)?)
         },
@@ -54,10 +56,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         |call, (), with| call.create_divert(&described(with, with.get(7), 8)?),
     ),
     operation("updateDivert", &[Text], |call, (), with| {
-        let changes = match Json::parse(with.text(0).unwrap_or_default()) {
-            Ok(Json::Object(changes)) => changes,
-            _ => return Err(Failure::new("a divert is a JSON object")),
-        };
+        let changes = parse_object(with.text(0).unwrap_or_default())?;
         call.update_divert(&changes)
     }),
     operation(
@@ -127,7 +126,7 @@ impl Call<'_, '_> {
             if known.deployment == *divert {
                 return Ok(Json::Null);
             }
-            let why = format!("there is another divert {} already", divert.name);
+            let why = format!("A different divert named {} already exists", divert.name);
             return Err(Failure::new(why));
         }
         self.router.create_divert(divert.clone())?;
@@ -142,8 +141,7 @@ impl Call<'_, '_> {
         let missing = || Failure::new(format!("AMQ229231: Divert Does Not Exist: {name}"));
         let mut divert = known.ok_or_else(missing)?.deployment.clone();
         for (name, value) in changes.iter().filter(|(_, value)| *value != Json::Null) {
-            set(&mut divert, name, value)
-                .ok_or_else(|| Failure::new(format!("a divert's {name} cannot be {value}")))?;
+            set(&mut divert, name, value).ok_or_else(|| invalid_member(name, value))?;
         }
         self.router.create_divert(divert.clone())?;
         let made = self.router.cx.state.made.named(SettingKind::Divert, name);

@@ -42,7 +42,7 @@ impl Call<'_, '_> {
         let name = with.name(0)?;
         let locks = &self.router.cx.settings.management.locks;
         if !locks.iter().any(|lock| lock.name == name) {
-            let why = format!("there is no lock coordinator {name}");
+            let why = format!("Lock coordinator {name} does not exist");
             return Err(Failure::new(why));
         }
         self.management.errands.push(errand(name));

@@ -18,7 +18,9 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
     operation("forceFailover", &[], |call, (), _| {
         let management = &mut call.management;
         if matches!(management.backup, Backup::Absent | Backup::Copying) {
-            return Err(Failure::new("there is no backup that could take over"));
+            return Err(Failure::new(
+                "Cannot fail over: no backup is in sync or waiting for the shared store",
+            ));
         }
         management.errands.push(NodeRequest::FailOver);
         Ok(Json::Null)

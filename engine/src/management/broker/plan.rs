@@ -161,23 +161,15 @@ impl<'a> Value<'a> {
 
     /// As Java's `Boolean.valueOf`: any text but "true" is false.
     fn flag(self) -> Result<bool, Failure> {
-        let text = || {
-            self.1
-                .as_text()
-                .map(|text| text.eq_ignore_ascii_case("true"))
-        };
-        self.1
-            .as_flag()
-            .or_else(text)
-            .ok_or_else(|| self.of_no_use())
+        let is_true = |text: &str| text.eq_ignore_ascii_case("true");
+        let flag = self.1.as_flag().or_else(|| self.1.as_text().map(is_true));
+        flag.ok_or_else(|| self.of_no_use())
     }
 
     fn number(self) -> Result<i64, Failure> {
         let text = || self.1.as_text()?.trim().parse().ok();
-        self.1
-            .as_number()
-            .or_else(text)
-            .ok_or_else(|| self.of_no_use())
+        let number = self.1.as_number().or_else(text);
+        number.ok_or_else(|| self.of_no_use())
     }
 
     /// A number; a negative one means unlimited.
@@ -196,7 +188,10 @@ impl<'a> Value<'a> {
     }
 
     fn of_no_use(self) -> Failure {
-        Failure::new(format!("{} cannot be {}", self.0, self.1))
+        Failure::new(format!(
+            "Invalid queue configuration: {} cannot be {}",
+            self.0, self.1
+        ))
     }
 }
 

@@ -336,9 +336,8 @@ impl Call<'_, '_> {
         if make {
             self.router.check_new_binding(&name)?;
             let from = Some(self.from);
-            return Ok(self
-                .router
-                .ensure_address(from, &name, &[routing], true, self.turn));
+            let router = &mut *self.router;
+            return Ok(router.ensure_address(from, &name, &[routing], true, self.turn));
         }
         if existing.is_none() {
             return Err(Refusal::AddressMissing(name).into());

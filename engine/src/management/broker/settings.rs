@@ -224,7 +224,7 @@ impl Call<'_, '_> {
         let was_set = remove_setting(self.router, self.from, (kind, &pattern), self.turn);
         if !was_set && is_configured {
             return Err(Failure::new(format!(
-                "the settings for {pattern} stand in broker.xml, and are changed there"
+                "Cannot remove the settings for {pattern}: they are defined in broker.xml; remove them there"
             )));
         }
         Ok(Json::Null)

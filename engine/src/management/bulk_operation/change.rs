@@ -141,25 +141,9 @@ fn apply_action(
     let (by, queue, message) = (Some(subject.from), subject.queue, subject.message);
     match action {
         Action::Remove if is_by_id => {
-            remove_messages(
-                &mut router.cx,
-                by,
-                queue,
-                &[message],
-                Departure::Acknowledged,
-                true,
-                turn,
-            );
+            remove(&mut router.cx, subject, Departure::Acknowledged, turn)
         }
-        Action::Remove => remove_messages(
-            &mut router.cx,
-            by,
-            queue,
-            &[message],
-            Departure::Killed,
-            true,
-            turn,
-        ),
+        Action::Remove => remove(&mut router.cx, subject, Departure::Killed, turn),
         Action::Expire => {
             has_undelivered_target(router, subject, Cause::Expired, turn)?;
             expire_message(router, queue, message, turn);
@@ -180,15 +164,7 @@ fn apply_action(
                     "Duplicate message detected - message will not be routed. Message information: messageID={message}"
                 )));
             }
-            remove_messages(
-                &mut router.cx,
-                by,
-                queue,
-                &[message],
-                Departure::Acknowledged,
-                true,
-                turn,
-            );
+            remove(&mut router.cx, subject, Departure::Acknowledged, turn);
         }
         Action::Move { to, .. } => return Ok(move_message(router, subject, to, turn)?),
         Action::Copy(to) => return Ok(copy_message(router, subject, to, turn)?),
@@ -197,6 +173,11 @@ fn apply_action(
         Action::Deliver => deliver_now(&mut router.cx, queue, message, turn),
     }
     Ok(true)
+}
+
+fn remove(cx: &mut Context, subject: Subject, why: Departure, turn: &mut Turn<'_>) {
+    let (by, message) = (Some(subject.from), [subject.message]);
+    remove_messages(cx, by, subject.queue, &message, why, true, turn);
 }
 
 /// The operation's result. Messages that stayed are reported in the log.

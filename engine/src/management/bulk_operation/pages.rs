@@ -46,7 +46,7 @@ impl Management {
     }
 
     /// A chunk cannot be read: the bulk operations that wait for it skip the rest of the page's file.
-    pub(crate) fn skip_unreadable_chunk(&mut self, cx: &mut Context, page: PageId, offset: u64) {
+    pub(crate) fn skip_unreadable_chunk(&mut self, cx: &Context, page: PageId, offset: u64) {
         let end = cx.state.pages.get(page).map_or(u32::MAX, |of| of.in_file);
         let waiting = self.reading.remove(&(page, offset));
         for mut pending in waiting.unwrap_or_default() {

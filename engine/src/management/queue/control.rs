@@ -119,7 +119,7 @@ pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
         |call, id, with| call.send_to_queue(id, with),
     ),
     operation("listConsumersAsJSON", &[], |call, id, _| {
-        let queue = call.router.cx.state.queues.get(id).ok_or(Failure(None))?;
+        let queue = call.queue(id)?;
         let consumers = consumer_rows(&call.router.cx);
         let consumers = consumers.filter(|it| it.queue == *queue.name());
         let shown = consumers.map(|it| it.to_json()).collect();
@@ -156,11 +156,9 @@ fn priority(with: Arguments<'_>) -> Result<u8, Failure> {
 impl Call<'_, '_> {
     /// Removes every message that no consumer holds.
     fn purge(&mut self, id: QueueId) -> Outcome {
-        Ok(self
-            .router
-            .purges
-            .purge_queue(&mut self.router.cx, id, self.turn)
-            .into())
+        let router = &mut *self.router;
+        let purged = router.purges.purge_queue(&mut router.cx, id, self.turn);
+        Ok(purged.into())
     }
 
     fn enable(&mut self, id: QueueId, enabled: bool) -> Outcome {
@@ -245,7 +243,7 @@ impl Call<'_, '_> {
     }
 
     fn send_to_queue(&mut self, id: QueueId, with: Arguments<'_>) -> Outcome {
-        let queue = self.router.cx.state.queues.get(id).ok_or(Failure(None))?;
+        let queue = self.queue(id)?;
         let name = format!("{}::{}", queue.address, queue.name());
         self.send_message(&name, with)
     }

@@ -6,7 +6,6 @@ use hind_model::json::Json;
 
 use super::operation;
 use crate::consumer_key::ConsumerKey;
-use crate::failure::Failure;
 use crate::management::operation::Type::Text;
 use crate::management::operation::{Call, Operation, Outcome};
 use crate::queue_operation::update::reset_group;
@@ -27,7 +26,7 @@ pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
 impl Call<'_, '_> {
     /// Lists every assigned group with its consumer.
     fn groups(&self, id: QueueId) -> Outcome {
-        let queue = self.router.cx.state.queues.get(id).ok_or(Failure(None))?;
+        let queue = self.queue(id)?;
         let groups = queue.groups().into_iter().flat_map(|groups| groups.iter());
         let shown = groups.filter_map(|(group, key): (String, ConsumerKey)| {
             let consumer = queue.consumers.get(&key)?;

@@ -32,18 +32,21 @@ pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
         call.list_scheduled(id, Form::MapsAsText)
     }),
     operation("listDeliveringMessages", &[], |call, id, _| {
-        let held = call.held(id)?.into_iter();
+        let held = call.delivering_messages(id)?.into_iter();
         Ok(Json::Object(
             held.map(|(name, held)| (name, Json::List(held))).collect(),
         ))
     }),
     operation("listDeliveringMessagesAsJSON", &[], |call, id, _| {
-        let held = call.held(id)?.into_iter().map(|(name, held)| {
-            Json::object([
-                ("consumerName", name.into()),
-                ("elements", Json::List(held)),
-            ])
-        });
+        let held = call
+            .delivering_messages(id)?
+            .into_iter()
+            .map(|(name, held)| {
+                Json::object([
+                    ("consumerName", name.into()),
+                    ("elements", Json::List(held)),
+                ])
+            });
         Ok(Json::List(held.collect()).to_string().into())
     }),
     operation("peekFirstMessageAsJSON", &[], |call, id, _| {
@@ -116,17 +119,16 @@ fn total(form: &Form, filter_text: Option<&str>, count: u64) -> Option<Json> {
 }
 
 impl Call<'_, '_> {
-    fn queue(&self, id: QueueId) -> Result<(&Queue, &AddressSettings), Failure> {
-        let state = &self.router.cx.state;
-        let queue = state.queues.get(id).ok_or(Failure(None))?;
-        let address = state.addresses.get(queue.address_id());
-        Ok((queue, &address.ok_or(Failure(None))?.settings))
+    fn queue_and_settings(&self, id: QueueId) -> Result<(&Queue, &AddressSettings), Failure> {
+        let queue = self.queue(id)?;
+        Ok((queue, &self.address(queue.address_id())?.settings))
     }
 
     /// A listing within Hind's own limits.
     fn listing(&self, id: QueueId, form: Form, by: Option<&str>) -> Result<Listing, Failure> {
         let mut listing = Listing::new(form, filter(by)?);
-        listing.value_size_max = self.queue(id)?.1.management_message_attribute_size_limit;
+        let (_, settings) = self.queue_and_settings(id)?;
+        listing.value_size_max = settings.management_message_attribute_size_limit;
         listing.examined_max = EXAMINED_MAX;
         listing.rows_max = ROWS_MAX;
         Ok(listing)
@@ -134,7 +136,8 @@ impl Call<'_, '_> {
 
     fn list_ready(&mut self, id: QueueId, form: Form, by: Option<&str>) -> Outcome {
         let mut listing = self.listing(id, form, by)?;
-        listing.examined_max = self.queue(id)?.1.management_browse_page_size as usize;
+        let (_, settings) = self.queue_and_settings(id)?;
+        listing.examined_max = settings.management_browse_page_size as usize;
         listing.rows_max = listing.examined_max;
         self.sweep(id, Task::List(listing))
     }
@@ -168,7 +171,7 @@ impl Call<'_, '_> {
     }
 
     fn count_delivering(&mut self, id: QueueId, form: Form, with: Arguments<'_>) -> Outcome {
-        let queue = self.queue(id)?.0;
+        let queue = self.queue(id)?;
         if let Some(total) = total(&form, with.text(0), queue.delivering.all.messages) {
             return Ok(total);
         }
@@ -181,8 +184,8 @@ impl Call<'_, '_> {
     }
 
     /// The unsettled messages of each consumer, by the consumer's name.
-    fn held(&mut self, id: QueueId) -> Result<Vec<(String, Vec<Json>)>, Failure> {
-        let (queue, settings) = self.queue(id)?;
+    fn delivering_messages(&mut self, id: QueueId) -> Result<Vec<(String, Vec<Json>)>, Failure> {
+        let (queue, settings) = self.queue_and_settings(id)?;
         let limit = settings.management_message_attribute_size_limit;
         let (mut held, mut left, mut is_truncated) = (Vec::new(), ROWS_MAX, false);
         for ((client, consumer), of) in &queue.consumers {

@@ -127,7 +127,8 @@ impl<T> List<T> {
     fn wanted(&self, options: &str) -> Result<Wanted<'_, T>, Failure> {
         let options = match options.trim() {
             "" => Json::Null,
-            text => Json::parse(text).map_err(|why| Failure::new(format!("the options: {why}")))?,
+            text => Json::parse(text)
+                .map_err(|why| Failure::new(format!("Invalid list options: {why}")))?,
         };
         let text = |name: &str| options.get(name).and_then(Json::as_text).unwrap_or("");
         let operation = Operation::named(text("operation"))?;

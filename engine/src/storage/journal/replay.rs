@@ -207,10 +207,10 @@ impl Replay {
             return Err(self.damaged(
                 header.segment,
                 0,
-                "begins before the end of the segment in front of it",
+                "it begins before the end of the preceding journal file",
             ));
         }
-        let what = "the next segment was begun after it had been synced";
+        let what = "the next journal file was begun after it had been synced";
         self.prove(header.synced, what);
         Ok(false)
     }
@@ -414,8 +414,8 @@ impl Replay {
             }
             if let Some(position) = Head::mark(bytes, offset, generation) {
                 let what = format!(
-                    "a mark in segment {} at byte {offset} says that it had been synced",
-                    segment.0
+                    "a sync marker in {} at byte {offset} shows that it had been synced",
+                    segment.file_name()
                 );
                 self.prove(position, &what);
             }

@@ -29,7 +29,7 @@ impl fmt::Display for Foreign {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
-            "the stream does not go on with record {}: at byte {} {}",
+            "invalid replication stream: expected record {}, but the record at byte {} {}",
             self.next.0, self.offset, self.what
         )
     }
@@ -59,15 +59,16 @@ struct Received {
 impl Received {
     /// Splits the first record off a piece, or returns why it is invalid.
     fn split_off(piece: &mut Bytes, near: &mut Neighbours) -> Result<Self, &'static str> {
-        let (head, payload) = Head::verify_foreign(piece).ok_or("is no whole record")?;
+        let (head, payload) =
+            Head::verify_foreign(piece).ok_or("is incomplete or has a bad checksum")?;
         let size = record_size(head.payload);
         let zeros = piece.get(HEAD + head.payload..size);
         if zeros.is_none_or(|zeros| zeros.iter().any(|byte| *byte != 0)) {
-            return Err("is a record that does not end as it should");
+            return Err("has invalid padding");
         }
         let record = Record::decode(head.kind, payload, near)
             .filter(|record| head.suits(record))
-            .ok_or("is a record of a form that is not known")?;
+            .ok_or("has an unknown format")?;
         Ok(Self {
             head,
             record,
@@ -114,7 +115,10 @@ impl Storage {
     /// # Errors
     /// A record has a bad checksum or an unknown format, or is out of sequence. Nothing has been accepted then.
     pub fn read_ahead(&mut self, bytes: Bytes) -> Result<Stretch, Foreign> {
-        assert!(!self.unit_open, "whoever appends does not follow");
+        assert!(
+            !self.unit_open,
+            "a broker with an open unit is not a replica"
+        );
         let mut follower = self.follower.take().unwrap_or_default();
         let read = self.read_stream(&mut follower, bytes);
         if read.is_err() {
@@ -187,7 +191,7 @@ impl Storage {
             unit.clear();
         }
         if !self.goes_on(last(unit, whole), &head) {
-            return Err("is a record that does not come next");
+            return Err("is out of sequence");
         }
         unit.push(received);
         if !head.more {

@@ -164,7 +164,7 @@ fn what_there_is_not() {
     );
     let broken = broker.manage("broker", &Operation("getNodeID", "[[[["));
     assert!(
-        broken.starts_with("![\"parameters are a JSON array"),
+        broken.starts_with("![\"Invalid parameters: the body must be a JSON array"),
         "{broken}"
     );
 }

@@ -3,6 +3,7 @@
 
 mod cli;
 mod clients;
+mod failures;
 mod messages;
 mod notifications;
 mod operators;

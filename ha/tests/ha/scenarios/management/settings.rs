@@ -131,7 +131,7 @@ fn security_settings_are_made_shown_kept_and_taken_back() {
     let refused = broker.of_broker("addSecuritySettings", r#"["orders","{\"sned\":[]}"]"#);
     assert_eq!(
         refused,
-        r#"!["security settings: there is no permission sned"]"#
+        r#"!["Invalid security settings: unknown permission sned"]"#
     );
 }
 
@@ -145,7 +145,10 @@ fn diverts_are_made_changed_and_ended_and_outlive_a_restart() {
     assert_eq!(broker.of_broker("createDivert", with), "null", "the same");
     let other = r#"["{\"name\":\"copies\",\"address\":\"a\",\"forwarding-address\":\"b\"}"]"#;
     let refused = broker.of_broker("createDivert", other);
-    assert_eq!(refused, r#"!["there is another divert copies already"]"#);
+    assert_eq!(
+        refused,
+        r#"!["A different divert named copies already exists"]"#
+    );
     let changes = r#"["{\"name\":\"copies\",\"forwarding-address\":\"archive\"}"]"#;
     assert_eq!(broker.of_broker("updateDivert", changes), "null");
     broker.again();
@@ -208,8 +211,9 @@ fn what_this_broker_does_not_have_is_said_with_its_reason() {
     let mut broker = Broker::managed(Settings::default());
     let refused = broker.of_broker("listUser", r#"["bob"]"#);
     assert!(
-        refused
-            .starts_with("![\"AMQ229069: no operation listUser/1: users are changed in the files"),
+        refused.starts_with(
+            "![\"AMQ229069: no operation listUser/1: users are stored in the instance's files"
+        ),
         "{refused}"
     );
 }

@@ -3,14 +3,13 @@
 
 use crate::failure::Failure;
 
-const USERS: &str = "users are changed in the files of the instance, which `artemis user` does there, and not by management";
+const USERS: &str = "users are stored in the instance's files; change them with `artemis user` on the broker's machine";
 const COUNTERS: &str =
-    "there are no message counters; each queue counts for itself, as in MessagesAdded";
-const CLUSTER: &str = "this broker does not exchange messages with other brokers";
-const REPLICATION: &str =
-    "a pair hands over in order when the active broker is stopped, or by forceFailover";
+    "message counters are not supported; read queue attributes such as MessagesAdded instead";
+const CLUSTER: &str = "bridges, broker connections and scale-down are not supported";
+const REPLICATION: &str = "to fail over, stop the active broker or call forceFailover";
 const WEB: &str = "there is no embedded web server";
-const RETENTION: &str = "nothing is retained that could be replayed";
+const RETENTION: &str = "journal retention is not supported";
 
 const ABSENT: &[(&str, &str)] = &[
     ("addUser", USERS),
@@ -55,11 +54,11 @@ const ABSENT: &[(&str, &str)] = &[
     ),
     (
         "createConnectorService",
-        "connector services are Java classes",
+        "connector services are Java classes, which this broker cannot load",
     ),
     (
         "destroyConnectorService",
-        "connector services are Java classes",
+        "connector services are Java classes, which this broker cannot load",
     ),
     (
         "listPreparedTransactionDetailsAsHTML",
@@ -68,7 +67,7 @@ const ABSENT: &[(&str, &str)] = &[
     ("listProducersInfoAsJSON", "use listProducers"),
     (
         "rebuildPageCounters",
-        "the counts of paged messages are always exact",
+        "page counters are always exact and need no rebuild",
     ),
     // An operation of `AcceptorControl`.
     (
@@ -78,7 +77,7 @@ const ABSENT: &[(&str, &str)] = &[
 ];
 
 /// The failure for an operation that does not exist with this name and number of parameters.
-pub(super) fn why(name: &str, parameters: usize) -> Failure {
+pub(super) fn failure(name: &str, parameters: usize) -> Failure {
     let known = ABSENT.iter().find(|(absent, _)| *absent == name);
     let known = known.map_or_else(String::new, |(_, why)| format!(": {why}"));
     Failure::new(format!(
