@@ -75,7 +75,7 @@ fn send_and_acknowledge(body: &Bytes) {
             storage.append(&acknowledge, false, true);
             storage.live().dead(Key::Message(MessageId(id)));
         }
-        assert!(storage.cleaning(1 << 16).is_empty());
+        assert!(storage.keys_to_compact(1 << 16).is_empty());
         let batch = storage.take_batch().expect("a batch");
         released += storage.on_stored(batch.end).len();
     }

@@ -165,6 +165,67 @@ pub(crate) mod facts {
     pub use crate::management::facts::NodeRequest as Errand;
 }
 
+pub(crate) mod merge {
+    #[deprecated(note = "use MergeCounts")]
+    pub use crate::merge::MergeCounts as Taken;
+    #[deprecated(note = "use MergeSource")]
+    pub use crate::merge::MergeSource as Giving;
+    #[deprecated(note = "use MergeTarget")]
+    pub use crate::merge::MergeTarget as Taking;
+
+    #[doc(hidden)]
+    impl Taking {
+        #[deprecated(note = "use counts")]
+        pub fn taken(&self) -> Taken {
+            self.counts()
+        }
+
+        #[deprecated(note = "use skip_missing_body")]
+        pub fn pass_over(&mut self) {
+            self.skip_missing_body()
+        }
+    }
+}
+
+pub(crate) mod settings {
+    #[deprecated(note = "use hind_engine::settings::runtime::RuntimeSettings")]
+    pub mod made {
+        pub use crate::settings::runtime::RuntimeSettings as MadeSettings;
+    }
+}
+
+pub(crate) mod storage {
+    use crate::storage::record::Key;
+    use crate::storage::request::{Request, Segment};
+    use crate::storage::{Liveness, Storage};
+
+    #[deprecated(note = "use ReceivedUnits")]
+    pub use crate::storage::ReceivedUnits as Stretch;
+    #[deprecated(note = "use StreamError")]
+    pub use crate::storage::StreamError as Foreign;
+
+    #[doc(hidden)]
+    impl Storage {
+        #[deprecated(note = "use keys_to_compact")]
+        pub fn cleaning(&mut self, budget: u64) -> Vec<Key> {
+            self.keys_to_compact(budget)
+        }
+
+        #[deprecated(note = "use clear_request")]
+        pub fn clearing(&self) -> Option<Request> {
+            self.clear_request()
+        }
+    }
+
+    #[doc(hidden)]
+    impl Liveness {
+        #[deprecated(note = "use location")]
+        pub fn home(&self, key: Key) -> Option<Segment> {
+            self.location(key)
+        }
+    }
+}
+
 pub(crate) mod routing {
     #[deprecated(note = "use hind_engine::address::wildcard")]
     pub use crate::address::wildcard;

@@ -102,7 +102,7 @@ impl Engine {
 
     /// Call after the last record was replayed: drops records that refer to deleted resources.
     pub fn replayed(&mut self, live: &mut Liveness) {
-        self.router.cx.state.forget_strays(live);
+        self.router.cx.state.remove_orphans(live);
     }
 
     /// Starts to serve from a replayed journal that is durable up to `durable`: deploys the configured addresses, queues

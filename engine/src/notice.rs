@@ -284,28 +284,28 @@ pub enum Notice {
 /// A condition that may start and end many times a second. Both are logged, at a limited rate.
 #[derive(Clone, Copy, Debug, Default)]
 pub(crate) struct RateLimitedCondition {
-    lasts: bool,
-    said: bool,
+    is_active: bool,
+    is_logged: bool,
     next: Option<Instant>,
 }
 
 impl RateLimitedCondition {
     /// The condition holds. Returns whether to log it: only if it has just started and was last logged at least `pause` ago.
     pub fn begins(&mut self, now: Instant, pause: Duration) -> bool {
-        if std::mem::replace(&mut self.lasts, true) {
+        if std::mem::replace(&mut self.is_active, true) {
             return false;
         }
-        self.said = self.next.is_none_or(|next| next <= now);
-        if self.said {
+        self.is_logged = self.next.is_none_or(|next| next <= now);
+        if self.is_logged {
             self.next = Some(now.after(pause));
         }
-        self.said
+        self.is_logged
     }
 
     /// The condition has ended. Returns whether to log that: only if its start was logged.
     pub fn ends(&mut self) -> bool {
-        self.lasts = false;
-        std::mem::take(&mut self.said)
+        self.is_active = false;
+        std::mem::take(&mut self.is_logged)
     }
 }
 
@@ -371,19 +371,19 @@ mod tests {
     use super::*;
 
     #[test]
-    fn what_comes_and_goes_is_said_once_in_a_while_and_its_end_only_if_its_beginning_was() {
-        let (mut spell, pause) = (RateLimitedCondition::default(), Duration::from_nanos(10));
+    fn a_flapping_condition_is_logged_at_a_limited_rate_and_its_end_only_after_its_start() {
+        let (mut condition, pause) = (RateLimitedCondition::default(), Duration::from_nanos(10));
         let at = Instant::from_nanos;
-        assert!(!spell.ends(), "it never came");
-        assert!(spell.begins(at(1), pause));
-        assert!(!spell.begins(at(2), pause), "it lasts");
-        assert!(!spell.begins(at(20), pause), "it still lasts");
-        assert!(spell.ends());
-        assert!(!spell.ends());
-        assert!(spell.begins(at(21), pause));
-        assert!(spell.ends());
-        assert!(!spell.begins(at(30), pause), "it was said a moment ago");
-        assert!(!spell.ends());
-        assert!(spell.begins(at(31), pause));
+        assert!(!condition.ends(), "it never came");
+        assert!(condition.begins(at(1), pause));
+        assert!(!condition.begins(at(2), pause), "it lasts");
+        assert!(!condition.begins(at(20), pause), "it still lasts");
+        assert!(condition.ends());
+        assert!(!condition.ends());
+        assert!(condition.begins(at(21), pause));
+        assert!(condition.ends());
+        assert!(!condition.begins(at(30), pause), "it was said a moment ago");
+        assert!(!condition.ends());
+        assert!(condition.begins(at(31), pause));
     }
 }

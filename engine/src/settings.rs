@@ -3,10 +3,12 @@
 
 pub(crate) mod address_json;
 pub(crate) mod divert_json;
-pub mod made;
 pub mod reload;
+pub mod runtime;
 pub(crate) mod security_json;
 
+#[doc(hidden)]
+pub use crate::compat::settings::*;
 pub use hind_model::settings::{
     AddressDeployment, EngineSettings as Settings, Limits, QueueDeployment,
 };

@@ -31,7 +31,7 @@ use crate::queue::Queue;
 use crate::recent_map::RecentMap;
 use crate::retained::Retained;
 use crate::settings::Settings;
-use crate::settings::made::MadeSettings;
+use crate::settings::runtime::RuntimeSettings;
 use crate::storage::Liveness;
 use crate::storage::record::{
     AddressRecord, BranchStart, ClientSessionRecord, Key, MergedRecord, MessageRecord, PagePlace,
@@ -105,7 +105,7 @@ pub struct State {
     /// The configuration alone.
     pub(crate) configured: Arc<Settings>,
     /// The settings that operators have created through management.
-    pub made: MadeSettings,
+    pub made: RuntimeSettings,
     /// Addresses.
     pub addresses: Addresses,
     /// Queues.
@@ -140,7 +140,7 @@ pub struct State {
     /// those that depend on it.
     unnamed: BTreeSet<QueueId>,
     /// Deleted queues that still have messages in memory.
-    pub(crate) remains: BTreeMap<QueueId, Queue>,
+    pub(crate) deleted_queues: BTreeMap<QueueId, Queue>,
     /// Queues whose address's record has not come yet, for the same reason.
     unbound: BTreeMap<AddressId, Vec<QueueId>>,
 }
@@ -166,9 +166,9 @@ impl State {
             from_pages: Ledger::default(),
             counting: false,
             unnamed: BTreeSet::new(),
-            remains: BTreeMap::new(),
+            deleted_queues: BTreeMap::new(),
             unbound: BTreeMap::new(),
-            made: MadeSettings::default(),
+            made: RuntimeSettings::default(),
             configured: settings.clone(),
             settings,
         }
@@ -299,7 +299,7 @@ impl State {
     }
 
     fn apply_address_removed(&mut self, id: AddressId, live: &mut Liveness) {
-        self.clear_all_remains(Some(id), live);
+        self.clear_all_deleted_backlogs(Some(id), live);
         let address = self.addresses.get(id);
         if let Some(name) = address.map(|address| Arc::clone(&address.record.name)) {
             self.forget_duplicate_ids(&name, live);
@@ -424,7 +424,7 @@ impl State {
         for queue in self.unbound.remove(&id).unwrap_or_default() {
             self.bind(queue, id);
         }
-        self.spread_pause(id);
+        self.propagate_pause(id);
     }
 
     /// Adds a queue, durable or not, or replaces its record.
@@ -476,16 +476,16 @@ impl State {
         }
         self.addresses.unbind(queue.address_id(), id);
         self.pages.remove_queue(id, Some(queue.address_id()), live);
-        self.leave_behind(queue, live);
+        self.add_deleted_backlog(queue, live);
     }
 
     /// After replay: removes what refers to records that were removed and compacted away. These are the messages of queues
     /// without a record, and the duplicate ids of addresses that are missing or newer than the ids.
-    pub(crate) fn forget_strays(&mut self, live: &mut Liveness) {
+    pub(crate) fn remove_orphans(&mut self, live: &mut Liveness) {
         for id in self.unnamed.clone() {
             self.remove_queue(id, live);
         }
-        self.clear_all_remains(None, live);
+        self.clear_all_deleted_backlogs(None, live);
         let shares = self.pages.iter().flat_map(|(_, page)| page.shares());
         let queues: BTreeSet<QueueId> = shares.map(|(queue, _)| *queue).collect();
         for id in queues {
@@ -494,7 +494,7 @@ impl State {
             }
         }
         self.client_sessions.forget_strays(live);
-        self.forget_stray_branches(live);
+        self.remove_orphan_branches(live);
         let addresses = &self.addresses;
         self.duplicates.retain(
             |address, sequence| addresses.id(address).is_some_and(|id| id.0 < sequence),
@@ -583,7 +583,12 @@ impl State {
     pub fn check(&self) {
         let mut on_queues = 0;
         // During replay, a queue may not have its name yet.
-        for queue in self.queues.by_id.values().chain(self.remains.values()) {
+        for queue in self
+            .queues
+            .by_id
+            .values()
+            .chain(self.deleted_queues.values())
+        {
             queue.check();
             on_queues += queue
                 .sorted()
@@ -607,7 +612,7 @@ impl State {
     /// Checks that every large body has at least one reference for each queue entry that uses it.
     fn check_large(&self) {
         let mut places: BTreeMap<LargeId, u64> = BTreeMap::new();
-        let queues = self.queues.iter().chain(self.remains.values());
+        let queues = self.queues.iter().chain(self.deleted_queues.values());
         let on_queues = queues.flat_map(|queue| queue.entries());
         for large in on_queues.filter_map(|(_, entry)| entry.message.body.large()) {
             *places.entry(large.id).or_default() += 1;

@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The log lines about a pair, with Artemis's ids and key words for the events that it also logs.
 
-use hind_engine::merge::Taken;
+use hind_engine::merge::MergeCounts;
 use hind_engine::storage::Level;
 use hind_ha::pair::HaEvent;
 
@@ -210,8 +210,8 @@ fn merged(left_out: u64) -> Line {
     ))
 }
 
-fn merge_counts(taken: &Taken) -> Line {
-    let Taken {
+fn merge_counts(taken: &MergeCounts) -> Line {
+    let MergeCounts {
         messages,
         consumed,
         duplicates,

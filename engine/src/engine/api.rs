@@ -12,7 +12,7 @@ use hind_model::xa::XaError;
 use super::Engine;
 use crate::address::divert::Diverts;
 use crate::management::facts::{Backup, LockState, NodeRequest};
-use crate::merge::taking::{Taking, begin_merging, body_to_merge, merge_item};
+use crate::merge::target::{MergeTarget, begin_merging, body_to_merge, merge_item};
 use crate::merge::{Item, Tail};
 use crate::queue::update::QueueUpdate;
 use crate::queue_operation::pause::{pause_address, pause_queue, resume_address, resume_queue};
@@ -101,7 +101,7 @@ impl Engine {
 
     /// Starts or resumes the merge of a peer's journal tail. With `parks`, its messages are not delivered: they wait for an
     /// operator on queues whose names begin with [`PARKED`](crate::merge::PARKED).
-    pub fn begin_merging(&self, tail: Tail, parks: bool) -> (Taking, Progress) {
+    pub fn begin_merging(&self, tail: Tail, parks: bool) -> (MergeTarget, Progress) {
         begin_merging(&self.router.cx, tail, parks)
     }
 
@@ -113,12 +113,12 @@ impl Engine {
     /// Merges one item from the peer. If it has a large body, that must already be stored locally under the id `body`.
     pub fn merge(
         &mut self,
-        taking: &mut Taking,
+        target: &mut MergeTarget,
         item: Item,
         body: Option<LargeId>,
         turn: &mut Turn<'_>,
     ) {
-        merge_item(&mut self.router, taking, item, body, turn);
+        merge_item(&mut self.router, target, item, body, turn);
     }
 
     /// Unpins a message group from its consumer, or all groups if `group` is `None`.

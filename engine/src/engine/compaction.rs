@@ -9,7 +9,7 @@ impl Engine {
     /// Rewrites one portion of the live records of the oldest segment.
     pub(super) fn compact(&mut self, turn: &mut Turn<'_>) {
         const BYTES_PER_TURN: u64 = 64 * 1024;
-        for key in turn.storage.cleaning(BYTES_PER_TURN) {
+        for key in turn.storage.keys_to_compact(BYTES_PER_TURN) {
             if let Key::OpenPage(page) = key {
                 self.router.pages.close_page(&mut self.router.cx, page);
             } else if let Some(record) = self.router.cx.state.record(&key) {

@@ -104,9 +104,15 @@ const JOBS: &[Job] = &[
     },
     // The backlog of deleted queues.
     Job {
-        trigger: Trigger::EndOfTurn(|engine| engine.router.cx.state.has_remains()),
-        deadline: |engine, now| at_once(engine.router.cx.state.has_remains(), now),
-        run: |engine, turn| engine.router.cx.state.clear_remains(turn.storage.live()),
+        trigger: Trigger::EndOfTurn(|engine| engine.router.cx.state.has_deleted_backlog()),
+        deadline: |engine, now| at_once(engine.router.cx.state.has_deleted_backlog(), now),
+        run: |engine, turn| {
+            engine
+                .router
+                .cx
+                .state
+                .clear_deleted_backlog(turn.storage.live())
+        },
     },
     // Dispatch and depaging.
     Job {

@@ -69,8 +69,8 @@ impl Call<'_, '_> {
         }
         let management = &mut self.management;
         // Also if the acceptor counts as started: the host may have failed to bind its socket.
-        let errand = NodeRequest::StartAcceptor(Arc::clone(&name));
-        management.errands.push(errand);
+        let request = NodeRequest::StartAcceptor(Arc::clone(&name));
+        management.node_requests.push(request);
         if management.stopped_acceptors.remove(&name) {
             self.router.notify_of_acceptor(place, true, self.turn);
         }
@@ -81,7 +81,9 @@ impl Call<'_, '_> {
         let name = self.acceptor(place)?;
         let management = &mut self.management;
         if management.stopped_acceptors.insert(Arc::clone(&name)) {
-            management.errands.push(NodeRequest::StopAcceptor(name));
+            management
+                .node_requests
+                .push(NodeRequest::StopAcceptor(name));
             self.router.notify_of_acceptor(place, false, self.turn);
         }
         Ok(Json::Null)

@@ -38,7 +38,7 @@ pub(super) fn audit_request(
     let what =
         || format!("is handling a management message on target resource {on} {method}{with}");
     cx.audit(Base, 601_263, from, what, turn);
-    if let Some((number, words)) = words_of(method) {
+    if let Some((number, words)) = audit_entry(method) {
         let what = || format!("{words} on target resource: {on}{with}");
         cx.audit(Base, number, from, what, turn);
     }
@@ -114,7 +114,7 @@ fn created_queue<'a>(how: &str, text: impl Fn(usize) -> &'a str) -> String {
 }
 
 /// The audit id and text of a method, if Artemis has one for it.
-fn words_of(method: &str) -> Option<(u32, &'static str)> {
+fn audit_entry(method: &str) -> Option<(u32, &'static str)> {
     let mut lines = METHODS.lines();
     let line = lines.find_map(|line| line.strip_prefix(method)?.strip_prefix('\t'))?;
     let (number, words) = line.split_once('\t')?;
@@ -130,13 +130,13 @@ mod tests {
         let methods = METHODS.lines().skip(1);
         let names = methods.filter_map(|line| line.split('\t').next());
         for name in names {
-            let (number, words) = words_of(name).expect(name);
+            let (number, words) = audit_entry(name).expect(name);
             assert!((601_000..602_000).contains(&number), "{name}: {number}");
             assert!(words.starts_with("is "), "{name}: {words}");
         }
-        assert_eq!(words_of("create"), None);
+        assert_eq!(audit_entry("create"), None);
         assert_eq!(
-            words_of("destroyQueue"),
+            audit_entry("destroyQueue"),
             Some((601_072, "is deleting a queue"))
         );
     }

@@ -33,7 +33,7 @@ pub(super) use listing::{Form, Listing};
 /// Messages examined in one turn.
 const PORTION: usize = 1_024;
 /// Bulk operations that may be in progress at the same time.
-const SWEEPS_MAX: usize = 64;
+const BULK_OPERATIONS_MAX: usize = 64;
 
 /// What a bulk operation does with the messages.
 #[derive(Debug)]
@@ -52,7 +52,7 @@ pub(crate) struct BulkOperation {
     /// Younger messages are left alone.
     last: MessageId,
     /// Paged messages that were visited in memory and are still on the queue; their pages show them a second time.
-    met: BTreeSet<MessageId>,
+    visited: BTreeSet<MessageId>,
 }
 
 /// What a bulk operation examines next.
@@ -63,9 +63,9 @@ enum Step {
     /// Pages, from this place on; the next read needs this length to hold a whole message. Ends with the last page.
     Pages(Place, u64),
     /// Messages after this one that are in memory but wait behind paged ones; ends with the last of them.
-    Behind(MessageId),
+    AfterPages(MessageId),
     /// The operation has ended.
-    Over,
+    Done,
 }
 
 impl BulkOperation {
@@ -75,14 +75,14 @@ impl BulkOperation {
             Task::Change(change) => change.selects(message),
             Task::List(_) => true,
         };
-        is_selected && message.id <= self.last && !self.met.contains(&message.id)
+        is_selected && message.id <= self.last && !self.visited.contains(&message.id)
     }
 
-    fn is_over(&self) -> bool {
-        self.step == Step::Over
+    fn is_done(&self) -> bool {
+        self.step == Step::Done
             || match &self.task {
-                Task::Change(change) => change.is_over(),
-                Task::List(listing) => listing.is_over(),
+                Task::Change(change) => change.is_done(),
+                Task::List(listing) => listing.is_done(),
             }
     }
 }
@@ -92,13 +92,13 @@ impl BulkOperation {
 pub(crate) struct Pending {
     pub session: SessionId,
     pub reply: Option<Reply>,
-    pub sweep: BulkOperation,
+    pub bulk: BulkOperation,
 }
 
 impl Call<'_, '_> {
     /// Starts a bulk operation. A short one ends at once; otherwise the reply is deferred and the returned value is not used.
-    pub(super) fn sweep(&mut self, queue: QueueId, task: Task) -> Outcome {
-        let is_busy = self.management.sweeps_under_way() >= SWEEPS_MAX;
+    pub(super) fn start_bulk_operation(&mut self, queue: QueueId, task: Task) -> Outcome {
+        let is_busy = self.management.bulk_operations_in_progress() >= BULK_OPERATIONS_MAX;
         let (id, is_change, start) = match &task {
             Task::Change(change) => (change.id(), true, Seen::default()),
             Task::List(it) if it.of_scheduled => (None, false, Seen::Scheduled(0, MessageId(0))),
@@ -108,33 +108,33 @@ impl Call<'_, '_> {
         if is_busy && is_change && id.is_none() {
             return Err(busy());
         }
-        let mut sweep = BulkOperation {
+        let mut bulk = BulkOperation {
             from: self.from,
             queue,
             task,
             step: Step::Memory(start),
             last: self.router.cx.last_id(),
-            met: BTreeSet::new(),
+            visited: BTreeSet::new(),
         };
         let of = self.router.cx.state.queues.get(queue);
         match id {
             Some(id) if of.is_some_and(|queue| queue.entry(id).is_some()) => {
-                visit(self.router, &mut sweep, id, self.turn);
-                sweep.step = Step::Over;
+                visit(self.router, &mut bulk, id, self.turn);
+                bulk.step = Step::Done;
             }
-            Some(_) => sweep.step = Step::Pages(Place::default(), 0),
-            None => scan_memory(self.router, &mut sweep, self.turn),
+            Some(_) => bulk.step = Step::Pages(Place::default(), 0),
+            None => scan_memory(self.router, &mut bulk, self.turn),
         }
-        let has_seen_memory = !matches!(sweep.step, Step::Memory(_));
-        if sweep.is_over() || has_seen_memory && !has_paged_backlog(&self.router.cx, queue) {
-            let (outcome, is_truncated) = finish_bulk_operation(&self.router.cx, sweep, self.turn);
+        let has_seen_memory = !matches!(bulk.step, Step::Memory(_));
+        if bulk.is_done() || has_seen_memory && !has_paged_backlog(&self.router.cx, queue) {
+            let (outcome, is_truncated) = finish_bulk_operation(&self.router.cx, bulk, self.turn);
             self.is_truncated = is_truncated;
             return outcome;
         }
         if is_busy {
             return Err(busy());
         }
-        self.later = Some(sweep);
+        self.deferred = Some(bulk);
         Ok(Json::Null)
     }
 }
@@ -147,28 +147,28 @@ impl Management {
         depager: &mut Depager,
         turn: &mut Turn<'_>,
     ) {
-        let Some(mut pending) = self.sweeps.pop_front() else {
+        let Some(mut pending) = self.bulk_operations.pop_front() else {
             return;
         };
-        let sweep = &mut pending.sweep;
-        match sweep.step {
-            _ if sweep.is_over() => {}
-            Step::Memory(_) => scan_memory(router, sweep, turn),
+        let bulk = &mut pending.bulk;
+        match bulk.step {
+            _ if bulk.is_done() => {}
+            Step::Memory(_) => scan_memory(router, bulk, turn),
             Step::Pages(place, at_least) => {
-                if let Some(part) = scan_pages(router, depager, sweep, (place, at_least), turn) {
-                    let reading = &mut self.reading;
-                    return reading.entry(part).or_default().push(pending);
+                if let Some(part) = scan_pages(router, depager, bulk, (place, at_least), turn) {
+                    let awaiting_read = &mut self.awaiting_read;
+                    return awaiting_read.entry(part).or_default().push(pending);
                 }
             }
-            Step::Behind(after) => scan_after_pages(router, sweep, after, turn),
-            Step::Over => {}
+            Step::AfterPages(after) => scan_after_pages(router, bulk, after, turn),
+            Step::Done => {}
         }
-        if !pending.sweep.is_over() {
-            self.sweeps.push_back(pending);
+        if !pending.bulk.is_done() {
+            self.bulk_operations.push_back(pending);
             return;
         }
-        let from = pending.sweep.from;
-        let (outcome, is_truncated) = finish_bulk_operation(&router.cx, pending.sweep, turn);
+        let from = pending.bulk.from;
+        let (outcome, is_truncated) = finish_bulk_operation(&router.cx, pending.bulk, turn);
         router.cx.wait_for_everything(from, turn);
         let reply = pending.reply.map(|reply| reply.truncated(is_truncated));
         // There is no reply if the client has disconnected or may not send to the reply address.
@@ -179,11 +179,11 @@ impl Management {
 /// The result, and whether it is truncated.
 fn finish_bulk_operation(
     cx: &Context,
-    sweep: BulkOperation,
+    bulk: BulkOperation,
     turn: &mut Turn<'_>,
 ) -> (Outcome, bool) {
-    match sweep.task {
-        Task::Change(change) => (end_change(cx, sweep.queue, change, turn), false),
+    match bulk.task {
+        Task::Change(change) => (end_change(cx, bulk.queue, change, turn), false),
         Task::List(listing) => {
             let is_truncated = listing.is_truncated();
             (Ok(listing.result(turn.now.wall)), is_truncated)
@@ -192,47 +192,47 @@ fn finish_bulk_operation(
 }
 
 /// Visits the next portion of the messages in memory.
-fn scan_memory(router: &mut Router, sweep: &mut BulkOperation, turn: &mut Turn<'_>) {
+fn scan_memory(router: &mut Router, bulk: &mut BulkOperation, turn: &mut Turn<'_>) {
     let mut examined = 0;
     while examined < PORTION
-        && !sweep.is_over()
-        && let Step::Memory(seen) = sweep.step
+        && !bulk.is_done()
+        && let Step::Memory(seen) = bulk.step
     {
-        let Some(queue) = router.cx.state.queues.get(sweep.queue) else {
-            sweep.step = Step::Over;
+        let Some(queue) = router.cx.state.queues.get(bulk.queue) else {
+            bulk.step = Step::Done;
             return;
         };
-        let (found, seen) = queue.look_further(seen, sweep.last, PORTION - examined);
-        sweep.step = seen.map_or(Step::Pages(Place::default(), 0), Step::Memory);
+        let (found, seen) = queue.look_further(seen, bulk.last, PORTION - examined);
+        bulk.step = seen.map_or(Step::Pages(Place::default(), 0), Step::Memory);
         examined += found.len().max(1);
         for id in found {
-            visit(router, sweep, id, turn);
-            let queue = router.cx.state.queues.get(sweep.queue);
+            visit(router, bulk, id, turn);
+            let queue = router.cx.state.queues.get(bulk.queue);
             let entry = queue.and_then(|queue| queue.entry(id));
             if entry.is_some_and(|entry| entry.paged.is_some()) {
-                sweep.met.insert(id);
+                bulk.visited.insert(id);
             }
         }
     }
 }
 
 /// Applies the task to a message that is in memory.
-fn visit(router: &mut Router, sweep: &mut BulkOperation, id: MessageId, turn: &mut Turn<'_>) {
-    let queue = router.cx.state.queues.get(sweep.queue);
+fn visit(router: &mut Router, bulk: &mut BulkOperation, id: MessageId, turn: &mut Turn<'_>) {
+    let queue = router.cx.state.queues.get(bulk.queue);
     let Some(entry) = queue.and_then(|queue| queue.entry(id)) else {
         return;
     };
     let is_held = entry.place == crate::queue::Place::Delivering;
-    if is_held || sweep.is_over() || !sweep.concerns(&entry.message) {
+    if is_held || bulk.is_done() || !bulk.concerns(&entry.message) {
         return;
     }
     let is_scheduled = entry.scheduled > turn.now.wall;
-    match &mut sweep.task {
+    match &mut bulk.task {
         Task::List(listing) => listing.add(&entry.message, entry.attempts, is_scheduled),
         Task::Change(change) => {
             let subject = Subject {
-                from: sweep.from,
-                queue: sweep.queue,
+                from: bulk.from,
+                queue: bulk.queue,
                 message: id,
             };
             apply_change(router, change, subject, is_scheduled, turn);

@@ -69,24 +69,24 @@ pub(crate) struct Management {
     /// The state of each lock coordinator.
     locks: BTreeMap<Arc<str>, LockState>,
     /// Requests that the node has not taken yet.
-    errands: Vec<NodeRequest>,
+    node_requests: Vec<NodeRequest>,
     /// The size of the disk and its free space, in bytes.
     disk: (u64, u64),
     /// Bulk operations that can continue, in the order of their turns.
-    sweeps: VecDeque<Pending>,
+    bulk_operations: VecDeque<Pending>,
     /// Bulk operations that wait for a page read, by page and offset.
-    reading: BTreeMap<(PageId, u64), Vec<Pending>>,
+    awaiting_read: BTreeMap<(PageId, u64), Vec<Pending>>,
 }
 
 impl Management {
     /// Whether a bulk operation can continue at once.
     pub(crate) fn has_bulk_operations(&self) -> bool {
-        !self.sweeps.is_empty()
+        !self.bulk_operations.is_empty()
     }
 
     /// How many bulk operations have started and not ended.
-    fn sweeps_under_way(&self) -> usize {
-        self.sweeps.len() + self.reading.values().map(Vec::len).sum::<usize>()
+    fn bulk_operations_in_progress(&self) -> usize {
+        self.bulk_operations.len() + self.awaiting_read.values().map(Vec::len).sum::<usize>()
     }
 }
 
@@ -99,7 +99,7 @@ pub(crate) struct Executed {
     request: Option<Request>,
     reply: Option<Reply>,
     outcome: Outcome,
-    later: Option<BulkOperation>,
+    deferred: Option<BulkOperation>,
 }
 
 /// What an operation wants closed. Only the engine can do that, since it involves several subsystems.
@@ -128,12 +128,12 @@ impl Management {
 
     /// Takes the requests that the node must carry out.
     pub(crate) fn take_node_requests(&mut self) -> Vec<NodeRequest> {
-        std::mem::take(&mut self.errands)
+        std::mem::take(&mut self.node_requests)
     }
 
     /// Queues a request for the node.
     pub(crate) fn request_of_node(&mut self, request: NodeRequest) {
-        self.errands.push(request);
+        self.node_requests.push(request);
     }
 
     /// Records when the broker became active, in ms since 1970.
@@ -168,7 +168,7 @@ impl Management {
 
     /// How many page reads are under way for bulk operations.
     pub(crate) fn bulk_reads(&self) -> usize {
-        self.reading.len()
+        self.awaiting_read.len()
     }
 
     /// Authorises a request and runs it. `None`: an MQTT client has sent this packet before.
@@ -198,13 +198,13 @@ impl Management {
         let request = match request {
             Ok(request) => request,
             Err(why) => {
-                let (request, outcome, later, closes) =
+                let (request, outcome, deferred, closes) =
                     (None, Err(Failure::new(why)), None, Vec::new());
                 return Ok(Some(Executed {
                     request,
                     reply,
                     outcome,
-                    later,
+                    deferred,
                     closes,
                 }));
             }
@@ -218,7 +218,7 @@ impl Management {
             turn,
             from,
             session,
-            later: None,
+            deferred: None,
             closes: Vec::new(),
             is_truncated: false,
         };
@@ -227,7 +227,7 @@ impl Management {
             request: Some(request),
             reply: reply.map(|reply| reply.truncated(call.is_truncated)),
             outcome,
-            later: call.later,
+            deferred: call.deferred,
             closes: call.closes,
         }))
     }
@@ -248,7 +248,7 @@ impl Management {
             request,
             reply,
             outcome,
-            later,
+            deferred,
             ..
         } = executed;
         if let Some(request) = &request {
@@ -265,11 +265,11 @@ impl Management {
                 router.cx.wait_for_everything(from, turn);
             }
         }
-        if let Some(sweep) = later {
-            self.sweeps.push_back(Pending {
+        if let Some(bulk) = deferred {
+            self.bulk_operations.push_back(Pending {
                 session,
                 reply,
-                sweep,
+                bulk,
             });
             return Ok(());
         }

@@ -118,7 +118,7 @@ pub struct Call<'a, 't> {
     pub(crate) from: ConnectionId,
     pub(crate) session: SessionId,
     /// A bulk operation that continues after this turn; the reply waits for it.
-    pub(super) later: Option<BulkOperation>,
+    pub(super) deferred: Option<BulkOperation>,
     /// A limit has cut the result short.
     pub(super) is_truncated: bool,
     /// Consumers and sessions that the engine is to close before the reply.
@@ -245,21 +245,21 @@ pub(crate) fn find<T>(
 /// Finds an attribute.
 pub(crate) fn attribute<T: ?Sized>(
     table: &'static [Attribute<T>],
-    asked: Asked<'_>,
+    asked: Lookup<'_>,
 ) -> Option<&'static Attribute<T>> {
     table.iter().find(|attribute| asked.is(attribute.getter))
 }
 
 /// The two ways to name an attribute in a request.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Asked<'a> {
+pub(crate) enum Lookup<'a> {
     /// By its name, whose first letter may be lower case.
     Name(&'a str),
     /// As an operation without parameters.
     Getter(&'a str),
 }
 
-impl Asked<'_> {
+impl Lookup<'_> {
     /// Whether it names this getter.
     pub fn is(self, getter: &str) -> bool {
         let name = match self {

@@ -5,7 +5,7 @@ use hind_model::id::{AddressId, QueueId};
 use hind_model::json::Json;
 use hind_model::security::permissions::Permission;
 
-use super::operation::{Asked, Attribute, Call, Operation, Outcome, attribute, find};
+use super::operation::{Attribute, Call, Lookup, Operation, Outcome, attribute, find};
 use super::request::{Ask, Request};
 use super::{acceptor, address, broker, divert, queue, unsupported};
 use crate::address::registry::Address;
@@ -62,12 +62,12 @@ impl Call<'_, '_> {
             Ask::Attribute(attribute) => {
                 let mut getters = queue::GETTERS.iter();
                 if let Some(Resource::Queue(id)) = resource
-                    && let Some(getter) = getters.find(|it| Asked::Name(attribute).is(it.name))
+                    && let Some(getter) = getters.find(|it| Lookup::Name(attribute).is(it.name))
                     && self.may_call(name, getter.name).is_ok()
                 {
                     return getter.call(self, id, &[]);
                 }
-                let read = resource.and_then(|it| self.read(it, Asked::Name(attribute)));
+                let read = resource.and_then(|it| self.read(it, Lookup::Name(attribute)));
                 let read = read.filter(|(getter, _)| self.may_call(name, getter).is_ok());
                 let value = read.map(|(_, value)| value);
                 value.ok_or_else(|| {
@@ -102,7 +102,7 @@ impl Call<'_, '_> {
             Resource::Divert(_) => None,
         };
         let asked = || {
-            let read = self.read(resource, Asked::Getter(name));
+            let read = self.read(resource, Lookup::Getter(name));
             read.map(|(_, value)| Ok(value))
         };
         let found = match found {
@@ -124,7 +124,7 @@ impl Call<'_, '_> {
     }
 
     /// The getter and the value of an attribute, if there is one of that name.
-    fn read(&self, resource: Resource, asked: Asked<'_>) -> Option<(String, Json)> {
+    fn read(&self, resource: Resource, asked: Lookup<'_>) -> Option<(String, Json)> {
         let state = &self.router.cx.state;
         match resource {
             Resource::Broker => self
@@ -153,7 +153,7 @@ impl Call<'_, '_> {
         &self,
         table: &'static [Attribute<T>],
         at: &T,
-        asked: Asked<'_>,
+        asked: Lookup<'_>,
     ) -> Option<(String, Json)> {
         let attribute = attribute(table, asked)?;
         let value = (attribute.read)(self.look(at));
@@ -161,7 +161,7 @@ impl Call<'_, '_> {
     }
 
     /// An attribute that only repeats the configuration.
-    fn configured(&self, asked: Asked<'_>) -> Option<(String, Json)> {
+    fn configured(&self, asked: Lookup<'_>) -> Option<(String, Json)> {
         let mut configuration = self.router.cx.settings.management.configuration.iter();
         let found = configuration.find(|(getter, _)| asked.is(getter));
         found.map(|(getter, value)| (getter.clone(), value.clone()))

@@ -60,7 +60,7 @@ fn apply_setting_change(router: &mut Router, kind: SettingKind, name: &str, turn
     router.cx.settings = router.cx.state.settings();
     match kind {
         SettingKind::Address => {
-            for id in router.cx.state.ruled_by(name) {
+            for id in router.cx.state.addresses_matching(name) {
                 router.deploy_retroactive(id, turn);
             }
         }

@@ -11,7 +11,7 @@ const REPLICATION: &str = "to fail over, stop the active broker or call forceFai
 const WEB: &str = "there is no embedded web server";
 const RETENTION: &str = "journal retention is not supported";
 
-const ABSENT: &[(&str, &str)] = &[
+const UNSUPPORTED: &[(&str, &str)] = &[
     ("addUser", USERS),
     ("listUser", USERS),
     ("removeUser", USERS),
@@ -78,7 +78,9 @@ const ABSENT: &[(&str, &str)] = &[
 
 /// The failure for an operation that does not exist with this name and number of parameters.
 pub(super) fn failure(name: &str, parameters: usize) -> Failure {
-    let known = ABSENT.iter().find(|(absent, _)| *absent == name);
+    let known = UNSUPPORTED
+        .iter()
+        .find(|(unsupported, _)| *unsupported == name);
     let known = known.map_or_else(String::new, |(_, why)| format!(": {why}"));
     Failure::new(format!(
         "AMQ229069: no operation {name}/{parameters}{known}"

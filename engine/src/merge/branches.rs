@@ -9,7 +9,7 @@ use std::collections::BTreeSet;
 use hind_model::id::{LargeId, MessageId, PreparedId, QueueId};
 
 use super::Item;
-use super::taking::{Taking, drop_body, queue_to_merge, replace_body};
+use super::target::{MergeTarget, queue_to_merge, release_body, replace_body};
 use crate::queue::Place;
 use crate::queue::tally::Departure;
 use crate::queue_operation::remove::remove_messages;
@@ -40,7 +40,7 @@ struct Adoption {
     acknowledged: Vec<At>,
 }
 
-impl Taking {
+impl MergeTarget {
     /// Adds an acknowledgement or message of the next branch.
     pub(super) fn add_piece(&mut self, piece: Record, body: Option<LargeId>) {
         self.branches.pieces.push((piece, body));
@@ -72,13 +72,13 @@ impl Taking {
 /// was rolled back, the messages that it had acknowledged are still on their queues at the source.
 pub(super) fn end_finished_branches(
     router: &mut Router,
-    taking: &Taking,
+    target: &MergeTarget,
     waiting: &[PreparedId],
     turn: &mut Turn<'_>,
 ) {
     let branches = router.cx.state.prepared.iter().map(|(record, _)| record);
     let ended = branches.filter(|record| {
-        let is_common = !taking.is_new(record.id.0) && record.heuristic.is_none();
+        let is_common = !target.is_new(record.id.0) && record.heuristic.is_none();
         is_common && !waiting.contains(&record.id)
     });
     let ended: Vec<PreparedRecord> = ended.cloned().collect();
@@ -89,7 +89,7 @@ pub(super) fn end_finished_branches(
         let unit = [Record::PreparedEnded(id)];
         router.cx.commit(None, &unit, true, turn);
         for (queue, message) in acknowledged {
-            if taking.branches.gone.contains(&(queue, message)) {
+            if target.branches.gone.contains(&(queue, message)) {
                 let why = Departure::Acknowledged;
                 remove_messages(&mut router.cx, None, queue, &[message], why, true, turn);
             } else {
@@ -103,15 +103,15 @@ pub(super) fn end_finished_branches(
 /// Merges a branch that only the source has prepared, or that was ended heuristically there.
 pub(super) fn adopt_branch(
     router: &mut Router,
-    taking: &mut Taking,
+    target: &mut MergeTarget,
     record: PreparedRecord,
     turn: &mut Turn<'_>,
 ) {
-    let pieces = std::mem::take(&mut taking.branches.pieces);
-    let Progress { message, .. } = &mut taking.progress;
+    let pieces = std::mem::take(&mut target.branches.pieces);
+    let Progress { message, .. } = &mut target.progress;
     *message = (*message).max(MessageId(record.id.0));
     let bodies = pieces.iter().map(|(_, body)| *body);
-    bodies.for_each(|body| drop_body(&mut router.cx, body));
+    bodies.for_each(|body| release_body(&mut router.cx, body));
     if router.cx.state.prepared.named(&record.xid).is_some() {
         return;
     }
@@ -134,7 +134,7 @@ pub(super) fn adopt_branch(
                 }));
             }
             Record::Message(message) => {
-                adopt_acknowledgement(router, taking, &message, body, &mut adoption, turn);
+                adopt_acknowledgement(router, target, &message, body, &mut adoption, turn);
             }
             _ => {}
         }
@@ -148,21 +148,21 @@ pub(super) fn adopt_branch(
         acknowledged: acknowledged.clone(),
         ..record
     }));
-    unit.push(taking.progress());
+    unit.push(target.progress());
     router.cx.commit(None, &unit, true, turn);
     for (queue, message) in acknowledged {
         if let Some(queue) = router.cx.state.queues.get_mut(queue) {
             queue.reserve(message);
         }
     }
-    taking.taken.branches += 1;
+    target.counts.branches += 1;
 }
 
 /// Merges a message that the branch has acknowledged. If it waits on its queue here, the branch takes it; if it is being
 /// delivered here, it stays with its consumer.
 fn adopt_acknowledgement(
     router: &mut Router,
-    taking: &Taking,
+    target: &MergeTarget,
     record: &MessageRecord,
     body: Option<LargeId>,
     adoption: &mut Adoption,
@@ -172,7 +172,7 @@ fn adopt_acknowledgement(
         return;
     };
     let id = record.message.id;
-    if !taking.is_new(id.0) {
+    if !target.is_new(id.0) {
         let queue = router.cx.state.queues.get(route.queue);
         let entry = queue.and_then(|queue| Some((queue.logs(&record.message), queue.entry(id)?)));
         match entry.map(|(logs, entry)| (entry.place, logs && entry.paged.is_none())) {
@@ -183,7 +183,7 @@ fn adopt_acknowledgement(
             _ => {}
         }
     }
-    let Some(queue) = queue_to_merge(router, taking, route.queue, turn) else {
+    let Some(queue) = queue_to_merge(router, target, route.queue, turn) else {
         return;
     };
     let mut message = (*record.message).clone();
@@ -198,7 +198,7 @@ fn adopt_acknowledgement(
 
 /// The ids of the branches that the target lacks or that were ended heuristically. They are sent in id order among the
 /// messages.
-pub(super) fn to_give(state: &State, highest_id: u64) -> impl Iterator<Item = MessageId> + '_ {
+pub(super) fn diverged_ids(state: &State, highest_id: u64) -> impl Iterator<Item = MessageId> + '_ {
     let branches = state.prepared.iter().map(|(record, _)| record);
     let new = branches.filter(move |it| it.id.0 > highest_id || it.heuristic.is_some());
     new.map(|record| MessageId(record.id.0))
@@ -213,14 +213,14 @@ pub(super) fn acknowledged(state: &State, highest_id: u64) -> BTreeSet<At> {
 }
 
 /// The common branches that are still in doubt here.
-pub(super) fn still_waiting(state: &State, highest_id: u64) -> Item {
+pub(super) fn still_in_doubt(state: &State, highest_id: u64) -> Item {
     let branches = state.prepared.iter().map(|(record, _)| record);
     let waiting = branches.filter(|it| it.id.0 <= highest_id && it.heuristic.is_none());
     Item::Branches(waiting.map(|record| record.id).collect())
 }
 
 /// The items that describe the branch with this id; `None` if the id is not a branch's.
-pub(super) fn give(state: &State, id: PreparedId) -> Option<Vec<Item>> {
+pub(super) fn items_of(state: &State, id: PreparedId) -> Option<Vec<Item>> {
     let record = state.prepared_record(id)?;
     let (_, branch) = state.prepared.named(&record.xid)?;
     let acknowledged = record.acknowledged.iter().filter_map(|(queue, message)| {

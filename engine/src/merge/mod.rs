@@ -7,9 +7,9 @@
 //! them.
 
 mod branches;
-mod giving;
 mod sessions;
-pub(crate) mod taking;
+mod source;
+pub(crate) mod target;
 
 use bytes::{Bytes, BytesMut};
 use hind_model::id::{MessageId, PageId, PreparedId, QueueId};
@@ -20,9 +20,11 @@ use crate::storage::layout::{Reader, Sink};
 use crate::storage::record::{MergedRecord, Neighbours, Record};
 use crate::storage::{Branch, Position};
 
+#[doc(hidden)]
+pub use crate::compat::merge::*;
 pub use crate::storage::record::merged::Progress;
-pub use giving::{Consumed, Giving, Step};
-pub use taking::{PARKED, Taken, Taking};
+pub use source::{Consumed, MergeSource, Step};
+pub use target::{MergeCounts, MergeTarget, PARKED};
 
 /// The part of a journal that has diverged from the pair's. It is identified by where it leaves the common part.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

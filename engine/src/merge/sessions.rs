@@ -7,7 +7,7 @@ use hind_model::client_session::SessionExpiry;
 use hind_model::id::{ClientSessionId, SubscriptionId};
 
 use super::Item;
-use super::taking::{Taking, queue_to_merge};
+use super::target::{MergeTarget, queue_to_merge};
 use crate::context::Context;
 use crate::mqtt_session::attach::{exclude_publishers, set_session_timers};
 use crate::routing::Router;
@@ -16,9 +16,9 @@ use crate::storage::record::{ClientSessionRecord, Record, SubscriptionRecord};
 use crate::turn::Turn;
 
 /// Merges a session. A local session of the same client wins, and a session that has ended here stays ended.
-pub(super) fn take_client_session(
+pub(super) fn merge_client_session(
     cx: &mut Context,
-    taking: &mut Taking,
+    target: &mut MergeTarget,
     record: ClientSessionRecord,
     turn: &mut Turn<'_>,
 ) {
@@ -27,7 +27,7 @@ pub(super) fn take_client_session(
     let outlives_connection = record.expiry != SessionExpiry::AT_ONCE;
     let here = match here {
         Some(session) => session.kept.then_some(session.id),
-        None if taking.is_new(there.0) && (outlives_connection || record.will.is_some()) => {
+        None if target.is_new(there.0) && (outlives_connection || record.will.is_some()) => {
             let id = ClientSessionId(cx.new_id(turn));
             let left = match record.left {
                 0 => turn.now.wall.max(1),
@@ -42,28 +42,28 @@ pub(super) fn take_client_session(
         None => None,
     };
     if let Some(here) = here {
-        taking.sessions.insert(there, here);
+        target.sessions.insert(there, here);
     }
 }
 
 /// Merges a subscription, unless the local session has one with that filter. Creates its queue if necessary.
-pub(super) fn take_subscription(
+pub(super) fn merge_subscription(
     router: &mut Router,
-    taking: &Taking,
+    target: &MergeTarget,
     record: SubscriptionRecord,
     turn: &mut Turn<'_>,
 ) {
-    let Some(session) = taking.sessions.get(&record.session).copied() else {
+    let Some(session) = target.sessions.get(&record.session).copied() else {
         return;
     };
     let filter = &record.subscription.filter;
     let sessions = &router.cx.state.client_sessions;
     let is_here = sessions.subscription(session, filter).is_some();
-    let queue = taking.queue_named(&record.queue);
-    if is_here || queue.is_some_and(|queue| queue_to_merge(router, taking, queue, turn).is_none()) {
+    let queue = target.queue_named(&record.queue);
+    if is_here || queue.is_some_and(|queue| queue_to_merge(router, target, queue, turn).is_none()) {
         return;
     }
-    let is_without_own = record.subscription.no_local;
+    let is_no_local = record.subscription.no_local;
     let record = SubscriptionRecord {
         id: SubscriptionId(router.cx.new_id(turn)),
         session,
@@ -72,13 +72,13 @@ pub(super) fn take_subscription(
     };
     let unit = [Record::Subscription(record)];
     router.cx.commit(None, &unit, true, turn);
-    if is_without_own {
+    if is_no_local {
         exclude_publishers(&mut router.cx);
     }
 }
 
 /// The items for sessions and subscriptions that are not in the common part.
-pub(super) fn apart(state: &State, highest_id: u64) -> Vec<Item> {
+pub(super) fn diverged_items(state: &State, highest_id: u64) -> Vec<Item> {
     let sessions = &state.client_sessions;
     let mut items = Vec::new();
     for session in sessions.iter().filter(|session| session.logged) {

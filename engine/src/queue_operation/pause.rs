@@ -45,7 +45,7 @@ pub(crate) fn pause_address(cx: &mut Context, id: AddressId, persist: bool, turn
     if persist {
         record_pause_of_address(cx, id, true, turn);
     }
-    cx.state.spread_pause(id);
+    cx.state.propagate_pause(id);
 }
 
 /// Resumes delivery from the queues of an address, except those that are paused themselves.
@@ -54,7 +54,7 @@ pub(crate) fn resume_address(cx: &mut Context, id: AddressId, turn: &mut Turn<'_
         address.paused = false;
     }
     record_pause_of_address(cx, id, false, turn);
-    cx.state.spread_pause(id);
+    cx.state.propagate_pause(id);
     let address = cx.state.addresses.get(id);
     let queues = address.map_or_else(Vec::new, |address| address.queues.clone());
     queues.into_iter().for_each(|queue| cx.mark_dirty(queue));

@@ -29,7 +29,7 @@ impl Router {
                 && !address.configured
                 && address.settings.auto_delete_addresses
                 && address.queues.is_empty()
-                && !self.cx.state.has_remains_of(address.record.id)
+                && !self.cx.state.has_deleted_backlog_of(address.record.id)
                 && since.is_some_and(|since| since.saturating_add(delay) <= wall)
         });
         let addresses: Vec<AddressId> = unused.map(|address| address.record.id).collect();

@@ -17,12 +17,12 @@ use crate::failure::Failure;
 const IN_SECONDS: &str = "slowConsumerCheckPeriod";
 
 /// The JSON form of a setting's type. An absent optional value is a negative number or an empty text.
-trait Written: Sized {
+trait JsonSetting: Sized {
     fn show(&self) -> Json;
     fn read(value: &Json) -> Option<Self>;
 }
 
-impl Written for bool {
+impl JsonSetting for bool {
     fn show(&self) -> Json {
         (*self).into()
     }
@@ -32,7 +32,7 @@ impl Written for bool {
     }
 }
 
-impl Written for String {
+impl JsonSetting for String {
     fn show(&self) -> Json {
         self.as_str().into()
     }
@@ -42,7 +42,7 @@ impl Written for String {
     }
 }
 
-impl Written for Option<String> {
+impl JsonSetting for Option<String> {
     fn show(&self) -> Json {
         self.as_deref().unwrap_or_default().into()
     }
@@ -55,7 +55,7 @@ impl Written for Option<String> {
 
 macro_rules! numbers {
     ($($number:ty),+) => {$(
-        impl Written for $number {
+        impl JsonSetting for $number {
             fn show(&self) -> Json {
                 (*self).into()
             }
@@ -65,7 +65,7 @@ macro_rules! numbers {
             }
         }
 
-        impl Written for Option<$number> {
+        impl JsonSetting for Option<$number> {
             fn show(&self) -> Json {
                 self.map_or(Json::Number(-1), Into::into)
             }
@@ -82,7 +82,7 @@ macro_rules! numbers {
 
 numbers!(u32, u64);
 
-impl Written for Duration {
+impl JsonSetting for Duration {
     fn show(&self) -> Json {
         u64::try_from(self.as_millis()).unwrap_or(u64::MAX).into()
     }
@@ -92,18 +92,18 @@ impl Written for Duration {
     }
 }
 
-impl Written for Option<Duration> {
+impl JsonSetting for Option<Duration> {
     fn show(&self) -> Json {
         self.map_or(Json::Number(-1), |duration| duration.show())
     }
 
     fn read(value: &Json) -> Option<Self> {
-        let millis: Option<u64> = Written::read(value)?;
+        let millis: Option<u64> = JsonSetting::read(value)?;
         Some(millis.map(Duration::from_millis))
     }
 }
 
-impl Written for Factor {
+impl JsonSetting for Factor {
     fn show(&self) -> Json {
         // For display only, so floating point cannot affect determinism.
         (self.millionths() as f64 / 1e6).into()
@@ -125,7 +125,7 @@ impl Written for Factor {
 
 macro_rules! words {
     ($($word:ident),+) => {$(
-        impl Written for $word {
+        impl JsonSetting for $word {
             fn show(&self) -> Json {
                 self.word().into()
             }
@@ -135,7 +135,7 @@ macro_rules! words {
             }
         }
 
-        impl Written for Option<$word> {
+        impl JsonSetting for Option<$word> {
             fn show(&self) -> Json {
                 self.map_or(Json::Null, |word| word.show())
             }
@@ -161,7 +161,7 @@ macro_rules! settings {
     ($($field:ident $name:literal,)+) => {
         /// The settings that are set, as a JSON object.
         pub(crate) fn to_json(settings: &AddressSettingsOverrides) -> Json {
-            let all = [$(($name, settings.$field.as_ref().map_or(Json::Null, Written::show))),+];
+            let all = [$(($name, settings.$field.as_ref().map_or(Json::Null, JsonSetting::show))),+];
             let written = all.into_iter().filter(|(_, value)| *value != Json::Null);
             Json::object(written.map(|(name, value)| match value {
                 Json::Number(millis) if name == IN_SECONDS => (name, (millis / 1_000).into()),
@@ -172,7 +172,7 @@ macro_rules! settings {
         /// Sets one setting; `None` if its name is unknown or its value invalid.
         fn set(settings: &mut AddressSettingsOverrides, name: &str, value: &Json) -> Option<()> {
             match name {
-                $($name => settings.$field = Some(Written::read(value)?),)+
+                $($name => settings.$field = Some(JsonSetting::read(value)?),)+
                 // Only Artemis's AMQP federation uses it.
                 "queuePrefetch" => {}
                 _ => return None,
@@ -333,7 +333,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_written_is_read_back() {
+    fn address_settings_round_trip_through_json() {
         let text = r#"{"addressFullMessagePolicy":"FAIL","maxSizeBytes":-1,"redeliveryDelay":500,"redeliveryMultiplier":1.5,"deadLetterAddress":"DLQ","slowConsumerCheckPeriod":7,"defaultQueueRoutingType":"ANYCAST"}"#;
         let settings = parse(text).expect("settings");
         assert_eq!(settings.max_size_bytes, Some(None));
@@ -345,7 +345,7 @@ mod tests {
     }
 
     #[test]
-    fn what_is_of_no_use_is_named() {
+    fn invalid_address_settings_are_refused_with_a_reason() {
         for (text, why) in [
             ("[]", "Invalid address settings: expected a JSON object"),
             (

@@ -12,33 +12,37 @@ const PORTION: usize = 2_048;
 
 impl State {
     /// Takes over a deleted queue and removes the first portion of its messages.
-    pub(crate) fn leave_behind(&mut self, mut queue: Queue, live: &mut Liveness) {
+    pub(crate) fn add_deleted_backlog(&mut self, mut queue: Queue, live: &mut Liveness) {
         let id = queue.id();
         queue.consumers.clear();
         queue.hungry.clear();
         queue.choosy.clear();
-        self.remains.insert(id, queue);
+        self.deleted_queues.insert(id, queue);
         self.clear(id, PORTION, live);
     }
 
     /// Removes the next portion of messages.
-    pub(crate) fn clear_remains(&mut self, live: &mut Liveness) {
-        if let Some(id) = self.remains.keys().next().copied() {
+    pub(crate) fn clear_deleted_backlog(&mut self, live: &mut Liveness) {
+        if let Some(id) = self.deleted_queues.keys().next().copied() {
             self.clear(id, PORTION, live);
         }
     }
 
     /// Removes all messages of the deleted queues of one address, or of all addresses.
-    pub(crate) fn clear_all_remains(&mut self, of: Option<AddressId>, live: &mut Liveness) {
-        let remains = self.remains.values();
-        let wanted = remains.filter(|queue| of.is_none_or(|of| queue.address_id() == of));
+    pub(crate) fn clear_all_deleted_backlogs(
+        &mut self,
+        of: Option<AddressId>,
+        live: &mut Liveness,
+    ) {
+        let deleted_queues = self.deleted_queues.values();
+        let wanted = deleted_queues.filter(|queue| of.is_none_or(|of| queue.address_id() == of));
         for id in wanted.map(Queue::id).collect::<Vec<_>>() {
             self.clear(id, usize::MAX, live);
         }
     }
 
     fn clear(&mut self, id: QueueId, limit: usize, live: &mut Liveness) {
-        let Some(mut queue) = self.remains.remove(&id) else {
+        let Some(mut queue) = self.deleted_queues.remove(&id) else {
             return;
         };
         let messages: Vec<MessageId> = queue.entries().map(|(id, _)| id).take(limit).collect();
@@ -53,18 +57,18 @@ impl State {
             }
         }
         if !queue.is_empty() {
-            self.remains.insert(id, queue);
+            self.deleted_queues.insert(id, queue);
         }
     }
 
     /// Whether messages of deleted queues are still in memory.
-    pub(crate) fn has_remains(&self) -> bool {
-        !self.remains.is_empty()
+    pub(crate) fn has_deleted_backlog(&self) -> bool {
+        !self.deleted_queues.is_empty()
     }
 
     /// Whether a deleted queue of this address still has messages in memory.
-    pub(crate) fn has_remains_of(&self, address: AddressId) -> bool {
-        let mut remains = self.remains.values();
-        remains.any(|queue| queue.address_id() == address)
+    pub(crate) fn has_deleted_backlog_of(&self, address: AddressId) -> bool {
+        let mut deleted_queues = self.deleted_queues.values();
+        deleted_queues.any(|queue| queue.address_id() == address)
     }
 }

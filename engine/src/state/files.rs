@@ -71,7 +71,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_body_goes_after_the_last_one_that_needs_it_unless_somebody_takes_it_up_again() {
+    fn a_body_is_unneeded_after_its_last_release_unless_it_is_acquired_again() {
         let mut state = State::new(Arc::default());
         let references = &mut state.large;
         let (one, two, unclaimed) = (LargeId(1), LargeId(2), LargeId(3));

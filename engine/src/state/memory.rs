@@ -89,13 +89,13 @@ impl State {
 
     /// Charges a retained message, or one of a prepared branch, to the global total only. An address's limit is for messages
     /// that wait on it, and its policy could not reduce these.
-    pub(crate) fn charge_apart(&mut self, message: &Message) {
+    pub(crate) fn charge_globally(&mut self, message: &Message) {
         if self.counting {
             self.memory.add(weight(message));
         }
     }
 
-    pub(crate) fn uncharge_apart(&mut self, message: &Message) {
+    pub(crate) fn uncharge_globally(&mut self, message: &Message) {
         if self.counting {
             self.memory.subtract(weight(message));
         }
@@ -134,7 +134,7 @@ impl State {
     }
 
     /// The memory that is charged to no address.
-    fn apart(&self) -> Ledger {
+    fn memory_outside_addresses(&self) -> Ledger {
         let (retained, prepared) = (self.retained.memory(), self.prepared.memory());
         Ledger {
             messages: retained.messages + prepared.messages,
@@ -145,7 +145,7 @@ impl State {
     /// Counts all memory from scratch and turns accounting on.
     pub(crate) fn recount(&mut self) {
         self.counting = true;
-        self.memory = self.apart();
+        self.memory = self.memory_outside_addresses();
         let mut shared = Vec::new();
         for queue in self.queues.by_id() {
             let Some(address) = self.addresses.get_mut(queue.address_id()) else {
@@ -180,13 +180,13 @@ impl State {
         if !self.counting {
             return;
         }
-        let mut total = self.apart();
+        let mut total = self.memory_outside_addresses();
         for address in self.addresses.iter() {
             let mut held: BTreeMap<MessageId, Vec<&Entry>> = BTreeMap::new();
             let queues = address.queues.iter().filter_map(|id| self.queues.get(*id));
-            let remains = self.remains.values();
-            let queues =
-                queues.chain(remains.filter(|queue| queue.address_id() == address.record.id));
+            let deleted_queues = self.deleted_queues.values();
+            let queues = queues
+                .chain(deleted_queues.filter(|queue| queue.address_id() == address.record.id));
             for (id, entry) in queues.flat_map(|queue| queue.entries()) {
                 held.entry(id).or_default().push(entry);
             }
@@ -204,7 +204,7 @@ impl State {
         }
         assert_eq!(total, self.memory, "the ledger of all addresses");
         let mut from_pages = Ledger::default();
-        for queue in self.queues.iter().chain(self.remains.values()) {
+        for queue in self.queues.iter().chain(self.deleted_queues.values()) {
             from_pages.messages += queue.cursor.in_memory.messages;
             from_pages.bytes += queue.cursor.in_memory.bytes;
         }

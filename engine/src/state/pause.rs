@@ -7,7 +7,7 @@ use super::State;
 
 impl State {
     /// Copies an address's pause state to its queues.
-    pub(crate) fn spread_pause(&mut self, id: AddressId) {
+    pub(crate) fn propagate_pause(&mut self, id: AddressId) {
         let Some(address) = self.addresses.get(id) else {
             return;
         };

@@ -159,7 +159,7 @@ impl State {
         if record.heuristic.is_some() {
             branch.volatile.clear();
             let sends = std::mem::take(&mut branch.sends);
-            self.let_prepared_go(sends, live);
+            self.release_prepared_sends(sends, live);
         }
     }
 
@@ -169,7 +169,7 @@ impl State {
         if branch.sends.insert(message.id, record.clone()).is_none() {
             self.large.acquire_of(message);
             self.prepared.memory.add(weight(message));
-            self.charge_apart(message);
+            self.charge_globally(message);
         }
     }
 
@@ -181,10 +181,10 @@ impl State {
         if let Some(record) = branch.record {
             self.prepared.by_xid.remove(&record.xid);
         }
-        self.let_prepared_go(branch.sends, live);
+        self.release_prepared_sends(branch.sends, live);
     }
 
-    fn let_prepared_go(
+    fn release_prepared_sends(
         &mut self,
         sends: BTreeMap<MessageId, PreparedSendRecord>,
         live: &mut Liveness,
@@ -193,7 +193,7 @@ impl State {
             let message = &send.message.message;
             self.large.release_of(message);
             self.prepared.memory.subtract(weight(message));
-            self.uncharge_apart(message);
+            self.uncharge_globally(message);
             live.dead(Key::PreparedSend(id));
         }
     }
@@ -211,11 +211,11 @@ impl State {
     }
 
     /// After replay: messages whose branch has no record belong to one that ended long ago.
-    pub(crate) fn forget_stray_branches(&mut self, live: &mut Liveness) {
+    pub(crate) fn remove_orphan_branches(&mut self, live: &mut Liveness) {
         let branches = self.prepared.branches.iter();
-        let strays = branches.filter(|(_, branch)| branch.record.is_none());
-        let strays: Vec<PreparedId> = strays.map(|(id, _)| *id).collect();
-        for id in strays {
+        let orphans = branches.filter(|(_, branch)| branch.record.is_none());
+        let orphans: Vec<PreparedId> = orphans.map(|(id, _)| *id).collect();
+        for id in orphans {
             self.apply_prepared_ended(id, live);
         }
     }

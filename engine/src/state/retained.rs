@@ -17,9 +17,9 @@ impl State {
         match self.retained.put(message) {
             Put::Added(before) => {
                 self.large.acquire_of(message);
-                self.charge_apart(message);
+                self.charge_globally(message);
                 if let Some(before) = before {
-                    self.let_retained_go(&before, live);
+                    self.release_retained(&before, live);
                 }
             }
             Put::Known => {}
@@ -29,14 +29,14 @@ impl State {
 
     pub(crate) fn apply_retained_removed(&mut self, id: MessageId, live: &mut Liveness) {
         match self.retained.remove(id) {
-            Some(message) => self.let_retained_go(&message, live),
+            Some(message) => self.release_retained(&message, live),
             None => live.dead(Key::Retained(id)),
         }
     }
 
-    fn let_retained_go(&mut self, message: &Arc<Message>, live: &mut Liveness) {
+    fn release_retained(&mut self, message: &Arc<Message>, live: &mut Liveness) {
         self.large.release_of(message);
-        self.uncharge_apart(message);
+        self.uncharge_globally(message);
         live.dead(Key::Retained(message.id));
     }
 }

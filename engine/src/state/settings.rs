@@ -15,19 +15,19 @@ impl State {
     /// Adds or replaces a run-time setting.
     pub(crate) fn apply_setting(&mut self, record: &SettingRecord) {
         self.made.0.insert(record.id, record.clone());
-        self.rule(record.kind, &record.name, Some(&record.text));
+        self.put_override(record.kind, &record.name, Some(&record.text));
     }
 
     /// Removes a run-time setting, so that the configured one applies again.
     pub(crate) fn apply_setting_removed(&mut self, id: SettingId, live: &mut Liveness) {
         if let Some(record) = self.made.0.remove(&id) {
-            self.rule(record.kind, &record.name, None);
+            self.put_override(record.kind, &record.name, None);
         }
         live.dead(Key::Setting(id));
     }
 
     /// Overrides the setting of a match; `None` restores the configured one, if there is one.
-    fn rule(&mut self, kind: SettingKind, pattern: &str, text: Option<&str>) {
+    fn put_override(&mut self, kind: SettingKind, pattern: &str, text: Option<&str>) {
         override_setting(
             Arc::make_mut(&mut self.settings),
             &self.configured,
@@ -36,12 +36,12 @@ impl State {
             text,
         );
         if kind == SettingKind::Address {
-            self.merge_settings_anew(pattern);
+            self.remerge_address_settings(pattern);
         }
     }
 
     /// Applies all run-time settings over the configuration. The caller then merges each address's settings again.
-    pub(super) fn let_made_rule(&mut self) {
+    pub(super) fn apply_overrides(&mut self) {
         let settings = Arc::make_mut(&mut self.settings);
         for record in self.made.0.values() {
             override_setting(
@@ -54,8 +54,8 @@ impl State {
         }
     }
 
-    fn merge_settings_anew(&mut self, pattern: &str) {
-        for id in self.ruled_by(pattern) {
+    fn remerge_address_settings(&mut self, pattern: &str) {
+        for id in self.addresses_matching(pattern) {
             if let Some(address) = self.addresses.get_mut(id) {
                 address.settings = Self::settings_of(&self.settings, &address.record.name);
             }
@@ -63,20 +63,20 @@ impl State {
     }
 
     /// The addresses that a match of the address settings applies to.
-    pub(crate) fn ruled_by(&self, pattern: &str) -> Vec<AddressId> {
+    pub(crate) fn addresses_matching(&self, pattern: &str) -> Vec<AddressId> {
         let matches = &self.settings.address_settings;
         let addresses = self.addresses.iter();
-        let ruled = addresses.filter(|address| {
+        let matching = addresses.filter(|address| {
             matches.rules(pattern, &self.settings.lookup_name(&address.record.name))
         });
-        ruled.map(|address| address.record.id).collect()
+        matching.map(|address| address.record.id).collect()
     }
 
     /// Applies a reloaded configuration. Run-time settings still override those of the same match.
-    pub(crate) fn configure(&mut self, anew: Reloadable) {
-        anew.apply_to(Arc::make_mut(&mut self.configured));
+    pub(crate) fn configure(&mut self, reloaded: Reloadable) {
+        reloaded.apply_to(Arc::make_mut(&mut self.configured));
         self.settings = Arc::clone(&self.configured);
-        self.let_made_rule();
+        self.apply_overrides();
         for id in self.addresses.ids() {
             if let Some(address) = self.addresses.get_mut(id) {
                 address.settings = Self::settings_of(&self.settings, &address.record.name);
@@ -97,13 +97,13 @@ fn override_setting(
     match kind {
         SettingKind::Address => {
             let made = text.and_then(|text| address_json::parse(text).ok());
-            let ruling = made.or_else(|| configured.address_settings.get(pattern).cloned());
-            settings.address_settings.put(pattern, ruling);
+            let effective = made.or_else(|| configured.address_settings.get(pattern).cloned());
+            settings.address_settings.put(pattern, effective);
         }
         SettingKind::Security => {
             let made = text.and_then(|text| security_json::parse(text).ok());
-            let ruling = made.or_else(|| configured.security.get(pattern).cloned());
-            settings.security.put(pattern, ruling);
+            let effective = made.or_else(|| configured.security.get(pattern).cloned());
+            settings.security.put(pattern, effective);
         }
         // The router deploys diverts after recovery.
         SettingKind::Divert => {}

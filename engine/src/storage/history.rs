@@ -74,7 +74,7 @@ mod tests {
     }
 
     #[test]
-    fn two_logs_are_equal_up_to_the_last_position_that_is_in_the_same_branch() {
+    fn two_logs_are_equal_up_to_their_last_position_in_the_same_epoch() {
         const A: u64 = 0xA;
         const B: u64 = 0xB;
         type Log = (&'static [Entry], u64);
@@ -144,7 +144,7 @@ mod tests {
     }
 
     #[test]
-    fn logs_without_a_branch_in_common_have_nothing_in_common() {
+    fn logs_without_a_common_epoch_have_no_common_position() {
         assert_eq!(common((&[(1, 1, 1)], 50), (&[(1, 2, 1)], 50)), 0);
         // One of them has released the common records.
         assert_eq!(common((&[(1, 1, 1)], 50), (&[(1, 1, 60)], 90)), 0);

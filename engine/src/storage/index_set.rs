@@ -168,7 +168,7 @@ mod tests {
     use hind_model::random::Random;
 
     #[test]
-    fn it_is_a_set_however_it_came_about_and_survives_being_written() {
+    fn random_changes_match_a_btree_set_and_survive_encoding() {
         let mut random = Random::new(9);
         let (mut set, mut expected) = (IndexSet::default(), BTreeSet::new());
         for step in 0..20_000_u64 {
@@ -192,7 +192,7 @@ mod tests {
     }
 
     #[test]
-    fn what_both_have() {
+    fn an_intersection_has_the_numbers_of_both_sets() {
         let set = |numbers: &[u32]| {
             let mut set = IndexSet::default();
             numbers.iter().for_each(|n| {
@@ -206,7 +206,7 @@ mod tests {
     }
 
     #[test]
-    fn a_length_that_cannot_be_is_refused() {
+    fn a_set_beyond_32_bits_is_refused() {
         let mut out = bytes::BytesMut::new();
         out.u32(u32::MAX);
         out.count(1);

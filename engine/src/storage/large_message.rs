@@ -93,7 +93,7 @@ pub struct Writer {
     body: LargeBody,
     chunk: BytesMut,
     /// The length and checksum of the part of the incomplete chunk that has been handed out already.
-    given: (usize, u32),
+    flushed: (usize, u32),
 }
 
 impl Writer {
@@ -102,7 +102,7 @@ impl Writer {
         Self {
             body: LargeBody { id, size: 0 },
             chunk: BytesMut::new(),
-            given: (0, 0),
+            flushed: (0, 0),
         }
     }
 
@@ -120,21 +120,21 @@ impl Writer {
     pub fn push(&mut self, mut bytes: &[u8], scarce: bool) -> Vec<Piece> {
         let mut pieces = Vec::new();
         while !bytes.is_empty() {
-            let taken = bytes.len().min(HELD - self.given.0 - self.chunk.len());
+            let taken = bytes.len().min(HELD - self.flushed.0 - self.chunk.len());
             if self.chunk.capacity() == 0 {
-                let whole = CHUNK - self.given.0;
+                let whole = CHUNK - self.flushed.0;
                 self.chunk
                     .reserve(if scarce { taken + CHECKSUM } else { whole });
             }
             self.chunk.put_slice(&bytes[..taken]);
             self.body.size += taken as u64;
             bytes = &bytes[taken..];
-            if self.given.0 + self.chunk.len() == HELD {
+            if self.flushed.0 + self.chunk.len() == HELD {
                 pieces.extend(self.finish());
             }
         }
         if scarce && !self.chunk.is_empty() {
-            let (offset, held) = self.give();
+            let (offset, held) = self.take_buffered();
             pieces.push(Piece {
                 offset,
                 held: held.len() as u64,
@@ -146,12 +146,12 @@ impl Writer {
 
     /// The last piece, at the end of the body.
     pub fn finish(&mut self) -> Option<Piece> {
-        if self.given.0 + self.chunk.len() == 0 {
+        if self.flushed.0 + self.chunk.len() == 0 {
             return None;
         }
-        let (offset, mut chunk) = self.give();
+        let (offset, mut chunk) = self.take_buffered();
         let held = chunk.len() as u64;
-        let (_, checksum) = mem::take(&mut self.given);
+        let (_, checksum) = mem::take(&mut self.flushed);
         chunk.put_u32_le(checksum);
         Some(Piece {
             offset,
@@ -161,15 +161,15 @@ impl Writer {
     }
 
     /// Takes the buffered part of the last chunk, with its offset in the file.
-    fn give(&mut self) -> (u64, BytesMut) {
+    fn take_buffered(&mut self) -> (u64, BytesMut) {
         let number = (self.body.size - 1) / HELD as u64;
-        let (given, before) = match self.given {
+        let (flushed, before) = match self.flushed {
             (0, _) => (0, checksum_of_place(self.body.id, number)),
-            given => given,
+            flushed => flushed,
         };
         let held = mem::take(&mut self.chunk);
-        self.given = (given + held.len(), crc32c::crc32c_append(before, &held));
-        (number * CHUNK as u64 + given as u64, held)
+        self.flushed = (flushed + held.len(), crc32c::crc32c_append(before, &held));
+        (number * CHUNK as u64 + flushed as u64, held)
     }
 }
 
@@ -268,7 +268,7 @@ mod tests {
     }
 
     #[test]
-    fn nothing_makes_no_chunk() {
+    fn an_empty_body_has_no_chunk() {
         let mut writer = Writer::new(ID);
         assert!(writer.push(&[], true).is_empty());
         assert_eq!(writer.finish(), None);

@@ -14,14 +14,17 @@ mod pieces;
 pub mod record;
 pub mod request;
 
+use std::fmt;
+
+#[doc(hidden)]
+pub use crate::compat::storage::*;
 pub use hind_model::settings::JournalSettings;
 pub use journal::{
-    Content, Damage, Footprint, Foreign, LateTail, Liveness, Manifest, ManifestError, PeerSynced,
-    Recovered, Replay, Salvage, Salvaged, Scarcity, SegmentCheck, Storage, Stretch, Visitor,
+    Content, Damage, Footprint, LateTail, Liveness, Manifest, ManifestError, PeerSynced,
+    ReceivedUnits, Recovered, Replay, Salvage, Salvaged, Scarcity, SegmentCheck, Storage,
+    StreamError, Visitor,
 };
 pub use level::Level;
-
-use std::fmt;
 
 /// The index of a record in a node's journal. It counts from 1 across epochs and restarts; 0 is before the first record.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug, Default)]

@@ -67,7 +67,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn a_full_buffer_is_used_again_when_nobody_reads_it_any_more() {
+    fn a_full_buffer_is_reused_once_its_pieces_are_dropped() {
         let mut pieces = Pieces::<64, 2>::default();
         let mut write = || {
             pieces.reserve(64);

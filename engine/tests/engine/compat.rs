@@ -46,3 +46,15 @@ fn each_moved_module_and_type_keeps_its_old_path() {
         old::transaction::xa::Xid = new::id::Xid,
     );
 }
+
+#[test]
+fn each_renamed_type_of_merging_and_storage_keeps_its_old_name() {
+    use hind_engine::{merge, storage};
+    same!(
+        merge::Giving = merge::MergeSource,
+        merge::Taking = merge::MergeTarget,
+        merge::Taken = merge::MergeCounts,
+        storage::Foreign = storage::StreamError,
+        storage::Stretch = storage::ReceivedUnits,
+    );
+}

@@ -160,7 +160,7 @@ impl Node {
                     torn: recovered.torn_bytes,
                 });
                 self.copy_late_tails(recovered.late, effects);
-                self.storage.hear_peer_synced(manifest.peer_synced);
+                self.storage.record_peer_synced(manifest.peer_synced);
                 self.check_files(effects);
             }
             Err(damage) => self.found_damage(&damage, effects),

@@ -197,7 +197,7 @@ impl Node {
         let salvaged = salvage.finish(&mut apply);
         self.engine.salvaged(&self.startup.removed);
         self.storage
-            .hear_peer_synced(self.checkpoint.written.peer_synced);
+            .record_peer_synced(self.checkpoint.written.peer_synced);
         // Only in memory: if the operator restores the file, the broker starts as it was.
         self.identity.as_mut().expect(IDENTIFIED).mark = Mark::Out;
         let end = salvaged.last.max(self.checkpoint.written.synced);

@@ -3,7 +3,7 @@
 
 use std::sync::Arc;
 
-use hind_engine::merge::Taken;
+use hind_engine::merge::MergeCounts;
 use hind_engine::storage::{Branch, Level, Position};
 
 use crate::integrity::Integrity;
@@ -57,7 +57,7 @@ pub enum HaEvent {
         left_out: u64,
     },
     /// The peer's tail has been merged into this broker.
-    TookOver(Taken),
+    TookOver(MergeCounts),
     /// The arbiter does not answer.
     ArbiterSilent,
     /// The arbiter answers again.

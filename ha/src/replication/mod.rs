@@ -211,7 +211,7 @@ impl Node {
                     feed.arrived(position);
                     let epoch = self.identity.as_ref().expect(IDENTIFIED).epoch;
                     self.storage
-                        .hear_peer_synced(PeerSynced { epoch, position });
+                        .record_peer_synced(PeerSynced { epoch, position });
                 }
                 self.decide(now, effects, |pair, view| pair.replicated(position, view));
             }
@@ -394,7 +394,7 @@ impl Node {
 
     /// Deletes segments that hold no record, so that their numbers can be used again, and restarts.
     fn clear_log(&mut self, effects: &mut Effects) {
-        effects.disk.extend(self.storage.clearing());
+        effects.disk.extend(self.storage.clear_request());
         self.activation = Stage::Ended;
         effects.doors.push(HostCommand::Again);
     }

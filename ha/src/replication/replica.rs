@@ -11,7 +11,7 @@ use hind_engine::storage::record::Record;
 use hind_engine::storage::request::{
     Completion, LargeCompletion, LargeRequest, PageCompletion, PageRequest, Request,
 };
-use hind_engine::storage::{Foreign, Position, Stretch};
+use hind_engine::storage::{Position, ReceivedUnits, StreamError};
 use hind_model::time::Now;
 
 use super::PAIRED;
@@ -32,7 +32,7 @@ pub(crate) struct Stream {
     /// Messages that have arrived and are not processed yet.
     arrived: VecDeque<Message>,
     /// Records that wait for their files.
-    next: Option<Stretch>,
+    next: Option<ReceivedUnits>,
     files: ReplicaFiles,
     /// Files that no record after the given position needs.
     unneeded: VecDeque<(Position, File)>,
@@ -245,10 +245,16 @@ impl Node {
     /// Whether a power loss has left segments without a complete record. They would pass for the lost beginning of a
     /// journal that starts after position 1.
     fn has_only_stale_segments(&self) -> bool {
-        self.storage.appended() == Position(0) && self.storage.clearing().is_some()
+        self.storage.appended() == Position(0) && self.storage.clear_request().is_some()
     }
 
-    fn refuse_stream(&mut self, now: Now, link: LinkId, error: &Foreign, effects: &mut Effects) {
+    fn refuse_stream(
+        &mut self,
+        now: Now,
+        link: LinkId,
+        error: &StreamError,
+        effects: &mut Effects,
+    ) {
         let (peer, cause) = (self.peer_address(), error.to_string());
         Integrity::StreamRejected { peer, cause }.log(effects);
         self.hang_up(now, link, effects);

@@ -6,7 +6,7 @@ use hind_model::event::Refusal;
 use hind_model::json::Json;
 
 use super::operation;
-use super::plan::routing_type;
+use super::queue_configuration::routing_type;
 use crate::address::registry::Address;
 use crate::failure::Failure;
 use crate::management::operation::Type::{Flag, Number, Text};

@@ -80,15 +80,15 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
     }),
     operation("closeConnectionWithID", &[Text], |call, (), with| {
         let id = with.text(0).unwrap_or_default();
-        call.send_away(|it| it.id.to_string() == id)
+        call.close_connections(|it| it.id.to_string() == id)
     }),
     operation("closeConnectionsForAddress", &[Text], |call, (), with| {
         let from = with.text(0).unwrap_or_default();
-        call.send_away(|it| it.facts.remote().contains(from))
+        call.close_connections(|it| it.facts.remote().contains(from))
     }),
     operation("closeConnectionsForUser", &[Text], |call, (), with| {
         let user = with.text(0).unwrap_or_default();
-        call.send_away(|it| it.users.split(',').any(|one| one == user))
+        call.close_connections(|it| it.users.split(',').any(|one| one == user))
     }),
     operation(
         "closeConsumerConnectionsForAddress",
@@ -99,7 +99,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
             let consumers = consumer_rows(&call.router.cx);
             let there = consumers.filter(|it| syntax.matches(address, &it.address));
             let clients: Vec<_> = there.map(|it| it.session.connection.id).collect();
-            call.send_away(|it| clients.contains(&it.id))
+            call.close_connections(|it| clients.contains(&it.id))
         },
     ),
     operation("closeSessionWithID", &[Text, Text], |call, (), with| {
@@ -173,7 +173,7 @@ impl Call<'_, '_> {
     }
 
     /// Closes the matching connections, each as its protocol prescribes. Returns whether any matched.
-    fn send_away(&mut self, which: impl Fn(&ConnectionRow) -> bool) -> Outcome {
+    fn close_connections(&mut self, which: impl Fn(&ConnectionRow) -> bool) -> Outcome {
         let rows = connection_rows(&self.router.cx).filter(which);
         let clients: Vec<ConnectionId> = rows.map(|it| it.id).collect();
         let cx = &mut self.router.cx;
@@ -191,7 +191,7 @@ impl Call<'_, '_> {
         };
         let client = session.connection.id;
         if session.connection.sessions == 1 {
-            return self.send_away(|it| it.id == client);
+            return self.close_connections(|it| it.id == client);
         }
         let consumers = self.router.cx.consumers_of(client, session.id);
         let consumers: Vec<_> = consumers.map(|(id, ..)| (client, id)).collect();

@@ -130,7 +130,7 @@ impl Call<'_, '_> {
             return Err(Failure::new(why));
         }
         self.router.create_divert(divert.clone())?;
-        self.keep_divert(divert)
+        self.store_divert(divert)
     }
 
     /// Changes the given members and keeps the others.
@@ -146,12 +146,12 @@ impl Call<'_, '_> {
         self.router.create_divert(divert.clone())?;
         let made = self.router.cx.state.made.named(SettingKind::Divert, name);
         match made.is_some() {
-            true => self.keep_divert(&divert),
+            true => self.store_divert(&divert),
             false => Ok(Json::Null),
         }
     }
 
-    fn keep_divert(&mut self, divert: &DivertDeployment) -> Outcome {
+    fn store_divert(&mut self, divert: &DivertDeployment) -> Outcome {
         let (setting, text) = ((SettingKind::Divert, &*divert.name), to_json(divert));
         store_setting(self.router, self.from, setting, text.to_string(), self.turn)?;
         Ok(Json::Null)

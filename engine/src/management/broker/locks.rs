@@ -38,14 +38,14 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
 ];
 
 impl Call<'_, '_> {
-    fn lock(&mut self, with: Arguments<'_>, errand: fn(Arc<str>) -> NodeRequest) -> Outcome {
+    fn lock(&mut self, with: Arguments<'_>, request: fn(Arc<str>) -> NodeRequest) -> Outcome {
         let name = with.name(0)?;
         let locks = &self.router.cx.settings.management.locks;
         if !locks.iter().any(|lock| lock.name == name) {
             let why = format!("Lock coordinator {name} does not exist");
             return Err(Failure::new(why));
         }
-        self.management.errands.push(errand(name));
+        self.management.node_requests.push(request(name));
         Ok(Json::Null)
     }
 }

@@ -7,7 +7,7 @@ mod clients;
 mod diverts;
 mod locks;
 mod node;
-mod plan;
+mod queue_configuration;
 mod queues;
 pub(crate) mod settings;
 mod transactions;

@@ -22,7 +22,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
                 "Cannot fail over: no backup is in sync or waiting for the shared store",
             ));
         }
-        management.errands.push(NodeRequest::FailOver);
+        management.node_requests.push(NodeRequest::FailOver);
         Ok(Json::Null)
     }),
     operation("listDivertNames", &[], |call, (), _| {

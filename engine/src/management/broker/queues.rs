@@ -11,7 +11,7 @@ use hind_model::json::Json;
 use hind_model::selector::Selector;
 
 use super::operation;
-use super::plan::{Plan, describe, to_json};
+use super::queue_configuration::{QueueConfiguration, describe, to_json};
 use crate::failure::Failure;
 use crate::management::operation::Type::{Flag, Number, Text};
 use crate::management::operation::{Arguments, Call, Operation, Outcome};
@@ -76,23 +76,27 @@ const CHANGED_MORE: [&str; 14] = [
 
 pub(super) const OPERATIONS: &[Operation<()>] = &[
     operation("createQueue", &[Text, Text], |call, (), with| {
-        call.make(&["address", "name"], with)
+        call.create_from_parameters(&["address", "name"], with)
     }),
     operation("createQueue", &[Text, Text, Text], |call, (), with| {
-        call.make(&["address", "name", "routing-type"], with)
+        call.create_from_parameters(&["address", "name", "routing-type"], with)
     }),
     operation("createQueue", &[Text, Text, Flag], |call, (), with| {
-        call.make(&["address", "name", "durable"], with)
+        call.create_from_parameters(&["address", "name", "durable"], with)
     }),
     operation(
         "createQueue",
         &[Text, Text, Flag, Text],
-        |call, (), with| call.make(&["address", "name", "durable", "routing-type"], with),
+        |call, (), with| {
+            call.create_from_parameters(&["address", "name", "durable", "routing-type"], with)
+        },
     ),
     operation(
         "createQueue",
         &[Text, Text, Text, Flag],
-        |call, (), with| call.make(&["address", "name", "filter-string", "durable"], with),
+        |call, (), with| {
+            call.create_from_parameters(&["address", "name", "filter-string", "durable"], with)
+        },
     ),
     operation(
         "createQueue",
@@ -105,7 +109,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
                 "durable",
                 "routing-type",
             ];
-            call.make(&fields, with)
+            call.create_from_parameters(&fields, with)
         },
     ),
     operation(
@@ -113,7 +117,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         &[Text, Text, Text, Text, Flag, Number, Flag, Flag],
         |call, (), with| {
             let fields = [&ALL[..7], &["auto-create-address"]].concat();
-            call.make_and_describe(&fields, with)
+            call.create_and_describe(&fields, with)
         },
     ),
     operation(
@@ -124,7 +128,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         ],
         |call, (), with| {
             let fields = [&ALL[..10], &ALL[11..16], &["auto-create-address"]].concat();
-            call.make_and_describe(&fields, with)
+            call.create_and_describe(&fields, with)
         },
     ),
     operation(
@@ -135,7 +139,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         ],
         |call, (), with| {
             let fields = [&ALL[..10], &ALL[11..20]].concat();
-            call.make_and_describe(&fields, with)
+            call.create_and_describe(&fields, with)
         },
     ),
     operation(
@@ -144,7 +148,7 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
             Text, Text, Text, Text, Flag, Number, Flag, Flag, Flag, Number, Text, Flag, Text, Flag,
             Number, Number, Flag, Number, Number, Flag,
         ],
-        |call, (), with| call.make_and_describe(&ALL[..20], with),
+        |call, (), with| call.create_and_describe(&ALL[..20], with),
     ),
     operation(
         "createQueue",
@@ -152,26 +156,29 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
             Text, Text, Text, Text, Flag, Number, Flag, Flag, Flag, Number, Text, Flag, Text, Flag,
             Number, Number, Flag, Number, Number, Flag, Number,
         ],
-        |call, (), with| call.make_and_describe(&ALL, with),
+        |call, (), with| call.create_and_describe(&ALL, with),
     ),
     operation("createQueue", &[Text], |call, (), with| {
-        call.make_of_json(with)
+        call.create_from_json(with)
     }),
     operation("createQueue", &[Text, Flag], |call, (), with| {
-        call.make_of_json(with)
+        call.create_from_json(with)
     }),
     operation("deployQueue", &[Text, Text, Text], |call, (), with| {
-        call.make(&["address", "name", "filter-string"], with)
+        call.create_from_parameters(&["address", "name", "filter-string"], with)
     }),
     operation(
         "deployQueue",
         &[Text, Text, Text, Flag],
-        |call, (), with| call.make(&["address", "name", "filter-string", "durable"], with),
+        |call, (), with| {
+            call.create_from_parameters(&["address", "name", "filter-string", "durable"], with)
+        },
     ),
     operation("updateQueue", &[Text], |call, (), with| {
-        let plan = Plan::parse(with.text(0).unwrap_or_default())?;
-        let creates_address = plan.makes_address(&call.router.cx.settings_for(&plan.address()));
-        let shown = to_json(call.update(plan)?, creates_address, false);
+        let config = QueueConfiguration::parse(with.text(0).unwrap_or_default())?;
+        let creates_address =
+            config.may_create_address(&call.router.cx.settings_for(&config.address()));
+        let shown = to_json(call.update(config)?, creates_address, false);
         Ok(shown.to_string().into())
     }),
     operation(
@@ -231,28 +238,33 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
 ];
 
 impl Call<'_, '_> {
-    fn make(&mut self, fields: &[&str], with: Arguments<'_>) -> Outcome {
-        self.create(&Plan::of(fields, with)?, false)?;
+    fn create_from_parameters(&mut self, fields: &[&str], with: Arguments<'_>) -> Outcome {
+        self.create(&QueueConfiguration::of(fields, with)?, false)?;
         Ok(Json::Null)
     }
 
-    fn make_and_describe(&mut self, fields: &[&str], with: Arguments<'_>) -> Outcome {
-        let id = self.create(&Plan::of(fields, with)?, false)?;
+    fn create_and_describe(&mut self, fields: &[&str], with: Arguments<'_>) -> Outcome {
+        let id = self.create(&QueueConfiguration::of(fields, with)?, false)?;
         Ok(self.router.cx.state.queues.get(id).map(describe).into())
     }
 
-    fn make_of_json(&mut self, with: Arguments<'_>) -> Outcome {
-        let plan = Plan::parse(with.text(0).unwrap_or_default())?;
-        let id = self.create(&plan, with.flag(1) == Some(true))?;
+    fn create_from_json(&mut self, with: Arguments<'_>) -> Outcome {
+        let config = QueueConfiguration::parse(with.text(0).unwrap_or_default())?;
+        let id = self.create(&config, with.flag(1) == Some(true))?;
         let queue = self.router.cx.state.queues.get(id);
-        let creates_address = plan.makes_address(&self.router.cx.settings_for(&plan.address()));
-        let shown = queue.map(|queue| to_json(queue, creates_address, plan.is_fqqn));
+        let creates_address =
+            config.may_create_address(&self.router.cx.settings_for(&config.address()));
+        let shown = queue.map(|queue| to_json(queue, creates_address, config.is_fqqn));
         Ok(shown.map(|it| it.to_string()).into())
     }
 
     /// Creates a queue. As in Artemis, the `manage` permission suffices: no permission on the address is checked.
-    fn create(&mut self, plan: &Plan, or_existing: bool) -> Result<QueueId, Failure> {
-        if let Some(queue) = self.router.cx.state.queues.named(&plan.name) {
+    fn create(
+        &mut self,
+        config: &QueueConfiguration,
+        or_existing: bool,
+    ) -> Result<QueueId, Failure> {
+        if let Some(queue) = self.router.cx.state.queues.named(&config.name) {
             if or_existing {
                 return Ok(queue.id());
             }
@@ -261,46 +273,48 @@ impl Call<'_, '_> {
                 "AMQ229019: Queue {name} already exists on address {address}"
             )));
         }
-        self.router.check_new_binding(&plan.name)?;
-        let filter = plan.filter.as_deref().unwrap_or_default();
+        self.router.check_new_binding(&config.name)?;
+        let filter = config.filter.as_deref().unwrap_or_default();
         Selector::parse(filter).map_err(|error| Refusal::InvalidSelector(error.to_string()))?;
-        let settings = State::settings_of(&self.router.cx.settings, &plan.address());
-        let routing = plan.routing.unwrap_or(settings.default_queue_routing_type);
-        let address = self.address_for(plan, routing, plan.makes_address(&settings))?;
+        let settings = State::settings_of(&self.router.cx.settings, &config.address());
+        let routing = config
+            .routing
+            .unwrap_or(settings.default_queue_routing_type);
+        let address = self.address_for(config, routing, config.may_create_address(&settings))?;
         let new = NewQueue {
-            name: plan.name.as_str().into(),
+            name: config.name.as_str().into(),
             address,
             routing,
             filter: filter.into(),
-            user: plan.user.as_deref().unwrap_or_default().into(),
-            options: plan.options.clone().resolve(&settings),
-            durable: plan.durable.unwrap_or(true),
+            user: config.user.as_deref().unwrap_or_default().into(),
+            options: config.options.clone().resolve(&settings),
+            durable: config.durable.unwrap_or(true),
             auto_created: false,
         };
         Ok(self.router.create_queue(Some(self.from), new, self.turn))
     }
 
     fn update_and_describe(&mut self, fields: &[&str], with: Arguments<'_>) -> Outcome {
-        let queue = self.update(Plan::of(fields, with)?)?;
+        let queue = self.update(QueueConfiguration::of(fields, with)?)?;
         Ok(describe(queue).into())
     }
 
     /// Changes the fields that are set and keeps the others.
-    fn update(&mut self, plan: Plan) -> Result<&Queue, Failure> {
-        let name: Arc<str> = plan.name.as_str().into();
+    fn update(&mut self, config: QueueConfiguration) -> Result<&Queue, Failure> {
+        let name: Arc<str> = config.name.as_str().into();
         let missing = || Refusal::QueueMissing(name.clone());
         let queue = self.router.cx.state.queues.named(&name);
         let id = queue.ok_or_else(missing)?.id();
         let update = QueueUpdate {
-            routing: plan.routing,
-            filter: plan.filter.as_deref().map(Into::into),
-            user: plan.user.as_deref().map(Into::into),
-            options: plan.options,
+            routing: config.routing,
+            filter: config.filter.as_deref().map(Into::into),
+            user: config.user.as_deref().map(Into::into),
+            options: config.options,
         };
         let count = update.options.max_consumers.flatten().unwrap_or(0);
         let updated = update_queue(&mut self.router.cx, id, update, self.turn);
         let queue = self.router.cx.state.queues.get(id).ok_or_else(missing)?;
-        match (updated, plan.routing) {
+        match (updated, config.routing) {
             (Ok(()), _) => Ok(queue),
             (Err(Refusal::MaxConsumers(_)), _) => Err(Failure::new(format!(
                 "AMQ229210: Can't update queue {name} with maxConsumers: {count}. Current consumers are {}.",
@@ -324,16 +338,16 @@ impl Call<'_, '_> {
 
     fn address_for(
         &mut self,
-        plan: &Plan,
+        config: &QueueConfiguration,
         routing: RoutingType,
-        make: bool,
+        may_create: bool,
     ) -> Result<AddressId, Failure> {
-        let name = plan.address();
+        let name = config.address();
         let existing = self.router.cx.state.addresses.named(&name);
         if let Some(address) = existing.filter(|address| address.has(routing)) {
             return Ok(address.record.id);
         }
-        if make {
+        if may_create {
             self.router.check_new_binding(&name)?;
             let from = Some(self.from);
             let router = &mut *self.router;

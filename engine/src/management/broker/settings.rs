@@ -116,19 +116,19 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         call.set_address(&with.name(0)?, &settings)
     }),
     operation("addAddressSettings", types(22), |call, (), with| {
-        call.set_in_order(with)
+        call.set_address_from_parameters(with)
     }),
     operation("addAddressSettings", types(26), |call, (), with| {
-        call.set_in_order(with)
+        call.set_address_from_parameters(with)
     }),
     operation("addAddressSettings", types(49), |call, (), with| {
-        call.set_in_order(with)
+        call.set_address_from_parameters(with)
     }),
     operation("addAddressSettings", types(55), |call, (), with| {
-        call.set_in_order(with)
+        call.set_address_from_parameters(with)
     }),
     operation("addAddressSettings", types(58), |call, (), with| {
-        call.set_in_order(with)
+        call.set_address_from_parameters(with)
     }),
     operation("removeAddressSettings", &[Text], |call, (), with| {
         let configured = &call.router.cx.state.configured.address_settings;
@@ -136,19 +136,19 @@ pub(super) const OPERATIONS: &[Operation<()>] = &[
         call.unset(SettingKind::Address, with, is_configured)
     }),
     operation("addSecuritySettings", &[Text, Text], |call, (), with| {
-        call.permit(with, with.text(1).unwrap_or_default())
+        call.set_permissions(with, with.text(1).unwrap_or_default())
     }),
     operation("addSecuritySettings", roles(8), |call, (), with| {
-        call.permit_lists(with)
+        call.set_permissions_from_lists(with)
     }),
     operation("addSecuritySettings", roles(9), |call, (), with| {
-        call.permit_lists(with)
+        call.set_permissions_from_lists(with)
     }),
     operation("addSecuritySettings", roles(11), |call, (), with| {
-        call.permit_lists(with)
+        call.set_permissions_from_lists(with)
     }),
     operation("addSecuritySettings", roles(13), |call, (), with| {
-        call.permit_lists(with)
+        call.set_permissions_from_lists(with)
     }),
     operation("removeSecuritySettings", &[Text], |call, (), with| {
         let configured = &call.router.cx.state.configured.security;
@@ -179,7 +179,7 @@ const fn roles(count: usize) -> &'static [Type] {
 }
 
 impl Call<'_, '_> {
-    fn set_in_order(&mut self, with: Arguments<'_>) -> Outcome {
+    fn set_address_from_parameters(&mut self, with: Arguments<'_>) -> Outcome {
         let defaults = Json::parse(DEFAULTS).map_err(Failure::new)?;
         let values = SETTINGS.iter().zip(1..).map(|((name, _), place)| {
             let value = with.0.get(place).or_else(|| defaults.get(name));
@@ -202,14 +202,14 @@ impl Call<'_, '_> {
         Ok(shown(settings.clone()))
     }
 
-    fn permit_lists(&mut self, with: Arguments<'_>) -> Outcome {
+    fn set_permissions_from_lists(&mut self, with: Arguments<'_>) -> Outcome {
         let lists = (1..13).map(|place| with.text(place));
         let text = security_json::of_lists(lists).to_string();
-        self.permit(with, &text)
+        self.set_permissions(with, &text)
     }
 
     /// Replaces the permissions of a match.
-    fn permit(&mut self, with: Arguments<'_>, text: &str) -> Outcome {
+    fn set_permissions(&mut self, with: Arguments<'_>, text: &str) -> Outcome {
         let pattern = with.name(0)?;
         security_json::parse(text)?;
         check(self.router.cx.settings.security.admits(&pattern))?;

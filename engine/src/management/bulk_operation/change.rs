@@ -98,7 +98,7 @@ impl Change {
         }
     }
 
-    pub(super) fn is_over(&self) -> bool {
+    pub(super) fn is_done(&self) -> bool {
         self.failure.is_some() || self.changed + self.kept >= self.count_max
     }
 

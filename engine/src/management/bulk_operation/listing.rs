@@ -73,7 +73,7 @@ impl Listing {
     }
 
     /// No further message can change the result.
-    pub fn is_over(&self) -> bool {
+    pub fn is_done(&self) -> bool {
         self.is_truncated || self.rows.len() >= self.rows_wanted
     }
 
@@ -85,7 +85,7 @@ impl Listing {
     /// Examines the next message.
     pub fn add(&mut self, message: &Message, attempts: u32, is_scheduled: bool) {
         // Artemis's limit counts ready messages only. A search for scheduled ones counts all, so that it ends in a long backlog.
-        if is_scheduled && !self.of_scheduled || self.is_over() {
+        if is_scheduled && !self.of_scheduled || self.is_done() {
             return;
         }
         let Some(left) = self.examined_max.checked_sub(1) else {

@@ -33,30 +33,29 @@ impl Management {
         bytes: &Bytes,
         turn: &mut Turn<'_>,
     ) {
-        let waiting = self.reading.remove(&(page, offset));
+        let waiting = self.awaiting_read.remove(&(page, offset));
         for mut pending in waiting.unwrap_or_default() {
-            let sweep = &mut pending.sweep;
-            if let Step::Pages(place, _) = sweep.step {
-                let found =
-                    look_through_chunk(&router.cx, sweep, place, (offset, cut_short), bytes);
-                visit_paged(router, sweep, page, &found, turn);
+            let bulk = &mut pending.bulk;
+            if let Step::Pages(place, _) = bulk.step {
+                let found = decode_chunk(&router.cx, bulk, place, (offset, cut_short), bytes);
+                visit_paged(router, bulk, page, &found, turn);
             }
-            self.sweeps.push_back(pending);
+            self.bulk_operations.push_back(pending);
         }
     }
 
     /// A chunk cannot be read: the bulk operations that wait for it skip the rest of the page's file.
     pub(crate) fn skip_unreadable_chunk(&mut self, cx: &Context, page: PageId, offset: u64) {
         let end = cx.state.pages.get(page).map_or(u32::MAX, |of| of.in_file);
-        let waiting = self.reading.remove(&(page, offset));
+        let waiting = self.awaiting_read.remove(&(page, offset));
         for mut pending in waiting.unwrap_or_default() {
             let behind = Place {
                 page,
                 index: end,
                 offset: 0,
             };
-            pending.sweep.step = Step::Pages(behind, 0);
-            self.sweeps.push_back(pending);
+            pending.bulk.step = Step::Pages(behind, 0);
+            self.bulk_operations.push_back(pending);
         }
     }
 }
@@ -72,18 +71,18 @@ pub(super) fn has_paged_backlog(cx: &Context, id: QueueId) -> bool {
 pub(super) fn scan_pages(
     router: &mut Router,
     depager: &mut Depager,
-    sweep: &mut BulkOperation,
+    bulk: &mut BulkOperation,
     (place, at_least): (Place, u64),
     turn: &mut Turn<'_>,
 ) -> Option<(PageId, u64)> {
-    let next = next_place(&router.cx, sweep.queue, place);
+    let next = next_place(&router.cx, bulk.queue, place);
     let found = next.and_then(|place| Some((place, router.cx.state.pages.get(place.page)?)));
     let Some((place, page)) = found else {
-        sweep.step = Step::Behind(MessageId(0));
+        bulk.step = Step::AfterPages(MessageId(0));
         return None;
     };
     if place.index < page.in_file {
-        sweep.step = Step::Pages(place, at_least);
+        bulk.step = Step::Pages(place, at_least);
         depager.request_read(&mut router.cx, place, at_least.max(CHUNK), turn);
         return Some((place.page, place.offset));
     }
@@ -95,15 +94,15 @@ pub(super) fn scan_pages(
         .map(|one| (one.index, one.record.message.clone()))
         .collect();
     let index = kept.last().map_or(visible, |(last, _)| last + 1);
-    sweep.step = Step::Pages(Place { index, ..place }, 0);
-    visit_paged(router, sweep, place.page, &kept, turn);
+    bulk.step = Step::Pages(Place { index, ..place }, 0);
+    visit_paged(router, bulk, place.page, &kept, turn);
     None
 }
 
 /// Decodes the messages of a chunk that concern the operation, and advances the operation past the chunk.
-fn look_through_chunk(
+fn decode_chunk(
     cx: &Context,
-    sweep: &mut BulkOperation,
+    bulk: &mut BulkOperation,
     from: Place,
     (offset, cut_short): (u64, bool),
     bytes: &Bytes,
@@ -123,7 +122,7 @@ fn look_through_chunk(
             continue;
         }
         index = entry.index + 1;
-        if record.is_some_and(|record| sweep.concerns(&record.message)) {
+        if record.is_some_and(|record| bulk.concerns(&record.message)) {
             let record = entry.decode(&mut addresses);
             found.extend(record.map(|record| (entry.index, record.message)));
         }
@@ -134,34 +133,34 @@ fn look_through_chunk(
         index: if last { index.max(end) } else { index },
         offset: resume.offset,
     };
-    sweep.step = Step::Pages(to, if last { 0 } else { resume.at_least as u64 });
+    bulk.step = Step::Pages(to, if last { 0 } else { resume.at_least as u64 });
     found
 }
 
 /// Applies the task to messages of a page, whether or not they have been depaged since. Skips those that a consumer holds.
 fn visit_paged(
     router: &mut Router,
-    sweep: &mut BulkOperation,
+    bulk: &mut BulkOperation,
     page: PageId,
     found: &[(u32, Arc<Message>)],
     turn: &mut Turn<'_>,
 ) {
     for (index, message) in found {
-        if sweep.is_over() || !sweep.concerns(message) {
+        if bulk.is_done() || !bulk.concerns(message) {
             continue;
         }
-        let (queue, id, index) = (sweep.queue, message.id, *index);
+        let (queue, id, index) = (bulk.queue, message.id, *index);
         let place = PagePlace { page, index };
         let Some(mark) = mark_of_absent(&router.cx, queue, place, id) else {
             // It is in memory by now, or not on this queue.
             let of = router.cx.state.queues.get(queue);
             let entry = of.and_then(|queue| queue.entry(id));
             if entry.is_some_and(|entry| entry.paged.is_some()) {
-                visit(router, sweep, id, turn);
+                visit(router, bulk, id, turn);
             }
             continue;
         };
-        match &mut sweep.task {
+        match &mut bulk.task {
             Task::List(listing) => {
                 listing.add(message, mark.count, mark.scheduled > turn.now.wall);
             }
@@ -170,7 +169,7 @@ fn visit_paged(
             }
             Task::Change(_) => {
                 if load_paged(&mut router.cx, queue, place, message) {
-                    visit(router, sweep, id, turn);
+                    visit(router, bulk, id, turn);
                     unload_paged(&mut router.cx, queue, id);
                 }
             }
@@ -181,17 +180,17 @@ fn visit_paged(
 /// Visits the next portion of the messages in memory that wait behind paged ones.
 pub(super) fn scan_after_pages(
     router: &mut Router,
-    sweep: &mut BulkOperation,
+    bulk: &mut BulkOperation,
     after: MessageId,
     turn: &mut Turn<'_>,
 ) {
-    let queue = router.cx.state.queues.get(sweep.queue);
+    let queue = router.cx.state.queues.get(bulk.queue);
     let behind = queue.into_iter();
     let behind = behind.flat_map(|queue| queue.cursor.after.range(MessageId(after.0 + 1)..));
-    let behind = behind.copied().take_while(|id| *id <= sweep.last);
+    let behind = behind.copied().take_while(|id| *id <= bulk.last);
     let behind: Vec<MessageId> = behind.take(PORTION).collect();
-    sweep.step = behind.last().copied().map_or(Step::Over, Step::Behind);
+    bulk.step = behind.last().copied().map_or(Step::Done, Step::AfterPages);
     for id in behind {
-        visit(router, sweep, id, turn);
+        visit(router, bulk, id, turn);
     }
 }

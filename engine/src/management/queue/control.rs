@@ -40,23 +40,23 @@ pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
         call.remove(id, with.text(1))
     }),
     operation("removeMessage", &[Number], |call, id, with| {
-        call.one(id, with, Action::Remove)
+        call.change_one(id, with, Action::Remove)
     }),
     operation("expireMessages", &[Text], |call, id, with| {
-        call.all(id, with.text(0), Action::Expire)
+        call.change_all(id, with.text(0), Action::Expire)
     }),
     operation("expireMessage", &[Number], |call, id, with| {
-        call.one(id, with, Action::Expire)
+        call.change_one(id, with, Action::Expire)
     }),
     operation(
         "sendMessagesToDeadLetterAddress",
         &[Text],
-        |call, id, with| call.all(id, with.text(0), Action::DeadLetter),
+        |call, id, with| call.change_all(id, with.text(0), Action::DeadLetter),
     ),
     operation(
         "sendMessageToDeadLetterAddress",
         &[Number],
-        |call, id, with| call.one(id, with, Action::DeadLetter),
+        |call, id, with| call.change_one(id, with, Action::DeadLetter),
     ),
     operation("moveMessages", &[Text, Text], |call, id, with| {
         call.move_all(id, with)
@@ -81,32 +81,32 @@ pub(super) const OPERATIONS: &[Operation<QueueId>] = &[
         call.move_one(id, with)
     }),
     operation("copyMessage", &[Number, Text], |call, id, with| {
-        call.one(id, with, Action::Copy(call.other_queue(with.text(1))?))
+        call.change_one(id, with, Action::Copy(call.other_queue(with.text(1))?))
     }),
     operation("retryMessages", &[], |call, id, _| {
-        call.all(id, None, Action::Retry)
+        call.change_all(id, None, Action::Retry)
     }),
     operation("retryMessages", &[Text], |call, id, with| {
-        call.all(id, with.text(0), Action::Retry)
+        call.change_all(id, with.text(0), Action::Retry)
     }),
     operation("retryMessage", &[Number], |call, id, with| {
-        call.one(id, with, Action::Retry)
+        call.change_one(id, with, Action::Retry)
     }),
     operation(
         "changeMessagesPriority",
         &[Text, Number],
-        |call, id, with| call.all(id, with.text(0), Action::Prioritize(priority(with)?)),
+        |call, id, with| call.change_all(id, with.text(0), Action::Prioritize(priority(with)?)),
     ),
     operation(
         "changeMessagePriority",
         &[Number, Number],
-        |call, id, with| call.one(id, with, Action::Prioritize(priority(with)?)),
+        |call, id, with| call.change_one(id, with, Action::Prioritize(priority(with)?)),
     ),
     operation("deliverScheduledMessages", &[Text], |call, id, with| {
-        call.all(id, with.text(0), Action::Deliver)
+        call.change_all(id, with.text(0), Action::Deliver)
     }),
     operation("deliverScheduledMessage", &[Number], |call, id, with| {
-        call.one(id, with, Action::Deliver)
+        call.change_one(id, with, Action::Deliver)
     }),
     operation(
         "sendMessage",
@@ -176,27 +176,27 @@ impl Call<'_, '_> {
     fn remove(&mut self, id: QueueId, by: Option<&str>) -> Outcome {
         match by.unwrap_or_default().trim() {
             "" => self.purge(id),
-            filter => self.all(id, Some(filter), Action::Remove),
+            filter => self.change_all(id, Some(filter), Action::Remove),
         }
     }
 
     /// Changes the message whose id is the first parameter; false if it is not there, or with a consumer.
-    fn one(&mut self, id: QueueId, with: Arguments<'_>, action: Action) -> Outcome {
+    fn change_one(&mut self, id: QueueId, with: Arguments<'_>, action: Action) -> Outcome {
         // No message has the id 0, or a negative one.
         let message = MessageId(u64::try_from(with.count(0)?).unwrap_or(0));
         if action == Action::Expire && self.expires_to_itself(id) {
             return Ok(false.into());
         }
-        self.sweep(id, Task::Change(Change::by_id(action, message)))
+        self.start_bulk_operation(id, Task::Change(Change::by_id(action, message)))
     }
 
     /// Changes every message that the filter matches; the result is their number.
-    fn all(&mut self, id: QueueId, by: Option<&str>, action: Action) -> Outcome {
+    fn change_all(&mut self, id: QueueId, by: Option<&str>, action: Action) -> Outcome {
         let change = Change::by_filter(action, filter(by)?, u64::MAX);
         if action == Action::Expire && self.expires_to_itself(id) {
             return Ok(0.into());
         }
-        self.sweep(id, Task::Change(change))
+        self.start_bulk_operation(id, Task::Change(change))
     }
 
     /// Artemis expires nothing on a queue whose address is its own expiry address.
@@ -218,11 +218,11 @@ impl Call<'_, '_> {
         let count = with.number(3).and_then(|count| u64::try_from(count).ok());
         let count = count.filter(|count| *count > 0).unwrap_or(u64::MAX);
         let change = Change::by_filter(self.move_action(with)?, filter, count);
-        self.sweep(id, Task::Change(change))
+        self.start_bulk_operation(id, Task::Change(change))
     }
 
     fn move_one(&mut self, id: QueueId, with: Arguments<'_>) -> Outcome {
-        self.one(id, with, self.move_action(with)?)
+        self.change_one(id, with, self.move_action(with)?)
     }
 
     fn move_action(&self, with: Arguments<'_>) -> Result<Action, Failure> {

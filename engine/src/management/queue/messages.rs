@@ -139,18 +139,18 @@ impl Call<'_, '_> {
         let (_, settings) = self.queue_and_settings(id)?;
         listing.examined_max = settings.management_browse_page_size as usize;
         listing.rows_max = listing.examined_max;
-        self.sweep(id, Task::List(listing))
+        self.start_bulk_operation(id, Task::List(listing))
     }
 
     fn list_scheduled(&mut self, id: QueueId, form: Form) -> Outcome {
         let mut listing = self.listing(id, form, None)?;
         listing.of_scheduled = true;
-        self.sweep(id, Task::List(listing))
+        self.start_bulk_operation(id, Task::List(listing))
     }
 
     fn first(&mut self, id: QueueId, mut listing: Listing) -> Outcome {
         listing.rows_wanted = 1;
-        self.sweep(id, Task::List(listing))
+        self.start_bulk_operation(id, Task::List(listing))
     }
 
     fn count(&mut self, id: QueueId, form: Form, with: Arguments<'_>) -> Outcome {
@@ -167,7 +167,7 @@ impl Call<'_, '_> {
         let (page, size) = (place(with.count(0)?), place(with.count(1)?));
         listing.skipped = page.saturating_sub(1).saturating_mul(size);
         listing.rows_wanted = if page == 0 { 0 } else { size };
-        self.sweep(id, Task::List(listing))
+        self.start_bulk_operation(id, Task::List(listing))
     }
 
     fn count_delivering(&mut self, id: QueueId, form: Form, with: Arguments<'_>) -> Outcome {

@@ -55,15 +55,15 @@ pub(super) struct List<T: 'static> {
 
 /// The filter and sort order of a request.
 #[derive(Debug)]
-struct Wanted<'a, T: 'static> {
-    filter: Option<(&'a Column<T>, Test)>,
+struct Query<'a, T: 'static> {
+    filter: Option<(&'a Column<T>, Comparison)>,
     sort: &'a Column<T>,
     descending: bool,
 }
 
 /// A comparison with a value.
 #[derive(Debug)]
-struct Test {
+struct Comparison {
     operation: Operation,
     value: String,
 }
@@ -91,13 +91,13 @@ impl<T> List<T> {
     where
         T: 'a,
     {
-        let wanted = self.wanted(arguments.text(0).unwrap_or_default())?;
+        let query = self.query(arguments.text(0).unwrap_or_default())?;
         let (page, size) = (arguments.count(1)?, arguments.count(2)?);
         let mut rows: Vec<(Json, Look<'a, T>)> = rows
-            .filter(|row| wanted.takes(*row))
-            .map(|row| ((wanted.sort.value)(row), row))
+            .filter(|row| query.matches(*row))
+            .map(|row| ((query.sort.value)(row), row))
             .collect();
-        rows.sort_by(|(one, _), (other, _)| match wanted.descending {
+        rows.sort_by(|(one, _), (other, _)| match query.descending {
             true => compare(other, one),
             false => compare(one, other),
         });
@@ -124,7 +124,7 @@ impl<T> List<T> {
         Json::object(shown)
     }
 
-    fn wanted(&self, options: &str) -> Result<Wanted<'_, T>, Failure> {
+    fn query(&self, options: &str) -> Result<Query<'_, T>, Failure> {
         let options = match options.trim() {
             "" => Json::Null,
             text => Json::parse(text)
@@ -136,14 +136,14 @@ impl<T> List<T> {
             ("", _) | (_, None) => None,
             (field, Some(operation)) => {
                 let value = text("value").to_owned();
-                Some((self.column(field)?, Test { operation, value }))
+                Some((self.column(field)?, Comparison { operation, value }))
             }
         };
         // `sortColumn` is the older name.
         let sort = ["sortColumn", "sortField"].map(text).concat();
         let order = text("sortOrder");
         let sorted = !sort.is_empty() && !order.is_empty();
-        Ok(Wanted {
+        Ok(Query {
             filter,
             sort: self.column(if sorted { &sort } else { self.sorted_by })?,
             descending: order.eq_ignore_ascii_case("desc"),
@@ -160,8 +160,8 @@ impl<T> List<T> {
     }
 }
 
-impl<T> Wanted<'_, T> {
-    fn takes(&self, row: Look<'_, T>) -> bool {
+impl<T> Query<'_, T> {
+    fn matches(&self, row: Look<'_, T>) -> bool {
         let filter = self.filter.as_ref();
         filter.is_none_or(|(column, test)| test.passes(&(column.value)(row)))
     }
@@ -185,7 +185,7 @@ impl Operation {
     }
 }
 
-impl Test {
+impl Comparison {
     /// Compares as Artemis does: numbers numerically, and `CONTAINS` never matches a number.
     fn passes(&self, value: &Json) -> bool {
         match value {

@@ -5,10 +5,10 @@ use std::mem;
 
 use bytes::{BufMut, Bytes};
 
-use super::super::pieces::{OWN_PIECE, Pieces};
-use super::super::record::Record;
-use super::super::request::{Segment, Write};
 use super::head::{CHECKED_FROM, HEAD, Head, generation, record_size};
+use crate::storage::pieces::{OWN_PIECE, Pieces};
+use crate::storage::record::Record;
+use crate::storage::request::{Segment, Write};
 
 /// The buffer grows by steps of this.
 const CHUNK: usize = 256 * 1024;

@@ -6,12 +6,12 @@ use std::ops::{Deref, Range};
 
 use bytes::Bytes;
 
-use super::super::Position;
-use super::super::record::{Neighbours, Record, kind};
-use super::super::request::Segment;
 use super::damage::Damage;
 use super::head::{Head, generation, record_size};
 use super::header::{Found, HEADER, Header};
+use crate::storage::Position;
+use crate::storage::record::{Neighbours, Record, kind};
+use crate::storage::request::Segment;
 
 /// The whole content of a segment's file.
 ///

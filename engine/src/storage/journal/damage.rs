@@ -3,8 +3,8 @@
 
 use std::fmt;
 
-use super::super::Position;
-use super::super::request::Segment;
+use crate::storage::Position;
+use crate::storage::request::Segment;
 
 /// A part of the journal that was synced and cannot be read.
 #[derive(Clone, PartialEq, Eq, Debug)]

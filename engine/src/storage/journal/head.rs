@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The 40 bytes before every record's payload. FORMAT.md, "Record".
 
-use super::super::record::{Record, kind};
-use super::super::request::Segment;
-use super::super::{Branch, Position};
+use crate::storage::record::{Record, kind};
+use crate::storage::request::Segment;
+use crate::storage::{Branch, Position};
 
 /// Bytes of a record's head.
 pub(crate) const HEAD: usize = 40;

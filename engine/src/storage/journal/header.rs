@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The 64 bytes at the start of every segment. FORMAT.md, "Segment".
 
-use super::super::request::Segment;
-use super::super::{Branch, Position};
 use super::head::{u32_at, u64_at};
+use crate::storage::request::Segment;
+use crate::storage::{Branch, Position};
 
 /// Bytes of a segment's header.
 pub(crate) const HEADER: usize = 64;

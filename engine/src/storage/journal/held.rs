@@ -3,9 +3,9 @@
 
 use std::collections::VecDeque;
 
-use super::super::record::Record;
-use super::super::request::Segment;
-use super::super::{Branch, Position};
+use crate::storage::record::Record;
+use crate::storage::request::Segment;
+use crate::storage::{Branch, Position};
 
 /// Records that a broker wrote after another had taken the shared store and recovered it. They are not part of the log.
 #[derive(Clone, PartialEq, Eq, Debug)]

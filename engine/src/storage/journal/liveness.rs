@@ -5,10 +5,10 @@ use std::collections::{BTreeMap, VecDeque};
 
 use hind_model::id::PageId;
 
-use super::super::Position;
-use super::super::record::Key;
-use super::super::request::Segment;
-use crate::storage::journal::locations::{Location, Locations};
+use super::locations::{Location, Locations};
+use crate::storage::Position;
+use crate::storage::record::Key;
+use crate::storage::request::Segment;
 
 /// The live records of the journal, per key and per segment.
 ///
@@ -60,8 +60,8 @@ impl Liveness {
     pub fn dead(&mut self, key: Key) {
         if let Key::OpenPage(page) = key {
             self.unpin(page);
-        } else if let Some(home) = self.locations.remove(key) {
-            self.leave(home);
+        } else if let Some(location) = self.locations.remove(key) {
+            self.vacate(location);
         }
     }
 
@@ -89,8 +89,8 @@ impl Liveness {
     }
 
     /// The segment of the key's latest record, if it is live.
-    pub fn home(&self, key: Key) -> Option<Segment> {
-        self.locations.get(key).map(|home| home.segment)
+    pub fn location(&self, key: Key) -> Option<Segment> {
+        self.locations.get(key).map(|location| location.segment)
     }
 
     pub(super) fn footprint(&self) -> Footprint {
@@ -134,34 +134,34 @@ impl Liveness {
     }
 
     /// Removes the segments after this one, in which no key is located. Returns each with its file's size.
-    pub(super) fn disown_after(&mut self, segment: Segment) -> Vec<(Segment, u64)> {
+    pub(super) fn detach_after(&mut self, segment: Segment) -> Vec<(Segment, u64)> {
         let from = self
             .segments
             .partition_point(|usage| usage.segment <= segment);
-        let disowned: Vec<_> = self.segments.drain(from..).collect();
-        assert!(disowned.iter().all(|usage| usage.keys.is_empty()));
-        self.total_bytes -= disowned.iter().map(|usage| usage.file_size).sum::<u64>();
-        disowned
+        let detached: Vec<_> = self.segments.drain(from..).collect();
+        assert!(detached.iter().all(|usage| usage.keys.is_empty()));
+        self.total_bytes -= detached.iter().map(|usage| usage.file_size).sum::<u64>();
+        detached
             .into_iter()
             .map(|usage| (usage.segment, usage.file_size))
             .collect()
     }
 
     /// Records that the key's latest record is in `segment` and `size` bytes long.
-    pub(super) fn settle(&mut self, key: Key, segment: Segment, size: u64) {
+    pub(super) fn set_location(&mut self, key: Key, segment: Segment, size: u64) {
         if let Key::OpenPage(page) = key {
             self.pin(page, segment, size);
             return;
         }
         let before = self.locations.insert(key, Location { segment, size });
-        if let Some(home) = before {
-            self.leave(home);
+        if let Some(location) = before {
+            self.vacate(location);
         }
         self.live_bytes += size;
         let usage = self.usage(segment);
         usage.live_bytes += size;
         usage.live_keys += 1;
-        if before.is_none_or(|home| home.segment != segment) {
+        if before.is_none_or(|location| location.segment != segment) {
             usage.keys.push(key);
         }
     }
@@ -181,14 +181,14 @@ impl Liveness {
 
     fn unpin(&mut self, page: PageId) {
         for (segment, size) in self.pins.remove(&page).unwrap_or_default() {
-            self.leave(Location { segment, size });
+            self.vacate(Location { segment, size });
         }
     }
 
-    fn leave(&mut self, home: Location) {
-        self.live_bytes -= home.size;
-        let usage = self.usage(home.segment);
-        usage.live_bytes -= home.size;
+    fn vacate(&mut self, location: Location) {
+        self.live_bytes -= location.size;
+        let usage = self.usage(location.segment);
+        usage.live_bytes -= location.size;
         usage.live_keys -= 1;
     }
 
@@ -201,13 +201,14 @@ impl Liveness {
                 .partition_point(|usage| usage.segment < segment)
         };
         let usage = &mut self.segments[at];
-        assert_eq!(usage.segment, segment, "a home is a segment of the log");
+        assert_eq!(usage.segment, segment, "a location is a segment of the log");
         usage
     }
 
-    /// Whether the log is larger than twice what is live plus two segments of `file_size`.
-    pub(super) fn is_oversized(&self, file_size: u64) -> bool {
-        self.segments.len() > 1 && self.total_bytes > 2 * self.live_bytes + 2 * file_size
+    /// Whether the segment has not been released.
+    pub(super) fn holds(&self, segment: Segment) -> bool {
+        let oldest = self.segments.front();
+        oldest.is_some_and(|oldest| oldest.segment <= segment)
     }
 
     /// The next keys to rewrite from the oldest segment, until their records make up `budget` bytes.
@@ -237,9 +238,9 @@ impl Liveness {
                 }
                 continue;
             }
-            let home = self.locations.get(key);
-            if let Some(home) = home.filter(|home| home.segment == oldest.segment) {
-                bytes += home.size;
+            let location = self.locations.get(key);
+            if let Some(location) = location.filter(|location| location.segment == oldest.segment) {
+                bytes += location.size;
                 portion.push(key);
             }
         }

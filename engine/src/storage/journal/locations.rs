@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use hind_model::id::MessageMap;
 
-use super::super::record::Key;
-use super::super::request::Segment;
 use super::head::generation;
+use crate::storage::record::Key;
+use crate::storage::request::Segment;
 
 /// The segment and size of a key's latest record.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
@@ -46,11 +46,12 @@ impl Locations {
     }
 
     /// Sets a key's location and returns the previous one.
-    pub fn insert(&mut self, key: Key, home: Location) -> Option<Location> {
-        self.newest = self.newest.max(home.segment);
+    pub fn insert(&mut self, key: Key, location: Location) -> Option<Location> {
+        self.newest = self.newest.max(location.segment);
         let packed = Packed {
-            generation: generation(home.segment),
-            size: u32::try_from(home.size).expect("a record is at most a head longer than 1 GiB"),
+            generation: generation(location.segment),
+            size: u32::try_from(location.size)
+                .expect("a record is at most a head longer than 1 GiB"),
         };
         let before = match key {
             Key::Message(id) => self.messages.insert(id, packed),
@@ -82,23 +83,23 @@ mod tests {
     use hind_model::id::MessageId;
 
     #[test]
-    fn segments_come_back_whole_where_their_low_bits_turn_over() {
+    fn segment_numbers_survive_the_wraparound_of_their_low_bits() {
         let mut locations = Locations::default();
         let turn = 1 << 32;
-        let home = |segment, size| Location {
+        let location = |segment, size| Location {
             segment: Segment(segment),
             size,
         };
         let keys = [Key::Message(MessageId(1)), Key::Branch];
         for (key, at) in keys.into_iter().zip([turn - 2, turn + 3]) {
-            assert_eq!(locations.insert(key, home(at, 48)), None);
+            assert_eq!(locations.insert(key, location(at, 48)), None);
         }
-        assert_eq!(locations.get(keys[0]), Some(home(turn - 2, 48)));
+        assert_eq!(locations.get(keys[0]), Some(location(turn - 2, 48)));
         assert_eq!(
-            locations.insert(keys[0], home(turn + 4, 56)),
-            Some(home(turn - 2, 48))
+            locations.insert(keys[0], location(turn + 4, 56)),
+            Some(location(turn - 2, 48))
         );
-        assert_eq!(locations.remove(keys[1]), Some(home(turn + 3, 48)));
+        assert_eq!(locations.remove(keys[1]), Some(location(turn + 3, 48)));
         assert_eq!((locations.len(), locations.get(keys[1])), (1, None));
     }
 }

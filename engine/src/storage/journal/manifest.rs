@@ -3,10 +3,10 @@
 
 use bytes::{Bytes, BytesMut};
 
-use super::super::layout::{Reader, Sink};
-use super::super::request::Segment;
-use super::super::{Level, Position};
 use super::damage::Damage;
+use crate::storage::layout::{Reader, Sink};
+use crate::storage::request::Segment;
+use crate::storage::{Level, Position};
 
 const MAGIC: [u8; 8] = *b"HINDMNFT";
 /// The size of the fixed part. It lies within one sector, so that rewriting it in place cannot tear it.

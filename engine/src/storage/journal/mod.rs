@@ -5,6 +5,7 @@
 //! are rewritten), [`Replay`] (recovery).
 
 mod collector;
+mod compaction;
 mod content;
 mod damage;
 mod head;
@@ -18,6 +19,7 @@ mod salvage;
 mod scrub;
 mod storage;
 
+pub use compaction::Scarcity;
 pub use content::Content;
 pub use damage::Damage;
 pub(super) use header::HEADER;
@@ -27,4 +29,4 @@ pub use manifest::{Manifest, ManifestError, PeerSynced};
 pub use replay::{Recovered, Replay, Visitor};
 pub use salvage::{Salvage, Salvaged};
 pub use scrub::SegmentCheck;
-pub use storage::{Foreign, Scarcity, Storage, Stretch};
+pub use storage::{ReceivedUnits, Storage, StreamError};

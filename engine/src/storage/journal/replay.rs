@@ -3,9 +3,6 @@
 
 use std::collections::VecDeque;
 
-use super::super::record::{Record, kind};
-use super::super::request::Segment;
-use super::super::{Branch, Position};
 use super::Storage;
 use super::content::{Content, Verified};
 use super::damage::Damage;
@@ -13,6 +10,9 @@ use super::head::{ALIGNMENT, Head, generation, record_size};
 use super::header::{Found, HEADER, Header};
 use super::held::{Held, HeldUnits, LateTail};
 use super::liveness::Liveness;
+use crate::storage::record::{Record, kind};
+use crate::storage::request::Segment;
+use crate::storage::{Branch, Position};
 
 /// Where recovered records go, in log order and by whole units.
 pub type Visitor<'a> = dyn FnMut(&mut Liveness, Position, Record) + 'a;
@@ -85,7 +85,7 @@ pub(super) struct Tail {
 }
 
 impl Replay {
-    /// A replay of these segments ([`Completion::Segments`](super::super::request::Completion::Segments)).
+    /// A replay of these segments ([`Completion::Segments`](crate::storage::request::Completion::Segments)).
     pub fn new(mut segments: Vec<Segment>) -> Self {
         segments.sort_unstable();
         segments.dedup();
@@ -151,7 +151,7 @@ impl Replay {
             Found::Newer => return Err(self.newer(segment, 0)),
         };
         if !enters {
-            self.look_for_marks(segment, bytes, 0);
+            self.look_for_notes(segment, bytes, 0);
             self.stale.push((segment, file_size));
             return Ok(());
         }
@@ -165,7 +165,7 @@ impl Replay {
             proof: None,
             torn_bytes: 0,
         });
-        self.look_for_marks(segment, bytes, end);
+        self.look_for_notes(segment, bytes, end);
         Ok(())
     }
 
@@ -234,7 +234,7 @@ impl Replay {
         self.next = first.position;
         self.branch = first.before;
         self.whole_from = self.whole_from.min(header.synced);
-        self.stale.extend(self.live.disown_after(first.segment));
+        self.stale.extend(self.live.detach_after(first.segment));
         let stale = self.stale.iter().map(|(segment, _)| *segment);
         let later = stale.filter(|segment| *segment > first.segment);
         self.add_late(LateTail {
@@ -379,7 +379,7 @@ impl Replay {
 
     fn hand_out(&mut self, held: Held, out: &mut Visitor<'_>) {
         if let Some(key) = held.record.key() {
-            self.live.settle(key, held.segment, held.size);
+            self.live.set_location(key, held.segment, held.size);
         }
         self.records += 1;
         out(&mut self.live, held.position, held.record);
@@ -393,13 +393,13 @@ impl Replay {
             self.torn_bytes += self.unit.iter().map(|held| held.size).sum::<u64>();
             // Segments begun after its first record hold nothing else, and would mislead a later recovery once the segment of
             // that record is released.
-            self.stale.extend(self.live.disown_after(first.segment));
+            self.stale.extend(self.live.detach_after(first.segment));
             self.unit.clear();
         }
     }
 
     /// Searches after the end for notes that prove damage, and measures the torn bytes.
-    fn look_for_marks(&mut self, segment: Segment, bytes: &[u8], from: usize) {
+    fn look_for_notes(&mut self, segment: Segment, bytes: &[u8], from: usize) {
         let generation = generation(segment);
         let mut torn_to = from;
         for offset in (from..bytes.len()).step_by(ALIGNMENT) {

@@ -4,13 +4,13 @@
 use std::collections::VecDeque;
 use std::ops::RangeInclusive;
 
-use super::super::Position;
-use super::super::record::{Neighbours, Record, kind};
-use super::super::request::Segment;
 use super::damage::Damage;
 use super::head::{ALIGNMENT, HEAD, Head, generation, record_size};
 use super::header::{Found, HEADER, Header};
 use super::manifest::Manifest;
+use crate::storage::Position;
+use crate::storage::record::{Neighbours, Record, kind};
+use crate::storage::request::Segment;
 
 /// Like [`Replay`](super::Replay), but it continues after damage, and hands out the intact records of a damaged unit too.
 ///

@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Verifies one segment of a running broker's journal, a part at a time. FORMAT.md, "Scrub".
 
-use super::super::Position;
-use super::super::record::kind;
-use super::super::request::{Request, Segment};
 use super::damage::Damage;
 use super::head::{HEAD, Head, PAYLOAD_MAX, generation, record_size, u32_at};
 use super::header::{Found, HEADER, Header};
+use crate::storage::Position;
+use crate::storage::record::kind;
+use crate::storage::request::{Request, Segment};
 
 /// How much is read at once, unless one record is larger.
 const PART: u32 = 256 * 1024;
@@ -62,7 +62,7 @@ impl SegmentCheck {
         }
         while self.next <= self.last {
             let Some((head, _)) = Head::verify(part, at, generation(self.segment)) else {
-                return self.read_on(part, at).map(|()| false);
+                return self.continue_reading(part, at).map(|()| false);
             };
             if head.kind != kind::SYNCED {
                 if head.position != self.next {
@@ -76,7 +76,7 @@ impl SegmentCheck {
     }
 
     /// The record at `at` does not verify. That is damage unless the end of the part cut it off.
-    fn read_on(&mut self, part: &[u8], at: usize) -> Result<(), Damage> {
+    fn continue_reading(&mut self, part: &[u8], at: usize) -> Result<(), Damage> {
         let rest = part.get(at..).unwrap_or_default();
         let payload = rest.get(..HEAD).map_or(0, |head| u32_at(head, 8) as usize);
         let size = record_size(payload.min(PAYLOAD_MAX));

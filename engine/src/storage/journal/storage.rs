@@ -3,26 +3,24 @@
 
 mod catch_up;
 mod follow;
-mod scarcity;
-mod upkeep;
+mod integrity;
 
 use std::collections::VecDeque;
 use std::mem;
 
-use super::super::JournalSettings;
-use super::super::record::{BranchStart, Key, Note, Record};
-use super::super::request::{Batch, Request, Segment};
-use super::super::{Branch, Position};
 use super::collector::Collector;
+use super::compaction::{Compaction, Scarcity};
 use super::head::{Head, record_size};
 use super::header::{HEADER, Header};
 use super::liveness::{Footprint, Liveness};
 use super::manifest::PeerSynced;
 use super::replay;
+use crate::storage::JournalSettings;
+use crate::storage::record::{BranchStart, Key, Note, Record};
+use crate::storage::request::{Batch, LargeRequest, PageRequest, Request, Segment};
+use crate::storage::{Branch, Position};
 use follow::Follower;
-pub use follow::{Foreign, Stretch};
-use scarcity::Reclaim;
-pub use scarcity::Scarcity;
+pub use follow::{ReceivedUnits, StreamError};
 
 /// The size of a file that is enlarged for one record is a multiple of this.
 const LARGE_FILE_STEP: u64 = 4096;
@@ -57,7 +55,7 @@ pub struct Storage {
     /// Whether a record collected asks for a sync.
     sync: bool,
     /// Batches handed out and not yet stored.
-    under_way: VecDeque<UnderWay>,
+    pending: VecDeque<PendingBatch>,
     live: Liveness,
     /// Segments in which recovery found nothing of the log. They are released before any other.
     stale: Stale,
@@ -65,8 +63,6 @@ pub struct Storage {
     follower: Option<Follower>,
     /// A replica is reading the segments that hold this position or a later one.
     keep: Option<Position>,
-    /// A damaged segment: compaction runs until it is released.
-    rewrite: Option<Segment>,
     peer_synced: PeerSynced,
     /// Requests about pages and large bodies that the host has not taken yet.
     asked: Vec<Request>,
@@ -74,7 +70,7 @@ pub struct Storage {
     asked_when_synced: VecDeque<(Position, Request)>,
     /// Bytes of all batches, pages and large bodies handed out.
     issued: u64,
-    reclaim: Reclaim,
+    compaction: Compaction,
 }
 
 /// The segment that is written to.
@@ -86,7 +82,7 @@ struct Current {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct UnderWay {
+struct PendingBatch {
     end: Position,
     bytes: u64,
     sync: bool,
@@ -117,23 +113,22 @@ impl Storage {
             last_segment: Segment(0),
             collector: Collector::default(),
             sync: false,
-            under_way: VecDeque::new(),
+            pending: VecDeque::new(),
             live: Liveness::default(),
             stale: Stale::default(),
             follower: None,
             keep: None,
-            rewrite: None,
             peer_synced: PeerSynced::default(),
             asked: Vec::new(),
             asked_when_synced: VecDeque::new(),
             issued: 0,
-            reclaim: Reclaim::default(),
+            compaction: Compaction::default(),
         }
     }
 
     /// Queues a disk request about pages or large bodies.
     pub fn ask(&mut self, request: Request) {
-        self.issued += scarcity::appended_by(&request);
+        self.issued += appended_by(&request);
         self.asked.push(request);
     }
 
@@ -205,7 +200,7 @@ impl Storage {
     pub fn append(&mut self, record: &Record, more: bool, sync: bool) -> Position {
         assert!(
             !matches!(record, Record::Synced(_) | Record::Branch(_)),
-            "marks and branches are storage's own"
+            "storage itself writes notes and epoch starts"
         );
         assert!(
             self.follower.is_none(),
@@ -229,7 +224,7 @@ impl Storage {
         let (segment, size) = self.put(record, position, more);
         self.appended = position;
         if let Some(key) = record.key() {
-            self.live.settle(key, segment, size);
+            self.live.set_location(key, segment, size);
         }
         position
     }
@@ -264,25 +259,25 @@ impl Storage {
         if self.collector.is_empty() {
             return None;
         }
-        let under_way = UnderWay {
+        let pending = PendingBatch {
             end: self.appended,
             bytes: self.collector.bytes,
             // A file must not be released before the records that replace it are synced.
             sync: mem::take(&mut self.sync) || release_waits,
         };
-        self.under_way.push_back(under_way);
-        self.issued += under_way.bytes;
+        self.pending.push_back(pending);
+        self.issued += pending.bytes;
         Some(Batch {
             writes: self.collector.take(),
-            sync: under_way.sync,
-            end: under_way.end,
+            sync: pending.sync,
+            end: pending.end,
         })
     }
 
     /// Before an orderly stop, when the last batch is stored: a batch with only a note, which proves that every record was
     /// synced. `None` if the log proves that already.
     pub fn seal(&mut self) -> Option<Batch> {
-        let idle = self.under_way.is_empty() && self.collector.is_empty();
+        let idle = self.pending.is_empty() && self.collector.is_empty();
         if idle && self.current.is_some() && self.synced > self.marked {
             self.note_synced();
             self.sync = true;
@@ -293,13 +288,13 @@ impl Storage {
     /// The disk has stored everything up to `position`. Returns the releases and deletions that were waiting for that.
     pub fn on_stored(&mut self, position: Position) -> Vec<Request> {
         assert!(position <= self.appended, "stored is what was appended");
-        while let Some(first) = self.under_way.front().filter(|b| b.end <= position) {
+        while let Some(first) = self.pending.front().filter(|b| b.end <= position) {
             self.stored = self.stored.max(first.end);
             if first.sync {
                 // A sync covers every write before it.
                 self.synced = self.stored;
             }
-            self.under_way.pop_front();
+            self.pending.pop_front();
         }
         let mut requests = Vec::new();
         while let Some((_, request)) = self
@@ -325,27 +320,35 @@ impl Storage {
         &mut self.live
     }
 
-    /// The next keys whose records have to be written again, each as an ordinary record with its present state, in this
-    /// turn, so that the oldest segment can go; about `budget` bytes of them. Empty while the log is small enough for
-    /// what is live, and on a replica: the active broker's come with the stream. Never [`Key::Branch`]: that one is written here.
-    pub fn cleaning(&mut self, budget: u64) -> Vec<Key> {
+    /// Sets how scarce disk space is, which makes compaction start earlier.
+    pub fn set_scarcity(&mut self, scarcity: Scarcity) {
+        self.compaction.set_scarcity(scarcity);
+    }
+
+    /// Bytes of records, pages and large bodies that this run has given to the disk or collected for it.
+    pub fn issued(&self) -> u64 {
+        self.issued + self.collector.bytes
+    }
+
+    /// The keys whose records the caller must append again in this turn, with their current state, so that the oldest
+    /// segment can be released: about `budget` bytes of them. Empty unless compaction is due (see `compaction.rs`), and
+    /// on a replica. Never [`Key::Branch`], which is rewritten here.
+    pub fn keys_to_compact(&mut self, budget: u64) -> Vec<Key> {
         assert!(!self.unit_open, "records are written again between units");
-        let allowed = (self.settings.compact_min_files > 0 || self.is_rewriting())
-            && self.current.is_some()
-            && self.follower.is_none();
-        let budget = match allowed {
-            true if self.is_reclaiming() => budget.max(Reclaim::BYTES_PER_TURN),
-            true if self.is_rewriting() || self.live.is_oversized(self.settings.file_size) => {
-                budget
-            }
-            _ => return Vec::new(),
+        let Some(current) = self.current.filter(|_| self.follower.is_none()) else {
+            return Vec::new();
+        };
+        let current = (current.segment, current.file_size - current.offset);
+        let compaction = &mut self.compaction;
+        let Some(budget) = compaction.budget(&self.settings, &self.live, current, budget) else {
+            return Vec::new();
         };
         let mut portion = self.live.portion(budget);
         portion.retain(|key| *key != Key::Branch || !self.log_branch_again());
         portion
     }
 
-    /// Whether there is one.
+    /// Rewrites the start of the current epoch. Returns false if this run does not know it.
     fn log_branch_again(&mut self) -> bool {
         let Some(start) = self.branch_start.take() else {
             return false;
@@ -358,7 +361,7 @@ impl Storage {
 
     /// Bytes collected or handed out and not yet stored: for back-pressure.
     pub fn backlog(&self) -> u64 {
-        let handed_out: u64 = self.under_way.iter().map(|batch| batch.bytes).sum();
+        let handed_out: u64 = self.pending.iter().map(|batch| batch.bytes).sum();
         handed_out + self.collector.bytes
     }
 
@@ -366,12 +369,8 @@ impl Storage {
     pub fn footprint(&self) -> Footprint {
         let mut footprint = self.live.footprint();
         footprint.segments += self.stale.segments.len();
-        footprint.total_bytes += self
-            .stale
-            .segments
-            .iter()
-            .map(|(_, size)| size)
-            .sum::<u64>();
+        let stale = self.stale.segments.iter();
+        footprint.total_bytes += stale.map(|(_, size)| size).sum::<u64>();
         footprint
     }
 
@@ -464,5 +463,16 @@ impl Storage {
         self.last_segment = tail.last_segment;
         self.live = tail.live;
         self.stale.segments = tail.stale;
+    }
+}
+
+/// Bytes that a request appends to a page or a large body.
+fn appended_by(request: &Request) -> u64 {
+    match request {
+        Request::Page(PageRequest::Append { pieces, .. }) => {
+            pieces.iter().map(|piece| piece.len() as u64).sum()
+        }
+        Request::Large(LargeRequest::Append { bytes, .. }) => bytes.len() as u64,
+        _ => 0,
     }
 }

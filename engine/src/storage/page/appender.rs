@@ -6,11 +6,11 @@ use std::mem;
 use bytes::{BufMut, Bytes};
 use hind_model::id::PageId;
 
-use super::super::pieces::{OWN_PIECE, Pieces};
-use super::super::record::MessageRecord;
-use super::super::request::PageRequest;
 use super::head::{ALIGNMENT, CHECKED_FROM, HEAD, Head, size};
 use super::header::PageHeader;
+use crate::storage::pieces::{OWN_PIECE, Pieces};
+use crate::storage::record::MessageRecord;
+use crate::storage::request::PageRequest;
 
 /// The buffer grows by steps of this.
 const CHUNK: usize = 64 * 1024;

@@ -6,10 +6,10 @@ use std::ops::Range;
 use bytes::Bytes;
 use hind_model::id::PageId;
 
-use super::super::layout::Reader;
-use super::super::record::{LastAddress, MessageRecord};
 use super::head::{ALIGNMENT, CHECKED_FROM, HEAD, Head};
 use super::header::{FIXED, Found, PageHeader};
+use crate::storage::layout::Reader;
+use crate::storage::record::{LastAddress, MessageRecord};
 
 /// The entries of one chunk of a page's file, in order. Damaged ones are skipped and reported.
 ///

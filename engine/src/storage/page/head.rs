@@ -3,7 +3,7 @@
 
 use hind_model::id::PageId;
 
-use super::super::layout::Reader;
+use crate::storage::layout::Reader;
 
 /// Bytes of an entry's head.
 pub(super) const HEAD: usize = 24;

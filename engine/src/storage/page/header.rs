@@ -3,8 +3,8 @@
 
 use hind_model::id::{AddressId, PageId};
 
-use super::super::layout::Reader;
 use super::head::ALIGNMENT;
+use crate::storage::layout::Reader;
 
 /// Bytes of the header before the name.
 pub(super) const FIXED: usize = 64;

@@ -156,7 +156,7 @@ fn what_was_pushed_is_read_back() {
 }
 
 #[test]
-fn portions_follow_one_another_and_their_lengths_are_told_before() {
+fn appends_are_contiguous_and_have_the_predicted_lengths() {
     let messages = messages(40, 20_000);
     let mut appender = Appender::new(&header());
     let mut appends = Vec::new();
@@ -247,7 +247,7 @@ fn a_flipped_bit_is_noticed_and_costs_at_most_the_entry_it_hits() {
 }
 
 #[test]
-fn a_stretch_that_is_gone_costs_the_entries_it_hits() {
+fn a_lost_range_costs_only_the_entries_that_it_touches() {
     let messages = messages(60, 700);
     let file = written(&messages);
     let whole = read(&file, file.len());
@@ -329,7 +329,7 @@ fn the_header_keeps_as_much_of_a_long_name_as_fits_in_4_kib() {
 }
 
 #[test]
-fn the_length_of_an_entry_longer_than_the_chunk_is_told() {
+fn the_length_of_an_entry_longer_than_the_chunk_is_reported() {
     let messages = messages(4, 5_000);
     let file = written(&messages);
     let whole = read(&file, file.len());

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{AddressId, QueueId};
 
-use super::super::layout::{Reader, Sink};
+use crate::storage::layout::{Reader, Sink};
 
 const ANYCAST: u8 = 1;
 const MULTICAST: u8 = 2;

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The first record of an epoch.
 
-use super::super::layout::{Reader, Sink};
 use crate::storage::Branch;
+use crate::storage::layout::{Reader, Sink};
 
 const FORCED: u8 = 1;
 

@@ -10,9 +10,9 @@ use hind_model::id::{ClientSessionId, MessageId, PacketId, QueueId, Subscription
 use hind_model::message::Qos;
 use hind_model::security::user::Identity;
 
-use super::super::layout::{Reader, Sink};
 use super::PagePlace;
 use super::message::{MessageRecord, Neighbours};
+use crate::storage::layout::{Reader, Sink};
 
 const NO_LOCAL: u8 = 4;
 const AS_PUBLISHED: u8 = 8;
@@ -225,7 +225,7 @@ impl SignedWill {
         let mut roles = BTreeSet::new();
         for _ in 0..n {
             let role = from.text()?;
-            // Ascending, as they were written: there is one payload for one will.
+            // Roles must ascend, so that a will has exactly one encoding.
             if roles
                 .last()
                 .is_some_and(|last: &String| last.as_str() >= role)

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 
-use super::super::layout::{Reader, Sink};
+use crate::storage::layout::{Reader, Sink};
 
 /// An entry of the duplicate-id cache.
 #[derive(Clone, PartialEq, Eq, Debug)]

@@ -8,7 +8,7 @@ use hind_model::id::{LargeId, MessageId, QueueId};
 use hind_model::message::{Body, Kind, LargeBody, Message, Original, Properties, Published, Qos};
 use smallvec::SmallVec;
 
-use super::super::layout::{Counter, Reader, Sink};
+use crate::storage::layout::{Counter, Reader, Sink};
 
 const DURABLE: u8 = 1;
 const HAS_USER_ID: u8 = 2;
@@ -18,7 +18,7 @@ const ORIGINAL: u8 = 16;
 /// The AMQP encoding covers the whole message; the body is stored beside it for other protocols.
 const WHOLE: u8 = 32;
 /// The application properties are read from the AMQP encoding, not from the properties block.
-const LENDS: u8 = 64;
+const PROPERTIES_IN_PLACE: u8 = 64;
 /// Flags in the MQTT publication byte, after two bits of QoS.
 const RETAIN: u8 = 4;
 const STORED: u8 = 8;
@@ -64,14 +64,14 @@ impl LastAddress {
 #[derive(Debug, Default)]
 pub(crate) struct Neighbours {
     address: LastAddress,
-    room: Room,
+    arena: Arena,
 }
 
 /// An allocation that the bytes of several messages are copied into.
 #[derive(Debug, Default)]
-struct Room(BytesMut);
+struct Arena(BytesMut);
 
-impl Room {
+impl Arena {
     /// Bytes allocated at once. A message that outlives its neighbours keeps this much alive, which is tolerable, and
     /// allocations become about twenty times rarer.
     const SIZE: usize = 32 * 1024;
@@ -113,7 +113,7 @@ impl MessageRecord {
             | message.original.as_ref().map_or(0, |original| {
                 ORIGINAL
                     | bit(original.is_whole(), WHOLE)
-                    | bit(original.has_properties_in_place(), LENDS)
+                    | bit(original.has_properties_in_place(), PROPERTIES_IN_PLACE)
             });
         out.u64s([message.id.0, message.timestamp, message.expiration]);
         out.put(&[message.kind as u8, message.priority, bits, 0]);
@@ -150,8 +150,8 @@ impl MessageRecord {
 
     /// Decodes a payload into copies: a slice would keep the whole segment's buffer alive as long as the message.
     pub(in crate::storage) fn decode(from: Reader<'_>, near: &mut Neighbours) -> Option<Self> {
-        let Neighbours { address, room } = near;
-        Self::decode_keeping(from, address, |part| room.copy(part))
+        let Neighbours { address, arena } = near;
+        Self::decode_keeping(from, address, |part| arena.copy(part))
     }
 
     /// Decodes a payload; `keep` copies or shares each part that the message retains.
@@ -165,8 +165,9 @@ impl MessageRecord {
         let expiration = from.u64()?;
         let kind = Kind::from_number(from.u8()?)?;
         let priority = from.u8().filter(|priority| *priority <= 9)?;
-        let bits =
-            from.bits(DURABLE | HAS_USER_ID | LARGE | PUBLISHED | ORIGINAL | WHOLE | LENDS)?;
+        let bits = from.bits(
+            DURABLE | HAS_USER_ID | LARGE | PUBLISHED | ORIGINAL | WHOLE | PROPERTIES_IN_PLACE,
+        )?;
         from.bits(0)?;
         let routes = decode_routes(&mut from)?;
         let address = LastAddress::share(&mut addresses.address, from.text()?);
@@ -182,10 +183,10 @@ impl MessageRecord {
             0 => None,
             _ => {
                 let (annotations, head) = (from.u32()?, from.u32()?);
-                let (around, seams) = (from.block()?, from.block()?);
+                let (around, boundaries) = (from.block()?, from.block()?);
                 let is_whole = bits & WHOLE != 0;
-                let original = Original::stored(around, annotations, head, seams, is_whole)?;
-                Some(original.with_properties_in_place(bits & LENDS != 0))
+                let original = Original::stored(around, annotations, head, boundaries, is_whole)?;
+                Some(original.with_properties_in_place(bits & PROPERTIES_IN_PLACE != 0))
             }
         };
         let properties = match from.block()? {

@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Notes: the storage layer's bookkeeping between records.
 
-use super::super::layout::{Reader, Sink};
 use crate::storage::Position;
+use crate::storage::layout::{Reader, Sink};
 
 /// The sync state of one disk at the time the note was written to it.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]

@@ -3,9 +3,9 @@
 
 use hind_model::id::ClientSessionId;
 
-use super::super::layout::{Reader, Sink};
 use super::client_session::{decode_packet_id, encode_packet_id};
 use super::{Flight, Record, kind};
+use crate::storage::layout::{Reader, Sink};
 
 impl Record {
     pub(super) fn encode_packet(&self, out: &mut impl Sink) {

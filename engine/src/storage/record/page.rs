@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 
 use hind_model::id::{AddressId, LargeId, MessageId, PageId, QueueId};
 
-use super::super::layout::{Reader, Sink};
 use super::message::{MessageRecord, Neighbours};
 use crate::storage::index_set::IndexSet;
+use crate::storage::layout::{Reader, Sink};
 
 /// A message's place in a page.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Hash, Debug)]

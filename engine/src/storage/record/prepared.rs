@@ -5,8 +5,8 @@ use bytes::Bytes;
 use hind_model::address::routing_type::RoutingType;
 use hind_model::id::{MessageId, PreparedId, QueueId, Xid};
 
-use super::super::layout::{Reader, Sink};
 use super::message::{MessageRecord, Neighbours};
+use crate::storage::layout::{Reader, Sink};
 
 /// The outcome that an operator has forced on a prepared branch.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use hind_model::id::SettingId;
 
-use super::super::layout::{Reader, Sink};
+use crate::storage::layout::{Reader, Sink};
 
 /// The kind of a run-time setting.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]

@@ -366,7 +366,7 @@ fn a_payload_cut_anywhere_or_lengthened_is_refused() {
 }
 
 #[test]
-fn a_kind_nobody_writes_is_refused() {
+fn an_unknown_record_kind_is_refused() {
     assert_eq!(decode(0, &[0; 8]), None);
     assert_eq!(decode(kind::DUPLICATE_IDS_CLEARED + 1, &[0; 18]), None);
 }

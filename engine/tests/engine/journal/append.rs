@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The log as its owner sees it: append, store, clean, read back.
+//! The basic use of the journal: append, store, compact, recover.
 
 use hind_engine::storage::record::{Key, Record};
 use hind_engine::storage::request::Request;
@@ -114,8 +114,8 @@ fn a_message_gone_from_its_last_queue_gives_its_segment_back_once_that_is_stored
         );
         storage.live().dead(Key::Message(MessageId(id)));
     }
-    // Only the branch start still lives in the first segment; storage moves it by itself.
-    assert_eq!(storage.cleaning(1 << 20), []);
+    // Only the epoch start still lives in the first segment; storage moves it by itself.
+    assert_eq!(storage.keys_to_compact(1 << 20), []);
     let batch = storage.take_batch().expect("a batch");
     assert!(disk.files.contains_key(&1));
     disk.write(&batch);

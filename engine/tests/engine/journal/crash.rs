@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Power fails anywhere; what comes back is a prefix of whole units with everything synced in it.
+//! After a power failure at any point, recovery gives a prefix of complete units that includes everything synced.
 
 use hind_engine::storage::request::{Request, Segment};
 use hind_engine::storage::{Position, Storage};
@@ -128,7 +128,7 @@ fn a_tail_that_was_cut_stays_cut() {
 /// A unit over three segments, torn in the third: the two behind its beginning hold nothing, and go before it does, so
 /// that they are never read without it.
 #[test]
-fn what_is_left_of_a_torn_unit_goes_first() {
+fn the_later_segments_of_a_torn_unit_are_released_first() {
     let mut storage = Storage::new(settings(4096));
     let mut disk = Disk::default();
     storage.begin(branch(1), vec![]);

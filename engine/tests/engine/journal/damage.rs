@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What rots on the disk is reported; what is not needed may rot.
+//! Corruption of needed data is reported; corruption of unneeded data is harmless.
 
 use hind_engine::storage::record::Record;
 use hind_engine::storage::request::Segment;
@@ -9,7 +9,7 @@ use crate::journal::disk::{Crash, Disk, settings};
 use crate::journal::random::{Random, seeds};
 use crate::journal::session::Session;
 
-/// A session with crashes in it, everything synced, and a mark at its end.
+/// A session with crashes in it, everything synced, and a note at its end.
 fn sealed(seed: u64) -> Session {
     let mut session = Session::new(seed, 4096);
     for life in 0..3 {
@@ -34,7 +34,7 @@ fn sealed(seed: u64) -> Session {
     session
 }
 
-/// After a clean stop every record is covered by a mark: a flipped bit is reported, or stands where nothing is.
+/// After a clean stop every record is covered by a note: a flipped bit is reported, or stands where nothing is.
 #[test]
 fn a_flipped_bit_is_reported_or_harmless() {
     let (mut reported, mut harmless) = (0, 0);
@@ -57,10 +57,10 @@ fn a_flipped_bit_is_reported_or_harmless() {
     assert!(reported > 100 && harmless > 100, "{reported} {harmless}");
 }
 
-/// The same without the last mark: never anything but a prefix, and all that the mark before the last batch covers, or a
+/// The same without the last note: never anything but a prefix, and all that the note before the last batch covers, or a
 /// report.
 #[test]
-fn a_flipped_bit_cuts_at_most_what_no_mark_covers() {
+fn a_flipped_bit_cuts_at_most_the_records_that_no_note_covers() {
     for seed in seeds(8) {
         let mut session = Session::new(seed, 1 << 15);
         for _ in 0..30 {
@@ -83,7 +83,7 @@ fn a_flipped_bit_cuts_at_most_what_no_mark_covers() {
     }
 }
 
-/// No mark was written before the crash, but the next run began behind what it had read and synced.
+/// No note was written before the crash, but the next run began behind what it had read and synced.
 #[test]
 fn what_a_recovery_has_read_may_not_vanish_from_the_next() {
     let mut session = Session::new(1, 4096);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A disk in memory: what it must keep, and what a crash may do to the rest.
+//! An in-memory disk whose crashes lose or tear unsynced writes.
 
 use std::collections::BTreeMap;
 
@@ -12,7 +12,7 @@ use hind_engine::storage::{
 
 use crate::journal::random::Random;
 
-/// What a crash can tear apart.
+/// The unit in which a crash keeps or loses writes.
 const SECTOR: usize = 512;
 
 /// Files by segment number.
@@ -22,9 +22,9 @@ const SECTOR: usize = 512;
 /// file created.
 #[derive(Clone, Debug, Default)]
 pub struct Disk {
-    /// What a reader sees.
+    /// The content that reads return.
     pub files: BTreeMap<u64, Vec<u8>>,
-    /// What is on the platter.
+    /// The content that survives a crash.
     durable: BTreeMap<u64, Vec<u8>>,
     /// Since the last sync.
     writes: Vec<(u64, usize, Vec<u8>)>,

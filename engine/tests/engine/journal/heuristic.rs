@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Prepared branches that an operator ends: remembered in the log until the transaction manager knows.
+//! Heuristically ended XA branches stay in the journal until the transaction manager forgets them.
 
 use std::time::Duration;
 
@@ -84,7 +84,7 @@ impl Broker {
         done
     }
 
-    /// Asks about a branch; the last thing said.
+    /// Sends a command about a branch and returns the last reply.
     fn ask(&mut self, command: XaCommand) -> Event {
         self.turn(|engine, turn| {
             engine.command(CLIENT, Command::Xa(SESSION, command, Ticket(1)), turn);

@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The log against a disk that crashes, forgets, tears and rots.
+//! The journal on a disk that crashes, loses writes, tears them and corrupts data.
 //!
 //! `HIND_SEED=n cargo test -p hind-engine journal::` replays one seed of the random tests.
 
 mod append;
-mod cleaning;
+mod compaction;
 mod crash;
 mod damage;
 mod disk;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a broker makes of the records: a fold small enough to be seen to be right.
+//! A reference model of the durable state, small enough to check by reading.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -40,7 +40,7 @@ pub struct Model {
 }
 
 impl Model {
-    /// Applies a record, live or at recovery, and tells what is dead by it.
+    /// Applies a record, live or at recovery, and reports the keys that it ends.
     pub fn apply(&mut self, live: &mut Liveness, record: &Record) {
         match record {
             Record::Branch(start) => self.epoch = start.branch.epoch,
@@ -243,7 +243,7 @@ impl Model {
         }
     }
 
-    /// The record that says what the key is now: what cleaning writes again.
+    /// The current record of a key, which compaction rewrites.
     pub fn record(&self, key: Key) -> Record {
         match key {
             Key::Branch => panic!("storage's own"),

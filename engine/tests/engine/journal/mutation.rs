@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Bytes nobody ever wrote: no panic, no hang, nothing made up.
+//! Mutated segments must not make recovery panic, hang or invent records.
 
 use crate::journal::disk::settings;
 use crate::journal::random::{Random, seeds};

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A pair over its life: either broker dies, tails are torn and cut, the replica catches up while the active one goes on,
-//! and takes over from it. Whenever it has caught up, both have the same.
+//! A pair's journals through crashes, torn and cut tails, catch-up and failover. A replica that has caught up equals the
+//! active broker.
 
 use std::collections::VecDeque;
 
@@ -18,10 +18,10 @@ type Branches = Vec<(Branch, Position)>;
 struct Pair {
     random: Random,
     active: Session,
-    /// The branches that the active broker knows of.
+    /// The active broker's epoch history.
     branches: Branches,
     replica: Replica,
-    /// Those that the replica knows of.
+    /// The replica's epoch history.
     known: Branches,
     /// The replica's log is a whole state, and no part of one.
     whole: bool,
@@ -40,7 +40,7 @@ enum Link {
     Live,
 }
 
-/// What has happened.
+/// Counts of the situations that a run has covered.
 #[derive(Default, Debug)]
 struct Seen {
     caught_up: u32,
@@ -135,7 +135,7 @@ impl Pair {
         if !whole || log.segments_from(from).is_none() {
             self.seen.began_anew += 1;
             self.whole = false;
-            if let Some(Request::Cut { segment, offset }) = self.replica.storage.clearing() {
+            if let Some(Request::Cut { segment, offset }) = self.replica.storage.clear_request() {
                 self.replica.disk.cut(segment, offset);
             }
             let disk = std::mem::take(&mut self.replica.disk);
@@ -246,7 +246,7 @@ impl Pair {
 }
 
 #[test]
-fn both_have_the_same_whoever_dies_and_whenever() {
+fn a_replica_that_has_caught_up_equals_the_active_broker_after_any_crashes() {
     let mut seen = Seen::default();
     for seed in seeds(40) {
         let mut pair = Pair::new(seed);

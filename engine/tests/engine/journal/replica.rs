@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A replica takes the active broker's records into a log of its own, and has what the active one has.
+//! A replica appends the active broker's records to its own journal and reaches the same state.
 
 use bytes::Bytes;
 use hind_engine::storage::record::{BranchStart, Key, Record, SettingKind, SettingRecord};
 use hind_engine::storage::request::Batch;
-use hind_engine::storage::{Foreign, Position, Storage};
+use hind_engine::storage::{Position, Storage, StreamError};
 use hind_model::id::{QueueId, SettingId};
 
 use crate::journal::disk::{Disk, branch, settings};
@@ -28,7 +28,7 @@ impl Replica {
         }
     }
 
-    pub fn follow(&mut self, piece: Bytes) -> Result<(), Foreign> {
+    pub fn follow(&mut self, piece: Bytes) -> Result<(), StreamError> {
         let model = &mut self.model;
         self.storage
             .follow(piece, &mut |live, _, record| model.apply(live, &record))
@@ -89,7 +89,7 @@ fn a_replica_has_what_the_active_broker_has_in_files_of_another_size() {
                 }
             }
             assert!(replica.model == active.model, "seed {seed}");
-            assert!(replica.storage.cleaning(u64::MAX).is_empty());
+            assert!(replica.storage.keys_to_compact(u64::MAX).is_empty());
         }
         replica.disk.turn(&mut replica.storage);
         assert_eq!(replica.storage.appended(), active.storage.appended());
@@ -110,7 +110,7 @@ fn a_replica_has_what_the_active_broker_has_in_files_of_another_size() {
 }
 
 #[test]
-fn a_unit_that_has_not_ended_is_not_there_and_a_new_branch_drops_it() {
+fn a_replica_withholds_an_incomplete_unit_and_a_new_epoch_drops_it() {
     let mut active = Storage::new(settings(4096));
     active.begin(branch(1), vec![]);
     for id in 1..=5 {
@@ -160,7 +160,7 @@ fn pieces_of_one(stream: Bytes) -> Vec<Bytes> {
 
 /// Notes stand between the records of two branches that one run begins.
 #[test]
-fn a_branch_begun_in_the_middle_of_a_run_is_read_back() {
+fn an_epoch_started_in_the_middle_of_a_run_is_recovered() {
     let mut disk = Disk::default();
     let mut storage = Storage::new(settings(4096));
     for epoch in 1..=20 {
@@ -182,7 +182,7 @@ fn a_branch_begun_in_the_middle_of_a_run_is_read_back() {
 
 /// As a page does on a replica: everything that it has had of it has been acknowledged, and then more comes.
 #[test]
-fn what_ends_and_begins_anew_in_one_piece_of_the_stream_is_still_needed() {
+fn a_key_that_ends_and_returns_in_one_piece_of_the_stream_stays_live() {
     let setting = Record::Setting(SettingRecord {
         id: SettingId(7),
         kind: SettingKind::Divert,
@@ -222,7 +222,7 @@ fn a_log_that_begins_later_than_at_1_is_torn_at_its_beginning() {
 }
 
 #[test]
-fn what_does_not_come_next_is_refused_and_changes_nothing() {
+fn a_record_out_of_sequence_is_refused_and_changes_nothing() {
     let mut active = Session::new(7, 4096);
     let mut batches = vec![];
     while batches.len() < 12 {
@@ -252,7 +252,7 @@ fn what_does_not_come_next_is_refused_and_changes_nothing() {
     assert!(replica.model == active.model);
 }
 
-/// Any bit but those of the generation, which is nobody's but the writer's; any end but between two records.
+/// Any bit but those of the generation, which each broker sets for itself; any end but between two records.
 #[test]
 fn a_damaged_stream_is_refused() {
     for whole in some_streams() {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A broker's life in random turns, with the history that a recovery is held against.
+//! A random workload on one journal, with the history that each recovery is checked against.
 
 use std::sync::Arc;
 
@@ -110,7 +110,7 @@ impl Session {
         }
     }
 
-    /// A turn: some units, some cleaning, the batch written.
+    /// A turn: some units, some compaction, the batch written.
     pub fn turn(&mut self) -> Option<Batch> {
         for _ in 0..self.random.below(4) {
             let n = 1 + self.random.below(4) * usize::from(self.random.one_in(3));
@@ -124,18 +124,18 @@ impl Session {
             let unit = self.random_branch();
             self.unit(unit);
         }
-        self.clean();
+        self.compact();
         let batch = self.write();
         self.late_answer();
         batch
     }
 
-    /// Writes again what the log asks for.
-    pub fn clean(&mut self) {
+    /// Rewrites the keys that compaction asks for.
+    pub fn compact(&mut self) {
         let before = self.storage.appended();
-        let keys = self.storage.cleaning(2_000);
+        let keys = self.storage.keys_to_compact(2_000);
         if self.storage.appended() != before {
-            // Storage has moved the branch start.
+            // Storage has moved the epoch start.
             let start = self
                 .history
                 .iter()
@@ -146,10 +146,10 @@ impl Session {
             self.end_unit();
         }
         for key in keys {
-            // Nothing but the oldest segment is cleaned; it may not even have been written yet.
-            let home = self.storage.live().home(key).expect("live");
+            // Only the oldest segment is compacted; it may not even have been written yet.
+            let location = self.storage.live().location(key).expect("live");
             let oldest = self.disk.files.keys().next();
-            assert!(oldest.is_none_or(|oldest| home.0 <= *oldest));
+            assert!(oldest.is_none_or(|oldest| location.0 <= *oldest));
             let record = self.model.record(key);
             self.unit(vec![record]);
         }
@@ -198,7 +198,7 @@ impl Session {
         self.disk.release(&requests);
     }
 
-    /// Reads the disk back and holds it against the history; the last position recovered.
+    /// Reads the disk back and checks it against the history. Returns the last position recovered.
     pub fn check_recovery(&self, disk: &Disk, at_least: Position) -> Result<Recovery, Damage> {
         let mut model = Model::default();
         let mut expected = None;

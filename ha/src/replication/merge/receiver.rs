@@ -4,7 +4,7 @@
 use std::collections::VecDeque;
 
 use bytes::Bytes;
-use hind_engine::merge::{Item, Tail, Taking};
+use hind_engine::merge::{Item, MergeTarget, Tail};
 use hind_engine::storage::Position;
 use hind_engine::storage::file::File;
 use hind_engine::storage::request::{Completion, LargeCompletion};
@@ -24,7 +24,7 @@ use crate::replication::PAIRED;
 pub(crate) struct IncomingMerge {
     /// The link to the peer.
     link: LinkId,
-    taking: Taking,
+    taking: MergeTarget,
     /// The items that are not applied yet; `None` ends the merge.
     arrived: VecDeque<Option<Item>>,
     /// The transfer of the first item's large body.
@@ -122,9 +122,9 @@ impl Node {
             let lost = large.is_some() && body.is_none();
             match next {
                 Some(item) if !lost => self.engine.merge(&mut merge.taking, item, body, turn),
-                Some(_) => merge.taking.pass_over(),
+                Some(_) => merge.taking.skip_missing_body(),
                 None => {
-                    let taken = merge.taking.taken();
+                    let taken = merge.taking.counts();
                     effects.turnings.push(HaEvent::TookOver(taken));
                 }
             }

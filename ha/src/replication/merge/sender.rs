@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use hind_engine::merge::{Giving, Progress, Step, Tail};
+use hind_engine::merge::{MergeSource, Progress, Step, Tail};
 use hind_engine::storage::file::File;
 use hind_engine::storage::request::{Completion, PageCompletion};
 use hind_model::id::PageId;
@@ -29,7 +29,7 @@ pub(crate) struct OutgoingMerge {
     tail: Tail,
     offered_at: Instant,
     /// The source of items, once `Known` has arrived.
-    walk: Option<Giving>,
+    walk: Option<MergeSource>,
     sent: u64,
     /// The number of items that the active broker has confirmed.
     confirmed: u64,
@@ -100,7 +100,7 @@ impl Node {
             // The reply to an offer that this broker has given up.
             return;
         };
-        let mut walk = Giving::new(self.engine.state(), tail.highest_id, known);
+        let mut walk = MergeSource::new(self.engine.state(), tail.highest_id, known);
         if self.startup.salvaged.is_some() {
             let of_tail = self
                 .startup

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 //! Queries for a replica that catches up from the segments while the active broker keeps writing.
 
-use super::super::super::Position;
-use super::super::super::request::{Request, Segment};
 use super::Storage;
+use crate::storage::Position;
+use crate::storage::request::{Request, Segment};
 
 impl Storage {
     /// The first position that the log still has. Reading from here to the end gives the complete state (FORMAT.md,
@@ -14,7 +14,7 @@ impl Storage {
     }
 
     /// The segments that hold the stored records from this position on, ascending. Read them with [`Request::ReadSegment`] and
-    /// [`Content::stream`](super::super::Content::stream), up to what is [`stored`](Self::stored) at this call. `None` if the
+    /// [`Content::stream`](crate::storage::Content::stream), up to what is [`stored`](Self::stored) at this call. `None` if the
     /// log begins after the position or ends before it: the replica must then start empty, from [`oldest`](Self::oldest).
     pub fn segments_from(&self, position: Position) -> Option<Vec<Segment>> {
         if position < self.oldest() || position > self.appended.next() {
@@ -42,7 +42,7 @@ impl Storage {
     }
 
     /// The segment that holds this position; `None` if the log does not have it.
-    /// [`Content::offset_of`](super::super::Content::offset_of) gives the offset.
+    /// [`Content::offset_of`](crate::storage::Content::offset_of) gives the offset.
     pub fn segment_of(&self, position: Position) -> Option<Segment> {
         if position > self.appended {
             return None;
@@ -65,7 +65,7 @@ impl Storage {
     }
 
     /// The request that deletes all segments before a replica starts with new storage; `None` if there are none.
-    pub fn clearing(&self) -> Option<Request> {
+    pub fn clear_request(&self) -> Option<Request> {
         let stale = self.stale.segments.iter().map(|(segment, _)| *segment);
         let log = self.live.firsts().map(|(segment, _)| segment);
         let segment = stale.chain(log).min()?;

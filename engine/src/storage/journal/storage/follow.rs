@@ -5,18 +5,18 @@ use std::fmt;
 
 use bytes::Bytes;
 
-use super::super::super::Position;
-use super::super::super::record::{Neighbours, Record};
-use super::super::head::{HEAD, Head, record_size};
-use super::super::header::POSITION_MAX;
-use super::super::manifest::PeerSynced;
-use super::super::replay::Visitor;
 use super::Storage;
+use crate::storage::Position;
+use crate::storage::journal::head::{HEAD, Head, record_size};
+use crate::storage::journal::header::POSITION_MAX;
+use crate::storage::journal::manifest::PeerSynced;
+use crate::storage::journal::replay::Visitor;
+use crate::storage::record::{Neighbours, Record};
 
 /// Why a piece of the replication stream was refused. None of it was accepted: the replica must disconnect, and the next stream
 /// starts after [`Storage::appended`].
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub struct Foreign {
+pub struct StreamError {
     /// The offset of the refused record in the piece, in bytes.
     pub offset: usize,
     /// The expected position.
@@ -25,7 +25,7 @@ pub struct Foreign {
     pub what: &'static str,
 }
 
-impl fmt::Display for Foreign {
+impl fmt::Display for StreamError {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(
             f,
@@ -35,7 +35,7 @@ impl fmt::Display for Foreign {
     }
 }
 
-impl std::error::Error for Foreign {}
+impl std::error::Error for StreamError {}
 
 /// What a replica has read and not yet appended.
 #[derive(Debug, Default)]
@@ -79,9 +79,9 @@ impl Received {
 
 /// Complete units from the replication stream that are verified and not yet appended.
 #[derive(Debug)]
-pub struct Stretch(Vec<Received>);
+pub struct ReceivedUnits(Vec<Received>);
 
-impl Stretch {
+impl ReceivedUnits {
     /// The records, in order.
     pub fn records(&self) -> impl Iterator<Item = &Record> {
         self.0.iter().map(|received| &received.record)
@@ -98,9 +98,9 @@ impl Storage {
     ///
     /// # Errors
     /// As for [`read_ahead`](Self::read_ahead).
-    pub fn follow(&mut self, bytes: Bytes, out: &mut Visitor<'_>) -> Result<(), Foreign> {
-        let stretch = self.read_ahead(bytes)?;
-        self.take(stretch, out);
+    pub fn follow(&mut self, bytes: Bytes, out: &mut Visitor<'_>) -> Result<(), StreamError> {
+        let units = self.read_ahead(bytes)?;
+        self.take(units, out);
         Ok(())
     }
 
@@ -114,7 +114,7 @@ impl Storage {
     ///
     /// # Errors
     /// A record has a bad checksum or an unknown format, or is out of sequence. Nothing has been accepted then.
-    pub fn read_ahead(&mut self, bytes: Bytes) -> Result<Stretch, Foreign> {
+    pub fn read_ahead(&mut self, bytes: Bytes) -> Result<ReceivedUnits, StreamError> {
         assert!(
             !self.unit_open,
             "a broker with an open unit is not a replica"
@@ -124,16 +124,16 @@ impl Storage {
         if read.is_err() {
             follower.unit.clear();
         }
-        self.hear_peer_synced(follower.peer_synced);
+        self.record_peer_synced(follower.peer_synced);
         self.follower = Some(follower);
-        read.map(Stretch)
+        read.map(ReceivedUnits)
     }
 
     /// Appends the units that were read last. Each record is handed out to be applied before the next is appended, because a
     /// later record may revive a key that it ends, as for a page. The records go into the next
     /// [`take_batch`](Self::take_batch), which is always synced.
-    pub fn take(&mut self, stretch: Stretch, out: &mut Visitor<'_>) {
-        for received in stretch.0 {
+    pub fn take(&mut self, units: ReceivedUnits, out: &mut Visitor<'_>) {
+        for received in units.0 {
             let (position, record) = self.take_over(received);
             out(&mut self.live, position, record);
         }
@@ -146,7 +146,11 @@ impl Storage {
     }
 
     /// Returns the records of the units that this piece completes.
-    fn read_stream(&self, follower: &mut Follower, piece: Bytes) -> Result<Vec<Received>, Foreign> {
+    fn read_stream(
+        &self,
+        follower: &mut Follower,
+        piece: Bytes,
+    ) -> Result<Vec<Received>, StreamError> {
         let Follower {
             unit,
             near,
@@ -167,7 +171,7 @@ impl Storage {
                 };
                 Ok(())
             });
-            taken.map_err(|what| Foreign {
+            taken.map_err(|what| StreamError {
                 offset,
                 next: last(unit, &whole)
                     .map_or(self.appended, |head| head.position)
@@ -190,7 +194,7 @@ impl Storage {
             // The sender has cut the unit, or restarted the stream.
             unit.clear();
         }
-        if !self.goes_on(last(unit, whole), &head) {
+        if !self.is_next(last(unit, whole), &head) {
             return Err("is out of sequence");
         }
         unit.push(received);
@@ -201,7 +205,7 @@ impl Storage {
     }
 
     /// Whether a record follows `before`, or the end of the log.
-    fn goes_on(&self, before: Option<&Head>, head: &Head) -> bool {
+    fn is_next(&self, before: Option<&Head>, head: &Head) -> bool {
         match before {
             Some(before) => head.follows(before.position.next(), Some(before.branch)),
             None if self.branch.is_some() => head.follows(self.appended.next(), self.branch),
@@ -247,7 +251,7 @@ impl Storage {
         self.collector.foreign(segment, bytes);
         self.sync = true;
         if let Some(key) = record.key() {
-            self.live.settle(key, segment, size);
+            self.live.set_location(key, segment, size);
         }
         self.stale.needs.get_or_insert(head.position);
     }

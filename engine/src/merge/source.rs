@@ -18,7 +18,7 @@ use crate::storage::record::{
 };
 
 /// The maximum number of message ids in one [`Item::Left`].
-const AT_ONCE: usize = 100_000;
+const IDS_PER_ITEM: usize = 100_000;
 /// Bytes of a page that are read at once, unless one message is larger.
 const CHUNK: u32 = 1 << 20;
 
@@ -26,7 +26,7 @@ const CHUNK: u32 = 1 << 20;
 ///
 /// The state does not change meanwhile, because the broker is not active. A restarted merge skips what the target already has.
 #[derive(Debug)]
-pub struct Giving {
+pub struct MergeSource {
     /// The highest id in the common part of the two journals.
     highest_id: u64,
     known: Progress,
@@ -110,12 +110,12 @@ pub enum Step {
     End,
 }
 
-impl Giving {
+impl MergeSource {
     /// A merge to a target that has the ids up to `highest_id` and has already merged as far as `known`.
     pub fn new(state: &State, highest_id: u64, known: Progress) -> Self {
         let durable = state.queues.iter().filter(|queue| queue.durable);
         let logged = state.logged_ids().filter(|id| id.0 > highest_id);
-        let branches = branches::to_give(state, highest_id);
+        let branches = branches::diverged_ids(state, highest_id);
         let messages = logged.chain(branches).filter(|id| *id > known.message);
         let mut messages: Vec<MessageId> = messages.collect();
         messages.sort_unstable();
@@ -168,11 +168,11 @@ impl Giving {
                 };
             }
             if let Some(queue) = self.queues.pop_front() {
-                self.speak_of(queue, state);
+                self.add_queue(queue, state);
             } else if let Some(consumed) = self.salvaged.as_mut().and_then(VecDeque::pop_front) {
                 return Step::Give(Item::Record(consumed.record()));
             } else if std::mem::take(&mut self.branches) {
-                return Step::Give(branches::still_waiting(state, self.highest_id));
+                return Step::Give(branches::still_in_doubt(state, self.highest_id));
             } else if let Some(id) = self.messages.pop_front() {
                 self.add_logged(id, state);
             } else if let Some(page) = self.pages.pop_front() {
@@ -186,7 +186,7 @@ impl Giving {
     }
 
     /// Queues the items for a queue: its records, and which of the common messages remain on it.
-    fn speak_of(&mut self, id: QueueId, state: &State) {
+    fn add_queue(&mut self, id: QueueId, state: &State) {
         let Some(queue) = state.queues.get(id) else {
             return;
         };
@@ -206,7 +206,7 @@ impl Giving {
         left.sort_unstable();
         let mut from = MessageId(0);
         loop {
-            let rest = left.split_off(left.len().min(AT_ONCE));
+            let rest = left.split_off(left.len().min(IDS_PER_ITEM));
             let to = match rest.first() {
                 Some(next) => MessageId(next.0 - 1),
                 None => MessageId(self.highest_id),
@@ -232,7 +232,7 @@ impl Giving {
 
     /// Queues the items for a prepared branch, or for a journal message with its remaining routes.
     fn add_logged(&mut self, id: MessageId, state: &State) {
-        if let Some(branch) = branches::give(state, PreparedId(id.0)) {
+        if let Some(branch) = branches::items_of(state, PreparedId(id.0)) {
             return self.ready.extend(branch);
         }
         let Some(mut record) = state.message_record(id) else {
@@ -326,7 +326,8 @@ impl Giving {
 
     /// Queues the MQTT sessions, retained messages and duplicate ids.
     fn add_rest(&mut self, state: &State) {
-        self.ready.extend(sessions::apart(state, self.highest_id));
+        self.ready
+            .extend(sessions::diverged_items(state, self.highest_id));
         let retained = state.retained.iter();
         let retained = retained.filter(|message| message.id.0 > self.highest_id);
         let retained = retained.map(|message| {

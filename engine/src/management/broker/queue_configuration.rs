@@ -16,7 +16,7 @@ use crate::queue::Queue;
 
 /// A requested queue configuration. An unset field takes its value from the address settings, or is unchanged in an update.
 #[derive(Clone, PartialEq, Debug, Default)]
-pub(super) struct Plan {
+pub(super) struct QueueConfiguration {
     pub name: String,
     /// Name and address were given as one FQQN.
     pub is_fqqn: bool,
@@ -29,20 +29,20 @@ pub(super) struct Plan {
     pub options: QueueOptionsOverrides,
 }
 
-impl Plan {
+impl QueueConfiguration {
     /// Reads positional parameters; `fields` gives the name of each.
     ///
     /// # Errors
     /// A value is invalid for its field.
     pub fn of(fields: &[&str], arguments: Arguments<'_>) -> Result<Self, Failure> {
-        let mut plan = Self::default();
+        let mut config = Self::default();
         for (place, field) in fields.iter().enumerate() {
             match (*field, arguments.text(place)) {
-                ("routing-type", Some(word)) => plan.set(field, &word.to_uppercase().into())?,
-                _ => plan.set(field, arguments.get(place))?,
+                ("routing-type", Some(word)) => config.set(field, &word.to_uppercase().into())?,
+                _ => config.set(field, arguments.get(place))?,
             }
         }
-        Ok(plan)
+        Ok(config)
     }
 
     /// Reads a JSON object, whose values may be written as text.
@@ -60,11 +60,11 @@ impl Plan {
             let why = format!("AMQ229229: Failed to parse JSON queue configuration: {text}");
             return Err(Failure::new(why));
         };
-        let mut plan = Self::default();
+        let mut config = Self::default();
         for (field, value) in &object {
-            plan.set(field, value)?;
+            config.set(field, value)?;
         }
-        Ok(plan)
+        Ok(config)
     }
 
     /// Sets one field. `null` leaves it unset, and unknown fields are ignored, as in Artemis.
@@ -128,7 +128,7 @@ impl Plan {
     }
 
     /// Whether a missing address may be created.
-    pub fn makes_address(&self, settings: &AddressSettings) -> bool {
+    pub fn may_create_address(&self, settings: &AddressSettings) -> bool {
         self.auto_create_address
             .unwrap_or(settings.auto_create_addresses)
     }
@@ -151,7 +151,7 @@ struct Value<'a>(&'a str, &'a Json);
 
 impl<'a> Value<'a> {
     fn text(self) -> Result<&'a str, Failure> {
-        self.1.as_text().ok_or_else(|| self.of_no_use())
+        self.1.as_text().ok_or_else(|| self.invalid())
     }
 
     fn name(self) -> Result<Option<Arc<str>>, Failure> {
@@ -163,13 +163,13 @@ impl<'a> Value<'a> {
     fn flag(self) -> Result<bool, Failure> {
         let is_true = |text: &str| text.eq_ignore_ascii_case("true");
         let flag = self.1.as_flag().or_else(|| self.1.as_text().map(is_true));
-        flag.ok_or_else(|| self.of_no_use())
+        flag.ok_or_else(|| self.invalid())
     }
 
     fn number(self) -> Result<i64, Failure> {
         let text = || self.1.as_text()?.trim().parse().ok();
         let number = self.1.as_number().or_else(text);
-        number.ok_or_else(|| self.of_no_use())
+        number.ok_or_else(|| self.invalid())
     }
 
     /// A number; a negative one means unlimited.
@@ -178,7 +178,7 @@ impl<'a> Value<'a> {
         match u32::try_from(number) {
             Ok(number) => Ok(Some(number)),
             Err(_) if number < 0 => Ok(None),
-            Err(_) => Err(self.of_no_use()),
+            Err(_) => Err(self.invalid()),
         }
     }
 
@@ -187,7 +187,7 @@ impl<'a> Value<'a> {
         Ok(millis.ok().map(Duration::from_millis))
     }
 
-    fn of_no_use(self) -> Failure {
+    fn invalid(self) -> Failure {
         Failure::new(format!(
             "Invalid queue configuration: {} cannot be {}",
             self.0, self.1

@@ -1,11 +1,11 @@
 // SPDX-License-Identifier: Apache-2.0
 //! The journal's protection against lost and corrupted files: its manifest, its scrub, and the rewrite of a damaged segment.
 
-use super::super::super::Position;
-use super::super::super::request::Segment;
-use super::super::manifest::{Manifest, PeerSynced};
-use super::super::scrub::SegmentCheck;
 use super::Storage;
+use crate::storage::Position;
+use crate::storage::journal::manifest::{Manifest, PeerSynced};
+use crate::storage::journal::scrub::SegmentCheck;
+use crate::storage::request::Segment;
 
 impl Storage {
     /// The manifest of the journal as it is synced now.
@@ -30,7 +30,7 @@ impl Storage {
     }
 
     /// Records how far the peer has reported its own journal synced.
-    pub fn hear_peer_synced(&mut self, peer_synced: PeerSynced) {
+    pub fn record_peer_synced(&mut self, peer_synced: PeerSynced) {
         self.peer_synced = self.peer_synced.max(peer_synced);
     }
 
@@ -48,15 +48,14 @@ impl Storage {
 
     /// Whether the segment is still part of the journal.
     pub fn holds(&self, segment: Segment) -> bool {
-        let oldest = self.live.firsts().next();
-        oldest.is_some_and(|(oldest, _)| oldest <= segment)
+        self.live.holds(segment)
     }
 
     /// Has compaction rewrite everything that is live up to and including this segment, whatever the journal's size. The
     /// records come from memory, so this repairs a damaged file. Only for the broker that writes the journal.
     pub fn rewrite_through(&mut self, segment: Segment) {
         assert!(self.follower.is_none(), "a replica does not compact");
-        self.rewrite = self.rewrite.max(Some(segment));
+        self.compaction.repair(segment);
         if let Some(current) = self.current.as_mut().filter(|it| it.segment <= segment) {
             current.offset = current.file_size;
         }
@@ -67,10 +66,10 @@ impl Storage {
 
     /// Whether a segment that [`rewrite_through`](Self::rewrite_through) named is still part of the journal.
     pub fn is_rewriting(&self) -> bool {
-        self.rewrite.is_some_and(|segment| self.holds(segment))
+        self.compaction.is_repairing(&self.live)
     }
 
-    /// The manifest to write before the journal is [cut](super::super::super::request::Request::Cut) after `last`.
+    /// The manifest to write before the journal is [cut](crate::storage::request::Request::Cut) after `last`.
     pub fn manifest_for_cut(&self, last: Position) -> Manifest {
         let oldest = self.manifest().oldest;
         match self.segment_of(last) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The log stays small, and gives up nothing that is needed.
+//! Compaction keeps the journal small and loses no live record.
 
 use hind_engine::storage::Position;
 use hind_engine::storage::record::Key;
@@ -10,7 +10,7 @@ use crate::journal::session::Session;
 
 const FILE: u64 = 4096;
 
-/// Turns, each stored, and then idle ones until nothing is left to clean.
+/// Turns, each stored, and then idle ones until nothing is left to compact.
 #[test]
 fn the_log_is_never_more_than_twice_what_is_live_and_two_segments() {
     let mut given_up = 0;
@@ -28,7 +28,7 @@ fn the_log_is_never_more_than_twice_what_is_live_and_two_segments() {
             let sizes: usize = session.disk.files.values().map(Vec::len).sum();
             assert!(sizes as u64 <= footprint.total_bytes + FILE, "seed {seed}");
             assert_eq!(session.disk.files.len(), footprint.segments);
-            assert_homes_exist(&mut session);
+            assert_locations_exist(&mut session);
         }
         given_up += *session.disk.files.keys().next().expect("a file") - 1;
         let recovery = session.check_recovery(&session.disk, session.storage.appended());
@@ -37,11 +37,11 @@ fn the_log_is_never_more_than_twice_what_is_live_and_two_segments() {
     assert!(given_up > 100, "{given_up} files have been given up");
 }
 
-/// Stores and cleans until a turn changes nothing.
+/// Stores and compacts until a turn changes nothing.
 fn settle(session: &mut Session) {
     for _ in 0..1000 {
         let before = (session.storage.appended(), session.storage.footprint());
-        session.clean();
+        session.compact();
         session.write();
         session.sync();
         if before == (session.storage.appended(), session.storage.footprint()) {
@@ -51,15 +51,15 @@ fn settle(session: &mut Session) {
     panic!("cleaning does not come to an end");
 }
 
-fn assert_homes_exist(session: &mut Session) {
+fn assert_locations_exist(session: &mut Session) {
     for key in session.model.keys() {
-        let home = session.storage.live().home(key).expect("live");
-        assert!(session.disk.files.contains_key(&home.0), "{key:?}");
+        let location = session.storage.live().location(key).expect("live");
+        assert!(session.disk.files.contains_key(&location.0), "{key:?}");
     }
     assert_eq!(session.storage.live().len(), session.model.keys().len());
 }
 
-/// A record applied again changes nothing: what cleaning writes again may be read beside what it replaces.
+/// A record applied again changes nothing: a rewritten record may be read beside the one that it replaces.
 #[test]
 fn folding_the_history_twice_gives_the_same_state() {
     let mut session = Session::new(5, FILE);
@@ -79,9 +79,9 @@ fn folding_the_history_twice_gives_the_same_state() {
     assert_eq!(twice, once);
 }
 
-/// Nothing is written again while the settings forbid it; what is dead as a whole goes all the same.
+/// Segments without live records are still released.
 #[test]
-fn with_compact_min_files_zero_nothing_is_ever_cleaned() {
+fn with_compact_min_files_zero_nothing_is_compacted() {
     let settings = hind_engine::storage::JournalSettings {
         compact_min_files: 0,
         ..crate::journal::disk::settings(FILE)
@@ -99,10 +99,10 @@ fn with_compact_min_files_zero_nothing_is_ever_cleaned() {
         storage
             .live()
             .dead(Key::Message(hind_model::id::MessageId(id)));
-        assert!(storage.cleaning(u64::MAX).is_empty());
+        assert!(storage.keys_to_compact(u64::MAX).is_empty());
         disk.turn(&mut storage);
     }
-    // The branch start keeps the first segment.
+    // The epoch start keeps the first segment.
     assert_eq!(storage.appended(), Position(200));
     assert!(disk.files.contains_key(&1) && disk.files.len() > 20);
 }

@@ -10,7 +10,7 @@ use hind_model::id::{AddressId, ClientSessionId, LargeId, MessageId, PageId, Que
 use hind_model::message::{Body, LargeBody};
 
 use super::branches::{Branches, adopt_branch, end_finished_branches};
-use super::sessions::{take_client_session, take_subscription};
+use super::sessions::{merge_client_session, merge_subscription};
 use super::{Item, Tail};
 use crate::context::Context;
 use crate::queue::Place;
@@ -33,7 +33,7 @@ pub const PARKED: &str = "parked.";
 ///
 /// The source's ids are valid here only in the common part; its other queues are matched by name.
 #[derive(Debug)]
-pub struct Taking {
+pub struct MergeTarget {
     tail: Tail,
     /// Merged messages go to [`PARKED`] queues.
     parks: bool,
@@ -43,12 +43,12 @@ pub struct Taking {
     queues: BTreeMap<QueueId, QueueRecord>,
     /// The local session for each of the source's MQTT sessions.
     pub(super) sessions: BTreeMap<ClientSessionId, ClientSessionId>,
-    pub(super) taken: Taken,
+    pub(super) counts: MergeCounts,
 }
 
 /// The statistics of a merge.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub struct Taken {
+pub struct MergeCounts {
     /// Messages that only the source had.
     pub messages: u64,
     /// Messages that were removed here because the source had delivered them.
@@ -61,10 +61,10 @@ pub struct Taken {
     pub without_body: u64,
 }
 
-impl Taking {
+impl MergeTarget {
     /// The statistics so far.
-    pub fn taken(&self) -> Taken {
-        self.taken
+    pub fn counts(&self) -> MergeCounts {
+        self.counts
     }
 
     /// Whether an id of the source lies outside the common part.
@@ -88,15 +88,15 @@ impl Taking {
     }
 
     /// Counts a message that is skipped because the source no longer has its large body.
-    pub fn pass_over(&mut self) {
-        self.taken.without_body += 1;
+    pub fn skip_missing_body(&mut self) {
+        self.counts.without_body += 1;
     }
 }
 
 /// Starts or resumes the merge of a tail. With `parks`, its messages wait for an operator on [`PARKED`] queues.
-pub(crate) fn begin_merging(cx: &Context, tail: Tail, parks: bool) -> (Taking, Progress) {
+pub(crate) fn begin_merging(cx: &Context, tail: Tail, parks: bool) -> (MergeTarget, Progress) {
     let progress = Progress::of(&tail, cx.state.merged.as_ref());
-    let taking = Taking {
+    let target = MergeTarget {
         tail,
         parks,
         progress,
@@ -104,9 +104,9 @@ pub(crate) fn begin_merging(cx: &Context, tail: Tail, parks: bool) -> (Taking, P
         addresses: BTreeMap::new(),
         queues: BTreeMap::new(),
         sessions: BTreeMap::new(),
-        taken: Taken::default(),
+        counts: MergeCounts::default(),
     };
-    (taking, progress)
+    (target, progress)
 }
 
 /// Allocates a local id for the body of a merged large message.
@@ -117,7 +117,7 @@ pub(crate) fn body_to_merge(cx: &mut Context, turn: &mut Turn<'_>) -> LargeId {
 /// Applies one item. `body` is the local id under which its large body, if any, has been stored.
 pub(crate) fn merge_item(
     router: &mut Router,
-    taking: &mut Taking,
+    target: &mut MergeTarget,
     item: Item,
     body: Option<LargeId>,
     turn: &mut Turn<'_>,
@@ -128,58 +128,58 @@ pub(crate) fn merge_item(
             of,
             messages,
         } => {
-            taking.note_gone(&router.cx.state, queue, of, &messages);
-            taking.taken.consumed +=
+            target.note_gone(&router.cx.state, queue, of, &messages);
+            target.counts.consumed +=
                 remove_all_consumed(&mut router.cx, queue, of, &messages, turn);
         }
-        Item::Branches(waiting) => end_finished_branches(router, taking, &waiting, turn),
-        Item::OfBranch(piece) => taking.add_piece(piece, body),
+        Item::Branches(waiting) => end_finished_branches(router, target, &waiting, turn),
+        Item::OfBranch(piece) => target.add_piece(piece, body),
         Item::LeftInPages { queue, pages } => {
-            let highest = PageId(taking.tail.highest_id);
-            taking.taken.consumed +=
+            let highest = PageId(target.tail.highest_id);
+            target.counts.consumed +=
                 remove_consumed_pages(&mut router.cx, queue, highest, &pages, turn);
         }
         Item::Record(Record::Address(record)) => {
-            taking.addresses.insert(record.id, record);
+            target.addresses.insert(record.id, record);
         }
         Item::Record(Record::Queue(record)) => {
             let id = record.id;
-            let is_made = !record.auto_created && taking.is_new(id.0);
-            taking.queues.insert(id, record);
+            let is_made = !record.auto_created && target.is_new(id.0);
+            target.queues.insert(id, record);
             // Its subscribers rely on it, even if it has no messages yet.
-            if is_made && !taking.parks {
-                queue_to_merge(router, taking, id, turn);
+            if is_made && !target.parks {
+                queue_to_merge(router, target, id, turn);
             }
         }
         Item::Record(Record::Message(record)) => {
-            taking.progress.message = record.message.id;
-            take_message(router, taking, &record, body, turn);
+            target.progress.message = record.message.id;
+            merge_message(router, target, &record, body, turn);
         }
         Item::Record(Record::Paged(record)) => {
-            taking.progress.place = Some(record.place);
-            take_message(router, taking, &record.message, body, turn);
+            target.progress.place = Some(record.place);
+            merge_message(router, target, &record.message, body, turn);
         }
-        Item::Record(Record::Prepared(record)) => adopt_branch(router, taking, record, turn),
-        Item::Record(Record::Retained(record)) => take_retained(router, &record, body, turn),
+        Item::Record(Record::Prepared(record)) => adopt_branch(router, target, record, turn),
+        Item::Record(Record::Retained(record)) => merge_retained(router, &record, body, turn),
         Item::Record(Record::DuplicateId(record)) => {
-            take_duplicate_id(&mut router.cx, record, turn)
+            merge_duplicate_id(&mut router.cx, record, turn)
         }
-        Item::Record(Record::ClientSession(_) | Record::Subscription(_)) if taking.parks => {}
+        Item::Record(Record::ClientSession(_) | Record::Subscription(_)) if target.parks => {}
         Item::Record(Record::ClientSession(record)) => {
-            take_client_session(&mut router.cx, taking, record, turn);
+            merge_client_session(&mut router.cx, target, record, turn);
         }
         Item::Record(Record::Subscription(record)) => {
-            take_subscription(router, taking, record, turn);
+            merge_subscription(router, target, record, turn);
         }
         Item::Record(Record::Acknowledge { queue, message }) => {
-            taking.taken.consumed += remove_consumed(&mut router.cx, queue, message, None, turn);
+            target.counts.consumed += remove_consumed(&mut router.cx, queue, message, None, turn);
         }
         Item::Record(Record::PageAcknowledge {
             queue,
             place,
             message,
         }) => {
-            taking.taken.consumed +=
+            target.counts.consumed +=
                 remove_consumed(&mut router.cx, queue, message, Some(place), turn);
         }
         Item::Record(_) => {}
@@ -217,9 +217,9 @@ fn remove_consumed(
 }
 
 /// Merges a message that only the source has, onto the queues that it was still on there.
-fn take_message(
+fn merge_message(
     router: &mut Router,
-    taking: &mut Taking,
+    target: &mut MergeTarget,
     record: &MessageRecord,
     body: Option<LargeId>,
     turn: &mut Turn<'_>,
@@ -229,15 +229,15 @@ fn take_message(
         .routes
         .iter()
         .filter_map(|route| {
-            let queue = queue_to_merge(router, taking, route.queue, turn)?;
+            let queue = queue_to_merge(router, target, route.queue, turn)?;
             Some(Route { queue, ..*route })
         })
         .collect();
-    let progress = taking.progress();
+    let progress = target.progress();
     let is_duplicate = router.is_duplicate(&record.message);
     if is_duplicate || routes.is_empty() {
-        taking.taken.duplicates += u64::from(is_duplicate);
-        drop_body(&mut router.cx, body);
+        target.counts.duplicates += u64::from(is_duplicate);
+        release_body(&mut router.cx, body);
         unit.push(progress);
         return router.cx.commit(None, &unit, true, turn);
     }
@@ -254,14 +254,14 @@ fn take_message(
         count: route.count,
     }));
     unit.push(progress);
-    drop_body(&mut router.cx, body);
+    release_body(&mut router.cx, body);
     router.cx.commit(None, &unit, true, turn);
     router.enqueue_routed(None, routed, turn);
-    taking.taken.messages += 1;
+    target.counts.messages += 1;
 }
 
 /// Lets the body be deleted unless a message refers to it by the end of the turn.
-pub(super) fn drop_body(cx: &mut Context, body: Option<LargeId>) {
+pub(super) fn release_body(cx: &mut Context, body: Option<LargeId>) {
     if let Some(body) = body {
         cx.state.large.offered(body);
     }
@@ -271,15 +271,15 @@ pub(super) fn drop_body(cx: &mut Context, body: Option<LargeId>) {
 /// multicast queue that was deleted here is a cancelled subscription and stays deleted.
 pub(super) fn queue_to_merge(
     router: &mut Router,
-    taking: &Taking,
+    target: &MergeTarget,
     id: QueueId,
     turn: &mut Turn<'_>,
 ) -> Option<QueueId> {
-    let record = taking.queues.get(&id)?;
-    if taking.parks {
+    let record = target.queues.get(&id)?;
+    if target.parks {
         return Some(parking_queue(router, &record.name, turn));
     }
-    let is_new = taking.is_new(id.0);
+    let is_new = target.is_new(id.0);
     // By id first: a salvaged state may only have a stand-in for the queue's record.
     let common = router.cx.state.queues.get(id).filter(|_| !is_new);
     if let Some(queue) = common.or_else(|| router.cx.state.queues.named(&record.name)) {
@@ -288,7 +288,7 @@ pub(super) fn queue_to_merge(
     if !is_new && record.routing == RoutingType::Multicast {
         return None;
     }
-    let of = taking.addresses.get(&record.address)?;
+    let of = target.addresses.get(&record.address)?;
     let address = router.ensure_address(None, &of.name, &[record.routing], of.auto_created, turn);
     let queue = NewQueue {
         name: Arc::clone(&record.name),
@@ -364,8 +364,8 @@ fn remove_consumed_pages(
         return 0;
     };
     let in_memory = on.entries().filter_map(|(id, entry)| {
-        let is_taken = entry.place == Place::Delivering;
-        Some((entry.paged?, (id, is_taken)))
+        let is_delivering = entry.place == Place::Delivering;
+        Some((entry.paged?, (id, is_delivering)))
     });
     let in_memory: BTreeMap<PagePlace, _> = in_memory.collect();
     let pages = cx.state.pages.after(on.address_id(), PageId(0));
@@ -382,21 +382,21 @@ fn remove_consumed_pages(
         gone.extend(consumed.map(|index| PagePlace { page: id, index }));
     }
     let mut unit = Unit::new();
-    let mut taken = 0;
+    let mut removed = 0;
     for place in gone {
-        let (message, is_taken) = in_memory.get(&place).copied().unwrap_or_default();
-        if !is_taken {
+        let (message, is_delivering) = in_memory.get(&place).copied().unwrap_or_default();
+        if !is_delivering {
             remove_paged(cx, queue, place, message, &mut unit, turn);
-            taken += 1;
+            removed += 1;
         }
     }
     cx.to_depage.insert(queue);
     cx.commit(None, &unit, true, turn);
-    taken
+    removed
 }
 
 /// Merges a retained message; the newer one wins.
-fn take_retained(
+fn merge_retained(
     router: &mut Router,
     record: &MessageRecord,
     body: Option<LargeId>,
@@ -404,7 +404,7 @@ fn take_retained(
 ) {
     let mut message = (*record.message).clone();
     replace_body(&mut message.body, body);
-    drop_body(&mut router.cx, body);
+    release_body(&mut router.cx, body);
     let here = router.cx.state.retained.of(&message.address);
     let is_older = here.is_some_and(|here| here.timestamp >= message.timestamp);
     if is_older || router.admit_retained(&message).is_err() {
@@ -416,7 +416,7 @@ fn take_retained(
     router.cx.commit(None, &unit, true, turn);
 }
 
-fn take_duplicate_id(cx: &mut Context, record: DuplicateIdRecord, turn: &mut Turn<'_>) {
+fn merge_duplicate_id(cx: &mut Context, record: DuplicateIdRecord, turn: &mut Turn<'_>) {
     let is_known = cx.state.duplicates.contains(&record.address, &record.id);
     if !is_known && cx.state.addresses.named(&record.address).is_some() {
         let sequence = cx.new_id(turn);

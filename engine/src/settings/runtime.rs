@@ -12,9 +12,9 @@ use crate::storage::record::{SettingKind, SettingRecord};
 ///
 /// *Invariant*: kind and name identify a setting.
 #[derive(Debug, Default)]
-pub struct MadeSettings(pub(crate) BTreeMap<SettingId, SettingRecord>);
+pub struct RuntimeSettings(pub(crate) BTreeMap<SettingId, SettingRecord>);
 
-impl MadeSettings {
+impl RuntimeSettings {
     /// The journal record of a setting.
     pub fn record(&self, id: SettingId) -> Option<SettingRecord> {
         self.0.get(&id).cloned()
