@@ -5,10 +5,10 @@ use hind_model::id::LargeId;
 use hind_model::message::Message;
 use rustc_hash::FxHashMap;
 
-/// Counts who needs each body: an entry on a queue, a place in a page, an operation of an open transaction, a download.
+/// Counts the references to each body: queue entries, pages, operations of open transactions, and downloads.
 ///
-/// *Invariants*: no count is 0; a body that was let go by the last one, or by somebody who may have been the only one, is
-/// in `let_go`.
+/// *Invariants*: no count is 0; a body that has lost its last reference, or may never have gained one, is in
+/// `released`.
 #[derive(Debug, Default)]
 pub struct References {
     counts: FxHashMap<LargeId, u64>,
@@ -16,15 +16,15 @@ pub struct References {
 }
 
 impl References {
-    /// One more needs the body.
+    /// Adds a reference.
     pub fn acquire(&mut self, body: LargeId) {
         *self.counts.entry(body).or_default() += 1;
     }
 
-    /// One less needs it.
+    /// Removes a reference.
     ///
     /// # Panics
-    /// If nobody did.
+    /// If the body has none.
     pub fn release(&mut self, body: LargeId) {
         let count = self.counts.get_mut(&body).expect("somebody needed it");
         *count -= 1;
@@ -34,36 +34,36 @@ impl References {
         }
     }
 
-    /// One more needs the body of the message, if that lies in a file.
+    /// Adds a reference to the message's body, if that is in a file.
     pub fn acquire_of(&mut self, message: &Message) {
         if let Some(large) = message.body.large() {
             self.acquire(large.id);
         }
     }
 
-    /// One less needs it.
+    /// Removes a reference to the message's body, if that is in a file.
     pub fn release_of(&mut self, message: &Message) {
         if let Some(large) = message.body.large() {
             self.release(large.id);
         }
     }
 
-    /// A body has been handed to whoever wants it: if that was nobody, it goes.
+    /// Marks a new body for deletion unless it gains a reference in this turn.
     pub(crate) fn offered(&mut self, body: LargeId) {
         self.let_go.push(body);
     }
 
-    /// How many need it.
+    /// The number of references to a body.
     pub fn count(&self, body: LargeId) -> u64 {
         self.counts.get(&body).copied().unwrap_or(0)
     }
 
-    /// All bodies that somebody needs, in no order.
+    /// All referenced bodies, in no order.
     pub fn bodies(&self) -> impl Iterator<Item = LargeId> {
         self.counts.keys().copied()
     }
 
-    /// The bodies let go since the last look; some may have been taken up again.
+    /// Takes the bodies released since the last call. Some may have been referenced again.
     pub(crate) fn take_let_go(&mut self) -> Vec<LargeId> {
         std::mem::take(&mut self.let_go)
     }

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Retained messages: the last one of each address that was sent to be kept, given to whoever subscribes later (MQTT 5.0,
-//! 3.3.1.3).
+//! Retained messages: the last message that was sent to each address with the retain flag, for later subscribers (MQTT
+//! 5.0, 3.3.1.3).
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,10 +13,10 @@ use crate::address::ledger::Ledger;
 use crate::address::wildcard::{AddressTree, Cursor};
 use crate::storage::record::MessageRecord;
 
-/// The retained messages of all addresses, one each. They are in the log however they were sent.
+/// The retained messages, at most one per address. They are in the journal even if they were not sent as durable.
 ///
-/// *Invariants*: `by_address` names every message of `by_id` by its address; `expiring` those that expire; `memory` is
-/// the sum of what they weigh.
+/// *Invariants*: `by_address` indexes every message of `by_id`; `expiring` has those that expire; `memory` is the sum
+/// of their weights.
 #[derive(Debug)]
 pub struct Retained {
     by_id: BTreeMap<MessageId, Arc<Message>>,
@@ -26,7 +26,7 @@ pub struct Retained {
 }
 
 impl Retained {
-    /// None.
+    /// An empty table.
     pub fn new(syntax: WildcardSyntax) -> Self {
         Self {
             by_id: BTreeMap::new(),
@@ -41,22 +41,22 @@ impl Retained {
         self.by_id.get(self.by_address.get(address)?)
     }
 
-    /// The retained message of that number.
+    /// The retained message with this id.
     pub fn get(&self, id: MessageId) -> Option<&Arc<Message>> {
         self.by_id.get(&id)
     }
 
-    /// All of them, oldest first.
+    /// All retained messages, oldest first.
     pub fn iter(&self) -> impl Iterator<Item = &Arc<Message>> {
         self.by_id.values()
     }
 
-    /// What they take in memory.
+    /// Their number and memory.
     pub fn memory(&self) -> Ledger {
         self.memory
     }
 
-    /// Adds one in place of an older one of its address, which is returned; an older one than there is is not added.
+    /// Retains a message in place of an older one of its address. Does nothing if a newer one is retained.
     pub(crate) fn put(&mut self, message: &Arc<Message>) -> Put {
         let address = split_fqqn(&message.address).0;
         if self.by_id.contains_key(&message.id) {
@@ -93,13 +93,13 @@ impl Retained {
         Some(message)
     }
 
-    /// Those whose time is over, at most `limit`.
+    /// At most `limit` messages that have expired by `wall`.
     pub(crate) fn expired(&self, wall: u64, limit: usize) -> Vec<MessageId> {
         let due = self.expiring.range(..=(wall, MessageId(u64::MAX)));
         due.map(|(_, id)| *id).take(limit).collect()
     }
 
-    /// The next of those whose address matches, see [`AddressTree::search`].
+    /// The next messages whose address matches `pattern`; see [`AddressTree::search`].
     pub(crate) fn search(
         &self,
         pattern: &str,
@@ -112,7 +112,7 @@ impl Retained {
         (found, cursor)
     }
 
-    /// The record of one.
+    /// The journal record of a retained message.
     pub(crate) fn record(&self, id: MessageId) -> Option<MessageRecord> {
         Some(MessageRecord {
             message: self.by_id.get(&id)?.clone(),
@@ -141,13 +141,13 @@ impl Retained {
     }
 }
 
-/// What became of a message that was to be retained.
+/// The result of [`Retained::put`].
 #[derive(Debug)]
 pub(crate) enum Put {
-    /// It is, in place of that one.
+    /// The message was retained, replacing this one.
     Added(Option<Arc<Message>>),
-    /// It was already.
+    /// The message was retained already.
     Known,
-    /// A later one is.
+    /// A newer message is retained.
     TooOld,
 }

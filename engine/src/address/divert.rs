@@ -13,10 +13,10 @@ use super::wildcard::AddressTree;
 
 pub use hind_model::settings::{ADD_HEADERS, DivertDeployment, DivertRouting};
 
-/// A divert at work.
+/// A deployed divert with its parsed filter.
 #[derive(Debug)]
 pub struct Divert {
-    /// As described.
+    /// The configuration.
     pub deployment: DivertDeployment,
     pub(crate) filter: Option<Selector>,
 }
@@ -31,17 +31,17 @@ impl Divert {
 
 /// All diverts.
 ///
-/// *Invariant*: `by_address` names exactly those in `by_name`, in the order in which they came.
+/// *Invariant*: `by_address` has exactly the diverts in `by_name`, in the order of their insertion.
 #[derive(Debug)]
 pub struct Diverts {
     by_name: BTreeMap<Arc<str>, Arc<Divert>>,
     by_address: AddressTree<Vec<Arc<Divert>>>,
-    /// Names of those that the message being routed has come through, and how many copies there are of it.
+    /// The diverts that the message being routed has passed through. `copies` counts its copies.
     pub(crate) way: Vec<Arc<str>>,
     pub(crate) copies: usize,
-    /// Addresses on whose queues it stands.
+    /// The addresses to whose queues that message has been routed.
     pub(crate) passed: Vec<AddressId>,
-    /// Whose turn it is among those that share a routing name.
+    /// The round-robin position among diverts that share a routing name.
     next: usize,
 }
 
@@ -57,17 +57,17 @@ impl Diverts {
         }
     }
 
-    /// There are none.
+    /// Whether there is no divert.
     pub fn is_empty(&self) -> bool {
         self.by_name.is_empty()
     }
 
-    /// All of them by name.
+    /// All diverts, ordered by name.
     pub fn iter(&self) -> impl Iterator<Item = &Divert> {
         self.by_name.values().map(Arc::as_ref)
     }
 
-    /// Those that divert what is sent to this address.
+    /// The diverts that apply to this address.
     pub(crate) fn of(&self, address: &str) -> Vec<Arc<Divert>> {
         let mut found = Vec::new();
         self.by_address
@@ -75,7 +75,7 @@ impl Diverts {
         found
     }
 
-    /// Of those that share a routing name one stays, each in its turn.
+    /// Keeps one of the diverts that share a routing name, round robin.
     pub(crate) fn take_turns(&mut self, diverts: &mut Vec<Arc<Divert>>) {
         let name = |divert: &Arc<Divert>| divert.deployment.routing_name.clone();
         let mut shared: Vec<Arc<str>> = diverts.iter().filter_map(name).collect();
@@ -109,7 +109,7 @@ impl Diverts {
         self.by_name.insert(name, divert);
     }
 
-    /// The one of that name.
+    /// The divert with this name.
     pub fn named(&self, name: &str) -> Option<&Divert> {
         self.by_name.get(name).map(Arc::as_ref)
     }

@@ -5,12 +5,12 @@ use hind_model::address::settings::{AddressFullPolicy, PageFullPolicy};
 
 use super::registry::Address;
 
-/// What is to be done with a message.
+/// Whether an admitted message is stored.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Verdict {
-    /// Take it.
+    /// It is stored.
     Accept,
-    /// Say yes and forget it.
+    /// It is confirmed and discarded.
     Drop,
 }
 

@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the messages in memory weigh, by address and in total.
+//! Memory accounting of messages, by address and in total.
 
 use hind_model::message::Message;
 
-/// Messages in memory, and what they take.
+/// The number and size of a set of messages.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Ledger {
-    /// How many messages.
+    /// The number of messages.
     pub messages: u64,
-    /// How many bytes.
+    /// Their size in bytes.
     pub bytes: u64,
 }
 
@@ -24,11 +24,11 @@ impl Ledger {
     }
 }
 
-/// What a message in memory takes beside its own bytes: its envelope, its entry on a queue, in the index of the log and
-/// in the index of the journal, as measured (docs/performance.md).
+/// The memory of a message beyond its own bytes, as measured (docs/performance.md): its envelope, its queue entry and
+/// its entries in the journal's indexes.
 pub(crate) const OVERHEAD: u64 = 352;
 
-/// What a message is charged with, in bytes.
+/// The memory charged for a message, in bytes.
 pub fn weight(message: &Message) -> u64 {
     message.size() + OVERHEAD
 }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! An address: routing types, queues bound to it, and the settings that rule it.
+//! An address: its routing types, queues, settings, pages and diverts.
 
 pub mod divert;
 pub mod full_policy;

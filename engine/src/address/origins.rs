@@ -1,26 +1,25 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Who sent the messages of a page, as far as anybody may ask.
+//! The connections that sent the messages of a page.
 
 use std::collections::BTreeMap;
 
 use hind_model::id::ConnectionId;
 
-/// The connections that sent the messages of a page, so that a consumer that does not want what its own connection sends
-/// (`no-local`) is not given it when it comes back from there.
+/// The connections that sent the messages of a page, so that `no-local` still applies after depaging.
 ///
-/// Kept for connections that have such a consumer only. Nothing of it is in the log: the connections of an earlier run
-/// are gone.
+/// Only connections with a no-local consumer are tracked. Nothing is journalled, because connections do not survive a
+/// restart.
 #[derive(Debug, Default)]
 pub(crate) struct Origins {
-    /// From this message on, up to the next one named, they came from there; 0: from somewhere else.
+    /// The sender of the messages from each index up to the next; 0: an untracked connection.
     runs: BTreeMap<u32, ConnectionId>,
 }
 
 impl Origins {
-    /// So many changes from one sender to another are remembered; who is further on counts as somebody else.
+    /// The most changes of sender that are tracked. Later messages count as from an untracked connection.
     const RUNS: usize = 4_096;
 
-    /// The message came from there.
+    /// Records the sender of a message.
     pub fn set(&mut self, index: u32, origin: ConnectionId) {
         let before = self.of(index);
         if before == origin || self.runs.len() + 2 > Self::RUNS {
@@ -30,7 +29,7 @@ impl Origins {
         self.runs.entry(index + 1).or_insert(before);
     }
 
-    /// Who sent the message; 0: not known.
+    /// The sender of a message; 0 if unknown.
     pub fn of(&self, index: u32) -> ConnectionId {
         let run = self.runs.range(..=index).next_back();
         run.map_or_else(ConnectionId::default, |(_, origin)| *origin)

@@ -12,23 +12,23 @@ use super::origins::Origins;
 use crate::storage::index_set::IndexSet;
 use crate::storage::record::{Mark, MessageRecord, PageRecord, Route, Share};
 
-/// Whether a page's file can be relied on.
+/// The life cycle of a page's file.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Stage {
-    /// Takes messages; the log has them, and the file may have some. Ends with [`Page::close`].
+    /// Accepts messages. The journal has all of them, and the file may have some. Ends with [`Page::close`].
     Open,
-    /// Takes none any more and is to be put on the disk.
+    /// Accepts no more messages, and waits to be written completely.
     Closed,
-    /// The disk has been asked for everything. Ends with a [`PageRecord`] in the log.
+    /// All writes and the sync are requested. Ends with a [`PageRecord`] in the journal.
     Sealing,
-    /// Stands on the disk; the log has forgotten its messages.
+    /// The file is durable, and the journal has dropped the messages.
     Sealed,
 }
 
 /// A message of a page that is not in its file yet.
 #[derive(Clone, Debug)]
 pub struct Unwritten {
-    /// Which message of the page.
+    /// The message's index in the page.
     pub index: u32,
     /// The message, with every queue of the address it is for.
     pub record: MessageRecord,
@@ -36,17 +36,17 @@ pub struct Unwritten {
 
 /// A page of an address: some of its messages, in a file instead of in memory.
 ///
-/// *Invariants*: what is pending for a queue has been put in and not been acknowledged there; `shares` ascends by queue;
-/// `unwritten` ascends, and everything before its first is in the file.
+/// *Invariants*: a queue's pending messages were added and not acknowledged on it; `shares` ascends by queue;
+/// `unwritten` ascends, and everything before its first message is in the file.
 #[derive(Debug)]
 pub struct Page {
     /// The address.
     pub address: AddressId,
-    /// How far it is.
+    /// The state of its file.
     pub stage: Stage,
-    /// Places given out.
+    /// The number of indices assigned.
     pub messages: u32,
-    /// Places given out whose message has not been put in yet.
+    /// The number of assigned indices whose message has not been added yet.
     pub reserved: u32,
     /// The id of the first message.
     pub first: MessageId,
@@ -58,20 +58,20 @@ pub struct Page {
     pub in_file: u32,
     /// Bytes of its file, those of `unwritten` not counted.
     pub written: u64,
-    /// Where in the file some messages begin, those in front of which a piece was written by this run.
+    /// The index and file offset at which each of this run's writes ended.
     pub pieces: Vec<(u32, u64)>,
-    /// Bytes in memory of what is not in the file.
+    /// The size of `unwritten`, in bytes.
     pub unwritten_bytes: u64,
-    /// What is not in the file.
+    /// The messages that are not in the file yet.
     pub unwritten: VecDeque<Unwritten>,
-    /// Its file has been kept for the operator, because something in it cannot be read.
+    /// Whether the file was set aside because part of it is unreadable.
     pub damaged: bool,
     pub(super) durable: IndexSet,
     pub(super) shares: SmallVec<[(QueueId, Share); 1]>,
     pub(super) large: BTreeMap<u32, LargeId>,
-    /// Messages that may not be seen before what their sender caused is durable; nor may what stands behind them.
+    /// Messages that wait at the gate. They and all later ones are invisible to queues.
     pub held: BTreeSet<u32>,
-    /// Who sent the messages.
+    /// The connections that sent the messages.
     pub(crate) origins: Origins,
 }
 
@@ -99,34 +99,34 @@ impl Page {
         }
     }
 
-    /// Messages before this one may be seen.
+    /// The index of the first message that queues may not read yet.
     pub fn visible(&self) -> u32 {
         self.held.first().copied().unwrap_or(self.messages)
     }
 
-    /// Where in the file the message begins, or one before it.
+    /// The file offset of a message, or of an earlier one.
     pub fn offset_of(&self, index: u32) -> u64 {
         let after = self.pieces.partition_point(|(first, _)| *first <= index);
         after.checked_sub(1).map_or(0, |at| self.pieces[at].1)
     }
 
-    /// What is left for a queue.
+    /// The pending messages of a queue.
     pub fn share(&self, queue: QueueId) -> Option<&Share> {
         let at = self.share_at(queue).ok()?;
         Some(&self.shares[at].1)
     }
 
-    /// Where the share of a queue is, or would be.
+    /// The index of a queue's share in `shares`, or where to insert it.
     pub(super) fn share_at(&self, queue: QueueId) -> Result<usize, usize> {
         self.shares.binary_search_by_key(&queue, |(id, _)| *id)
     }
 
-    /// How many messages are left for a queue.
+    /// How many messages are pending for a queue.
     pub fn left(&self, queue: QueueId) -> u32 {
         self.share(queue).map_or(0, |share| share.pending.len())
     }
 
-    /// What is left, by queue.
+    /// The pending messages, by queue.
     pub fn shares(&self) -> impl Iterator<Item = &(QueueId, Share)> {
         self.shares.iter()
     }
@@ -136,12 +136,12 @@ impl Page {
         self.durable.contains(index)
     }
 
-    /// The large body of a message.
+    /// The large bodies that the page references.
     pub fn large(&self) -> impl Iterator<Item = LargeId> + '_ {
         self.large.values().copied()
     }
 
-    /// Takes no more messages.
+    /// Closes the page to new messages.
     pub fn close(&mut self) {
         self.stage = self.stage.max(Stage::Closed);
     }
@@ -162,7 +162,7 @@ impl Page {
         !left && self.reserved == 0
     }
 
-    /// Puts a message in, for these queues; again: for more queues. For which of them it is now left and was not before.
+    /// Adds a message, or more routes of a known one. Returns the queues for which it is newly pending.
     pub(super) fn put(
         &mut self,
         index: u32,
@@ -201,7 +201,7 @@ impl Page {
         if index < self.in_file {
             return;
         }
-        // Messages of one unit come those of the log first, whatever their places.
+        // Within a unit, journalled messages are applied first, whatever their indices.
         let at = self.unwritten.partition_point(|kept| kept.index < index);
         match self.unwritten.get_mut(at) {
             Some(kept) if kept.index == index => {
@@ -224,14 +224,15 @@ impl Page {
         }
     }
 
-    /// Messages left, by queue; none is 0.
+    /// The number of pending messages of each queue that has any.
     pub(super) fn lefts(&self) -> Vec<(QueueId, u64)> {
         let left = |(queue, share): &(QueueId, Share)| (*queue, u64::from(share.pending.len()));
         let lefts = self.shares.iter().map(left);
         lefts.filter(|(_, left)| *left > 0).collect()
     }
 
-    /// The file has everything. How many bytes that waited to be written this makes needless (after a restart).
+    /// Marks the page as sealed. Returns the bytes of unwritten messages that this discards, which exist only after a
+    /// restart.
     pub(super) fn stand(&mut self, record: &PageRecord) -> u64 {
         if self.stage == Stage::Sealed {
             return 0;
@@ -244,9 +245,8 @@ impl Page {
         std::mem::take(&mut self.unwritten_bytes)
     }
 
-    /// The log is read: the page is what its record says. It may be known already, but not as a whole, because the log
-    /// has forgotten some of its messages since the record was written. How many bytes that waited to be written this
-    /// makes needless.
+    /// Replaces the page's state with its record during replay. The page may be partly known, because the journal has
+    /// dropped only some of its messages. Returns the bytes of unwritten messages that this discards.
     pub(super) fn restore(&mut self, record: &PageRecord) -> u64 {
         self.unwritten.clear();
         self.stage = Stage::Sealed;
@@ -269,7 +269,7 @@ impl Page {
         std::mem::take(&mut self.unwritten_bytes)
     }
 
-    /// The large body of a message, if no queue needs the message any more.
+    /// Removes and returns a message's large body, if the message is no longer pending for any queue.
     pub(super) fn let_large_go(&mut self, index: u32) -> Option<LargeId> {
         let mut shares = self.shares.iter();
         match shares.any(|(_, share)| share.pending.contains(index)) {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The pages of all addresses: which there are, and what is left of each for which queue.
+//! The pages of all addresses, with the messages that are pending in each for each queue.
 
 #[cfg(test)]
 mod tests;
@@ -18,16 +18,16 @@ use crate::storage::record::{
 
 pub use super::page::{Page, Stage, Unwritten};
 
-/// What pages hold of one address.
+/// The pages of one address, and their totals.
 #[derive(Debug, Default)]
 pub struct OfAddress {
     /// The pages, oldest first.
     pub pages: BTreeSet<PageId>,
-    /// Messages in them that are left for some queue, once for each queue.
+    /// The pending messages, counted once per queue.
     pub left: u64,
-    /// The same by queue; none is 0.
+    /// The pending messages of each queue that has any.
     pub queues: BTreeMap<QueueId, u64>,
-    /// Bytes of the messages in them, whether left or not.
+    /// Bytes of the messages in the pages, pending or not.
     pub bytes: u64,
 }
 
@@ -58,7 +58,7 @@ impl OfAddress {
 pub struct Pages {
     by_id: BTreeMap<PageId, Page>,
     by_address: BTreeMap<AddressId, OfAddress>,
-    /// Pages that nothing is left of: their files may go when that is durable.
+    /// Pages without pending messages. Their files are deleted once that is durable.
     done: Vec<(PageId, Page)>,
     /// Bytes of messages in memory that are to be written.
     unwritten_bytes: u64,
@@ -67,27 +67,27 @@ pub struct Pages {
 }
 
 impl Pages {
-    /// A page.
+    /// The page with this id.
     pub fn get(&self, id: PageId) -> Option<&Page> {
         self.by_id.get(&id)
     }
 
-    /// A page, to change what no record speaks of.
+    /// A page, for changes that are not journalled.
     pub(crate) fn get_mut(&mut self, id: PageId) -> Option<&mut Page> {
         self.by_id.get_mut(&id)
     }
 
-    /// All of them, oldest first.
+    /// All pages, oldest first.
     pub fn iter(&self) -> impl Iterator<Item = (PageId, &Page)> {
         self.by_id.iter().map(|(id, page)| (*id, page))
     }
 
-    /// How many there are.
+    /// The number of pages.
     pub fn len(&self) -> usize {
         self.by_id.len()
     }
 
-    /// There are none.
+    /// Whether there is no page.
     pub fn is_empty(&self) -> bool {
         self.by_id.is_empty()
     }
@@ -109,7 +109,7 @@ impl Pages {
         self.unwritten_bytes
     }
 
-    /// Gives out the next place in a page, which is made if it is not there.
+    /// Reserves the next index in a page, which is created if necessary.
     pub(crate) fn reserve(&mut self, id: PageId, address: AddressId) -> PagePlace {
         let page = self.page(id, address);
         let index = page.messages;
@@ -118,7 +118,7 @@ impl Pages {
         PagePlace { page: id, index }
     }
 
-    /// Everything of the page that is in memory leaves it for the file.
+    /// Takes a page's unwritten messages, which count as in the file from now on.
     pub(crate) fn take_unwritten(&mut self, id: PageId) -> VecDeque<Unwritten> {
         let Some(page) = self.by_id.get_mut(&id) else {
             return VecDeque::new();
@@ -131,7 +131,7 @@ impl Pages {
         std::mem::take(&mut page.unwritten)
     }
 
-    /// A message comes to its page, for these queues; from the log, or beside it (`logged` = false).
+    /// Adds a message to its page for these queues. `logged`: the message is in the journal.
     pub(crate) fn put(
         &mut self,
         place: PagePlace,
@@ -159,7 +159,7 @@ impl Pages {
         }
     }
 
-    /// The place given out has been filled, with whatever came of it.
+    /// Ends the reservation of an index, whether or not a message was added.
     pub(crate) fn filled(&mut self, place: PagePlace, live: &mut Liveness) {
         if let Some(page) = self.by_id.get_mut(&place.page) {
             page.reserved -= 1;
@@ -167,13 +167,13 @@ impl Pages {
         self.drop_if_done(place.page, live);
     }
 
-    /// The log says that a message came to a page.
+    /// Applies the record of a paged message.
     pub(crate) fn apply_paged(&mut self, record: &PagedRecord) {
         let MessageRecord { message, routes } = &record.message;
         self.put(record.place, record.address, message, routes, true);
     }
 
-    /// The log says that a page stands on the disk.
+    /// Applies the record of a sealed page.
     pub(crate) fn apply_page(&mut self, record: &PageRecord, live: &mut Liveness) {
         live.dead(Key::OpenPage(record.id));
         let page = self.page(record.id, record.address);
@@ -201,7 +201,7 @@ impl Pages {
         self.drop_if_done(record.id, live);
     }
 
-    /// A message of a page has left a queue; whether it was there.
+    /// Removes a paged message from a queue, and returns whether it was pending.
     pub(crate) fn acknowledge(
         &mut self,
         queue: QueueId,
@@ -227,7 +227,7 @@ impl Pages {
         was_there
     }
 
-    /// What is remembered of a message of a page for a queue.
+    /// Sets the delivery count and scheduled time of a pending message.
     pub(crate) fn mark(&mut self, queue: QueueId, place: PagePlace, mark: Mark) {
         if let Some(page) = self.by_id.get_mut(&place.page) {
             let share = page.share_mut(queue);
@@ -237,7 +237,7 @@ impl Pages {
         }
     }
 
-    /// Nothing of the page is left for the queue.
+    /// Removes all of a queue's messages from a page.
     pub(crate) fn purge(&mut self, queue: QueueId, id: PageId, live: &mut Liveness) {
         let Some(page) = self.by_id.get_mut(&id) else {
             return;
@@ -259,7 +259,7 @@ impl Pages {
         self.drop_if_done(id, live);
     }
 
-    /// The queue is gone, and whatever was left for it in the pages of its address, or (`None`) wherever it is.
+    /// Removes a deleted queue's messages from the pages of its address, or (`None`) from all pages.
     pub(crate) fn remove_queue(
         &mut self,
         queue: QueueId,
@@ -280,7 +280,7 @@ impl Pages {
         }
     }
 
-    /// What the log says of a page that stands on the disk.
+    /// The record of a sealed page.
     pub(crate) fn record(
         &self,
         id: PageId,
@@ -307,12 +307,12 @@ impl Pages {
         })
     }
 
-    /// The pages that nothing is left of, for their files to be deleted.
+    /// Takes the pages without pending messages, so that their files can be deleted.
     pub(crate) fn take_done(&mut self) -> Vec<(PageId, Page)> {
         std::mem::take(&mut self.done)
     }
 
-    /// Pages that nothing is left of and whose files are still to be deleted.
+    /// Whether a page without pending messages waits for deletion.
     pub fn has_done(&self) -> bool {
         !self.done.is_empty()
     }

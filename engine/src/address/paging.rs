@@ -6,7 +6,7 @@ use hind_model::id::PageId;
 /// Whether an address pages.
 #[derive(Debug, Default)]
 pub struct Paging {
-    /// What comes goes to pages.
+    /// Whether new messages go to pages.
     pub active: bool,
     /// The page that takes messages.
     pub open: Option<PageId>,

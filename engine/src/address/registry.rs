@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Every address of the broker, by number, by name, and by the wildcards in their names.
+//! The broker's addresses, indexed by id, name and wildcard pattern.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -17,20 +17,20 @@ use crate::notice::RateLimitedCondition;
 use crate::recent_map::RecentMap;
 use crate::storage::record::AddressRecord;
 
-/// One address: what the log says of it, the queues bound to it, and what is remembered while the broker runs.
+/// One address: its journal record, its queues, and its run-time state.
 #[derive(Debug)]
 pub struct Address {
-    /// What the log says.
+    /// The journal record.
     pub record: AddressRecord,
-    /// Comes from the configuration.
+    /// Whether the address comes from the configuration.
     pub configured: bool,
-    /// An operator has paused it until the broker ends.
+    /// Whether an operator has paused it until the broker stops.
     pub(crate) paused: bool,
-    /// An operator lets nobody send to it until he opens it again, or the broker ends.
+    /// Whether an operator has blocked its producers, until it is unblocked or the broker stops.
     pub(crate) shut: bool,
     /// Queues bound to it, oldest first.
     pub queues: Vec<QueueId>,
-    /// What rules it; looked up once.
+    /// The address settings that match its name, cached.
     pub settings: Arc<AddressSettings>,
     /// Messages that reached a queue.
     pub routed: u64,
@@ -42,14 +42,14 @@ pub struct Address {
     pub dropped_expired: u64,
     /// Messages of its queues that used up their attempts and were dropped, for want of a dead-letter address.
     pub dropped_dead: u64,
-    /// Whose turn it is among the anycast queues.
+    /// The round-robin position among the anycast queues.
     pub next_anycast: usize,
     /// Since when it has had no queue, ms since 1970.
     pub unused_since: Option<u64>,
-    /// Queues a message may reach, its own and those of matching wildcard addresses, as of which change of wildcards;
-    /// `None`: to be found again.
+    /// The cached queues that a message may reach, its own and those of matching wildcard addresses, with the value of
+    /// `wildcard_changes` at that time.
     pub(crate) reach: Option<(u64, Arc<[QueueId]>)>,
-    /// What the messages on its queues take in memory.
+    /// The memory of the messages on its queues.
     pub memory: Ledger,
     /// The length of those messages' large bodies, which lie in files, in bytes.
     pub(crate) large_bytes: u64,
@@ -57,12 +57,12 @@ pub struct Address {
     pub(crate) holders: FxHashMap<MessageId, u32>,
     /// Whether it pages, and into which page.
     pub paging: Paging,
-    /// Whoever sends to it waits.
+    /// Limits the rate of the warning that its producers are blocked.
     pub(crate) blocked: RateLimitedCondition,
 }
 
 impl Address {
-    /// Whether its queues deliver nothing.
+    /// Whether an operator has paused the address.
     pub fn is_paused(&self) -> bool {
         self.record.paused || self.paused
     }
@@ -105,12 +105,12 @@ pub struct Addresses {
     /// Bytes of all names.
     names: u64,
     wildcards: AddressTree<AddressId>,
-    /// Counts the changes of queues on wildcard addresses: what any address reaches may be another then.
+    /// Counts the changes to wildcard addresses and their queues, each of which invalidates every cached `reach`.
     wildcard_changes: u64,
 }
 
 impl Addresses {
-    /// No addresses.
+    /// An empty registry.
     pub fn new(syntax: WildcardSyntax) -> Self {
         Self {
             syntax,
@@ -122,23 +122,23 @@ impl Addresses {
         }
     }
 
-    /// About so many bytes they take, without what is on them.
+    /// The estimated memory of the addresses without their messages, in bytes.
     pub fn weight(&self) -> u64 {
         const EACH: u64 = 1_024;
         self.names + EACH * self.by_id.len() as u64
     }
 
-    /// The address of that name.
+    /// The id of the address with this name.
     pub fn id(&self, name: &str) -> Option<AddressId> {
         self.by_name.get(name).copied()
     }
 
-    /// The address of that name.
+    /// The address with this name.
     pub fn named(&self, name: &str) -> Option<&Address> {
         self.by_id.get(*self.by_name.get(name)?)
     }
 
-    /// The address of that number.
+    /// The address with this id.
     pub fn get(&self, id: AddressId) -> Option<&Address> {
         self.by_id.get(id)
     }
@@ -147,27 +147,27 @@ impl Addresses {
         self.by_id.get_mut(id)
     }
 
-    /// All of them by name.
+    /// All addresses, ordered by name.
     pub fn iter(&self) -> impl Iterator<Item = &Address> {
         self.by_name.values().filter_map(|id| self.by_id.get(*id))
     }
 
-    /// Their numbers by name.
+    /// All ids, ordered by name.
     pub(crate) fn ids(&self) -> Vec<AddressId> {
         self.by_name.values().copied().collect()
     }
 
-    /// How many there are.
+    /// The number of addresses.
     pub fn len(&self) -> usize {
         self.by_id.len()
     }
 
-    /// There are none.
+    /// Whether there is no address.
     pub fn is_empty(&self) -> bool {
         self.by_id.is_empty()
     }
 
-    /// Adds or replaces what the log says of an address.
+    /// Adds an address, or replaces its record.
     pub(crate) fn put(
         &mut self,
         record: AddressRecord,

@@ -22,7 +22,7 @@ use std::collections::BTreeMap;
 pub struct AddressTree<T> {
     syntax: WildcardSyntax,
     nodes: Vec<Node<T>>,
-    /// places in `nodes` to use again
+    /// Slots in `nodes` that can be reused.
     free: Vec<NodeId>,
     len: usize,
 }
@@ -36,9 +36,9 @@ struct Node<T> {
     literal: BTreeMap<Box<str>, NodeId>,
     single: Option<NodeId>,
     any: Option<NodeId>,
-    /// whether the last word on the way here is the any-words wildcard, which takes further words and stays
+    /// Whether this node's word is the any-words wildcard, which also matches further words.
     is_any: bool,
-    /// the address that ends here
+    /// The address that ends here.
     entry: Option<(Box<str>, T)>,
 }
 
@@ -107,7 +107,7 @@ impl<T> AddressTree<T> {
         replaced.map(|(_, value)| value)
     }
 
-    /// Takes `address` away, and with it the branches that lead nowhere else.
+    /// Removes `address`, and the branches that lead to no other address.
     pub fn remove(&mut self, address: &str) -> Option<T> {
         let mut path: Vec<(NodeId, Word<'_>)> = Vec::new();
         let mut at = ROOT;
@@ -126,7 +126,7 @@ impl<T> AddressTree<T> {
         Some(value)
     }
 
-    /// The value inserted for this very address.
+    /// The value of exactly this address.
     pub fn get(&self, address: &str) -> Option<&T> {
         let node = self.node(self.find(address)?);
         node.entry.as_ref().map(|(_, value)| value)
@@ -164,7 +164,7 @@ impl<T> AddressTree<T> {
                 .clone()
                 .all(|word| matches!(word, Word::Literal(_)))
             {
-                // no wildcard comes next: only the children named need a look
+                // No wildcard comes next, so only the named children can match.
                 let mut named: SmallVec<[&str; 8]> = expected.filter_map(literal).collect();
                 named.sort_unstable();
                 named.dedup();

@@ -10,40 +10,40 @@ use crate::storage::record::Flight;
 
 /// Packet ids in use.
 ///
-/// *Invariants*: an outbound id is in `sent` or in `received`, not in both; `open` is the number of those that went out
-/// over the present connection, which is what its Receive Maximum counts.
+/// *Invariants*: an outbound id is in `sent` or in `received`, not in both; `open` counts those that were sent on the
+/// current connection, which is what its Receive Maximum limits.
 #[derive(Debug, Default)]
 pub struct Packets {
     sent: FxHashMap<PacketId, Sent>,
     received: FxHashMap<PacketId, Received>,
     inbound: BTreeSet<PacketId>,
-    /// The last id given.
+    /// The last id assigned.
     last: u16,
-    /// How many the client has said that it has.
+    /// The number of PUBRECs so far, which orders `received`.
     receipts: u64,
     open: u32,
-    /// How many may be open.
+    /// The client's Receive Maximum.
     window: u16,
 }
 
-/// A message with the client.
+/// An outbound message that waits for PUBACK or PUBREC.
 #[derive(Clone, Copy, Debug)]
 struct Sent {
     flight: Flight,
-    /// It went out over the present connection.
+    /// Whether it was sent on the current connection.
     now: bool,
 }
 
-/// A message that the client has, and will forget.
+/// An outbound QoS 2 message that waits for PUBCOMP.
 #[derive(Clone, Copy, Debug)]
 struct Received {
-    /// How many were before it.
+    /// The sequence number of its PUBREC.
     order: u64,
     now: bool,
 }
 
 impl Packets {
-    /// What a record said was on its way; nothing of it over the present connection.
+    /// Restores the ids from a record. None counts as sent on the current connection.
     pub fn restore(
         &mut self,
         sent: &[(PacketId, Flight)],
@@ -65,13 +65,13 @@ impl Packets {
         self.inbound.extend(inbound);
     }
 
-    /// A connection takes up the session: so many may be open.
+    /// Starts a connection whose Receive Maximum is `window`.
     pub fn resume(&mut self, window: u16) {
         debug_assert_eq!(self.open, 0, "the connection before has been left");
         self.window = window;
     }
 
-    /// The connection is gone: nothing is open.
+    /// Ends the connection. The ids stay in use, but no longer count against a Receive Maximum.
     pub fn suspend(&mut self) {
         self.open = 0;
         self.sent.values_mut().for_each(|sent| sent.now = false);
@@ -79,17 +79,17 @@ impl Packets {
         received.for_each(|received| received.now = false);
     }
 
-    /// Whether one more may go out.
+    /// Whether a message may be sent under a new packet id.
     pub fn has_room(&self) -> bool {
         self.has_open_room() && self.sent.len() + self.received.len() < 0xffff
     }
 
-    /// Whether one more may be open over this connection, under an id that it has already.
+    /// Whether the Receive Maximum allows another message that already has an id.
     pub fn has_open_room(&self) -> bool {
         self.open < u32::from(self.window)
     }
 
-    /// A free id for a message that goes out. There must be room.
+    /// Assigns a free packet id to an outbound message. Panics unless [`Self::has_room`].
     pub fn assign(&mut self, flight: Flight) -> PacketId {
         assert!(self.has_room(), "asked before");
         loop {
@@ -103,7 +103,7 @@ impl Packets {
         }
     }
 
-    /// The message goes out again, under the id it has.
+    /// Counts a message as sent again on the current connection.
     pub fn resend(&mut self, packet: PacketId) {
         if let Some(sent) = self.sent.get_mut(&packet).filter(|sent| !sent.now) {
             sent.now = true;
@@ -111,7 +111,7 @@ impl Packets {
         }
     }
 
-    /// A message is with the client. Nothing changes if it is known.
+    /// Records an in-flight message under its id, unless it is known already.
     pub fn put(&mut self, packet: PacketId, flight: Flight) {
         let sent = self.sent.get(&packet);
         if sent.is_none_or(|sent| sent.flight != flight) {
@@ -121,17 +121,17 @@ impl Packets {
         }
     }
 
-    /// The message under that id, if it is with the client.
+    /// The in-flight message with this packet id.
     pub fn flight(&self, packet: PacketId) -> Option<Flight> {
         self.sent.get(&packet).map(|sent| sent.flight)
     }
 
-    /// Whether the client has said that it has the message of that id, and not that it has forgotten it.
+    /// Whether the id is between PUBREC and PUBCOMP.
     pub fn is_received(&self, packet: PacketId) -> bool {
         self.received.contains_key(&packet)
     }
 
-    /// The client has the message; the id stays in use.
+    /// Records a PUBREC. The id stays in use.
     pub fn received(&mut self, packet: PacketId) {
         let now = self.sent.remove(&packet).is_some_and(|sent| sent.now);
         self.put_received(packet);
@@ -148,7 +148,7 @@ impl Packets {
             .or_insert(Received { order, now: false });
     }
 
-    /// The id is free, whatever it stood for.
+    /// Frees an outbound id in any state.
     pub fn completed(&mut self, packet: PacketId) {
         let sent = self.sent.remove(&packet).is_some_and(|sent| sent.now);
         let received = self.received.remove(&packet);
@@ -157,7 +157,7 @@ impl Packets {
         }
     }
 
-    /// Messages with the client, by packet id.
+    /// The in-flight messages, ordered by packet id.
     pub fn all_sent(&self) -> Vec<(PacketId, Flight)> {
         let sent = self.sent.iter();
         let mut all: Vec<_> = sent.map(|(packet, sent)| (*packet, sent.flight)).collect();
@@ -165,7 +165,7 @@ impl Packets {
         all
     }
 
-    /// Ids of messages that the client has, in the order in which it said so.
+    /// The ids that wait for PUBCOMP, in the order of their PUBRECs.
     pub fn all_received(&self) -> Vec<PacketId> {
         let received = self.received.iter();
         let mut all: Vec<_> = received
@@ -185,12 +185,12 @@ impl Packets {
         self.inbound.contains(&packet)
     }
 
-    /// The client has sent a message under that id.
+    /// Records an inbound QoS 2 message.
     pub fn taken(&mut self, packet: PacketId) {
         self.inbound.insert(packet);
     }
 
-    /// It will not send it again.
+    /// Records the PUBREL of an inbound message.
     pub fn released(&mut self, packet: PacketId) {
         self.inbound.remove(&packet);
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! All client sessions, and how records change them.
+//! The table of MQTT sessions, and how journal records change it.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -17,32 +17,33 @@ use crate::storage::record::{
 };
 use crate::storage::{Liveness, Position};
 
-/// One client session.
+/// The state of one MQTT session.
 #[derive(Debug)]
 pub struct ClientSession {
-    /// Its number.
+    /// The session's id.
     pub id: ClientSessionId,
-    /// Whose it is.
+    /// The client id that owns the session.
     pub client_id: Arc<str>,
-    /// It outlives its connection, so its subscriptions and packets are in the log.
+    /// Whether the session is persistent: it outlives its connection, and its subscriptions and packets are in the
+    /// journal.
     pub kept: bool,
-    /// Its record is in the log: it is kept, or it has a will, which must survive a crash of the broker.
+    /// Whether its record is in the journal: it is persistent, or has a will, which must survive a crash of the broker.
     pub(crate) logged: bool,
-    /// What it counts for among the kept sessions, in bytes.
+    /// Its share of the memory of persistent sessions, in bytes.
     weight: u64,
     /// How long it outlives its connection.
     pub expiry: SessionExpiry,
-    /// Since when it has had no connection, ms since 1970; 0 = it has one.
+    /// When its client disconnected, ms since 1970; 0 = connected.
     pub left: u64,
-    /// What its client wants to be said when it is gone.
+    /// The will that has not been published yet.
     pub will: Option<Arc<SignedWill>>,
-    /// What is on its way.
+    /// The packet ids in use.
     pub packets: Packets,
     /// Its connection.
     pub connection: Option<ConnectionId>,
-    /// The position that its latest delivery waits for.
+    /// The journal position that its latest delivery waits for.
     pub(crate) given: Position,
-    /// Consumers that would take more if its client took more packets.
+    /// Consumers that wait until the client accepts more packets.
     pub(crate) stalled: Vec<(QueueId, ConsumerKey)>,
     /// When its will is to be sent, ms since 1970.
     pub(crate) will_at: Option<u64>,
@@ -51,7 +52,7 @@ pub struct ClientSession {
 }
 
 impl ClientSession {
-    /// A session that nothing is known of.
+    /// A session without connection, will or packets.
     pub(crate) fn new(id: ClientSessionId, client_id: Arc<str>, kept: bool) -> Self {
         Self {
             id,
@@ -75,7 +76,7 @@ impl ClientSession {
         self.will_at.into_iter().chain(self.ends_at).min()
     }
 
-    /// What says that it has been left, and whether its will is still to be sent.
+    /// The record of its disconnection, which also stores whether the will is pending.
     pub(crate) fn left_record(&self) -> Record {
         Record::ClientSessionLeft {
             session: self.id,
@@ -85,7 +86,7 @@ impl ClientSession {
         }
     }
 
-    /// Its current record. Unless the session is kept, the record exists only for the will and has no packets.
+    /// Its current record. Unless the session is persistent, the record exists only for the will and has no packets.
     pub(crate) fn record(&self) -> ClientSessionRecord {
         let packets = self.kept.then_some(&self.packets);
         ClientSessionRecord {
@@ -101,26 +102,26 @@ impl ClientSession {
     }
 }
 
-/// All client sessions: those of the log, and beside them those that end with their connections.
+/// All MQTT sessions, persistent and transient.
 ///
-/// *Invariants*: `by_client` names every session, and a client has one at most; `by_filter` names every subscription, and
-/// a session has one of a filter at most; `away` names messages of `sent` packets that are on their queue and not with
-/// their client; `alarms` has the earliest time of every session that waits for one.
+/// *Invariants*: `by_client` has every session, at most one per client; `by_filter` has every subscription, at most one
+/// per session and filter; `away` has the in-flight messages that are back on their queue for redelivery; `alarms` has
+/// the earliest timer of every session that has one.
 #[derive(Debug, Default)]
 pub struct ClientSessions {
-    /// Each in memory of its own: the table is up to half empty.
+    /// Boxed, because the table is up to half empty.
     by_id: FxHashMap<ClientSessionId, Box<ClientSession>>,
     by_client: BTreeMap<Arc<str>, ClientSessionId>,
     subscriptions: BTreeMap<SubscriptionId, SubscriptionRecord>,
     by_filter: BTreeMap<(ClientSessionId, Arc<str>), SubscriptionId>,
-    /// How many subscriptions read a queue that sessions share.
+    /// The number of subscriptions of each shared queue.
     sharing: BTreeMap<Arc<str>, usize>,
     pub(crate) away: FxHashMap<(QueueId, MessageId), (ClientSessionId, PacketId)>,
     alarms: BTreeSet<(u64, ClientSessionId)>,
-    /// What those of the log take with their subscriptions, in bytes.
+    /// The estimated size of the persistent sessions and their subscriptions, in bytes.
     memory: u64,
-    /// The position after which it is durable that the last one of the log that has ended has done so: before it nobody is
-    /// told that there is none.
+    /// The position of the latest removal of a persistent session. A CONNACK waits for it, so that it never denies a
+    /// session that a crash could restore.
     pub(crate) ended: Position,
 }
 
@@ -130,7 +131,7 @@ impl ClientSessions {
         self.get(*self.by_client.get(client_id)?)
     }
 
-    /// The session of that number.
+    /// The session with this id.
     pub fn get(&self, id: ClientSessionId) -> Option<&ClientSession> {
         self.by_id.get(&id).map(|session| &**session)
     }
@@ -139,23 +140,23 @@ impl ClientSessions {
         self.by_id.get_mut(&id).map(|session| &mut **session)
     }
 
-    /// All of them, by client.
+    /// All sessions, ordered by client id.
     pub fn iter(&self) -> impl Iterator<Item = &ClientSession> {
         let ids = self.by_client.values();
         ids.filter_map(|id| self.get(*id))
     }
 
-    /// Whether the message was sent to a client that has gone since without answering, and is on its queue until then.
+    /// Whether a message was in flight when its client disconnected, and waits on its queue for redelivery.
     pub(crate) fn is_away(&self, queue: QueueId, message: MessageId) -> bool {
         self.owner_of(queue, message).is_some()
     }
 
-    /// The session of that client.
+    /// The session to which such a message was in flight.
     pub(crate) fn owner_of(&self, queue: QueueId, message: MessageId) -> Option<ClientSessionId> {
         Some(self.sent_before(queue, message)?.0.id)
     }
 
-    /// The same, with the packet id under which the message was sent.
+    /// The session to which such a message was in flight, and its packet id.
     pub(crate) fn sent_before(
         &self,
         queue: QueueId,
@@ -168,17 +169,17 @@ impl ClientSessions {
         Some((self.get(*session)?, *packet))
     }
 
-    /// About what those of the log take, in bytes.
+    /// The estimated size of the persistent sessions and their subscriptions, in bytes.
     pub fn memory(&self) -> u64 {
         self.memory
     }
 
-    /// How many there are.
+    /// The number of sessions.
     pub fn len(&self) -> usize {
         self.by_id.len()
     }
 
-    /// There are none.
+    /// Whether there is no session.
     pub fn is_empty(&self) -> bool {
         self.by_id.is_empty()
     }
@@ -210,18 +211,18 @@ impl ClientSessions {
         self.subscriptions.values()
     }
 
-    /// How many subscriptions of the log read a shared queue.
+    /// How many stored subscriptions read a shared queue.
     pub fn sharing(&self, queue: &str) -> usize {
         self.sharing.get(queue).copied().unwrap_or(0)
     }
 
-    /// Adds a session that is in no log.
+    /// Adds a session that is not in the journal yet.
     pub(crate) fn insert(&mut self, session: ClientSession) {
         self.by_client.insert(session.client_id.clone(), session.id);
         self.by_id.insert(session.id, Box::new(session));
     }
 
-    /// Takes a session out, with its subscriptions, which it returns.
+    /// Removes a session, and returns its subscriptions, which are removed too.
     pub(crate) fn remove(&mut self, id: ClientSessionId) -> Vec<SubscriptionRecord> {
         if let Some(session) = self.by_id.remove(&id) {
             self.memory -= session.weight;
@@ -246,8 +247,8 @@ impl ClientSessions {
         }
     }
 
-    /// A message has left its queue that was to go out again under a packet id: the id is free, and if the log knows of
-    /// it, it is to be told.
+    /// Frees the packet id of a message that left its queue while waiting for redelivery. Returns the session and the
+    /// id if the journal must record that.
     pub(crate) fn recall(
         &mut self,
         queue: QueueId,
@@ -260,14 +261,14 @@ impl ClientSessions {
         let session = self.by_id.get_mut(&id)?;
         let flight = session.packets.flight(packet);
         if flight.is_some_and(|flight| flight.qos == Qos::ExactlyOnce) {
-            // The client may have it: its id is not free before the client has come back and released it.
+            // The client may have the message, so the id stays in use until it reconnects and completes the exchange.
             return None;
         }
         session.packets.completed(packet);
         session.kept.then_some((id, packet))
     }
 
-    /// When a session has to be looked at.
+    /// When the next will or expiry is due, ms since 1970.
     pub(crate) fn next_alarm(&self) -> Option<u64> {
         self.alarms.first().map(|(at, _)| *at)
     }
@@ -278,7 +279,7 @@ impl ClientSessions {
         due.take(limit).map(|(_, id)| *id).collect()
     }
 
-    /// When the session's will is to be sent, and when it ends.
+    /// Sets when the session's will is published and when it ends.
     pub(crate) fn set_times(
         &mut self,
         id: ClientSessionId,
@@ -298,7 +299,7 @@ impl ClientSessions {
         self.alarms.extend(after.map(|at| (at, id)));
     }
 
-    /// Changes the sessions as the record says, one about them. What it says of messages is the state's.
+    /// Applies a session, subscription or packet record. `State` applies its effect on messages.
     pub(crate) fn apply(&mut self, record: &Record, live: &mut Liveness) {
         match record {
             Record::ClientSession(record) => self.put(record, live),
@@ -341,7 +342,7 @@ impl ClientSessions {
             return;
         };
         let Some(of) = self.by_id.get_mut(session) else {
-            // Its record comes later, with all of this in it.
+            // The session's record comes later in the journal, and includes this change.
             return;
         };
         match record {
@@ -377,7 +378,7 @@ impl ClientSessions {
     fn put(&mut self, record: &ClientSessionRecord, live: &mut Liveness) {
         let before = self.by_client.get(&record.client_id).copied();
         if let Some(other) = before.filter(|other| *other != record.id) {
-            // Only while reading: an older session of the client, whose removal is behind its last copy.
+            // Only in replay: an older session of the client, whose removal follows the last copy of its record.
             if other > record.id {
                 live.dead(Key::ClientSession(record.id));
                 return;
@@ -420,7 +421,7 @@ impl ClientSessions {
         self.subscriptions.insert(record.id, record.clone());
     }
 
-    /// Takes it from everything but `by_filter`.
+    /// Removes a subscription from everything but `by_filter`.
     fn unlist(&mut self, id: SubscriptionId) -> Option<SubscriptionRecord> {
         let record = self.subscriptions.remove(&id)?;
         self.memory -= weight::of_subscription(&record);
@@ -444,7 +445,7 @@ impl ClientSessions {
         Some(record)
     }
 
-    /// After replay: subscriptions whose session has not come are of one that ended long ago.
+    /// After replay: removes the subscriptions without a session, which has ended earlier.
     pub(crate) fn forget_strays(&mut self, live: &mut Liveness) {
         let strays = self.subscriptions.values();
         let strays = strays.filter(|record| !self.by_id.contains_key(&record.session));
@@ -455,7 +456,7 @@ impl ClientSessions {
         }
     }
 
-    /// The record of a session of the log.
+    /// The record of a session that is in the journal.
     pub(crate) fn record(&self, id: ClientSessionId) -> Option<ClientSessionRecord> {
         let session = self.by_id.get(&id)?;
         session.logged.then(|| session.record())
@@ -466,7 +467,7 @@ impl ClientSessions {
         self.subscriptions.get(&id).cloned()
     }
 
-    /// What is durable of them, a line for each session and subscription.
+    /// The durable state as text, one line per session and subscription.
     pub fn lines(&self) -> Vec<String> {
         let logged = self.iter().filter(|session| session.logged);
         let sessions = logged.map(|session| format!("{:?}", session.record()));

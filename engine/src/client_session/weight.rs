@@ -1,10 +1,10 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the sessions take that clients leave behind, so that there is an end to them: without one, clients that never come
-//! back under the same id fill the memory.
+//! Memory estimates for the limit on persistent sessions. Without it, clients that never reconnect under the same id
+//! would fill the memory.
 
 use crate::storage::record::{ClientSessionRecord, SubscriptionRecord};
 
-/// About what a session takes, in bytes.
+/// The estimated size of a session, in bytes.
 pub(super) fn of_session(record: &ClientSessionRecord) -> u64 {
     const SESSION: u64 = 1024;
     let will = record.will.as_ref();
@@ -12,7 +12,7 @@ pub(super) fn of_session(record: &ClientSessionRecord) -> u64 {
     SESSION + record.client_id.len() as u64 + will
 }
 
-/// About what a subscription takes with its queue and address, in bytes.
+/// The estimated size of a subscription with its queue and address, in bytes.
 pub(super) fn of_subscription(record: &SubscriptionRecord) -> u64 {
     const SUBSCRIPTION: u64 = 4096;
     let names = record.subscription.filter.len() + record.queue.len();

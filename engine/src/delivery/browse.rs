@@ -14,29 +14,29 @@ use crate::paging::depage::next_place;
 use crate::queue::browse::Came;
 use crate::turn::Turn;
 
-/// Messages that all browsers together look at in one turn.
+/// The most messages that all browsers together examine in one turn.
 const LOOKS: usize = 16_384;
 
-/// Browsers that have more to look at.
+/// The browsers that have more messages to examine.
 #[derive(Debug, Default)]
 pub(crate) struct Browsing {
-    /// First come, first served.
+    /// Browsers that can run, in order of arrival.
     pub(super) line: VecDeque<(QueueId, ConsumerKey)>,
-    /// These want to read in pages, and wait until others have.
+    /// Browsers that wait until fewer page reads are in progress.
     pub(super) held: VecDeque<(QueueId, ConsumerKey)>,
-    /// How many are reading.
+    /// The number of browsers with a page read in progress.
     pub(super) reading: usize,
 }
 
 impl Browsing {
-    /// There is something to do at once.
+    /// Whether a browser can run now.
     pub fn is_busy(&self) -> bool {
         !self.line.is_empty()
     }
 }
 
 impl Consumers {
-    /// The browser has been told that it is open. Whether it is one.
+    /// Starts a browser. Returns `false` if `key` is not a browser.
     pub(super) fn activate_browser(
         &mut self,
         cx: &mut Context,
@@ -52,7 +52,7 @@ impl Consumers {
         true
     }
 
-    /// A browser may have more to look at.
+    /// Queues a browser to run, if it is active, idle and has credit.
     pub(super) fn schedule_browser(&mut self, cx: &mut Context, key: ConsumerKey, id: QueueId) {
         let queue = cx.state.queues.get_mut(id);
         let Some(browser) = queue.and_then(|queue| queue.browsers.get_mut(&key)) else {
@@ -64,7 +64,7 @@ impl Consumers {
         }
     }
 
-    /// End of a turn: browsers look on, after everybody else has been served.
+    /// Runs the queued browsers, within the turn's budget.
     pub(crate) fn browse(&mut self, cx: &mut Context, depager: &mut Depager, turn: &mut Turn<'_>) {
         let mut looks = LOOKS;
         while looks > 0
@@ -85,7 +85,7 @@ impl Consumers {
         }
     }
 
-    /// A browser has seen what is in memory: it goes on where the queue has not read yet.
+    /// Continues in the unread pages with a browser that has examined the messages in memory.
     fn browse_pages(
         &mut self,
         cx: &mut Context,

@@ -20,11 +20,11 @@ use crate::turn::Turn;
 
 /// Bytes read at once: as many as the browser has credit for, within these bounds.
 const CHUNK: std::ops::RangeInclusive<u64> = 64 * 1024..=1024 * 1024;
-/// Browsers that read at the same time.
+/// The most browsers that read from the disk at the same time.
 const READING: usize = 2;
 
 impl Consumers {
-    /// A browser looks at what a page has from that place on: in memory if it is not in the file yet.
+    /// Browses a page from `place` on: from memory if that part is not in the file yet.
     pub(super) fn browse_page(
         &mut self,
         cx: &mut Context,
@@ -91,7 +91,7 @@ impl Consumers {
         self.browse_from(cx, key, id, to, 0);
     }
 
-    /// A part of a page has been read for a browser.
+    /// Delivers the messages of a chunk that was read for a browser.
     pub(crate) fn browse_chunk(
         &mut self,
         cx: &mut Context,
@@ -145,8 +145,7 @@ impl Consumers {
         self.browse_from(cx, key, id, to, at_least);
     }
 
-    /// A part of a page cannot be read: its browsers go on behind what is in the file. What is lost by it is said when the
-    /// queue itself comes to it.
+    /// Moves browsers past the file of an unreadable page. The loss is reported when the queue itself reads it.
     pub(crate) fn browse_past(
         &mut self,
         cx: &mut Context,
@@ -165,7 +164,7 @@ impl Consumers {
         }
     }
 
-    /// So many browsers have read: others may.
+    /// Accounts for `read` completed browser reads, and lets waiting browsers run.
     pub(crate) fn finish_browser_reads(&mut self, read: usize) {
         self.browsing.reading -= read;
         let free = READING.saturating_sub(self.browsing.reading);
@@ -179,7 +178,7 @@ impl Consumers {
         self.browsing.reading
     }
 
-    /// A browser has looked up to that place, and goes on.
+    /// Stores a browser's page position, and schedules it again.
     fn browse_from(
         &mut self,
         cx: &mut Context,
@@ -198,7 +197,7 @@ impl Consumers {
     }
 }
 
-/// Shows a browser what stands before that message without being in a page. Whether it has credit left.
+/// Delivers the unpaged messages that precede `up_to`. Returns whether the browser has credit left.
 pub(super) fn browse_up_to(
     cx: &mut Context,
     key: ConsumerKey,
@@ -210,8 +209,8 @@ pub(super) fn browse_up_to(
     queue.is_some_and(|it| it.browse_behind_pages(key, up_to, turn.now.wall, turn.events))
 }
 
-/// Whether a browser wants to see a message of a page, and may: it is left for the queue, with nobody, and its time
-/// has come.
+/// Whether a browser is to receive a paged message: it matches, is pending for the queue, is due, and is not being
+/// delivered.
 fn is_browsed(
     cx: &mut Context,
     key: ConsumerKey,

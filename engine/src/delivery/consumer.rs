@@ -26,7 +26,7 @@ use crate::routing::Router;
 use crate::turn::Turn;
 
 impl Consumers {
-    /// A client wants to consume.
+    /// Opens a consumer and replies. Delivery starts once the client's records are durable.
     pub(crate) fn open_consumer(
         &mut self,
         router: &mut Router,
@@ -63,7 +63,7 @@ impl Consumers {
         }
     }
 
-    /// From now on the consumer may be given messages.
+    /// Starts delivery to a consumer or browser.
     pub(crate) fn activate_consumer(
         &mut self,
         cx: &mut Context,
@@ -86,7 +86,7 @@ impl Consumers {
         deliver_reserved(cx, key, queue, turn);
     }
 
-    /// A client wants to go on consuming on other terms.
+    /// Changes the options of an open consumer.
     pub(crate) fn reopen_consumer(
         &mut self,
         cx: &mut Context,
@@ -116,7 +116,7 @@ impl Consumers {
         cx.answer(from, Some(open.ticket), end, turn);
     }
 
-    /// What a consumer is given, and how it settles it.
+    /// Applies a consumer's settlement mode, MQTT session, no-local option and request for retained messages.
     pub(crate) fn configure_consumer(
         &mut self,
         cx: &mut Context,
@@ -188,7 +188,7 @@ impl Consumers {
             .queues
             .get_mut(queue_id)
             .ok_or_else(|| Refusal::QueueMissing(open.address.clone()))?;
-        // A subscription that nobody else reads is not looked at but read: what is on it would stay there.
+        // A browser of its own subscription consumes instead, or the messages would stay there forever.
         let is_subscription = open.subscription != Subscription::Existing
             && queue.routing() == RoutingType::Multicast
             && split_fqqn(&open.address).1.is_none();
@@ -211,7 +211,7 @@ impl Consumers {
             return Err(Refusal::MaxConsumers(queue.name().clone()));
         }
         let selector = if own_subscription { None } else { selector };
-        // What the client of a client session publishes does not enter its queue: it would stay there.
+        // An MQTT session's own messages are kept out of its queue instead, where they would stay forever.
         let no_local = open.no_local && (has_client_session.is_none() || queue.is_shared());
         let mut consumer =
             Consumer::new(open.session, selector, no_local, open.priority, open.credit);
@@ -234,8 +234,8 @@ impl Consumers {
     }
 }
 
-/// A consumer leaves: in order, and what it had counts as not delivered; or by a broken connection (`failed`),
-/// and it counts as an attempt, so that a message that kills its consumers ends in the dead-letter address.
+/// Closes a consumer. After an orderly close its unsettled messages are released. After a broken connection (`failed`)
+/// they count a delivery attempt, so that a message that crashes its consumers ends in the dead-letter address.
 pub(crate) fn close_consumer(
     router: &mut Router,
     key: ConsumerKey,
@@ -268,7 +268,8 @@ pub(crate) fn close_consumer(
     leave_queue(router, Some(key.0), queue_id, unsettled, outcome, turn);
 }
 
-/// Somebody has left a queue for good: what he had gets this outcome, and the queue may go with him.
+/// Applies `outcome` to the unsettled messages of a consumer that will not resume. If it was the last one, the queue
+/// may be deleted or purged.
 pub(crate) fn leave_queue(
     router: &mut Router,
     from: Option<ConnectionId>,

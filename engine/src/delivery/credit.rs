@@ -13,7 +13,7 @@ use crate::paging::depage::is_depaging;
 use crate::turn::Turn;
 
 impl Consumers {
-    /// A consumer is willing to take more.
+    /// Adds to a consumer's credit.
     pub(crate) fn add_credit(
         &mut self,
         cx: &mut Context,
@@ -25,7 +25,7 @@ impl Consumers {
         self.change_credit(cx, (from, id), |now| now.add(credit), turn);
     }
 
-    /// A consumer says anew what it is willing to take.
+    /// Replaces a consumer's credit.
     pub(crate) fn set_credit(
         &mut self,
         cx: &mut Context,
@@ -63,8 +63,8 @@ impl Consumers {
         }
     }
 
-    /// A consumer wants to hear when it has been given everything there is: also what its own client has sent before,
-    /// which may still be on its way to the disk.
+    /// Replies once the consumer has received all available messages, including its own client's earlier sends that are
+    /// not durable yet.
     pub(crate) fn flush_consumer(
         &mut self,
         cx: &mut Context,
@@ -87,7 +87,7 @@ impl Consumers {
         }
     }
 
-    /// From now on it counts what the consumer is still to be given.
+    /// Starts a flush whose client's earlier sends are durable.
     pub(crate) fn begin_flush(&mut self, cx: &mut Context, key: ConsumerKey, ticket: Ticket) {
         self.flushes.push((key, ticket));
         if let Some(queue) = cx.queue_of(key) {
@@ -96,7 +96,7 @@ impl Consumers {
         }
     }
 
-    /// End of a turn: consumers that have been given everything are told.
+    /// Replies to the flushes that are complete. Runs at the end of a turn.
     pub(crate) fn end_flushes(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
         for (key, ticket) in std::mem::take(&mut self.flushes) {
             if awaits_more(cx, key, turn.now.wall) {
@@ -108,7 +108,7 @@ impl Consumers {
     }
 }
 
-/// Whether something may come to the consumer without anybody sending, settling or giving credit.
+/// Whether the consumer may receive more without any further send, settlement or credit.
 fn awaits_more(cx: &Context, key: ConsumerKey, wall: u64) -> bool {
     let Some(id) = cx.queue_of(key) else {
         return false;
@@ -124,8 +124,7 @@ fn awaits_more(cx: &Context, key: ConsumerKey, wall: u64) -> bool {
     is_hungry && (cx.dirty.contains(&id) || is_depaging(cx, id, wall))
 }
 
-/// Consumers of the session, those to come included, are given nothing while it is stopped. Browsers are, as in
-/// Artemis.
+/// Stops or starts delivery to a session's present and future consumers. As in Artemis, browsers are not stopped.
 pub(crate) fn stop_consumers(cx: &mut Context, from: ConnectionId, id: SessionId, stopped: bool) {
     let Some(client) = cx.clients.get_mut(from) else {
         return;

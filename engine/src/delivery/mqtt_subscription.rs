@@ -14,20 +14,20 @@ use crate::turn::Turn;
 
 const FULL: Refusal = Refusal::LimitReached("bytes of client sessions");
 
-/// What was written of a subscription before its consumer was opened.
+/// A subscription that was stored before its consumer was opened, with the record that it replaced.
 #[derive(Debug)]
 pub(crate) struct Keeping {
     pub id: SubscriptionId,
     before: Option<SubscriptionRecord>,
 }
 
-/// Whether a consumer asks for what only a client session has, and has none.
+/// Whether a consumer needs an MQTT session and its connection has none.
 pub(super) fn lacks_client_session(cx: &Context, from: ConnectionId, open: &ConsumerOpen) -> bool {
     let needs = matches!(open.settling, Settling::ByPacket(_)) || open.kept.is_some();
     needs && cx.client_session_of(from).is_none()
 }
 
-/// Remembers a subscription that is about to be opened, if its session is kept.
+/// Stores a subscription that is about to be opened, if its session is persistent.
 pub(super) fn store_subscription(
     cx: &mut Context,
     from: ConnectionId,
@@ -66,7 +66,7 @@ pub(super) fn store_subscription(
     Some(Keeping { id, before })
 }
 
-/// The consumer reads this queue, or could not be opened: then what was written is taken back.
+/// Corrects the stored subscription for the queue that was opened, or reverts it if opening failed.
 pub(super) fn confirm_subscription(
     cx: &mut Context,
     from: ConnectionId,
@@ -81,7 +81,7 @@ pub(super) fn confirm_subscription(
     let again = match (queue, keeping.before) {
         (Some(name), _) if name.as_ref() == Some(&record.queue) => return,
         (Some(_), _) => {
-            // A queue that was there before and stays: an anycast one, or that of an FQQN.
+            // The queue does not belong to the subscription: it is an anycast queue, or that of an FQQN.
             record.queue = Arc::from("");
             record.owed = None;
             Record::Subscription(record)
@@ -92,9 +92,9 @@ pub(super) fn confirm_subscription(
     cx.commit(Some(from), &[again], true, turn);
 }
 
-/// A subscription that outlives its connection reads a queue that was to go with its consumers: from now on it stays, and
-/// what comes to it is in the log. What is on it was for others, and lasts as long as the broker runs: in memory, and in
-/// the pages there are, which take nothing more.
+/// Makes a temporary queue durable, because a persistent subscription has joined it. Only later messages are
+/// journalled. Earlier ones were for other subscribers and last until the broker stops, in memory or in the existing
+/// pages, which are closed.
 pub(super) fn make_queue_durable(
     router: &mut Router,
     from: ConnectionId,
@@ -129,7 +129,7 @@ pub(crate) fn check_session_memory(cx: &Context) -> Result<(), Refusal> {
     }
 }
 
-/// Whether there is room for the subscription, if it is a new one that outlives its connection.
+/// Checks the memory limit of MQTT sessions, if the subscription is new and persistent.
 pub(super) fn admit_subscription(
     cx: &Context,
     from: ConnectionId,

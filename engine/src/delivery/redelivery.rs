@@ -16,16 +16,16 @@ use crate::routing::undelivered::{Cause, copy_of};
 use crate::storage::record::{Mark, Record};
 use crate::turn::{Turn, Unit};
 
-/// What became of such a message.
+/// What happened to a dead or expired message.
 #[derive(Debug)]
 enum Fate {
-    /// It is at that address now.
+    /// It was copied to this address.
     Copied(Arc<str>),
-    /// It is gone: no address is configured, or nothing takes messages at the one that is.
+    /// It was dropped: no address is configured, or the configured one has no matching queue.
     Dropped(Option<Arc<str>>),
 }
 
-/// A delivery has failed: the message waits its redelivery delay, or is dead.
+/// Counts a failed delivery. Schedules the redelivery, or dead-letters the message after its last attempt.
 pub(super) fn redeliver(
     router: &mut Router,
     from: Option<ConnectionId>,
@@ -107,7 +107,7 @@ pub(super) fn redeliver(
     router.cx.make_ready(queue_id, message, turn.now);
 }
 
-/// The message has used up its attempts, or its consumer wants it never to come back.
+/// Dead-letters a message that has used up its attempts or was rejected.
 pub(crate) fn dead_letter(
     router: &mut Router,
     from: Option<ConnectionId>,
@@ -145,7 +145,7 @@ pub(crate) fn dead_letter(
     turn.notices.extend(notice);
 }
 
-/// The message has expired.
+/// Moves an expired message to the expiry address, or drops it.
 pub(crate) fn expire_message(
     router: &mut Router,
     queue_id: QueueId,
@@ -163,8 +163,7 @@ pub(crate) fn expire_message(
     }
 }
 
-/// A message has been dropped. The queue's name, if it was the first of its address: it is said once, not for each
-/// of a million.
+/// Counts a dropped message. Returns the queue's name for the first one of its address, so that it is logged only once.
 fn first_dropped(cx: &mut Context, queue: QueueId, cause: Cause) -> Option<Arc<str>> {
     let queue = cx.state.queues.get(queue)?;
     let address = cx.state.addresses.get_mut(queue.address_id())?;
@@ -176,8 +175,8 @@ fn first_dropped(cx: &mut Context, queue: QueueId, cause: Cause) -> Option<Arc<s
     (*dropped == 1).then(|| queue.name().clone())
 }
 
-/// Moves a message to the dead-letter or expiry address, in one unit; where there is none, or nothing takes it
-/// there, it is dropped. Nothing if the message is not there.
+/// Moves a message atomically to the dead-letter or expiry address, or drops it if no queue there takes it. `None` if
+/// the message is not on the queue.
 fn move_undelivered(
     router: &mut Router,
     from: Option<ConnectionId>,

@@ -14,28 +14,28 @@ use crate::routing::{Routed, Router, Target};
 use crate::storage::record::Record;
 use crate::turn::{Turn, Unit};
 
-/// A queue gets no further copies while so many messages wait on it.
+/// The queue length at which copying pauses.
 const WAITING: usize = 1_024;
-/// Nodes of the tree looked at for one queue in one go.
+/// The most nodes of the address tree that are examined per queue and turn.
 const LOOKS: usize = 512;
 
-/// Queues that are still to be given copies.
+/// The queues that are still to receive retained messages.
 #[derive(Debug, Default)]
 pub(crate) struct Copies {
     by_queue: BTreeMap<QueueId, Search>,
 }
 
-/// How far the search for a queue has come.
+/// The progress of the search for one queue.
 #[derive(Clone, Debug)]
 struct Search {
     pattern: Arc<str>,
     after: Option<Cursor>,
-    /// Whose copies they are, if the log knows of it: then it knows how far the search has come, too.
+    /// The subscription, if it is in the journal. Its record then stores the progress too.
     subscription: Option<SubscriptionId>,
 }
 
 impl Copies {
-    /// The queue is to be given copies of what matches the address `pattern`, from the beginning.
+    /// Starts, or restarts, copying the retained messages that match `pattern` to a queue.
     pub fn begin(
         &mut self,
         queue: QueueId,
@@ -56,13 +56,13 @@ impl Copies {
 }
 
 impl Consumers {
-    /// Whether a queue could be given more copies now.
+    /// Whether any queue can take more copies now.
     pub(crate) fn can_copy(&self, cx: &Context) -> bool {
         let mut queues = self.copies.by_queue.keys();
         queues.any(|queue| accepts_copies(cx, *queue))
     }
 
-    /// After replay: searches that the log has seen begin and not end go on.
+    /// Resumes the unfinished searches after replay.
     pub(crate) fn resume_copies(&mut self, cx: &mut Context) {
         for record in cx.state.client_sessions.subscriptions() {
             let queue = cx.state.queues.named(&record.queue);
@@ -78,7 +78,7 @@ impl Consumers {
         }
     }
 
-    /// Gives queues a portion of the copies they are still to get.
+    /// Copies the next batch of retained messages to each queue that can take it.
     pub(crate) fn copy_retained(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
         let queues: Vec<QueueId> = self.copies.by_queue.keys().copied().collect();
         for queue in queues {
@@ -107,8 +107,7 @@ fn accepts_copies(cx: &Context, queue: QueueId) -> bool {
     queue.is_none_or(|queue| queue.len() < WAITING)
 }
 
-/// Copies and the place up to which there are some become durable together: after a crash none is missing, and none
-/// comes again.
+/// Commits the copies together with the search position, so that a crash neither loses nor repeats one.
 fn copy_to(
     router: &mut Router,
     queue: QueueId,
@@ -162,7 +161,7 @@ fn copy_for(
     Some(router.route_to(copy.into(), target, None, None, turn))
 }
 
-/// The retained message of that number, unless its time is over.
+/// The retained message with this id, unless it has expired.
 fn retained_now(cx: &Context, id: MessageId, wall: u64) -> Option<Arc<Message>> {
     let message = cx.state.retained.get(id)?;
     (!message.is_expired(wall)).then(|| message.clone())

@@ -83,7 +83,7 @@ pub(crate) fn take_deliveries(
     Ok(Some(queue.taken_of(messages, settle.outcome)))
 }
 
-/// A consumer does not want to be given a message again that it has.
+/// Excludes the message of a delivery from redelivery to the same consumer.
 pub(crate) fn decline_delivery(
     cx: &mut Context,
     from: ConnectionId,
@@ -98,14 +98,14 @@ pub(crate) fn decline_delivery(
     }
 }
 
-/// From now on a consumer says what becomes of each delivery.
+/// Switches a consumer to explicit settlement of each delivery.
 pub(crate) fn settle_by_delivery(cx: &mut Context, key: ConsumerKey) {
     if let Some(consumer) = cx.consumer_mut(key) {
         consumer.settling = Settling::ByDelivery;
     }
 }
 
-/// The branch that deliveries are settled in has been undone meanwhile, and so is what is settled in it.
+/// Fails deliveries that are settled in an XA branch which has already been rolled back.
 pub(crate) fn settle_too_late(
     router: &mut Router,
     key: ConsumerKey,
@@ -129,7 +129,8 @@ pub(crate) fn settle_too_late(
     router.cx.mark_dirty(queue_id);
 }
 
-/// Carries out an outcome for messages nobody else holds. `confirmed`: somebody waits to hear that it is durable.
+/// Applies an outcome to messages that were taken from their consumer. `confirmed`: the client waits until it is
+/// durable.
 pub(crate) fn settle_messages(
     router: &mut Router,
     from: Option<ConnectionId>,

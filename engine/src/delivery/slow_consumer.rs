@@ -16,21 +16,21 @@ use crate::queue::slow_consumer::{Pace, Rate};
 use crate::routing::Router;
 use crate::turn::Turn;
 
-/// When queues whose consumers may be slow are looked at next.
+/// The schedule of slow consumer checks, one entry per queue.
 #[derive(Debug, Default)]
 pub(crate) struct SlowChecks {
     due: BTreeSet<(Instant, QueueId)>,
 }
 
 impl SlowChecks {
-    /// When the next one is.
+    /// When the next check is due.
     pub fn deadline(&self) -> Option<Instant> {
         self.due.first().map(|(at, _)| *at)
     }
 }
 
 impl Consumers {
-    /// A consumer has come: if its address says which ones are slow, the queue is looked at from now on.
+    /// Starts checking a queue that has gained a consumer, if its address has a `slow-consumer-threshold`.
     pub(super) fn start_slow_checks(&mut self, cx: &mut Context, id: QueueId, now: Instant) {
         let Some((settings, _)) = slow_consumer_settings(cx, id) else {
             return;
@@ -46,7 +46,7 @@ impl Consumers {
         }
     }
 
-    /// Looks at the consumers of queues whose time has come.
+    /// Runs the checks that are due.
     pub(crate) fn check_slow_consumers(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
         let now = turn.now.monotonic;
         while let Some((at, id)) = self.slow_checks.due.first().copied()
@@ -72,7 +72,7 @@ impl Consumers {
                     actual: rate.per_kilosecond(),
                 });
                 match settings.slow_consumer_policy {
-                    // Every protocol closes the connection then, and its client may come back.
+                    // Every protocol closes the connection on this event, and the client may reconnect.
                     SlowConsumerPolicy::Kill => turn.events.push((consumer.0, Event::Stopping)),
                     SlowConsumerPolicy::Notify => {
                         router.notify_of_slow_consumer(consumer, id, turn)

@@ -19,8 +19,8 @@ use crate::routing::Router;
 use crate::routing::bindings::NewQueue;
 use crate::turn::Turn;
 
-/// The queue a consumer reads, after checking that the user may consume from it: by its address and its name, not by
-/// what the client calls it.
+/// Finds or creates a consumer's queue. Permissions are checked for the queue's real address and name, not for the name
+/// that the client gave.
 pub(super) fn find_source(
     router: &mut Router,
     from: ConnectionId,
@@ -83,7 +83,7 @@ fn fqqn_source(
     Ok(id)
 }
 
-/// The queue that a consumer names, which has to be there.
+/// The queue that a consumer names, which must exist.
 fn existing_source(
     cx: &mut Context,
     from: ConnectionId,
@@ -176,7 +176,7 @@ fn subscription_queue(
         if durable {
             make_queue_durable(router, from, id, turn);
         }
-        // Whoever made it may not have been told yet that it is there to stay.
+        // The queue's record may not be durable yet.
         router.cx.wait_for_everything(from, turn);
         return Ok(id);
     }
@@ -218,8 +218,8 @@ fn subscription_queue(
     Ok(id)
 }
 
-/// What is to enter the queue of a subscription. One that has a name leaves out what its own client publishes, whether it
-/// is there or not.
+/// The filter of a subscription's queue. A named no-local subscription excludes its own client's messages, even while
+/// that client is disconnected.
 pub(super) fn filter_for<'a>(
     cx: &Context,
     from: ConnectionId,
@@ -233,7 +233,7 @@ pub(super) fn filter_for<'a>(
     no_local::add(&open.selector, client.and_then(|client| client.client_id()))
 }
 
-/// What whoever opens it has to be allowed.
+/// The permission needed to open the consumer.
 fn permission(open: &ConsumerOpen) -> Permission {
     if open.browse {
         Permission::Browse

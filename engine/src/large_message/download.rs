@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A body on its way out to one client: read in windows, as the client's connection has room for them.
+//! Streams a large body to one client, one window at a time as its connection has capacity.
 
 use std::time::Duration;
 
@@ -18,18 +18,18 @@ use crate::storage::large_message::Chunks;
 use crate::storage::request::{LargeRequest, Request};
 use crate::turn::Turn;
 
-/// A read that the disk has not answered.
+/// A read in progress.
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Read {
     body: LargeBody,
     chunk: u64,
     to: (ConnectionId, DownloadId),
-    /// Not for the client: whether the end of the file is there, before anything of it goes out.
+    /// Whether the read only verifies the end of the file before any of the body is sent.
     probe: bool,
 }
 
 impl LargeMessages {
-    /// A client reads a body.
+    /// Handles a download command.
     pub(crate) fn download(
         &mut self,
         cx: &mut Context,
@@ -85,7 +85,7 @@ impl LargeMessages {
         open: &DownloadOpen,
         turn: &mut Turn<'_>,
     ) {
-        // Between delivery and download the message may have been taken away, and its body with it.
+        // The message and its body may have been removed since the delivery.
         let is_there = cx.state.large_count(open.body.id) > 0;
         let Some(client) = cx.clients.get_mut(from) else {
             return;
@@ -108,8 +108,8 @@ impl LargeMessages {
         self.read_body_chunk(open.body, last, (from, id), true, turn);
     }
 
-    /// The client has room for one more window. If it reads too many bodies already, that waits until one of them is over:
-    /// what has been read and cannot go out takes memory.
+    /// Reads the next window. If the client is at its limit of downloads, the read waits until one ends, because
+    /// windows that cannot be sent take memory.
     fn read_next(
         &mut self,
         cx: &mut Context,
@@ -161,7 +161,7 @@ impl LargeMessages {
         }));
     }
 
-    /// The disk has answered the oldest read of this body. Answers for other bodies overtake one that waits for a repair.
+    /// Handles the completion of a body's oldest read. Reads of other bodies may overtake one that waits for a repair.
     pub(super) fn chunk_read(
         &mut self,
         cx: &mut Context,
@@ -203,7 +203,7 @@ impl LargeMessages {
         }
     }
 
-    /// Nothing more is read; one that waited for that begins.
+    /// Ends a download, and starts one that was waiting.
     pub(super) fn close_download(
         &mut self,
         cx: &mut Context,
@@ -232,7 +232,7 @@ impl LargeMessages {
     }
 }
 
-/// The client is gone.
+/// Ends the downloads of a closed connection.
 pub(crate) fn close_downloads(cx: &mut Context, from: ConnectionId) {
     let Some(client) = cx.clients.get_mut(from) else {
         return;

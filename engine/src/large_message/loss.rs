@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A body that cannot be read: damaged, cut short, or gone.
+//! Handles a body whose file is damaged, truncated or missing.
 
 use hind_model::command::Deliveries;
 use hind_model::event::Event;
@@ -16,10 +16,10 @@ use crate::storage::request::{LargeRequest, Request};
 use crate::turn::{Turn, Unit};
 
 impl LargeMessages {
-    /// A body cannot be read: whoever was reading it is told, and its messages leave the queues, because nobody could be
-    /// given them and they would stand in the way of the others. The operator is told of each, and the file is kept.
+    /// Fails the downloads of an unreadable body, and removes its messages, which would otherwise block their queues.
+    /// Each removal is logged, and the file is set aside.
     ///
-    /// What consumers have already been given is left to them.
+    /// Messages that are being delivered without a running download stay with their consumers.
     pub(super) fn lose_body(
         &mut self,
         cx: &mut Context,
@@ -75,7 +75,7 @@ fn downloads_of(cx: &Context, body: LargeId) -> Vec<(ConnectionId, DownloadId, D
     of_body
 }
 
-/// Takes the message of a failed download out of its consumer's hands.
+/// Takes the message of a failed download from its consumer.
 fn take_delivery(
     cx: &mut Context,
     from: ConnectionId,
@@ -92,7 +92,7 @@ fn take_delivery(
         .message(download.delivery)?;
     let body = queue.entry(given)?.message.body.large()?;
     if body.id != download.body.id {
-        // The client has another consumer under the same number by now.
+        // The client has reused the consumer id.
         return None;
     }
     let consumer = queue.consumers.get_mut(&key)?;

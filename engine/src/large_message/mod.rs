@@ -6,7 +6,7 @@
 //! Deliver ──▶ Download Open ▶ Next … ──▶ Window, Window, …      out: the windows that were asked for
 //! ```
 //!
-//! A body is deleted when nobody needs it any more ([`References`]) and that is durable.
+//! A body is deleted once it is durable that it has no [`References`] left.
 
 pub(crate) mod download;
 mod loss;
@@ -26,26 +26,26 @@ use download::Read;
 pub use crate::body_references::References;
 pub use crate::session::transfer::{Download, Upload};
 
-/// What the engine knows of bodies beside what messages say: those that come in, and what was asked of the disk.
+/// The uploads and reads of large bodies that are in progress.
 #[derive(Debug, Default)]
 pub(crate) struct LargeMessages {
     /// Uploads that have not been sent, by their file.
     uploading: BTreeMap<LargeId, (ConnectionId, UploadId)>,
-    /// Reads under way, in the order in which the disk answers.
+    /// Reads in progress, in the order of their requests.
     reads: VecDeque<Read>,
-    /// Bytes on their way to the disk.
+    /// Bytes handed to the disk and not yet written.
     unwritten: u64,
     /// Limits the rate of [`Notice::NotInflated`].
     not_inflated: RateLimitedCondition,
 }
 
 impl LargeMessages {
-    /// Bytes of bodies on their way to the disk: for back-pressure.
+    /// Bytes handed to the disk and not yet written, for back-pressure.
     pub(crate) fn unwritten_bytes(&self) -> u64 {
         self.unwritten
     }
 
-    /// The disk has answered about the body of a large message.
+    /// Handles a disk completion for a large body.
     pub(crate) fn handle_completion(
         &mut self,
         cx: &mut Context,
@@ -72,11 +72,11 @@ impl LargeMessages {
         }
     }
 
-    /// Unreferenced files were left by a process that died, or stayed when their last message had gone. A missing
-    /// file is noticed when it is read, where a pair can still repair it.
+    /// Deletes unreferenced files, which a crash has left behind. A missing file is noticed when it is read, where a
+    /// pair can still repair it.
     fn large_files_found(&mut self, cx: &mut Context, files: &[LargeId], turn: &mut Turn<'_>) {
         let (state, large) = (&cx.state, &self);
-        // The disk looked before this run had a file; a number may be used again if the log lost it in a crash.
+        // The listing predates this run's files, and an id that the journal lost in a crash may be in use again.
         let unneeded = files
             .iter()
             .filter(|file| state.large_count(**file) == 0 && !large.uploading.contains_key(file));
@@ -87,19 +87,19 @@ impl LargeMessages {
     }
 }
 
-/// The log has been read back: looks for files that nothing needs.
+/// Requests the list of body files after replay, in order to delete the unreferenced ones.
 pub(crate) fn find_large_files(cx: &mut Context, turn: &mut Turn<'_>) {
     cx.state.take_unneeded_bodies();
     turn.storage.ask(Request::Large(LargeRequest::List));
 }
 
-/// The end of a turn: what nobody needs any more is deleted as soon as that is durable.
+/// Deletes each unreferenced body as soon as that state is durable. Runs at the end of a turn.
 pub(crate) fn delete_unreferenced(cx: &mut Context, turn: &mut Turn<'_>) {
     let unneeded = cx.state.take_unneeded_bodies();
     if unneeded.is_empty() {
         return;
     }
-    // A file that is gone cannot come back with an acknowledgement that was written and not synced.
+    // Sync first: a crash could lose an unsynced acknowledgement, and restore a message without its file.
     turn.storage.sync_collected();
     let position = turn.storage.appended();
     for body in unneeded {
@@ -111,7 +111,7 @@ pub(crate) fn delete_unreferenced(cx: &mut Context, turn: &mut Turn<'_>) {
     }
 }
 
-/// It is durable that nobody needs the body.
+/// Deletes the file of a body that is durably unreferenced.
 pub(crate) fn delete_large(cx: &mut Context, body: LargeId, turn: &mut Turn<'_>) {
     let needed = cx.state.large_count(body) > 0;
     debug_assert!(!needed, "what has gone stays gone");

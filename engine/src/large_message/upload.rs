@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A body on its way in: from its first bytes until a message is sent with it.
+//! Streams a large body from a client to its file, from the first bytes until a message is sent with it.
 
 use std::collections::VecDeque;
 
@@ -18,11 +18,11 @@ use crate::storage::large_message::{Piece, Writer};
 use crate::storage::request::{LargeRequest, Request};
 use crate::turn::Turn;
 
-/// So many bytes may uploads collect, all together, before what comes is written at once, however little it is.
+/// The most bytes that all uploads together may buffer. Above it, even small pieces are written at once.
 const COLLECTING: u64 = 32 * 1024 * 1024;
 
 impl LargeMessages {
-    /// A client uploads a body.
+    /// Handles an upload command.
     pub(crate) fn upload(
         &mut self,
         router: &mut Router,
@@ -73,7 +73,7 @@ impl LargeMessages {
         probe: &Send,
         turn: &mut Turn<'_>,
     ) -> Result<(), Refusal> {
-        // Checked before the body has come: nobody is to send two gigabytes in order to hear no.
+        // Checked first, so that a client does not send gigabytes only to be refused.
         let address = router.target(from, session, probe, turn)?.address;
         if let Some(refusal) = router
             .flow
@@ -117,11 +117,11 @@ impl LargeMessages {
         bytes: &[u8],
         turn: &mut Turn<'_>,
     ) {
-        // Clients may take as long as they like: together they hold so much, and the others' parts are written as they come.
+        // Uploads have no time limit, so their buffers share a bound. Beyond it, pieces are written as they arrive.
         let scarce = cx.upload_buffers >= cx.share_of_memory(16, COLLECTING);
         let upload = upload_mut(cx, from, id);
         let Some(upload) = upload.filter(|upload| upload.stage == Stage::Growing) else {
-            // Refused or given up: what is on its way still comes, and is forgotten.
+            // The upload was refused or aborted. Bytes that were already in transit are discarded.
             let forgotten = Event::Uploaded(id, bytes.len() as u64);
             turn.events.push((from, forgotten));
             return;
@@ -140,8 +140,8 @@ impl LargeMessages {
         }
     }
 
-    /// The disk is full: an address that has its senders wait has told them so, and what is on its way is taken; one that
-    /// refuses or drops does so in the middle.
+    /// Applies `disk-full-policy` to a running upload. `BLOCK` accepts the bytes in transit, because the producer is
+    /// blocked already. `FAIL` and `DROP` take effect in the middle of the body.
     fn append_on_full_disk(
         &mut self,
         router: &mut Router,
@@ -229,7 +229,7 @@ impl LargeMessages {
         }
     }
 
-    /// The disk has written a part: the client may send more, or has sent all.
+    /// Handles a completed write: the client may send more, or the upload is complete.
     pub(super) fn appended(
         &mut self,
         cx: &mut Context,
@@ -252,14 +252,14 @@ impl LargeMessages {
         }
     }
 
-    /// The disk keeps the body for good.
+    /// Handles the completed sync of a body.
     pub(super) fn sealed(&mut self, cx: &mut Context, body: LargeId, turn: &mut Turn<'_>) {
         if let Some((from, id)) = self.uploading.get(&body).copied() {
             end_if_written(cx, from, id, turn);
         }
     }
 
-    /// A message is sent with the body: the upload has done its service. `None`: the body was dropped.
+    /// Ends a complete upload, and returns its body for the message being sent. `None`: the body was dropped.
     pub(crate) fn take_upload(
         &mut self,
         cx: &mut Context,
@@ -279,12 +279,12 @@ impl LargeMessages {
         if body.size == 0 {
             return Ok(Some(Body::default()));
         }
-        // Should nobody take the message, nobody needs the file.
+        // The file is deleted if no queue takes the message.
         cx.state.large.offered(body.id);
         Ok(Some(Body::Large(body)))
     }
 
-    /// The send is not carried out: nor is its upload kept.
+    /// Aborts the upload of a send that is not carried out.
     pub(crate) fn abort_upload_of(
         &mut self,
         cx: &mut Context,
@@ -297,7 +297,7 @@ impl LargeMessages {
         }
     }
 
-    /// The upload is given up: nothing of it is kept.
+    /// Aborts an upload, and deletes its file.
     fn abort_upload(
         &mut self,
         cx: &mut Context,
@@ -314,7 +314,7 @@ impl LargeMessages {
         }
     }
 
-    /// Gives up all uploads of a client, or those of one of its sessions.
+    /// Aborts all uploads of a client, or those of one of its sessions.
     pub(crate) fn abort_uploads(
         &mut self,
         cx: &mut Context,

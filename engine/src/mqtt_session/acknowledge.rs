@@ -13,7 +13,7 @@ use crate::turn::{Turn, Unit};
 
 const UNKNOWN: Refusal = Refusal::Unknown("packet id");
 
-/// The message of a packet leaves its queue and the id is free.
+/// PUBACK: removes the message from its queue, and frees the packet id.
 pub(super) fn acknowledge_packet(
     cx: &mut Context,
     from: ConnectionId,
@@ -25,7 +25,7 @@ pub(super) fn acknowledge_packet(
     end_packet(cx, from, id, packet, false, confirmed, turn)
 }
 
-/// The message of a packet leaves its queue and the id waits to be completed.
+/// PUBREC: removes the message from its queue. The packet id stays in use until PUBCOMP.
 pub(super) fn receive_packet(
     cx: &mut Context,
     from: ConnectionId,
@@ -55,7 +55,7 @@ fn end_packet(
     let flight = session.packets.flight(packet).ok_or(UNKNOWN)?;
     let kept = session.kept;
     if sessions.is_away(flight.queue, flight.message) {
-        // It has the id, but has not gone out over this connection.
+        // The message has this id, but was not sent on this connection.
         return Err(UNKNOWN);
     }
     let queue = cx.state.queues.get(flight.queue);
@@ -95,7 +95,7 @@ fn end_packet(
     Ok(())
 }
 
-/// What the record of the packet does not say itself: that a message of a page is gone; and counts it.
+/// Counts the acknowledgement and, for a paged message, adds the removal that the packet's record does not imply.
 fn acknowledge_flight(cx: &mut Context, flight: Flight, unit: &mut Unit, turn: &mut Turn<'_>) {
     let Some(queue) = cx.state.queues.get_mut(flight.queue) else {
         return;
@@ -110,7 +110,7 @@ fn acknowledge_flight(cx: &mut Context, flight: Flight, unit: &mut Unit, turn: &
     }
 }
 
-/// The client has forgotten the message; the id is free.
+/// PUBCOMP: frees the packet id.
 pub(super) fn complete_packet(
     cx: &mut Context,
     from: ConnectionId,
@@ -133,7 +133,7 @@ pub(super) fn complete_packet(
     Ok(())
 }
 
-/// The client will not send the message of this id again.
+/// PUBREL: the client will not send the message with this packet id again.
 pub(super) fn release_packet(
     cx: &mut Context,
     from: ConnectionId,
@@ -156,7 +156,7 @@ pub(super) fn release_packet(
     Ok(())
 }
 
-/// The client takes more packets: consumers that waited for that go on.
+/// Resumes the stalled consumers of a session that accepts packets again.
 fn resume_stalled(cx: &mut Context, id: ClientSessionId, turn: &mut Turn<'_>) {
     let Some(session) = cx.state.client_sessions.get_mut(id) else {
         return;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Client sessions find their connections and lose them.
+//! Connects, disconnects and expires MQTT sessions.
 //!
 //! ```text
 //!            Attach                 connection lost, Leave, or taken over
@@ -9,10 +9,10 @@
 //!                                        Attach (unless clean)
 //! ```
 //!
-//! The will is sent before the session ends; whoever takes the session up in time is spared it (MQTT 5.0, 3.1.3.2.2).
+//! The will is published before the session ends. Reconnecting within the will delay cancels it (MQTT 5.0, 3.1.3.2.2).
 //!
-//! A session that ends with its connection is in the log only if it has a will, as a record with expiry 0. After a crash
-//! or a failover that record is an expired session like any other: its will is published and it is removed.
+//! A session that ends with its connection is in the journal only if it has a will, as a record with expiry 0. After a
+//! crash or a failover that record is an expired session like any other: its will is published and it is removed.
 
 use std::sync::Arc;
 
@@ -42,7 +42,7 @@ use crate::turn::{Turn, Unit};
 const DUE_PER_TURN: usize = 256;
 
 impl MqttSessions {
-    /// A client does something with its client session.
+    /// Handles a command for the connection's MQTT session.
     pub(crate) fn client_session(
         &mut self,
         router: &mut Router,
@@ -56,7 +56,7 @@ impl MqttSessions {
         }
         let client = router.cx.clients.get(from);
         let Some(id) = client.and_then(|client| client.client_session) else {
-            // Somebody else has taken it up: this connection is told so and closes.
+            // Another connection has taken the session over. This one has been notified and will close.
             return;
         };
         match command {
@@ -118,7 +118,7 @@ impl MqttSessions {
         }
     }
 
-    /// The connection has no client session any more: it has left, is lost, or is replaced.
+    /// Detaches a connection from its session after a DISCONNECT, a lost connection or a takeover.
     pub(crate) fn disconnect_session(
         &mut self,
         router: &mut Router,
@@ -176,7 +176,7 @@ fn try_attach(
     }
     let of_connection = client.sessions.get(&session);
     let identity = Identity {
-        // A will is no session, and may outlive this one.
+        // A will may outlive this session, so it must not hold its permit.
         seat: None,
         ..of_connection
             .ok_or(Refusal::Unknown("session"))?
@@ -197,7 +197,7 @@ fn try_attach(
         if attach.clean {
             end_client_session(router, id, turn);
         }
-        // What ended it, or what it goes on with, may be known to this broker alone so far.
+        // The records that ended the old session, or that it resumes from, may not be durable yet.
         router.cx.wait_for_everything(from, turn);
     }
     let ended = router.cx.state.client_sessions.ended;
@@ -233,7 +233,7 @@ fn new_client_session(cx: &mut Context, attach: &Attach, turn: &mut Turn<'_>) ->
     id
 }
 
-/// The session has a connection from now on.
+/// Binds a session to a connection, with its new expiry and will.
 fn connect_session(
     cx: &mut Context,
     from: ConnectionId,
@@ -261,8 +261,8 @@ fn connect_session(
     }
 }
 
-/// Forgets packets whose messages have gone from their queues while nobody was there. Of QoS 2 the client may have the
-/// message, and would take another one under its id for it: it is told to release the id first [MQTT-4.3.3-8].
+/// Forgets the packets whose messages left their queues while the client was disconnected. A QoS 2 client may have the
+/// message and would mistake another one with that id for it, so it gets a PUBREL first [MQTT-4.3.3-8].
 fn drop_lost_packets(cx: &mut Context, id: ClientSessionId) {
     let Some(session) = cx.state.client_sessions.get(id) else {
         return;
@@ -281,7 +281,7 @@ fn drop_lost_packets(cx: &mut Context, id: ClientSessionId) {
     }
 }
 
-/// What was with the client goes back to its queue, to be sent again under the same packet ids.
+/// Returns the in-flight messages to their queues, to be sent again under the same packet ids.
 fn release_in_flight(cx: &mut Context, id: ClientSessionId, turn: &mut Turn<'_>) {
     let Some(session) = cx.state.client_sessions.get(id) else {
         return;
@@ -289,7 +289,7 @@ fn release_in_flight(cx: &mut Context, id: ClientSessionId, turn: &mut Turn<'_>)
     for (packet, flight) in session.packets.all_sent() {
         let key = (flight.queue, flight.message);
         if cx.state.client_sessions.away.contains_key(&key) {
-            // It has not gone out over this connection: it still waits for its turn.
+            // It was not sent on this connection, and is still waiting for redelivery.
             continue;
         }
         let queue = cx.state.queues.get_mut(flight.queue);
@@ -308,7 +308,7 @@ fn release_in_flight(cx: &mut Context, id: ClientSessionId, turn: &mut Turn<'_>)
     }
 }
 
-/// The times of a session may have come: its will is sent, it ends.
+/// Publishes a session's will and ends the session, each if it is due.
 fn run_session_timers(router: &mut Router, id: ClientSessionId, turn: &mut Turn<'_>) {
     let Some(session) = router.cx.state.client_sessions.get(id) else {
         return;
@@ -325,7 +325,7 @@ fn run_session_timers(router: &mut Router, id: ClientSessionId, turn: &mut Turn<
     }
 }
 
-/// Sends wills and ends sessions whose time has come.
+/// Publishes the wills and ends the sessions that are due.
 pub(crate) fn expire_client_sessions(router: &mut Router, turn: &mut Turn<'_>) {
     for id in router
         .cx
@@ -337,7 +337,7 @@ pub(crate) fn expire_client_sessions(router: &mut Router, turn: &mut Turn<'_>) {
     }
 }
 
-/// The session is over: first its will is sent, if it has not been, then its queues go.
+/// Ends a session: publishes a pending will, then deletes the session's queues.
 fn end_client_session(router: &mut Router, id: ClientSessionId, turn: &mut Turn<'_>) {
     send_will_of(router, id, turn);
     let Some(session) = router.cx.state.client_sessions.get(id) else {
@@ -361,13 +361,13 @@ fn end_client_session(router: &mut Router, id: ClientSessionId, turn: &mut Turn<
         router.cx.state.client_sessions.remove(id);
     }
     if kept {
-        // A client that is told that it has no session must not find this one after a crash.
+        // A client that got Session Present 0 must not find this session after a crash.
         router.cx.state.client_sessions.ended = turn.storage.appended();
     }
 }
 
-/// Nobody will ask for the message under its packet id again. What was sent with QoS 2 is not given to anybody else:
-/// the client may have it [MQTT-4.8.2-5].
+/// Settles an in-flight message of a session that ends. A QoS 2 message does not go to another subscriber, because the
+/// client may have it [MQTT-4.8.2-5].
 fn settle_in_flight(cx: &mut Context, flight: Flight, turn: &mut Turn<'_>) {
     let key = (flight.queue, flight.message);
     let is_away = cx.state.client_sessions.away.remove(&key).is_some();
@@ -379,7 +379,7 @@ fn settle_in_flight(cx: &mut Context, flight: Flight, turn: &mut Turn<'_>) {
         let why = crate::queue::tally::Departure::Acknowledged;
         match flight.place {
             Some(place) if queue.entry(flight.message).is_none() => {
-                // It has not been read since the broker started.
+                // It has not been depaged since the broker started.
                 queue.counters.count(why);
                 remove_paged(cx, flight.queue, place, flight.message, &mut unit, turn);
             }
@@ -390,12 +390,12 @@ fn settle_in_flight(cx: &mut Context, flight: Flight, turn: &mut Turn<'_>) {
         queue.hold(flight.message);
         cx.make_ready(flight.queue, flight.message, turn.now);
     } else if let Some(place) = flight.place {
-        // From now on it may expire where it is.
+        // From now on it may expire in its page.
         queue.cursor.look_anew(place.page);
     }
 }
 
-/// The log has been read back: whoever was connected has lost the connection.
+/// After replay: treats every session that was connected as disconnected now.
 pub(crate) fn restart_client_sessions(cx: &mut Context, turn: &mut Turn<'_>) {
     let sessions = cx.state.client_sessions.iter();
     let sessions: Vec<ClientSessionId> = sessions.map(|session| session.id).collect();
@@ -417,7 +417,7 @@ pub(crate) fn restart_client_sessions(cx: &mut Context, turn: &mut Turn<'_>) {
     exclude_publishers(cx);
 }
 
-/// A session that nobody is connected with has its will sent and ends when that is due.
+/// Sets the will and expiry timers of a disconnected session.
 pub(crate) fn set_session_timers(cx: &mut Context, id: ClientSessionId) {
     if let Some(session) = cx.state.client_sessions.get(id) {
         let (will_at, ends_at) = times(session);
@@ -425,7 +425,7 @@ pub(crate) fn set_session_timers(cx: &mut Context, id: ClientSessionId) {
     }
 }
 
-/// Messages that had packet ids when the broker stopped go out under them again.
+/// Restores the messages that were in flight when the broker stopped, to be sent again under their packet ids.
 fn restore_in_flight(cx: &mut Context, id: ClientSessionId) {
     let Some(session) = cx.state.client_sessions.get(id) else {
         return;
@@ -446,7 +446,7 @@ fn restore_in_flight(cx: &mut Context, id: ClientSessionId) {
     }
 }
 
-/// After replay: queues whose sessions do not want what their own clients publish.
+/// After replay: restores the no-local option of the subscriptions' queues.
 pub(crate) fn exclude_publishers(cx: &mut Context) {
     let sessions = &cx.state.client_sessions;
     let without = |record: &&SubscriptionRecord| {
@@ -461,7 +461,7 @@ pub(crate) fn exclude_publishers(cx: &mut Context) {
     }
 }
 
-/// Whether there is room for the session, if it is a new one that outlives its connection.
+/// Checks the memory limit of MQTT sessions, if the session is new and persistent.
 fn admit_client_session(cx: &Context, attach: &Attach) -> Result<(), Refusal> {
     let sessions = &cx.state.client_sessions;
     let is_new = sessions.of_client(&attach.client_id).is_none();
@@ -471,13 +471,13 @@ fn admit_client_session(cx: &Context, attach: &Attach) -> Result<(), Refusal> {
     Ok(())
 }
 
-/// So many seconds later; nothing if that is never.
+/// The time `seconds` after `wall`; `None` for an interval that never ends.
 fn after(wall: u64, seconds: u32) -> Option<u64> {
     let never = seconds == SessionExpiry::NEVER.0;
     (!never).then(|| wall.saturating_add(u64::from(seconds) * 1_000))
 }
 
-/// The times at which the will is sent and the session ends, which has been left; the will waits no longer than the session.
+/// When a disconnected session's will is due, and when the session ends. The will is due no later than the end.
 fn times(session: &ClientSession) -> (Option<u64>, Option<u64>) {
     let ends_at = after(session.left, session.expiry.0);
     let will = session.will.as_ref();

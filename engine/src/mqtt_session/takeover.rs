@@ -15,12 +15,12 @@ use crate::context::Context;
 use crate::routing::Router;
 use crate::turn::Turn;
 
-/// How long a connection that is to close may take over it: its peer may have stopped to read long ago.
+/// How long a connection that is taken over has to close. Its peer may have stopped reading long ago.
 const TO_CLOSE: Duration = Duration::from_secs(1);
-/// How long after a new connection the good-bye of the old one may be read.
+/// How long a CONNECT that may not take over waits for a DISCONNECT of the old connection to be read.
 const TO_BE_READ: Duration = Duration::from_millis(100);
 
-/// A connection that waits for the session of its client.
+/// A CONNECT that waits until another connection releases its session.
 #[derive(Debug)]
 struct Claim {
     from: ConnectionId,
@@ -28,9 +28,9 @@ struct Claim {
     attach: Attach,
 }
 
-/// All that wait, by the connections that have the sessions.
+/// The waiting CONNECTs, by the connection that holds their session.
 ///
-/// *Invariant*: `deadlines` has one time for each connection in `on`, that of its first claim.
+/// *Invariant*: `deadlines` has one time for each connection in `by_holder`, that of its first waiting CONNECT.
 #[derive(Debug, Default)]
 pub(crate) struct Claims {
     on: BTreeMap<ConnectionId, (Instant, Vec<Claim>)>,
@@ -38,12 +38,12 @@ pub(crate) struct Claims {
 }
 
 impl Claims {
-    /// When the next of them has waited long enough.
+    /// When the next wait times out.
     pub fn deadline(&self) -> Option<Instant> {
         self.deadlines.first().map(|(at, _)| *at)
     }
 
-    /// One more. Whether the connection is to be told: it is the first that does not let it go on.
+    /// Adds a CONNECT. Returns whether the holder must be notified: this is the first one that takes its session over.
     fn add(&mut self, holder: ConnectionId, until: Instant, claim: Claim) -> bool {
         let (_, claims) = self.on.entry(holder).or_insert_with(|| {
             self.deadlines.insert((until, holder));
@@ -65,7 +65,7 @@ impl Claims {
 }
 
 impl MqttSessions {
-    /// A client wants its session, which another connection has: it is answered when that one has gone.
+    /// Defers a CONNECT until `holder` has released the session.
     pub(super) fn claim(
         &mut self,
         cx: &mut Context,
@@ -86,13 +86,13 @@ impl MqttSessions {
         };
         let until = turn.now.monotonic.after(patience);
         if self.claims.add(holder, until, claim) {
-            // Behind the answer that gave it the session.
+            // Ordered after the reply that gave the holder its session.
             cx.send_event(holder, Event::TakenOver, turn);
         }
     }
 
-    /// A connection has a client session no more: the next one that wants it has it, and those after that claim it from
-    /// there.
+    /// Retries the CONNECTs that waited for `holder`. The first gets the session, and the others then wait for that
+    /// one.
     pub(super) fn answer_claims(
         &mut self,
         router: &mut Router,
@@ -104,7 +104,8 @@ impl MqttSessions {
         }
     }
 
-    /// Connections that were to close and have not lose their sessions all the same; who must not take over is refused.
+    /// Handles timeouts. The holder loses its session if a CONNECT may take it over; otherwise the CONNECTs are
+    /// refused.
     pub(crate) fn expire_claims(&mut self, router: &mut Router, turn: &mut Turn<'_>) {
         while let Some((at, holder)) = self.claims.deadlines.first().copied()
             && at <= turn.now.monotonic

@@ -9,7 +9,7 @@ use crate::routing::Router;
 use crate::storage::record::{Record, SubscriptionRecord};
 use crate::turn::Turn;
 
-/// The client does not want it any more.
+/// Closes a consumer, and removes its stored subscription.
 pub(super) fn unsubscribe(
     router: &mut Router,
     from: ConnectionId,
@@ -50,7 +50,7 @@ pub(super) fn drop_subscription(
     let others = record.shared && router.cx.state.client_sessions.sharing(&record.queue) > 1;
     if let Some(id) = queue.filter(|_| !record.queue.is_empty() && !others) {
         match router.cx.state.queues.get_mut(id) {
-            // Consumers of sessions that end with their connections: it goes with the last of them.
+            // The remaining consumers have transient sessions, so the queue is deleted with the last of them.
             Some(queue) if record.shared && !queue.consumers.is_empty() => {
                 queue.temporary = true;
             }

@@ -19,7 +19,7 @@ pub(super) fn send_will_of(router: &mut Router, id: ClientSessionId, turn: &mut 
     let Some(will) = session.will.take() else {
         return;
     };
-    // In one unit with the message: it is sent once, whatever crashes.
+    // Committed with the message, so that the will is published exactly once across crashes.
     let sent = session.logged.then(|| session.left_record());
     execute_will(router, &will, sent.into_iter().collect(), turn);
 }
@@ -28,7 +28,7 @@ fn execute_will(router: &mut Router, signed: &Arc<SignedWill>, unit: Unit, turn:
     let will = &signed.will;
     let mut message = will.message.clone();
     if let Some(interval) = message.expiration.checked_sub(message.timestamp) {
-        // Its life begins now (MQTT 5.0, 3.1.3.2.4).
+        // The expiry interval starts at publication (MQTT 5.0, 3.1.3.2.4).
         if message.expiration != 0 {
             message.expiration = turn.now.wall.saturating_add(interval);
         }

@@ -15,13 +15,14 @@ use crate::storage::request::{PageRequest, Request};
 use crate::turn::{Turn, Unit};
 
 impl Depager {
-    /// A page in which an intact entry of an unknown form was read. The broker has to stop, or it would lose that message.
+    /// Takes the page in which an intact entry of an unknown format was read. The broker must stop, or it would lose
+    /// that message.
     pub(crate) fn unknown_format(&mut self) -> Option<PageId> {
         self.unknown_format.take()
     }
 }
 
-/// Messages of a page that cannot be read are given up: said once for each page, and the file is kept.
+/// Removes and reports the unreadable messages of a page. The file is set aside at the first damage.
 pub(super) fn report_lost(
     cx: &mut Context,
     id: QueueId,

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Addresses that page: when one begins, where its messages go, and how their pages get to the disk.
+//! Depaging: chooses what each queue reads next from its address's pages, and decodes what the disk returns.
 //!
-//! An address that is full sends what comes to its queues to *pages*. The log has such a message like any other; but in
-//! memory it stays only until its page's file has it. When the file is on the disk for good the log forgets the message.
-//! `queue/page_in.rs` has the way back.
+//! A queue reads sequentially, for messages that have become due, or in search of messages for consumers with a filter
+//! ([`Purpose`]). [`intake`](super::intake) decides which of the messages enter memory.
 
 use std::collections::btree_map::Entry;
 
@@ -29,45 +28,45 @@ use crate::turn::Turn;
 
 /// Bytes read at once, unless a message is larger.
 const CHUNK: u64 = 1024 * 1024;
-/// At least so many, however little room there is.
+/// The smallest read, however little capacity the queue has.
 const CHUNK_MIN: u64 = 64 * 1024;
-/// Reads under way for all queues together.
+/// The most reads in progress for all queues together.
 const READS: usize = 8;
-/// Messages taken from a page's memory in one go.
+/// The most messages taken at once from the unwritten part of a page.
 const PORTION: usize = 512;
 
-/// Something read from a page.
+/// A message read from a page.
 pub(crate) struct Found {
     pub index: u32,
-    /// Where in the file, if it comes from there.
+    /// Its file offset; `None` if it was not written yet.
     pub offset: Option<u64>,
     pub record: MessageRecord,
 }
 
-/// What is being looked at, for which queue and why.
+/// The parameters of one pass over a part of a page.
 #[derive(Clone, Copy)]
 pub(crate) struct Look {
     pub queue: QueueId,
     pub purpose: Purpose,
-    /// From where on.
+    /// Where the pass begins.
     pub from: Place,
-    /// What may be in memory.
+    /// The queue's depage window.
     pub window: Window,
     /// The time, ms since 1970.
     pub wall: u64,
 }
 
-/// What `decode_chunk` finds.
+/// The result of [`decode_chunk`].
 type Looked = (Vec<Found>, Vec<u32>, u32, Option<u64>);
 
 impl Depager {
-    /// How often queues were looked at for something to read in pages.
+    /// How often a queue was checked for messages to depage.
     pub(crate) fn page_looks(&self) -> u64 {
         self.looks
     }
 
-    /// Queues that may want something of their pages read it, as far as it is in memory, or ask the disk for it.
-    /// Whether any of them has been given something.
+    /// Depages for the queues that were scheduled for it: from memory at once, or by requesting a read. Returns whether
+    /// any queue read from memory.
     ///
     /// `other_reads` are those of browsers and bulk operations, which do not count against the queues' limit.
     pub(crate) fn depage(
@@ -90,13 +89,13 @@ impl Depager {
         given
     }
 
-    /// When a failed read is to be repeated. While the disk has enough to read, that waits for its next completion.
+    /// When a failed read is to be repeated. At the limit of reads, the retry waits for the next completion instead.
     pub(crate) fn retry_deadline(&self, other_reads: usize) -> Option<Instant> {
         let has_capacity = self.reads.len() < READS + other_reads;
         self.retries.deadline().filter(|_| has_capacity)
     }
 
-    /// One queue reads; `first`: before all that wait for the disk.
+    /// Depages for one queue. With `first`, it goes before the queues that wait to read.
     fn depage_queue(
         &mut self,
         cx: &mut Context,
@@ -128,7 +127,7 @@ impl Depager {
             && let Some(queue) = cx.state.queues.get_mut(id)
             && queue.cursor.due.page != place.page
         {
-            // When it is due next is found out by looking.
+            // The read determines when the page is due next.
             queue.cursor.behind.insert(place.page, u64::MAX);
             queue.cursor.crowded.remove(&place.page);
             queue.cursor.due = place;
@@ -244,7 +243,7 @@ impl Depager {
     }
 }
 
-/// Whether a queue is to be given more from its pages without anybody doing anything.
+/// Whether the queue will get more messages from its pages without any client action.
 pub(crate) fn is_depaging(cx: &Context, id: QueueId, wall: u64) -> bool {
     let queue = cx.state.queues.get(id);
     let reading = queue.is_some_and(|queue| queue.cursor.reading.is_some());
@@ -283,7 +282,7 @@ fn next_read(cx: &Context, id: QueueId, wall: u64) -> Option<(Purpose, Place)> {
     Some((Purpose::Search, next_place(cx, id, from)?))
 }
 
-/// The first place from this one on at which something is left for the queue that may be seen.
+/// The first position at or after `from` in a page that has visible messages and pending ones for the queue.
 pub(crate) fn next_place(cx: &Context, id: QueueId, from: Place) -> Option<Place> {
     let address = cx.state.queues.get(id)?.address_id();
     for (page_id, page) in cx.state.pages.after(address, from.page) {
@@ -305,7 +304,7 @@ pub(crate) fn next_place(cx: &Context, id: QueueId, from: Place) -> Option<Place
     None
 }
 
-/// Whether there is anything in pages that reading in order has not come to.
+/// Whether the pages hold pending messages that the sequential read has not reached.
 fn has_unread(cx: &Context, id: QueueId) -> bool {
     let Some(queue) = cx.state.queues.get(id) else {
         return false;
@@ -319,7 +318,7 @@ fn has_unread(cx: &Context, id: QueueId) -> bool {
     unread.next().is_some()
 }
 
-/// What is not in the file yet is taken from where it waits to be written.
+/// Depages messages that have not been written to their file yet.
 fn read_from_memory(
     cx: &mut Context,
     id: QueueId,
@@ -358,8 +357,8 @@ fn read_from_memory(
     cx.to_depage.insert(id);
 }
 
-/// Decodes what a chunk has for a queue; which messages are missing in it, which one comes next, and where the first
-/// one is that may not be seen yet. `None`: an entry is intact but of an unknown form, and must not be given up.
+/// Decodes a chunk for a queue. Returns its messages, the missing indices, the next index, and the offset of the first
+/// message that is not visible yet. `None`: an entry is intact but has an unknown format, and must not be discarded.
 fn decode_chunk(cx: &Context, look: Look, entries: &mut Entries<'_>) -> Option<Looked> {
     let (mut found, mut missing, mut next) = (Vec::new(), Vec::new(), look.from.index);
     let mut unseen = None;
@@ -390,7 +389,7 @@ fn decode_chunk(cx: &Context, look: Look, entries: &mut Entries<'_>) -> Option<L
     Some((found, missing, next, unseen))
 }
 
-/// The read under way for the queue has ended; where it was meant to begin.
+/// Ends the queue's read, and returns the position at which it began.
 pub(super) fn end_read(cx: &mut Context, id: QueueId, purpose: Purpose) -> Option<Place> {
     let queue = cx.state.queues.get_mut(id)?;
     queue.cursor.reading = None;
@@ -401,11 +400,11 @@ pub(super) fn end_read(cx: &mut Context, id: QueueId, purpose: Purpose) -> Optio
     })
 }
 
-/// Reading goes on there.
+/// Moves the cursor of the pass's purpose to `to`.
 pub(super) fn advance_cursor(cx: &mut Context, look: Look, to: Place) {
     let page = cx.state.pages.get(to.page);
     let ends = page.is_none_or(|page| to.index >= page.visible());
-    // What comes to it, or may not be seen yet, may expire, too.
+    // Messages that are added or become visible later may expire too.
     let is_final = page.is_none_or(|page| page.stage > Stage::Open && page.held.is_empty());
     let Some(queue) = cx.state.queues.get_mut(look.queue) else {
         return;
@@ -427,7 +426,7 @@ pub(super) fn advance_cursor(cx: &mut Context, look: Look, to: Place) {
     cx.mark_dirty(look.queue);
 }
 
-/// Messages in pages that expire are dealt with without waiting to be consumed.
+/// Schedules reads of pages with expired messages, so that these expire without being consumed.
 pub(crate) fn scan_expired_pages(cx: &mut Context, wall: u64) {
     let expired = |page: &Page| page.expires != 0 && page.expires <= wall;
     let pages = cx.state.pages.iter().filter(|(_, page)| expired(page));

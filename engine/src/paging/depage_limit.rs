@@ -11,11 +11,11 @@ use crate::queue::depage_limit::Window;
 use crate::queue::page_cursor::Purpose;
 use crate::turn::Turn;
 
-/// Bytes of pages a queue may have in memory while addresses that page have no more room in memory.
+/// The depage window of a queue, in bytes, while paging addresses have no memory left.
 const PRESSED: u64 = 256 * 1024;
-/// All queues together may then have this part of `global-max-size`.
+/// Under memory pressure, all queues together may depage `global-max-size` divided by this.
 const PRESSED_PART: u64 = 8;
-/// So often it is said of a queue, as in Artemis.
+/// The interval between warnings for one queue, as in Artemis.
 const SAID_EVERY: Duration = Duration::from_secs(60);
 
 pub(super) fn depage_window(cx: &Context, id: QueueId) -> Window {
@@ -51,8 +51,8 @@ pub(super) fn may_depage(cx: &Context, id: QueueId, purpose: Purpose) -> bool {
     depage_capacity(cx, id, purpose) > 0
 }
 
-/// Bytes that it may still take. What is found ahead for those who choose has a window of its own, and what waits for
-/// clients that are away has none: others cannot make room there, and do not wait for it. What is due has twice the usual.
+/// The bytes that a queue may still depage. Read-ahead messages have a window of their own and reserved ones have none,
+/// because other consumers cannot free them and must not wait for them. Due messages get twice the window.
 pub(super) fn depage_capacity(cx: &Context, id: QueueId, purpose: Purpose) -> u64 {
     let Some(queue) = cx.state.queues.get(id) else {
         return 0;
@@ -73,8 +73,8 @@ pub(super) fn depage_capacity(cx: &Context, id: QueueId, purpose: Purpose) -> u6
     own.min(window.left)
 }
 
-/// Whether so much is ready for delivery that no more is to be read ahead (`prefetch-page-bytes`,
-/// `prefetch-page-messages`). A limit that is not below what may be in memory at all is none of its own.
+/// Whether the ready messages have reached `prefetch-page-bytes` or `prefetch-page-messages`. A prefetch limit applies
+/// only if it is below the corresponding read limit.
 pub(super) fn has_prefetched(cx: &Context, id: QueueId) -> bool {
     let Some(queue) = cx.state.queues.get(id) else {
         return false;
@@ -99,8 +99,7 @@ pub(super) fn has_prefetched(cx: &Context, id: QueueId) -> bool {
     )
 }
 
-/// The queue has something in pages that it does not read: said, if somebody would take it and all that has been
-/// read is with consumers.
+/// Warns if a consumer is waiting while depaging is stopped, because unacknowledged messages fill the window.
 pub(super) fn note_reads_held(cx: &mut Context, id: QueueId, turn: &mut Turn<'_>) {
     let full = !may_depage(cx, id, Purpose::Next);
     let Some(queue) = cx.state.queues.get_mut(id) else {

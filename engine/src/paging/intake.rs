@@ -16,7 +16,7 @@ use crate::storage::page::Entry;
 use crate::storage::record::{LastAddress, Mark, MessageRecord, PagePlace};
 use crate::turn::Turn;
 
-/// Whether a message in a page is worth a copy of its own in memory.
+/// Whether a message in a page is needed, and so worth copying out of the read buffer.
 pub(super) fn is_wanted(
     cx: &Context,
     look: Look,
@@ -30,7 +30,7 @@ pub(super) fn is_wanted(
             .is_some()
 }
 
-/// Who looks for a message.
+/// The searching consumer that accepts a message, if any.
 fn searching_consumer(
     cx: &Context,
     look: Look,
@@ -48,13 +48,13 @@ fn searching_consumer(
     queue.seeker(message, origin, look.from, look.window)
 }
 
-/// Who sent a message that is in a page, if that is known.
+/// The connection that sent a paged message; 0 if unknown.
 pub(crate) fn origin_of(cx: &Context, place: PagePlace) -> ConnectionId {
     let page = cx.state.pages.get(place.page);
     page.map_or_else(ConnectionId::default, |page| page.origins.of(place.index))
 }
 
-/// A queue takes messages of a page into memory. Where it stopped, if it has no room for all.
+/// Takes messages of a page into the queue's memory. Returns where it stopped if they did not all fit.
 pub(super) fn take_in(
     cx: &mut Context,
     look: Look,
@@ -111,7 +111,7 @@ pub(super) fn take_in(
     None
 }
 
-/// What is remembered of a message that is left for the queue and not in its memory.
+/// The delivery count and scheduled time of a message that is pending for the queue and not in memory.
 pub(crate) fn mark_of_absent(
     cx: &Context,
     id: QueueId,
@@ -124,13 +124,13 @@ pub(crate) fn mark_of_absent(
     left.then(|| share.marks.get(&place.index).copied().unwrap_or_default())
 }
 
-/// Whether a message has expired and goes. What a client may have does not expire for it [MQTT-4.3.3-7]: it comes again
-/// in its turn.
+/// Whether a message has expired. One that a client may already have does not expire, and is sent again in order
+/// [MQTT-4.3.3-7].
 fn has_expired(cx: &Context, id: QueueId, message: &Message, wall: u64) -> bool {
     message.is_expired(wall) && !cx.state.client_sessions.is_away(id, message.id)
 }
 
-/// Whether a message is to be taken now; one whose time has not come is left behind.
+/// Whether a message is to be taken now. One that is not due yet is left in its page.
 fn is_for_now(
     cx: &mut Context,
     look: Look,
@@ -176,7 +176,7 @@ fn take_one(
         if let Some(entry) = queue.entry_mut(message) {
             entry.origin = origin;
         }
-        // It was counted when it came.
+        // It was counted when it was routed.
         queue.counters.added -= 1;
     }
     if reserve_again(cx, id, message, turn) {
@@ -189,8 +189,8 @@ fn take_one(
     }
 }
 
-/// Whether a message that was left behind has to be dealt with now; one that reading in order has not come to only
-/// if it has expired.
+/// Whether a message that was left in its page is due. One that the sequential read has not reached is never due here,
+/// although it may expire.
 fn is_due(cx: &mut Context, look: Look, place: PagePlace, message: &Message, mark: Mark) -> bool {
     let queue = cx.state.queues.get(look.queue);
     let next = queue.map_or_else(Place::default, |queue| queue.cursor.next);
@@ -204,7 +204,7 @@ fn is_due(cx: &mut Context, look: Look, place: PagePlace, message: &Message, mar
     false
 }
 
-/// A message stays in its page until it is to be delivered or expires.
+/// Leaves a message in its page until it is due or expires.
 fn leave_behind(cx: &mut Context, id: QueueId, page: PageId, message: &Message, mark: Mark) {
     let is_away = cx.state.client_sessions.is_away(id, message.id);
     let expiration = if is_away { 0 } else { message.expiration };
@@ -214,7 +214,7 @@ fn leave_behind(cx: &mut Context, id: QueueId, page: PageId, message: &Message, 
     }
 }
 
-/// Something in the page is due and finds no room: it is looked at again when there is some.
+/// Marks a page whose due messages must wait for capacity in the depage window.
 fn wait_for_capacity(cx: &mut Context, id: QueueId, page: PageId) {
     if let Some(queue) = cx.state.queues.get_mut(id) {
         queue.cursor.crowded.insert(page);
@@ -228,7 +228,7 @@ pub(super) fn leave_until(cx: &mut Context, id: QueueId, page: PageId, at: u64) 
     cx.set_alarm(id);
 }
 
-/// Messages that wait for their time take at most half of the room.
+/// Whether a scheduled message may be taken into memory: only while the depage window is less than half full.
 fn may_hold_scheduled(cx: &Context, id: QueueId) -> bool {
     let queue = cx.state.queues.get(id);
     let in_memory = queue.map_or_else(Ledger::default, |queue| queue.cursor.in_memory);
@@ -236,7 +236,7 @@ fn may_hold_scheduled(cx: &Context, id: QueueId) -> bool {
     in_memory.bytes < window.bytes / 2 && in_memory.messages < window.messages / 2
 }
 
-/// Messages that came after those in pages, and not later than this one, may be delivered.
+/// Releases the unpaged messages that were held behind pages and are older than `message`.
 pub(super) fn release_after(
     cx: &mut Context,
     id: QueueId,

@@ -48,13 +48,13 @@ pub(crate) struct PageStore {
     under_way: u64,
 }
 
-/// The read side of paging: the page reads that are under way or waiting.
+/// The read side of paging: the page reads that are in progress or waiting.
 #[derive(Debug, Default)]
 pub(crate) struct Depager {
-    /// Reads under way, by page and offset.
+    /// Reads in progress, by page and offset.
     reads: BTreeMap<(PageId, u64), Read>,
     retries: Retries,
-    /// Queues that wait until fewer reads are under way.
+    /// Queues that wait until fewer reads are in progress.
     waiting: ReadTurns,
     /// A page with an intact entry that this build cannot decode.
     unknown_format: Option<PageId>,
@@ -62,15 +62,15 @@ pub(crate) struct Depager {
     looks: u64,
 }
 
-/// A read under way.
+/// A page read in progress.
 #[derive(Debug, Default)]
 pub(crate) struct Read {
-    /// The file has bytes at least up to here, of those asked for: fewer mean that it was cut short.
+    /// The offset that the read must reach. A shorter result means that the file was truncated.
     pub until: u64,
-    /// For whom.
+    /// The queues that wait for the read.
     pub readers: Vec<(QueueId, Purpose)>,
-    /// And for which browsers.
+    /// The browsers that wait for the read.
     pub browsers: Vec<(QueueId, ConsumerKey)>,
-    /// How often it has failed.
+    /// How often the read has failed.
     pub failures: usize,
 }

@@ -8,8 +8,8 @@ use crate::context::Context;
 use crate::queue::Queue;
 use crate::queue::page_cursor::{Place as InPage, Purpose};
 
-/// A consumer has come. If it is to see everything, reading in pages begins anew, and until that has come to them it
-/// sees no later messages.
+/// Restarts the sequential read for a new consumer of a non-destructive queue. Later messages stay hidden until the
+/// read reaches them.
 pub(crate) fn restart_depaging(cx: &mut Context, id: QueueId) {
     let queue = cx.state.queues.get_mut(id);
     let Some(queue) = queue.filter(|queue| queue.options.non_destructive) else {
@@ -28,7 +28,7 @@ pub(crate) fn restart_depaging(cx: &mut Context, id: QueueId) {
     }
 }
 
-/// Makes room for what consumers of a non-destructive queue have yet to see in pages: the rest stays there.
+/// Evicts the depaged messages that all consumers of a non-destructive queue have received, if the window is full.
 pub(super) fn leave_in_pages(cx: &mut Context, id: QueueId) {
     let Some(queue) = cx.state.queues.get_mut(id) else {
         return;
@@ -47,7 +47,7 @@ pub(super) fn leave_in_pages(cx: &mut Context, id: QueueId) {
     }
 }
 
-/// Reading anew has come to this message, or (`None`) to the end: consumers see so much.
+/// Lets consumers see the messages up to `message`, which the restarted read has reached; `None`: all messages.
 pub(super) fn show_up_to(cx: &mut Context, id: QueueId, message: Option<MessageId>) {
     let queue = cx.state.queues.get_mut(id);
     let cursor = |queue: &Queue| queue.cursor.read_before.is_some() && !queue.cursor.is_anew;

@@ -11,14 +11,14 @@ use crate::notice::{Notice, PageLimit};
 use crate::turn::Turn;
 
 impl PageStore {
-    /// What is done with more messages if the pages of the address may not grow any more.
+    /// The `page-full-policy` of an address whose pages have reached their limit.
     pub(crate) fn page_limit_policy(&self, cx: &Context, id: AddressId) -> Option<PageFullPolicy> {
         let full = self.full.contains(&id);
         let address = cx.state.addresses.get(id).filter(|_| full)?;
         address.settings.page_full_policy
     }
 
-    /// Something has come to a page of the address: it may be the last that may.
+    /// Checks the limits after a message was added to a page of the address.
     pub(super) fn check_page_limit(
         &mut self,
         cx: &mut Context,
@@ -38,7 +38,7 @@ impl PageStore {
         }
     }
 
-    /// End of a turn: addresses that have settled enough may page again.
+    /// Lets addresses that are below their limits page again. Runs at the end of a turn.
     pub(super) fn release_page_limits(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
         let full = self.full.iter().copied();
         let free: Vec<AddressId> = full
@@ -56,9 +56,9 @@ impl PageStore {
 
 /// Which limit the pages of an address have reached.
 ///
-/// As in Artemis, `page-limit-bytes` allows a whole number of pages, and the one that is too many is begun before
-/// anything is refused; `page-limit-messages` counts those left for the queue that has most. Pages that were closed
-/// early count as the part of a page that they are.
+/// As in Artemis, `page-limit-bytes` allows a whole number of pages, and the first surplus page is begun before
+/// anything is refused. `page-limit-messages` counts the pending messages of the longest queue. A page that was closed
+/// early counts by its size.
 fn page_limit_reached(cx: &Context, id: AddressId) -> Option<PageLimit> {
     let settings = &cx.state.addresses.get(id)?.settings;
     settings.page_full_policy?;

@@ -39,7 +39,7 @@ pub(crate) fn unload_paged(cx: &mut Context, id: QueueId, message: MessageId) {
     }
 }
 
-/// A message that waits for its time in a page need wait no longer. Whether it is there.
+/// Makes a scheduled message in a page due now. Returns whether it is pending there and not in memory.
 pub(crate) fn deliver_from_page(
     cx: &mut Context,
     queue: QueueId,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Page reads under way: requests to the disk, retries after errors, and the order in which queues may read.
+//! Page reads in progress: requests to the disk, retries after errors, and the order in which queues may read.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
 use std::time::Duration;
@@ -14,7 +14,7 @@ use crate::queue::page_cursor::Place;
 use crate::storage::request::{PageRequest, Request};
 use crate::turn::Turn;
 
-/// Reads are tried so often, and that long after each failure but the last.
+/// The delays before the retries of a failed read.
 const PAUSES: [Duration; 4] = [
     Duration::from_millis(50),
     Duration::from_millis(250),
@@ -22,10 +22,10 @@ const PAUSES: [Duration; 4] = [
     Duration::from_secs(4),
 ];
 
-/// A part of a page: which, and from where on.
+/// A page, and the file offset at which a read begins.
 type Part = (PageId, u64);
 
-/// Reads that wait to be tried again.
+/// Failed reads that wait for a retry.
 ///
 /// *Invariant*: `due` has each of them once.
 #[derive(Debug, Default)]
@@ -35,12 +35,12 @@ pub(crate) struct Retries {
 }
 
 impl Retries {
-    /// The read of that part, if it waits to be tried again.
+    /// The read of this part, if it waits for a retry.
     pub fn get_mut(&mut self, part: Part) -> Option<&mut Read> {
         self.reads.get_mut(&part)
     }
 
-    /// When the first of them is tried again.
+    /// When the next retry is due.
     pub fn deadline(&self) -> Option<Instant> {
         self.due.first().map(|(at, _)| *at)
     }
@@ -50,7 +50,7 @@ impl Retries {
         self.reads.insert(part, read);
     }
 
-    /// The first one whose time has come.
+    /// Removes the first read whose retry is due.
     fn take_due(&mut self, now: Instant) -> Option<(Part, Read)> {
         let first = *self.due.first().filter(|(at, _)| *at <= now)?;
         self.due.remove(&first);
@@ -58,7 +58,7 @@ impl Retries {
     }
 }
 
-/// Queues that wait to read, first come first served; each once.
+/// The queues that wait to read, in order of arrival and without duplicates.
 ///
 /// *Invariant*: `line` and `there` hold the same queues.
 #[derive(Debug, Default)]
@@ -68,29 +68,29 @@ pub(crate) struct ReadTurns {
 }
 
 impl ReadTurns {
-    /// The queue stands behind those that wait already, unless it is one of them.
+    /// Appends a queue, unless it is waiting already.
     pub fn wait(&mut self, queue: QueueId) {
         if self.there.insert(queue) {
             self.line.push_back(queue);
         }
     }
 
-    /// The queue whose turn it is.
+    /// Removes the queue that has waited longest.
     pub fn next(&mut self) -> Option<QueueId> {
         let queue = self.line.pop_front()?;
         self.there.remove(&queue);
         Some(queue)
     }
 
-    /// Nobody waits.
+    /// Whether no queue is waiting.
     pub fn is_empty(&self) -> bool {
         self.line.is_empty()
     }
 }
 
 impl Depager {
-    /// The read of the part of a page that begins at `place`. The disk is asked for `length` bytes, unless that read is
-    /// under way already or waits for a retry.
+    /// The read of the part of a page that begins at `place`. Requests `length` bytes from the disk, unless that read
+    /// is already in progress or waits for a retry.
     pub(crate) fn request_read(
         &mut self,
         cx: &mut Context,
@@ -120,12 +120,12 @@ impl Depager {
         })
     }
 
-    /// Removes a read that the disk has answered, and returns who waits for it.
+    /// Removes a completed read, and returns it with its readers.
     pub(crate) fn finish_read(&mut self, page: PageId, offset: u64) -> Read {
         self.reads.remove(&(page, offset)).unwrap_or_default()
     }
 
-    /// A read has failed: it is tried again after a while, and given back if it has been tried often enough.
+    /// Schedules the retry of a failed read. Returns the read if its retries are exhausted or its page is gone.
     pub(crate) fn schedule_retry(
         &mut self,
         cx: &mut Context,
@@ -154,7 +154,7 @@ impl Depager {
         None
     }
 
-    /// Asks the disk again, while it has not too much to read already, for what it could not read.
+    /// Repeats the failed reads that are due, while fewer than `reads_max` are in progress.
     pub(super) fn retry_reads(&mut self, reads_max: usize, turn: &mut Turn<'_>) {
         while self.reads.len() < reads_max
             && let Some((part, read)) = self.retries.take_due(turn.now.monotonic)

@@ -9,8 +9,8 @@ use crate::queue::Place;
 use crate::queue::page_cursor::Place as InPage;
 use crate::storage::record::Mark;
 
-/// A consumer has left. If all who did have left behind more than may be in memory, what nobody has been given stays
-/// in its page again until its turn comes, or until somebody finds it.
+/// Runs after a consumer has closed. If the read-ahead messages of closed consumers exceed the depage window, evicts
+/// those that are not being delivered. They stay in their pages until the cursor or another search reaches them.
 pub(crate) fn forget_left_behind(cx: &mut Context, id: QueueId) {
     let window = depage_window(cx, id);
     let Some(queue) = cx.state.queues.get(id) else {

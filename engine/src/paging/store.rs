@@ -22,22 +22,23 @@ use crate::storage::record::{PagePlace, Record};
 use crate::storage::request::{PageRequest, Request};
 use crate::turn::Turn;
 
-/// So much of a page is collected in memory before it is written.
+/// Bytes of a page that are collected in memory before they are written.
 const PIECE: u64 = 64 * 1024;
-/// So much of all pages together may wait in memory, whatever the pieces.
+/// The most bytes that all pages together may collect in memory.
 const UNWRITTEN: u64 = 4 * 1024 * 1024;
-/// So much of all open pages together may be known to the log only: it has to be read back before a broker serves.
+/// The most bytes in all open pages together. The journal still holds them, so recovery must replay them.
 const UNSEALED: u64 = 32 * 1024 * 1024;
-/// With so much given to the disk and not yet written, those who send to addresses that page wait for it.
+/// The backlog of page writes, in bytes, above which the producers of paging addresses are blocked.
 const UNDER_WAY: u64 = 16 * 1024 * 1024;
 
 impl PageStore {
-    /// Bytes of pages given to the disk and not yet written.
+    /// Bytes of pages handed to the disk and not yet written.
     pub(crate) fn bytes_under_way(&self) -> u64 {
         self.under_way
     }
 
-    /// After its record is in the log: the message is in its page, and may be seen when `position` is durable.
+    /// Accounts for a message whose record was appended. Unless `visible`, queues cannot read it before
+    /// [`make_visible`].
     pub(crate) fn add_to_page(
         &mut self,
         cx: &mut Context,
@@ -60,10 +61,10 @@ impl PageStore {
         self.check_page_limit(cx, address, turn);
     }
 
-    /// End of a turn: what has to be written is, what is full is put on the disk, what is done with goes.
+    /// Writes, seals and deletes the pages that are due for it. Runs at the end of a turn.
     pub(crate) fn finish_pages(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
         for id in std::mem::take(&mut self.touched) {
-            // A page that has been written since may stand on the disk by now: nothing must ever be written to it again.
+            // A page that was written in the meantime may be sealed by now, and must never be written again.
             if self.unwritten.contains(&id) && is_due_to_be_written(cx, id) {
                 self.write_page(cx, id, turn);
             }
@@ -84,7 +85,7 @@ impl PageStore {
         }
     }
 
-    /// Who sends to an address that pages waits while too much is on its way to the disk; nobody else does.
+    /// Blocks a producer if its address is paging and the backlog of page writes is too large.
     pub(crate) fn wait_for_pages(
         &mut self,
         cx: &mut Context,
@@ -111,7 +112,8 @@ impl PageStore {
         }
     }
 
-    /// Writes the oldest pages while too much waits: what came last may be consumed before it has to be written.
+    /// Writes the oldest pages while too much is in memory. The newest messages may be consumed before they need
+    /// writing.
     fn bound_unwritten(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
         let limit = cx.share_of_memory(16, UNWRITTEN);
         if cx.state.pages.unwritten_bytes() <= limit {
@@ -125,7 +127,7 @@ impl PageStore {
         }
     }
 
-    /// Writes to its file what a page has in memory.
+    /// Writes a page's unwritten messages to its file.
     fn write_page(&mut self, cx: &mut Context, id: PageId, turn: &mut Turn<'_>) {
         self.unwritten.remove(&id);
         let Some(page) = cx.state.pages.get(id) else {
@@ -164,7 +166,7 @@ impl PageStore {
         }
     }
 
-    /// Closes the largest open pages while too much is known to the log only.
+    /// Closes the largest open pages while the journal holds too many paged messages.
     fn bound_unsealed(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
         let limit = cx.share_of_memory(8, UNSEALED);
         if self.open <= limit {
@@ -184,7 +186,7 @@ impl PageStore {
         }
     }
 
-    /// The page takes no more messages and goes to the disk; also when the log wants its room back.
+    /// Closes a page to new messages so that it can be sealed. Compaction also uses this to free journal space.
     pub(crate) fn close_page(&mut self, cx: &mut Context, id: PageId) {
         let Some(page) = cx.state.pages.get_mut(id) else {
             return;
@@ -215,7 +217,7 @@ impl PageStore {
                 self.closed.remove(&id);
                 continue;
             };
-            // What may yet be lost with the end of the log must not stand in a page.
+            // A sealed page must not contain a message that could still be lost with the end of the journal.
             let complete = page.reserved == 0 && page.held.is_empty();
             if complete && page.unwritten.is_empty() {
                 page.stage = Stage::Sealing;
@@ -245,7 +247,7 @@ impl PageStore {
                         }
                     }
                     cx.set_alarm(queue);
-                    // It may have been the last one that something waited for.
+                    // The queue may have been waiting for this last page.
                     cx.to_depage.insert(queue);
                 }
             }
@@ -268,7 +270,7 @@ impl PageStore {
         self.under_way = self.under_way.saturating_sub(bytes);
     }
 
-    /// Files of pages that the log knows nothing of, or will write anew.
+    /// Deletes the page files that the journal does not know, and notes those that will be rewritten.
     pub(crate) fn delete_unknown(
         &mut self,
         cx: &mut Context,
@@ -297,7 +299,7 @@ impl PageStore {
         }
     }
 
-    /// The log has been read back: what was being paged goes on.
+    /// Resumes paging after replay.
     pub(crate) fn start_paging(&mut self, cx: &mut Context, turn: &mut Turn<'_>) {
         turn.storage.ask(Request::Page(PageRequest::List));
         let pages = cx.state.pages.iter();
@@ -329,7 +331,7 @@ impl PageStore {
     }
 }
 
-/// Where the next message for queues of this address goes, if it goes to a page.
+/// Reserves a place in a page for the address's next message, if the address is paging or has to start.
 pub(crate) fn page_for(cx: &mut Context, id: AddressId, turn: &mut Turn<'_>) -> Option<PagePlace> {
     let address = cx.state.addresses.get(id)?;
     if !address.paging.active {
@@ -360,7 +362,7 @@ pub(crate) fn page_for(cx: &mut Context, id: AddressId, turn: &mut Turn<'_>) -> 
     Some(cx.state.pages.reserve(page, id))
 }
 
-/// A message of a page that waited may be seen.
+/// Lets queues read a paged message that was waiting at the gate.
 pub(crate) fn make_visible(cx: &mut Context, place: PagePlace) {
     if let Some(page) = cx.state.pages.get_mut(place.page) {
         page.held.remove(&place.index);
@@ -368,7 +370,7 @@ pub(crate) fn make_visible(cx: &mut Context, place: PagePlace) {
     }
 }
 
-/// Something has become visible in a page.
+/// Schedules depaging for the queues that have messages in a page.
 fn schedule_depage(cx: &mut Context, id: PageId) {
     let shares = cx.state.pages.get(id).into_iter();
     let queues = shares.flat_map(|page| page.shares().map(|(queue, _)| *queue));
@@ -384,7 +386,7 @@ fn is_due_to_be_written(cx: &Context, id: PageId) -> bool {
     })
 }
 
-/// The address stops paging if everything in its pages is in memory, too, and there is room.
+/// Stops paging if all pending messages of the address are in memory and it has capacity.
 pub(super) fn stop_paging_if_done(cx: &mut Context, id: AddressId, turn: &mut Turn<'_>) {
     let Some(address) = cx.state.addresses.get(id) else {
         return;
@@ -401,7 +403,7 @@ pub(super) fn stop_paging_if_done(cx: &mut Context, id: AddressId, turn: &mut Tu
         .clone()
         .map(|queue| queue.cursor.in_memory.messages)
         .sum();
-    // What was found ahead has yet to come to its turn: until then nothing may come behind it.
+    // New messages must not overtake read-ahead ones that the cursor has not reached.
     let in_order = queues.clone().all(|queue| queue.cursor.ahead.is_empty());
     if left == in_memory
         && in_order

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What was found in pages for consumers that choose, before reading in order came to it: to everybody else it comes in
-//! its turn, so that what one producer sends stays in order.
+//! Messages that were read ahead of the page cursor for consumers with a filter. Other consumers get them only when the
+//! cursor reaches them, which preserves each producer's order.
 
 use std::collections::BTreeMap;
 
@@ -13,10 +13,10 @@ use crate::address::ledger::Ledger;
 use crate::consumer_key::ConsumerKey;
 use crate::storage::record::PagePlace;
 
-/// Messages in memory that reading in order has not come to. Only a consumer that has looked that far for what it chooses
-/// may be given one of them.
+/// The messages in memory that the page cursor has not reached. Only a consumer with a filter that has searched that
+/// far may receive one.
 ///
-/// *Invariants*: `memory` is the sum over `found`, and over `by_finder`, in which nobody has nothing.
+/// *Invariants*: `memory` is the sum over `found`, and over `by_finder`, which has no empty entry.
 #[derive(Debug, Default)]
 pub struct Ahead {
     found: BTreeMap<(PageId, u32), Found>,
@@ -24,37 +24,37 @@ pub struct Ahead {
     by_finder: BTreeMap<Option<ConsumerKey>, Ledger>,
 }
 
-/// One of them.
+/// One message that was read ahead.
 #[derive(Clone, Copy, Debug)]
 struct Found {
     message: MessageId,
     size: u64,
-    /// Who was given it last, or else for whom it was found; `None`: that consumer has left.
+    /// The consumer that last received it, or else the one it was found for; `None`: that consumer has closed.
     finder: Option<ConsumerKey>,
 }
 
 impl Ahead {
-    /// What they take in memory, those that are with consumers included.
+    /// The number and size of the messages, including those being delivered.
     pub fn memory(&self) -> Ledger {
         self.memory
     }
 
-    /// What was found for a consumer, or (`None`) for those that have left.
+    /// The messages charged to a consumer, or (`None`) to closed consumers.
     pub(crate) fn found_for(&self, finder: Option<ConsumerKey>) -> Ledger {
         self.by_finder.get(&finder).copied().unwrap_or_default()
     }
 
-    /// There are none.
+    /// Whether no message was read ahead.
     pub fn is_empty(&self) -> bool {
         self.found.is_empty()
     }
 
-    /// How many there are.
+    /// The number of messages.
     pub(super) fn len(&self) -> usize {
         self.found.len()
     }
 
-    /// Whether the message in that place is among them.
+    /// Whether the message at this place was read ahead.
     pub(super) fn contains(&self, place: PagePlace) -> bool {
         self.found.contains_key(&(place.page, place.index))
     }
@@ -69,19 +69,19 @@ impl Ahead {
         self.found.insert((place.page, place.index), found);
     }
 
-    /// A message has left the memory; it need not be among them.
+    /// Forgets a message that has left memory, if it was read ahead.
     pub(super) fn remove(&mut self, place: PagePlace) {
         if let Some(found) = self.found.remove(&(place.page, place.index)) {
             self.discount(found);
         }
     }
 
-    /// A consumer is given a message, which need not be among them.
+    /// Charges a message to the consumer that receives it, if it was read ahead.
     pub(super) fn hand_to(&mut self, place: PagePlace, consumer: ConsumerKey) {
         self.give(&(place.page, place.index), Some(consumer));
     }
 
-    /// A consumer leaves, and what it found stays.
+    /// Charges the messages of a closing consumer to the closed consumers.
     pub(super) fn leave(&mut self, consumer: ConsumerKey) {
         if self.found_for(Some(consumer)).messages > 0 {
             let found = self.found.iter();
@@ -117,7 +117,7 @@ impl Ahead {
         }
     }
 
-    /// Takes out those before the place.
+    /// Removes and returns the messages before `place`.
     fn take_before(&mut self, place: InPage) -> Vec<MessageId> {
         let mut before = Vec::new();
         while let Some(first) = self.found.first_entry()
@@ -130,7 +130,7 @@ impl Ahead {
         before
     }
 
-    /// Those from one place on and before another.
+    /// The messages in `from..to`.
     fn between(&self, from: InPage, to: InPage) -> Vec<MessageId> {
         let (from, to) = ((from.page, from.index), (to.page, to.index));
         if self.found.is_empty() || from >= to {
@@ -140,7 +140,7 @@ impl Ahead {
         found.map(|(_, found)| found.message).collect()
     }
 
-    /// Those that consumers have left behind.
+    /// The messages whose consumers have closed.
     pub(crate) fn left_behind(&self) -> Vec<(PagePlace, MessageId)> {
         let left = self.found.iter().filter(|(_, it)| it.finder.is_none());
         let place = |(page, index)| PagePlace { page, index };
@@ -149,7 +149,7 @@ impl Ahead {
 }
 
 impl Queue {
-    /// Reading in order goes on from there: the turn of what was found before that place has come.
+    /// Advances the page cursor, and makes the messages that it passes ready for all consumers.
     pub(crate) fn read_up_to(&mut self, to: InPage) {
         self.cursor.next = self.cursor.next.max(to);
         for id in self.cursor.ahead.take_before(self.cursor.next) {
@@ -160,7 +160,7 @@ impl Queue {
         }
     }
 
-    /// A message is not in memory any more: those who take it and have looked past it look again from there.
+    /// Rewinds the search of every consumer that was offered a message which has been evicted from memory.
     pub(crate) fn look_back(&mut self, message: &Message, at: InPage) {
         let returned = (9 - message.priority.min(9), message.id);
         for key in &self.choosy {
@@ -172,7 +172,7 @@ impl Queue {
         }
     }
 
-    /// A consumer that chooses has looked from one place up to another: what is there in memory and ahead is offered to it.
+    /// Offers a consumer with a filter the read-ahead messages in the range that it has just searched.
     pub(super) fn offer_between(&mut self, key: ConsumerKey, from: InPage, to: InPage) {
         if !self.may_look_ahead(&key) {
             return;
@@ -182,7 +182,7 @@ impl Queue {
         }
     }
 
-    /// A message that is ahead may be given out: those who have looked past its place and take it are told.
+    /// Offers a released read-ahead message to the consumers that have searched past its place.
     pub(super) fn offer_ahead(&mut self, id: MessageId, place: PagePlace) {
         let has_passed = |key: &ConsumerKey| {
             let consumer = self.consumers.get(key);
@@ -195,7 +195,7 @@ impl Queue {
         keys.into_iter().for_each(|key| self.offer(key, id));
     }
 
-    /// Whoever takes everything, though perhaps not of every message group, waits until reading in order comes to it.
+    /// Whether the consumer has a filter. Any other waits for the page cursor, even if it skips some message groups.
     fn may_look_ahead(&self, key: &ConsumerKey) -> bool {
         let consumer = self.consumers.get(key);
         consumer.is_some_and(|consumer| !consumer.takes_all())

@@ -1,9 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Browsers: they see the messages of a queue in order and take none, so that nobody else notices them.
+//! Browsers, which read the messages of a queue in order without consuming them.
 //!
-//! As in Artemis they see neither what is with other consumers nor what is scheduled, go on while their session is
-//! stopped, and count as no consumer. What comes after they have seen everything they see when they ask for more, by
-//! credit or by a flush.
+//! As in Artemis, a browser sees neither delivering nor scheduled messages, continues while its session is stopped, and
+//! does not count as a consumer. Once at the end, it sees later messages only after more credit or a flush.
 
 use std::sync::Arc;
 
@@ -17,28 +16,28 @@ use super::page_cursor::Place as InPage;
 use super::{Entry, Place, Queue};
 use crate::consumer_key::ConsumerKey;
 
-/// Messages that one browser looks at in one go.
+/// The most messages that one browser examines before the next one runs.
 const PORTION: usize = 2_048;
 
 /// A browser of one queue.
 ///
-/// *Invariant*: it is in a line of [`Browsing`], or a read for it is under way, exactly if it is `busy`.
+/// *Invariant*: it is `busy` exactly if it is queued to run or a page read for it is in progress.
 #[derive(Debug)]
 pub(crate) struct Browser {
-    /// Its session.
+    /// The session that owns the browser.
     pub session: SessionId,
-    /// What it is still willing to see.
+    /// The remaining credit.
     pub credit: Credit,
-    /// How far it has looked in pages.
+    /// The read position in the pages.
     pub(crate) page: InPage,
-    /// The next read has to be so long to show a whole message.
+    /// The minimum length of the next read, so that it contains a whole message.
     pub(crate) at_least: u64,
     pub(crate) busy: bool,
-    /// Has been told that it is open.
+    /// Whether the client has been notified that the browser is open.
     pub(crate) active: bool,
     selector: Option<Selector>,
     no_local: bool,
-    /// Per priority level: everything up to this id has been looked at.
+    /// Per priority level: every message up to this id has been examined.
     seen: [MessageId; 10],
 }
 
@@ -57,7 +56,7 @@ impl Browser {
         }
     }
 
-    /// Whether it wants to see a message, sent by `origin`. From now on it has looked at it.
+    /// Marks a message from `origin` as examined, and returns whether the browser is to receive it.
     pub(crate) fn looks_for(
         &mut self,
         message: &Message,
@@ -73,7 +72,7 @@ impl Browser {
         is_new && !is_own && !message.is_expired(wall) && selected
     }
 
-    /// Shows it a message.
+    /// Charges the browser's credit, and returns the delivery event.
     pub(crate) fn show(
         &mut self,
         key: ConsumerKey,
@@ -91,18 +90,18 @@ impl Browser {
     }
 }
 
-/// How far a browser has come with what is in memory.
+/// Why a browser stopped reading the messages in memory.
 pub(crate) enum Came {
-    /// It has seen everything.
+    /// It has examined all of them.
     ToTheEnd,
     /// It has no credit left.
     Sated,
-    /// It has done its portion.
+    /// It has used up its batch or the turn's budget.
     SoFar,
 }
 
 impl Queue {
-    /// Shows a browser what it has not seen of what is ready: highest priority first, oldest first in each.
+    /// Delivers the ready messages that a browser has not examined: highest priority first, then oldest first.
     pub(crate) fn browse(
         &mut self,
         key: ConsumerKey,
@@ -132,7 +131,7 @@ impl Queue {
         Came::ToTheEnd
     }
 
-    /// Shows a browser what is held until pages have been read, up to a message. Whether it has credit left.
+    /// Delivers the messages before `up_to` that are held behind pages. Returns whether the browser has credit left.
     pub(crate) fn browse_behind_pages(
         &mut self,
         key: ConsumerKey,

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A consumer, its credit, and what it has been given and not settled.
+//! A consumer, its credit, and its unsettled deliveries.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -17,63 +17,63 @@ use crate::address::ledger::Ledger;
 
 pub use crate::consumer_key::ConsumerKey;
 
-/// The messages of deliveries: most often one.
+/// The messages of settled deliveries; usually one.
 pub type Settled = SmallVec<[MessageId; 2]>;
 
 /// One consumer of one queue.
 #[derive(Debug)]
 pub struct Consumer {
-    /// Its session.
+    /// The session that owns the consumer.
     pub session: SessionId,
-    /// Takes only these.
+    /// The filter that messages must match.
     pub selector: Option<Selector>,
-    /// Does not take what its own connection sent.
+    /// Whether messages from the consumer's own connection are skipped.
     pub no_local: bool,
-    /// Higher ones are served first.
+    /// Consumers with a higher priority are served first.
     pub priority: i8,
-    /// What it is still willing to take.
+    /// The remaining credit.
     pub credit: Credit,
-    /// Who says what becomes of deliveries.
+    /// How deliveries are settled.
     pub settling: Settling,
-    /// Whose packet ids they have.
+    /// The MQTT session that assigns packet ids to the deliveries.
     pub client_session: Option<ClientSessionId>,
-    /// What the client session remembers of it.
+    /// The stored subscription of that session.
     pub subscription: Option<SubscriptionId>,
-    /// Its client takes no more packets for now.
+    /// Whether the MQTT client's Receive Maximum or packet ids are exhausted.
     pub stalled: bool,
-    /// Its session is stopped: it is given nothing.
+    /// Whether the session is stopped, which suspends delivery.
     pub stopped: bool,
-    /// Has been told that it is open; before that it is given nothing.
+    /// Whether the client has been notified that the consumer is open. Nothing is delivered before that.
     pub active: bool,
-    /// What it has and has not settled.
+    /// The unsettled deliveries.
     pub unsettled: Unsettled,
-    /// Those of them that it has taken over and is still to be sent.
+    /// Unsettled deliveries of a resumed link that are still to be sent again.
     pub(crate) resumed: VecDeque<DeliveryId>,
-    /// When it came, ms since 1970.
+    /// When the consumer was opened, ms since 1970.
     pub since: u64,
-    /// What it has been given since then.
+    /// The number and size of the messages delivered to it.
     pub delivered: Ledger,
-    /// How many messages of that it has accepted, in open transactions, too.
+    /// How many of them it has accepted, including in open transactions.
     pub acknowledged: u64,
-    /// When it was last given a message, ms since 1970; 0 = never.
+    /// The time of the last delivery, ms since 1970; 0 = never.
     pub(crate) last_delivered: u64,
-    /// When it last accepted one, likewise.
+    /// The time of the last acknowledgement, ms since 1970; 0 = never.
     pub(crate) last_acknowledged: u64,
-    /// What it had settled when its pace was looked at last.
+    /// How many messages it had settled at the previous slow consumer check.
     pub(super) judged: Option<u64>,
-    /// Per priority level: everything up to this id has been looked at and not taken, or is in `returned`.
+    /// Per priority level: every message up to this id was examined and skipped, or is in `returned`.
     pub(crate) scanned: [MessageId; 10],
-    /// How far it has looked in pages for what it takes.
+    /// How far the pages have been searched for matching messages.
     pub(crate) searched: Place,
-    /// What it takes and has looked past, because it was not there then: by nine minus its priority, and id. Some may
-    /// have gone again.
+    /// Matching messages that became available after the scan had passed them, keyed by nine minus the priority, and
+    /// id. Some may have left the queue since.
     pub(crate) returned: BTreeSet<(u8, MessageId)>,
-    /// What it does not want to be given again.
+    /// Messages that must not be redelivered to this consumer.
     declined: BTreeSet<MessageId>,
 }
 
 impl Consumer {
-    /// A consumer that has seen nothing.
+    /// Creates an inactive consumer without deliveries.
     pub fn new(
         session: SessionId,
         selector: Option<Selector>,
@@ -108,17 +108,17 @@ impl Consumer {
         }
     }
 
-    /// Whether it would take something now.
+    /// Whether the consumer can take a delivery now.
     pub fn is_hungry(&self) -> bool {
         self.active && !self.stalled && !self.stopped && self.credit.is_left()
     }
 
-    /// Whether it takes everything, so that the head of the queue is always its next.
+    /// Whether the consumer accepts every message, so that its next one is always the head of the queue.
     pub fn takes_all(&self) -> bool {
         self.selector.is_none() && !self.no_local && self.declined.is_empty()
     }
 
-    /// Whether it takes this message, sent by `origin`, when the consumer's connection is `connection`.
+    /// Whether the consumer, which is on `connection`, accepts a message that `origin` sent.
     pub fn takes(&self, message: &Message, origin: ConnectionId, connection: ConnectionId) -> bool {
         let is_own = self.no_local && origin == connection;
         !is_own
@@ -126,11 +126,12 @@ impl Consumer {
             && self.selector.as_ref().is_none_or(|s| s.matches(message))
     }
 
-    /// The message of this delivery is not to come again. Of very many the oldest are forgotten: they are most likely gone.
+    /// Excludes a message from redelivery. Beyond a limit the oldest are forgotten, because they have most likely left
+    /// the queue.
     fn decline(&mut self, message: &Message) {
         const REMEMBERED: usize = 10_000;
         self.declined.insert(message.id);
-        // It may be among those that the consumer takes without looking at them again.
+        // Messages in `returned` are delivered without being matched again.
         let rank = 9 - message.priority.min(9);
         self.returned.remove(&(rank, message.id));
         if self.declined.len() > REMEMBERED {
@@ -138,7 +139,7 @@ impl Consumer {
         }
     }
 
-    /// Takes the credit for one message.
+    /// Deducts the credit for one message.
     pub(crate) fn charge(&mut self, message: &Message) {
         self.delivered.add(message.whole_size());
         self.credit.charge(message);
@@ -146,7 +147,7 @@ impl Consumer {
 }
 
 impl Queue {
-    /// A consumer does not want to be given the message of this delivery again.
+    /// Excludes the message of a delivery from redelivery to the same consumer.
     pub(crate) fn decline(&mut self, key: ConsumerKey, delivery: DeliveryId) {
         let Some(consumer) = self.consumers.get_mut(&key) else {
             return;
@@ -167,8 +168,8 @@ impl Queue {
 
 /// Deliveries without an outcome, by delivery id.
 ///
-/// *Invariants*: ids count up by one from 1 and rise along `slots`; the front is open; `open` slots are, at least half of
-/// a long list: a delivery that is never settled keeps itself in memory and nothing else.
+/// *Invariants*: ids count up by one from 1 and rise along `slots`; the front slot is unsettled; `open` counts the
+/// unsettled slots, which are at least half of a long list. So a delivery that is never settled pins only its own slot.
 #[derive(Debug, Default)]
 pub struct Unsettled {
     last: u64,
@@ -177,25 +178,25 @@ pub struct Unsettled {
 }
 
 impl Unsettled {
-    /// From this length on settled slots in the middle are cleared out.
+    /// The length above which settled slots are cleared out.
     const LONG: usize = 64;
 
-    /// How many there are.
+    /// The number of unsettled deliveries.
     pub fn len(&self) -> usize {
         self.open
     }
 
-    /// There are none.
+    /// Whether every delivery is settled.
     pub fn is_empty(&self) -> bool {
         self.open == 0
     }
 
-    /// How many there were and are no more.
+    /// How many deliveries have been settled.
     pub(super) fn settled(&self) -> u64 {
         self.last - self.open as u64
     }
 
-    /// How many places they take.
+    /// The number of slots, including settled ones that have not been cleared out.
     pub fn slots(&self) -> usize {
         self.slots.len()
     }
@@ -205,19 +206,19 @@ impl Unsettled {
         self.slots.iter().filter_map(|(_, message)| *message)
     }
 
-    /// Their deliveries.
+    /// The delivery ids, oldest first.
     pub(crate) fn deliveries(&self) -> impl Iterator<Item = DeliveryId> {
         self.slots
             .iter()
             .filter_map(|(id, message)| message.map(|_| *id))
     }
 
-    /// The last delivery there was.
+    /// The id of the latest delivery.
     pub(crate) fn last(&self) -> DeliveryId {
         DeliveryId(self.last)
     }
 
-    /// One more.
+    /// Adds a delivery, and returns its id.
     pub(super) fn push(&mut self, message: MessageId) -> DeliveryId {
         self.last += 1;
         self.slots.push_back((DeliveryId(self.last), Some(message)));
@@ -225,7 +226,7 @@ impl Unsettled {
         DeliveryId(self.last)
     }
 
-    /// One that was settled is not.
+    /// Makes a settled delivery unsettled again.
     pub(crate) fn restore(&mut self, id: DeliveryId, message: MessageId) {
         debug_assert!(id.0 <= self.last && self.message(id).is_none());
         match self.slots.binary_search_by_key(&id, |(id, _)| *id) {
@@ -235,14 +236,14 @@ impl Unsettled {
         self.open += 1;
     }
 
-    /// The message of a delivery, if that is not settled.
+    /// The message of an unsettled delivery.
     pub(crate) fn message(&self, id: DeliveryId) -> Option<MessageId> {
         let at = self.slots.partition_point(|(delivery, _)| *delivery < id);
         let (delivery, message) = self.slots.get(at)?;
         message.filter(|_| *delivery == id)
     }
 
-    /// Takes out the chosen deliveries, oldest first; empty if there is none of them.
+    /// Removes the given deliveries and returns their messages, oldest first. Unknown deliveries are ignored.
     pub fn settle(&mut self, deliveries: Deliveries) -> Settled {
         let settled: Settled = match deliveries {
             Deliveries::One(id) => {
@@ -273,7 +274,7 @@ impl Unsettled {
         settled
     }
 
-    /// Takes out everything, oldest first.
+    /// Removes all deliveries and returns their messages, oldest first.
     pub fn drain(&mut self) -> Settled {
         self.settle(Deliveries::UpTo(DeliveryId(self.last)))
     }

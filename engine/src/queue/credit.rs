@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a consumer is willing to take, and the end of what there is for it.
+//! Stops and starts delivery to the consumers of a session.
 
 use hind_model::id::SessionId;
 
@@ -7,7 +7,7 @@ use super::Queue;
 use crate::consumer_key::ConsumerKey;
 
 impl Queue {
-    /// The session of the consumer stops or goes on. Whether the consumer is of that session and on this queue.
+    /// Stops or starts a consumer. Returns whether it is on this queue and belongs to `session`.
     pub(crate) fn stop(&mut self, key: ConsumerKey, session: SessionId, stopped: bool) -> bool {
         let consumer = self.consumers.get_mut(&key);
         let Some(consumer) = consumer.filter(|consumer| consumer.session == session) else {

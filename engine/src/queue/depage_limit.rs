@@ -4,7 +4,8 @@
 use super::Queue;
 use crate::consumer_key::ConsumerKey;
 
-/// What a queue may have from pages in memory. One message is always allowed, whatever its size: who consumes gets on.
+/// The limit on a queue's depaged messages in memory. One message of any size is always allowed, so that consumers make
+/// progress.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Window {
     /// `max-read-page-bytes`, or less.
@@ -16,8 +17,8 @@ pub(crate) struct Window {
 }
 
 impl Queue {
-    /// Whether more may be found ahead for a consumer that chooses. Each has an equal part of the window, less what those
-    /// who left have left behind, and in any case one message: who does not acknowledge holds up nobody else.
+    /// Whether more may be read ahead for a consumer with a filter. Each gets an equal share of the window, less what
+    /// closed consumers have left, and at least one message. So a consumer that does not acknowledge blocks no other.
     pub(super) fn may_search(&self, key: ConsumerKey, window: Window) -> bool {
         let ahead = &self.cursor.ahead;
         let (own, left) = (ahead.found_for(Some(key)), ahead.found_for(None));

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Choosing the next consumer and its next message: higher consumer priority first, in turn among equals.
+//! Chooses the next consumer and its next message: higher consumer priority first, round robin among equals.
 
 use std::collections::BTreeSet;
 use std::ops::Bound;
@@ -13,41 +13,41 @@ use crate::client_session::ClientSessions;
 use crate::consumer_key::ConsumerKey;
 use crate::storage::record::Record;
 
-/// How many messages of one queue are given out in one go.
+/// The most deliveries in one round of dispatch.
 const GIVEN: usize = 2_048;
-/// How many looks at a message or a consumer one go may take.
+/// The most messages and consumers that one round may examine.
 const LOOKS: usize = 16_384;
 
-/// A delivery for a client session that is kept.
+/// A delivery to a persistent MQTT session, which may have to wait at the gate.
 #[derive(Debug)]
 pub struct Guarded {
     pub session: ClientSessionId,
     pub to: ConnectionId,
     pub delivery: Delivery,
-    /// What says which packet id it has, if that is new.
+    /// The record of its packet id, if that id is new.
     pub record: Option<Record>,
 }
 
 /// What a round of dispatching leaves for the engine.
 #[derive(Debug, Default)]
 pub struct Dispatched {
-    /// Messages found expired on the way; held, to be expired by the engine.
+    /// Messages found expired. They are held for the engine to expire.
     pub expired: Vec<MessageId>,
-    /// Messages that left with their delivery.
+    /// Messages that were settled by being sent.
     pub sent: Vec<MessageId>,
-    /// Deliveries of client sessions that are kept: not to be seen before these records are durable, nor before those
-    /// in front of them.
+    /// Deliveries to persistent MQTT sessions. Each waits until its record is durable, and for the deliveries before
+    /// it.
     pub packets: Vec<Guarded>,
-    /// Packets that have become void.
+    /// Records that free packet ids which are no longer valid.
     pub records: Vec<Record>,
-    /// Messages that have to make room for newer ones; held.
+    /// Messages replaced by newer ones. They are held for the engine to remove.
     pub replaced: Vec<MessageId>,
-    /// It has done its portion, and there may be more to do.
+    /// Whether the round ended at its limit, so that there may be more to do.
     pub unfinished: bool,
 }
 
 impl Queue {
-    /// Gives ready messages to consumers with credit until one or the other runs out, or a portion is done.
+    /// Delivers ready messages to consumers with credit until either runs out or the round reaches its limit.
     pub(crate) fn dispatch(
         &mut self,
         wall: u64,
@@ -85,7 +85,7 @@ impl Queue {
                 return;
             };
             let entry = self.entries.get(&id).expect("ready ids have entries");
-            // [MQTT-4.3.3-7] What the client may have does not expire for it.
+            // [MQTT-4.3.3-7] A message that the client may already have does not expire for it.
             let was_sent = |of: &Consumer| {
                 let owner = sessions.owner_of(self.record.id, id);
                 owner.is_some() && owner == of.client_session
@@ -100,7 +100,7 @@ impl Queue {
         dispatched.unfinished = true;
     }
 
-    /// A consumer joins.
+    /// Adds a consumer, and rebalances the groups if so configured.
     pub(crate) fn add_consumer(&mut self, key: ConsumerKey, consumer: Consumer) {
         self.rebalance();
         if !consumer.takes_all() || self.is_looked_through() {
@@ -110,7 +110,7 @@ impl Queue {
         self.changed(key);
     }
 
-    /// A consumer leaves.
+    /// Removes a consumer, and frees its groups and its exclusive status.
     pub(crate) fn remove_consumer(&mut self, key: ConsumerKey) -> Option<Consumer> {
         let consumer = self.consumers.remove(&key)?;
         self.choosy.remove(&key);
@@ -124,7 +124,7 @@ impl Queue {
         Some(consumer)
     }
 
-    /// What a consumer would take may have changed.
+    /// Updates the index of available consumers after a change to this one's credit or state.
     pub(crate) fn changed(&mut self, key: ConsumerKey) {
         if let Some(consumer) = self.consumers.get(&key) {
             let (priority, hungry) = (consumer.priority, consumer.is_hungry());
@@ -144,7 +144,7 @@ impl Queue {
         }
     }
 
-    /// The next consumer in turn that takes something, and what it takes; nothing either if the looks run out.
+    /// The next consumer that can take a message, with that message. `None` also if the budget runs out.
     fn next_pair(
         &mut self,
         unsettled_max: usize,
@@ -168,7 +168,7 @@ impl Queue {
         None
     }
 
-    /// The same among the consumers of one priority.
+    /// Like [`Self::next_pair`], among the consumers of one priority.
     fn next_of(
         &mut self,
         priority: i8,
@@ -177,7 +177,7 @@ impl Queue {
     ) -> Option<(ConsumerKey, MessageId)> {
         let keys = self.hungry.get(&priority)?;
         if let (Some(&key), 1) = (keys.first(), keys.len()) {
-            // Alone, as most consumers are, it is always its turn.
+            // The common case: a single consumer needs no round robin.
             return Some((key, self.next_with_room(key, unsettled_max, looks)?));
         }
         let last = self.last_served;
@@ -204,7 +204,7 @@ impl Queue {
         None
     }
 
-    /// The next message this consumer takes, unless it has as many as it may have.
+    /// The consumer's next message, unless it has reached the limit of unsettled deliveries.
     fn next_with_room(
         &mut self,
         key: ConsumerKey,
@@ -219,7 +219,7 @@ impl Queue {
         }
     }
 
-    /// The next message this consumer takes; remembers what it does not take, so that nothing is looked at twice.
+    /// The consumer's next message. Records how far it has scanned, so that no message is examined twice.
     pub(super) fn next_for(&mut self, key: ConsumerKey, looks: &mut usize) -> Option<MessageId> {
         let looks_through = self.is_looked_through();
         let consumer = self.consumers.get_mut(&key)?;
@@ -255,7 +255,7 @@ impl Queue {
                 return returned;
             }
             let mut found = None;
-            // What was found ahead in pages comes after what has not been looked at.
+            // Messages read ahead from pages come after those that have not been scanned.
             let before = returned.or(self.cursor.read_before);
             let before = before.unwrap_or(MessageId(u64::MAX));
             let unseen = self.ready.after(level, *scanned);
@@ -280,7 +280,7 @@ impl Queue {
         None
     }
 
-    /// The first message of a rank that the consumer has looked past and may have now; forgets those before it.
+    /// The first available message of a rank that the consumer's scan has passed. Forgets the entries before it.
     fn returned_to(&self, key: ConsumerKey, rank: u8, seen: &mut Seen) -> Option<MessageId> {
         let of_rank = (rank, MessageId(0))..=(rank, MessageId(u64::MAX));
         while let Some(&(_, id)) = seen.returned.range(of_rank.clone()).next() {
@@ -294,7 +294,7 @@ impl Queue {
         None
     }
 
-    /// A message has (again) become ready: consumers that have looked past its place, and take it, are told.
+    /// Offers a message that has become ready to the consumers whose scan has passed it.
     pub(super) fn look_again(&mut self, id: MessageId, priority: u8) {
         let level = usize::from(priority.min(9));
         if id > self.scanned_max[level] {
@@ -310,7 +310,7 @@ impl Queue {
         past.into_iter().for_each(|key| self.offer(key, id));
     }
 
-    /// A consumer that chooses is told of a message it will not come to by looking, if it takes it.
+    /// Adds a message that a consumer's scan will not reach to its `returned`, if the consumer accepts it.
     pub(super) fn offer(&mut self, key: ConsumerKey, id: MessageId) {
         let Some(entry) = self.entries.get(&id) else {
             return;
@@ -335,11 +335,11 @@ impl Queue {
     }
 }
 
-/// How far a consumer has looked, while it looks on.
+/// A consumer's scan position, taken out of the consumer during the scan.
 struct Seen {
     scanned: [MessageId; 10],
     returned: BTreeSet<(u8, MessageId)>,
-    /// It has left something to the consumer of its group.
+    /// Whether the scan skipped a message of another consumer's group.
     has_passed: bool,
 }
 

@@ -1,29 +1,28 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Queues that deliver nothing yet: not before there are enough consumers (`consumers-before-dispatch`) or they have been
-//! waited for long enough (`delay-before-dispatch`), and not before what was delivered is settled, where groups are given
-//! out anew (`group-rebalance-pause-dispatch`).
+//! Delayed dispatch. A queue delivers nothing until it has `consumers-before-dispatch` consumers or
+//! `delay-before-dispatch` has passed. With `group-rebalance-pause-dispatch`, a rebalance also waits until all
+//! deliveries are settled.
 
 use super::Queue;
 
-/// How long a queue goes on waiting. Whether it does is in [`Pauses`](super::pause::Pauses).
+/// The timer of `delay-before-dispatch`. Whether dispatch is delayed is in [`Pauses`](super::pause::Pauses).
 #[derive(Debug, Default)]
 pub(super) struct DispatchDelay {
-    /// It waits for more consumers no longer than this, ms since 1970.
+    /// When the queue stops waiting for more consumers, ms since 1970.
     pub until: Option<u64>,
-    /// That time has come.
+    /// Whether that time has passed.
     is_over: bool,
 }
 
 impl Queue {
-    /// When the next scheduled message is due, in memory or in a page, or the wait for consumers is
-    /// over; ms since 1970.
+    /// When the next scheduled message is due, in memory or in a page, or the dispatch delay ends; ms since 1970.
     pub(crate) fn next_scheduled(&self) -> Option<u64> {
         let in_memory = self.scheduled.first().map(|(at, _)| *at);
         let times = in_memory.into_iter().chain(self.cursor.next_due());
         times.chain(self.muster.until).min()
     }
 
-    /// A consumer has come: the time until which the others are waited for begins with the first.
+    /// Starts the `delay-before-dispatch` timer if the consumer that was just added is the first.
     pub(crate) fn await_others(&mut self, wall: u64) {
         if let Some(delay) = self.options.delay_before_dispatch
             && self.pauses.muster
@@ -35,20 +34,20 @@ impl Queue {
         }
     }
 
-    /// From now on nothing is delivered until there are enough consumers, and nothing is with any of them.
+    /// Suspends dispatch until there are enough consumers and none has an unsettled delivery.
     pub(super) fn muster_anew(&mut self) {
         self.pauses.muster = true;
         self.muster = DispatchDelay::default();
     }
 
-    /// Its last consumer has left.
+    /// Delays dispatch again after the last consumer has closed.
     pub(super) fn disband(&mut self) {
         if self.options.consumers_before_dispatch > 0 {
             self.muster_anew();
         }
     }
 
-    /// A time has come; perhaps that until which it waits.
+    /// Stops the timer if it has expired.
     pub(super) fn end_muster(&mut self, wall: u64) {
         if self.muster.until.is_some_and(|until| until <= wall) {
             self.muster.until = None;
@@ -56,7 +55,7 @@ impl Queue {
         }
     }
 
-    /// Whether it may deliver, now that something may have changed.
+    /// Ends the delay if its conditions are met, and returns whether the queue may dispatch.
     pub(super) fn may_go_on(&mut self) -> bool {
         if self.pauses.muster {
             let enough = self.consumers.len() >= self.options.consumers_before_dispatch as usize;

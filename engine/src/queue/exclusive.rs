@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Exclusive queues: one consumer is given everything for as long as it stays (manual, chapter Exclusive Queues).
+//! Exclusive queues: one consumer receives all messages until it closes (manual, chapter Exclusive Queues).
 
 use hind_model::id::MessageId;
 
@@ -7,12 +7,12 @@ use super::Queue;
 use crate::consumer_key::ConsumerKey;
 
 impl Queue {
-    /// The consumer that is given everything, if there is one.
+    /// The consumer that receives all messages, if there is one.
     pub fn exclusive_consumer(&self) -> Option<ConsumerKey> {
         self.exclusive
     }
 
-    /// The same consumer, with what it takes next, if it takes anything now.
+    /// The exclusive consumer and its next message, if it can take one now.
     pub(super) fn next_of_exclusive(
         &mut self,
         key: ConsumerKey,
@@ -26,7 +26,7 @@ impl Queue {
         Some((key, self.next_for(key, looks)?))
     }
 
-    /// Whether this consumer may be given anything, as long as another one has not all of it.
+    /// Whether this consumer may receive messages: no other consumer is the exclusive one.
     pub(super) fn is_served(&self, key: &ConsumerKey) -> bool {
         self.exclusive.is_none_or(|exclusive| exclusive == *key)
     }

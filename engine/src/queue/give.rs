@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! One message for one consumer: who has to say what becomes of it, and under which id.
+//! Delivers one message to one consumer: how the delivery is settled, and under which delivery or packet id.
 
 use hind_model::address::routing_type::RoutingType;
 use hind_model::command::Settling;
@@ -19,13 +19,13 @@ use crate::storage::record::{Flight, Record};
 enum Terms {
     ByDelivery,
     BySending,
-    /// With a packet id, which is new if there is a record of it.
+    /// By MQTT packet id. The record, if any, stores a newly assigned id.
     ByPacket(Packet, Option<Record>),
-    /// Not at all, because the client takes no more packets for now.
+    /// No delivery, because the client accepts no more packets for now.
     Stalled,
 }
 
-/// A message and who has published it: not every protocol writes that into its messages.
+/// A message with its publisher's client id, for filters. Not every protocol puts that id into the message.
 struct Signed<'m, P> {
     message: &'m Message,
     publisher: P,
@@ -37,7 +37,7 @@ impl<'m, P: Fn() -> Option<&'m str>> Fields for Signed<'m, P> {
         if said.is_some() || name != CONNECTION_CLIENT_ID {
             return said;
         }
-        // Who has no name is not the one whose messages are not wanted.
+        // An empty id, so that a no-local filter passes the messages of a publisher without one.
         Some(Value::Text((self.publisher)().unwrap_or_default()))
     }
 
@@ -51,8 +51,8 @@ impl<'m, P: Fn() -> Option<&'m str>> Fields for Signed<'m, P> {
 }
 
 impl Queue {
-    /// Whether it wants the message. A queue that is emptied when nobody consumes takes nothing then either, as in Artemis.
-    /// `publisher`: the client id of who has sent it, if there is one.
+    /// Whether a message may enter the queue. As in Artemis, a `purge-on-no-consumers` queue accepts nothing while it
+    /// has no consumers. `publisher` returns the sender's client id, if it has one.
     pub fn accepts<'m>(
         &self,
         message: &'m Message,
@@ -67,7 +67,7 @@ impl Queue {
                 .is_none_or(|filter| filter.matches(&Signed { message, publisher }))
     }
 
-    /// Whether it does not want what the message's publisher says.
+    /// Whether the message is from the client that this no-local subscription excludes.
     pub fn is_excluded(&self, message: &Message) -> bool {
         self.excludes.as_ref().is_some_and(|client_id| {
             let published = message.published.as_ref();
@@ -75,17 +75,17 @@ impl Queue {
         })
     }
 
-    /// Whether it is a subscription of several clients, in which MQTT keeps what one of them may have from the others.
+    /// Whether this is a shared subscription, on which MQTT reserves in-flight messages for their client.
     pub fn is_shared_subscription(&self) -> bool {
         self.is_shared() && self.routing() == RoutingType::Multicast
     }
 
-    /// Whether several consumers may read it.
+    /// Whether several consumers may read the queue.
     pub fn is_shared(&self) -> bool {
         self.options.max_consumers != Some(1)
     }
 
-    /// Gives a ready message to a consumer that takes it, unless it has to wait for its client.
+    /// Delivers a ready message to a consumer that accepts it, or marks the consumer as stalled.
     pub(super) fn give(
         &mut self,
         key: ConsumerKey,
@@ -131,7 +131,7 @@ impl Queue {
         consumer.last_delivered = wall;
         let (delivery, packet, record) = match terms {
             Terms::ByDelivery => (consumer.unsettled.push(id), None, None),
-            // Its client has to say when it has read the body.
+            // The client must settle a large message once it has read the body.
             Terms::BySending if entry.message.body.large().is_some() => {
                 (consumer.unsettled.push(id), None, None)
             }
@@ -176,7 +176,7 @@ impl Queue {
         let consumer = &self.consumers[&key];
         let (settling, of) = (consumer.settling, consumer.client_session);
         if self.options.non_destructive && settling != Settling::ByDelivery {
-            // Nobody has to say anything of what stays.
+            // The message stays on the queue, so it needs no acknowledgement.
             return Terms::BySending;
         }
         if let Some(packet) = self.sent_before(id, key, sessions, dispatched) {
@@ -193,7 +193,7 @@ impl Queue {
             return Terms::BySending;
         }
         let Some(session) = of.and_then(|id| sessions.get_mut(id)) else {
-            // Left in this turn; it closes.
+            // The session ended in this turn, and the consumer is about to close.
             return Terms::Stalled;
         };
         if !session.packets.has_room() {
@@ -219,8 +219,8 @@ impl Queue {
         Terms::ByPacket(packet, record)
     }
 
-    /// A message that went out before, to a client that was lost: under the same id if it goes to the same client. If it
-    /// goes to another one, the id is free.
+    /// The terms for a message that was in flight when its client disconnected. The same client gets it under the same
+    /// packet id. If it goes to another client, that id is freed.
     fn sent_before(
         &self,
         id: MessageId,
@@ -262,7 +262,7 @@ impl Queue {
         Some(Terms::ByPacket(packet, None))
     }
 
-    /// Deliveries that are remembered for its consumers, those in between that are settled included.
+    /// The delivery slots of all consumers, including settled ones that have not been cleared out.
     pub fn unsettled_slots(&self) -> usize {
         let slots = self
             .consumers
@@ -271,7 +271,7 @@ impl Queue {
         slots.sum()
     }
 
-    /// The consumer of that connection that is given messages, if there is one.
+    /// The first active consumer of a connection on this queue.
     pub(crate) fn active_of(&self, connection: ConnectionId) -> Option<ConsumerKey> {
         let of = (connection, ConsumerId(0))..=(connection, ConsumerId(u64::MAX));
         let mut of = self.consumers.range(of);
@@ -279,7 +279,7 @@ impl Queue {
             .map(|(key, _)| *key)
     }
 
-    /// The consumer's client takes packets again.
+    /// Resumes delivery to a consumer whose client accepts packets again.
     pub(crate) fn unstall(&mut self, key: ConsumerKey) {
         if let Some(consumer) = self.consumers.get_mut(&key) {
             consumer.stalled = false;
@@ -288,7 +288,7 @@ impl Queue {
     }
 }
 
-/// With which QoS a message may be delivered at most: any, if it did not come by MQTT.
+/// The highest QoS with which a message may be delivered. Only messages published by MQTT have a limit.
 pub(super) fn qos_of(message: &Message) -> Qos {
     let published = message.published.as_ref();
     published.map_or(Qos::ExactlyOnce, |published| published.qos)

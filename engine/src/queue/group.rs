@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Message groups: messages that name the same group go to the same consumer, in their order (manual, chapter Message
-//! Grouping). A consumer passes over what belongs to another, so that a slow one holds up its own groups only.
+//! Message groups: messages with the same group id go to the same consumer, in order (manual, chapter Message
+//! Grouping). A consumer skips the groups of other consumers, so a slow one delays only its own.
 
 use std::borrow::Cow;
 use std::collections::BTreeMap;
@@ -15,24 +15,24 @@ use rustc_hash::FxHasher;
 use super::{Entry, Queue};
 use crate::consumer_key::ConsumerKey;
 
-/// So many groups of one queue are remembered each for itself; more of them share buckets.
+/// The most groups that a queue tracks by name. Further groups share buckets.
 const GROUPS_MAX: usize = 16_384;
-/// Longer names share buckets, too.
+/// The longest group id that is tracked by name. Longer ones share buckets.
 const NAME_MAX: usize = 256;
-/// How the name of a bucket begins where groups are listed.
+/// The prefix of a bucket's name in a listing of groups.
 const BUCKET: &str = "_AMQ_GROUP_BUCKET_INT_KEY_";
-/// So many buckets at most, whatever `group-buckets` says.
+/// The most buckets, whatever `group-buckets` is set to.
 const BUCKETS_MAX: u32 = 65_536;
 
-/// Which consumer has which group.
+/// The assignment of groups to consumers.
 ///
 /// *Invariant*: both maps are bounded, and every consumer in them is on the queue.
 #[derive(Debug, Default)]
 pub struct Groups {
     named: BTreeMap<Arc<str>, ConsumerKey>,
-    /// Groups by a part of their hash.
+    /// The owners of the hash buckets.
     buckets: BTreeMap<u32, ConsumerKey>,
-    /// A consumer has passed over something that belonged to another.
+    /// Whether a consumer has skipped a message of another consumer's group.
     pub(super) has_passed: bool,
 }
 
@@ -42,12 +42,12 @@ impl Groups {
         self.named.len() + self.buckets.len()
     }
 
-    /// None has.
+    /// Whether no group has a consumer.
     pub fn is_empty(&self) -> bool {
         self.named.is_empty() && self.buckets.is_empty()
     }
 
-    /// Groups with their consumers; those that share a bucket under its name, which is Artemis's.
+    /// The groups with their consumers. A bucket is listed under the name that Artemis gives it.
     pub fn iter(&self) -> impl Iterator<Item = (String, ConsumerKey)> {
         let named = self.named.iter();
         let named = named.map(|(name, key)| (name.as_ref().to_owned(), *key));
@@ -108,12 +108,12 @@ fn closes(message: &Message) -> bool {
 }
 
 impl Queue {
-    /// What is remembered of groups; nothing as long as no message has named one.
+    /// The group assignments; `None` until a message has a group id.
     pub fn groups(&self) -> Option<&Groups> {
         self.groups.as_deref()
     }
 
-    /// A message comes: the first that names a group makes every consumer look at what it takes.
+    /// Starts tracking groups at the first message with a group id. From then on every consumer scans the queue.
     pub(super) fn note_group(&mut self, message: &Message) {
         let matter = self.groups.is_none()
             && !message.properties.is_empty()
@@ -127,12 +127,12 @@ impl Queue {
         }
     }
 
-    /// Whether a message may pass through the queue without being looked at for its group.
+    /// Whether a message may be delivered without regard to groups.
     pub(super) fn is_free_of_groups(&self, message: &Message) -> bool {
         message.properties.is_empty() || !self.is_shared() || group_of(message).is_none()
     }
 
-    /// Whether a consumer may have a message, as far as its group goes.
+    /// Whether the message's group allows delivery to this consumer.
     pub(super) fn has_group(&self, key: ConsumerKey, entry: &Entry) -> bool {
         let Some(groups) = &self.groups else {
             return true;
@@ -142,15 +142,15 @@ impl Queue {
         };
         let owner = groups.owner(&group, self.options.group_buckets);
         owner.is_none_or(|owner| {
-            // One that does not take the message keeps nobody from it.
+            // An owner that does not accept the message does not keep it from other consumers.
             let other = self.consumers.get(&owner);
             let takes = |it: &super::Consumer| it.takes(&entry.message, entry.origin, owner.0);
             owner == key || !other.is_some_and(takes)
         })
     }
 
-    /// A message goes to a consumer, and its group with it, or the whole queue if that is exclusive. The message as that
-    /// consumer is to see it, if it is the first of them and `group-first-key` is set.
+    /// Assigns the message's group to the consumer, or the whole queue if it is exclusive. Returns a copy of the
+    /// message with `group-first-key` if that is set and the assignment is new.
     pub(super) fn take_group(&mut self, key: ConsumerKey, id: MessageId) -> Option<Arc<Message>> {
         let message = self.entries.get(&id)?.message.clone();
         if self.options.exclusive {
@@ -186,7 +186,7 @@ impl Queue {
         }))
     }
 
-    /// A consumer comes: the groups are given out anew, if the queue is to do so.
+    /// Applies `group-rebalance` when a consumer is added.
     pub(super) fn rebalance(&mut self) {
         if !self.options.group_rebalance {
             return;
@@ -197,7 +197,7 @@ impl Queue {
         self.reset_groups();
     }
 
-    /// Every group may go to another consumer from now on.
+    /// Clears all group assignments.
     pub(crate) fn reset_groups(&mut self) {
         if self.groups.is_some() {
             self.groups = Some(Box::default());
@@ -205,7 +205,7 @@ impl Queue {
         }
     }
 
-    /// A consumer has left: its groups may go to others.
+    /// Frees the groups of a consumer that has closed.
     pub(super) fn free_groups(&mut self, consumer: ConsumerKey) {
         let Some(groups) = &mut self.groups else {
             return;
@@ -216,7 +216,7 @@ impl Queue {
         }
     }
 
-    /// What consumers have passed over behind this message they look at again.
+    /// Makes all consumers scan again from the message after `id`.
     pub(crate) fn look_back_to(&mut self, id: MessageId) {
         for consumer in self.consumers.values_mut() {
             for scanned in &mut consumer.scanned {

@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The short way: a message that would pass through an empty queue to a consumer that waits for it, without its ever
-//! standing there.
+//! Direct delivery: the fast path on which a message passes an empty queue to a waiting consumer without being
+//! enqueued.
 
 use std::sync::Arc;
 
@@ -37,7 +37,7 @@ impl Queue {
         };
         let session = consumer.client_session.and_then(|id| sessions.get_mut(id));
         if session.as_ref().is_some_and(|session| session.kept) {
-            // Others of its deliveries may wait for the log.
+            // Earlier deliveries to this session may be waiting at the gate.
             return None;
         }
         let is_own = self.temporary && self.options.max_consumers == Some(1);

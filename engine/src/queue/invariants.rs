@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What must hold of a queue at the end of every step.
+//! Checks of a queue's invariants, which hold at the end of every turn.
 
 use super::tally::Tally;
 use super::{Place, Queue};

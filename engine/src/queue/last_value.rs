@@ -2,8 +2,8 @@
 //! Last-value queues: of all messages with the same value for a property, the newest stays (manual, chapter Last-Value
 //! Queues).
 //!
-//! A consumer that keeps up is given every message; what is left when nobody takes more goes if something newer has come.
-//! What is with a consumer then cannot go, but does not come back either. Only a crash makes the broker forget that.
+//! A consumer that keeps up receives every message. A replaced message is removed when dispatch ends without delivering
+//! it. One that is being delivered cannot be removed, but is not redelivered either, except after a crash.
 
 use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
@@ -17,13 +17,13 @@ use super::{Place, Queue};
 
 /// The newest message for each value.
 ///
-/// *Invariant*: whatever is named here is on the queue.
+/// *Invariant*: every id here is on the queue.
 #[derive(Debug, Default)]
 pub(super) struct Values {
     newest: BTreeMap<Arc<str>, MessageId>,
-    /// Replaced: they go unless a consumer takes them before that.
+    /// Replaced messages, which are removed unless a consumer takes them first.
     replaced: BTreeSet<MessageId>,
-    /// Replaced while they were with a consumer.
+    /// Messages that were replaced while being delivered.
     delivering: BTreeSet<MessageId>,
 }
 
@@ -40,13 +40,14 @@ impl Queue {
         }
     }
 
-    /// A message may be delivered: it replaces the one before it, or has itself been replaced while it was away.
+    /// Records a message that has become ready. It replaces the previous one, unless it was itself replaced in the
+    /// meantime.
     pub(super) fn track_value(&mut self, id: MessageId) {
         let Some(entry) = self.entries.get(&id) else {
             return;
         };
         let message = entry.message.clone();
-        // A scheduled message comes when its time comes.
+        // A scheduled message counts as arriving at its delivery time.
         let is_late = entry.scheduled != 0 && entry.attempts == 0;
         let Some(value) = self.value_of(&message) else {
             return;
@@ -67,7 +68,7 @@ impl Queue {
         }
     }
 
-    /// A message has left.
+    /// Forgets a message that has left the queue.
     pub(super) fn forget_value(&mut self, message: &Message) {
         let value = self.value_of(message);
         let Some(values) = &mut self.values else {
@@ -82,7 +83,7 @@ impl Queue {
         }
     }
 
-    /// Takes what has been replaced and is with nobody out of delivery, for the engine to remove.
+    /// Holds the replaced messages that are not being delivered, for the engine to remove.
     pub(super) fn take_replaced(&mut self, gone: &mut Vec<MessageId>) {
         let Some(values) = &mut self.values else {
             return;

@@ -1,13 +1,13 @@
 // SPDX-License-Identifier: Apache-2.0
-//! While the log is read, by a broker that comes up or by a replica, nobody consumes. Messages are put in line as they come
-//! all the same, so that whoever takes over serves at once, however many there are.
+//! Ordering during replay, in recovery or on a backup. There are no consumers yet, but messages are made ready as their
+//! records are applied, so that activation is immediate however long the queue is.
 
 use hind_model::id::MessageId;
 
 use super::{Place, Queue};
 
 impl Queue {
-    /// The log has said something of a message: it stands in line, unless it has to wait for its time.
+    /// Makes a message ready after one of its records was applied, unless it is scheduled.
     pub(crate) fn line_up(&mut self, id: MessageId) {
         let Some(entry) = self.entries.get_mut(&id) else {
             return;
@@ -27,8 +27,8 @@ impl Queue {
         }
     }
 
-    /// The log is read: the messages that are still to be [released](Queue::release), oldest first. With `anew` that is all
-    /// of them, because their order depends on more than their age.
+    /// After replay: the messages that are still to be [released](Queue::release), oldest first. With `anew` that is
+    /// all of them, because their order depends on more than their age.
     pub(crate) fn not_in_line(&mut self, anew: bool) -> Vec<MessageId> {
         let asleep = std::mem::take(&mut self.asleep);
         if anew {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A queue: the messages on it, where each of them is in its life there, and who consumes.
+//! A queue: its messages, the delivery state of each, and its consumers.
 
 mod ahead;
 pub(crate) mod browse;
@@ -56,16 +56,16 @@ pub use crate::compat::queue::*;
 pub use tally::Counters;
 pub use update::QueueUpdate;
 
-/// Where a message is in its life on a queue.
+/// The delivery state of a message on a queue.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Place {
-    /// Behind the gate, or in the hands of the engine; ends with [`Queue::release`].
+    /// Waiting at the gate, or being processed by the engine. Ends with `Queue::release`.
     Held,
-    /// May be delivered.
+    /// Ready for delivery.
     Ready,
-    /// May be delivered to those who chose it; to others in its turn. Ends with [`Queue::read_up_to`].
+    /// Read ahead of the page cursor, and available only to consumers with a filter. Ends with `Queue::read_up_to`.
     Ahead,
-    /// Not before its time.
+    /// Waiting for its scheduled delivery time.
     Scheduled,
     /// With a consumer or an open transaction.
     Delivering,
@@ -76,42 +76,44 @@ pub enum Place {
 pub struct Entry {
     /// The message.
     pub message: Arc<Message>,
-    /// Deliveries without success so far.
+    /// The number of failed deliveries.
     pub attempts: u32,
     /// Not to be delivered before this, ms since 1970; 0 = at once.
     pub scheduled: u64,
-    /// Where it is.
+    /// The delivery state.
     pub place: Place,
     /// The connection that sent it, for `no-local`; unknown (0) after a restart.
     pub origin: ConnectionId,
-    /// Where it stands in a page, if it came from there.
+    /// Its place in a page, if it was depaged.
     pub paged: Option<PagePlace>,
-    /// Other queues of the address hold it as well: they are charged for it together.
+    /// Whether other queues of the address hold it too. Its memory is then charged once for all of them.
     pub shared: bool,
 }
 
-/// A queue.
+/// A queue with its messages and consumers.
 ///
-/// *Invariants*: an id is in `ready` exactly if its entry says [`Place::Ready`], in `scheduled` exactly if it says
-/// [`Place::Scheduled`]; `held`, `delivering` and `waiting` count what their places say, `ready_bytes` is the size of what is ready; every entry with an expiration is in `expiring`; a
-/// consumer that [`Consumer::is_hungry`] says is hungry is in `hungry`.
+/// *Invariants*: an id is in `ready` exactly if its entry is [`Place::Ready`], and in `scheduled` exactly if it is
+/// [`Place::Scheduled`]; `held`, `delivering` and `waiting` agree with the entries; `ready_bytes` is the size of the
+/// ready messages; every entry with an expiration is in `expiring`; every consumer that [`Consumer::can_receive`] is in
+/// `available`.
 #[derive(Debug)]
 pub struct Queue {
-    /// What the log says of it.
+    /// The queue's journal record.
     pub record: QueueRecord,
     /// The name of its address.
     pub address: Arc<str>,
-    /// Is in the log, and so are its durable messages.
+    /// Whether the queue and its durable messages are in the journal.
     pub durable: bool,
-    /// The first of them: it became durable when it had messages already. No page begun before it has a later one.
+    /// The first message in the journal, if the queue became durable when it already had messages. No page begun before
+    /// it holds a later message.
     pub(crate) logged_from: MessageId,
-    /// Goes with its last consumer.
+    /// Whether the queue is deleted with its last consumer.
     pub temporary: bool,
-    /// Goes with this connection.
+    /// The connection with which the queue is deleted.
     pub owner: Option<ConnectionId>,
-    /// Comes from the configuration.
+    /// Whether the queue comes from the configuration.
     pub configured: bool,
-    /// Options, typed.
+    /// The parsed options.
     pub options: queue_options::QueueOptions,
     /// Parsed filter; `None`: everything enters.
     pub filter: Option<Selector>,
@@ -119,48 +121,50 @@ pub struct Queue {
     pub filter_broken: bool,
     /// Since when it has had no consumer, ms since 1970; `None`: never had one, or has one now.
     pub unused_since: Option<u64>,
-    /// The connection of its one consumer, if that does not want what it sends itself: such messages do not enter,
-    /// because nobody would take them.
+    /// The connection of the only consumer, if that consumer is no-local. Messages from that connection do not enter,
+    /// because they would never be consumed.
     pub no_local_of: Option<ConnectionId>,
-    /// What the client of this id publishes does not enter: the one that subscribes does not want its own messages.
+    /// The client id of a no-local subscriber. Messages that this client publishes do not enter.
     pub excludes: Option<Arc<str>>,
-    /// Counted since start.
+    /// The message counters since the broker started.
     pub counters: Counters,
-    /// When the engine looks at it next for scheduled messages.
+    /// When the queue's timer for scheduled messages fires, ms since 1970.
     pub(crate) alarm: Option<u64>,
-    /// How far it has read in pages.
+    /// The read position in the address's pages.
     pub cursor: PageCursor,
     pub(crate) pauses: Pauses,
     muster: DispatchDelay,
-    /// The consumer that is given everything.
+    /// The consumer of an exclusive queue.
     exclusive: Option<ConsumerKey>,
     pub(crate) groups: Option<Box<Groups>>,
     values: Option<Box<Values>>,
-    /// Messages there were when the last one went for want of room in the ring, or might have.
+    /// The length that a ring queue may keep: its length when it was last trimmed.
     ring_len: usize,
     pub(crate) pace: Option<Pace>,
     pub(crate) consumers: BTreeMap<ConsumerKey, Consumer>,
-    /// Termini whose consumers are here, or expected back.
+    /// The number of termini whose links are attached or may resume.
     pub(crate) sources: usize,
     pub(crate) browsers: BTreeMap<ConsumerKey, Browser>,
-    /// Those of them that would take something now, by priority, lowest first. Kept by [`Queue::changed`].
+    /// The consumers that can take a delivery now, by priority, lowest first. Maintained by
+    /// [`Queue::consumer_changed`].
     pub(crate) hungry: BTreeMap<i8, BTreeSet<ConsumerKey>>,
-    /// Those of them that do not take everything.
+    /// The consumers that scan the queue instead of taking its head: because of a filter, groups or a non-destructive
+    /// queue.
     pub(crate) choosy: BTreeSet<ConsumerKey>,
-    /// Per priority level: no consumer has looked past this id.
+    /// Per priority level: no consumer has scanned past this id.
     scanned_max: [MessageId; 10],
     last_served: Option<ConsumerKey>,
     pub(crate) entries: MessageMap<Entry>,
     pub(crate) ready: Ready,
-    /// Messages that wait for their time, while the log is read.
+    /// Scheduled messages, collected during replay.
     asleep: Vec<MessageId>,
     expiring: BTreeSet<(u64, MessageId)>,
     scheduled: BTreeSet<(u64, MessageId)>,
-    /// What is on it, in memory.
+    /// All messages in memory.
     pub held: Tally,
-    /// What of that is with consumers and open transactions.
+    /// The messages with consumers or in open transactions.
     pub delivering: Tally,
-    /// What of that waits for its time.
+    /// The scheduled messages.
     pub waiting: Tally,
     pub(crate) ready_bytes: u64,
 }
@@ -217,7 +221,7 @@ impl Queue {
         queue
     }
 
-    /// A queue of which only the number is known: its messages stand before it in the log.
+    /// A placeholder for a queue whose messages precede its record in the journal.
     pub(crate) fn unnamed(id: QueueId) -> Self {
         let record = QueueRecord {
             id,
@@ -233,7 +237,7 @@ impl Queue {
         Self::new(record, Arc::from(""), true)
     }
 
-    /// Replaces what the log says of it; messages and consumers stay.
+    /// Replaces the queue's record. Messages and consumers stay.
     pub(crate) fn replace_record(&mut self, record: QueueRecord) {
         self.options = queue_options::QueueOptions::from_record(&record.options);
         if record.filter != self.record.filter {
@@ -245,7 +249,7 @@ impl Queue {
         self.begin();
     }
 
-    /// Its options are new.
+    /// Adapts the dispatch state to new options.
     fn begin(&mut self) {
         if self.consumers.is_empty() {
             self.pauses.muster = self.options.consumers_before_dispatch > 0;
@@ -265,7 +269,7 @@ impl Queue {
         }
     }
 
-    /// Puts a message among those that may be delivered.
+    /// Makes a message ready for all consumers.
     fn offer_to_all(&mut self, id: MessageId) {
         let Some(entry) = self.entries.get_mut(&id) else {
             return;
@@ -275,7 +279,7 @@ impl Queue {
         entry.place = Place::Ready;
         self.ready.insert(priority, id);
         self.ready_bytes += entry.message.size();
-        // What comes from a page again has been seen by whoever has looked past it.
+        // Consumers that have scanned past a message which is depaged again have already received it.
         if !(self.options.non_destructive && is_from_page) {
             self.look_again(id, priority);
         }
@@ -284,17 +288,17 @@ impl Queue {
         }
     }
 
-    /// Its number.
+    /// The queue's id.
     pub fn id(&self) -> QueueId {
         self.record.id
     }
 
-    /// Its name.
+    /// The queue's name.
     pub fn name(&self) -> &Arc<str> {
         &self.record.name
     }
 
-    /// Its address's number.
+    /// The id of its address.
     pub fn address_id(&self) -> AddressId {
         self.record.address
     }
@@ -304,22 +308,22 @@ impl Queue {
         self.record.routing
     }
 
-    /// Whether a durable message on it stands in the log.
+    /// Whether this message is in the journal for this queue.
     pub fn logs(&self, message: &Message) -> bool {
         self.durable && message.durable && message.id >= self.logged_from
     }
 
-    /// Whether the log says what that page has for it.
+    /// Whether the journal tracks this queue's share of the page.
     pub fn logs_page(&self, page: PageId) -> bool {
         self.durable && page.0 >= self.logged_from.0
     }
 
-    /// Messages on it, wherever they are.
+    /// The number of messages in memory, in any state.
     pub fn len(&self) -> usize {
         self.entries.len()
     }
 
-    /// Nothing is on it.
+    /// Whether the queue has no message in memory.
     pub fn is_empty(&self) -> bool {
         self.entries.is_empty()
     }
@@ -329,12 +333,12 @@ impl Queue {
         self.ready.len()
     }
 
-    /// Bytes of all messages on it.
+    /// The size of the messages in memory, in bytes.
     pub fn bytes(&self) -> u64 {
         self.held.all.bytes
     }
 
-    /// A message on it.
+    /// The entry of a message.
     pub fn entry(&self, id: MessageId) -> Option<&Entry> {
         self.entries.get(&id)
     }
@@ -351,7 +355,8 @@ impl Queue {
         all
     }
 
-    /// Puts a message on the queue, held. `false`: it was there; what the log said of it before is replaced.
+    /// Adds a message in the held state. Returns `false` if it was present: then only its delivery count and scheduled
+    /// time are replaced.
     pub(crate) fn put(&mut self, message: Arc<Message>, attempts: u32, scheduled: u64) -> bool {
         let id = message.id;
         if let Some(entry) = self.entries.get_mut(&id) {
@@ -380,7 +385,7 @@ impl Queue {
         true
     }
 
-    /// Takes a message off the queue for good.
+    /// Removes a message from the queue.
     pub(crate) fn take(&mut self, id: MessageId) -> Option<Entry> {
         let entry = self.entries.remove(&id)?;
         if self.values.is_some() {
@@ -403,7 +408,7 @@ impl Queue {
         self.entries.get_mut(&id)
     }
 
-    /// Lets a held or scheduled message be delivered: at once, or (`Some`) not before its time.
+    /// Makes a held or scheduled message ready, or schedules it and returns its delivery time.
     pub(crate) fn release(&mut self, id: MessageId, wall: u64) -> Option<u64> {
         let entry = self.entries.get_mut(&id)?;
         if matches!(entry.place, Place::Ready | Place::Ahead | Place::Delivering) {
@@ -432,7 +437,7 @@ impl Queue {
         None
     }
 
-    /// Lets at most `limit` scheduled messages whose time has come be delivered.
+    /// Releases at most `limit` scheduled messages that are due.
     pub(crate) fn release_due(&mut self, wall: u64, limit: usize) {
         self.end_muster(wall);
         let due = self.scheduled.range(..=(wall, MessageId(u64::MAX)));
@@ -442,7 +447,7 @@ impl Queue {
         }
     }
 
-    /// Takes a message out of delivery without deciding anything: it is held until [`Queue::release`].
+    /// Withdraws a message from delivery until [`Queue::release`].
     pub(crate) fn hold(&mut self, id: MessageId) {
         if let Some(entry) = self.entries.get_mut(&id) {
             let place = std::mem::replace(&mut entry.place, Place::Held);
@@ -451,7 +456,7 @@ impl Queue {
         }
     }
 
-    /// The list of messages in that place forgets one.
+    /// Removes a message from the index and tally of its former state.
     fn leave(&mut self, place: Place, message: &Message, scheduled: u64) {
         match place {
             Place::Ready => {
@@ -467,8 +472,8 @@ impl Queue {
         }
     }
 
-    /// Messages that have expired by `wall` and are with nobody, at most `limit`; what a client of `sessions` was sent and
-    /// has not answered is with that client, whether it is here or not.
+    /// At most `limit` messages that have expired by `wall` and are not being delivered. A message in flight to one of
+    /// `sessions` counts as being delivered, even while its client is disconnected.
     pub(crate) fn expired(
         &self,
         wall: u64,

@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Non-destructive queues: every consumer is given every message, and none takes it away (manual, chapter Non-Destructive
-//! Queues).
+//! Non-destructive queues: every consumer receives every message, and the message stays (manual, chapter
+//! Non-Destructive Queues).
 //!
-//! What consumers say of deliveries means nothing here, except that a message that is rejected goes to the dead-letter
-//! address, for all of them. Of what came from pages only what somebody has yet to see stays in memory.
+//! Outcomes are ignored, except that a rejected message goes to the dead-letter address and so leaves for all
+//! consumers. A depaged message stays in memory only while some consumer has yet to receive it.
 
 use hind_model::command::Outcome;
 use hind_model::id::MessageId;
@@ -13,12 +13,12 @@ use super::{Place, Queue};
 use crate::consumer_key::ConsumerKey;
 
 impl Queue {
-    /// Whether each consumer looks through the queue for what it is to be given, whatever it takes.
+    /// Whether every consumer scans the queue, even one without a filter.
     pub(super) fn is_looked_through(&self) -> bool {
         self.groups.is_some() || self.options.non_destructive
     }
 
-    /// A consumer is shown a message that stays: it has looked past it.
+    /// Moves a consumer's scan past a message that it has received and that stays on the queue.
     pub(super) fn pass_by(&mut self, key: ConsumerKey, id: MessageId) {
         let Some(entry) = self.entries.get(&id) else {
             return;
@@ -32,7 +32,7 @@ impl Queue {
         self.scanned_max[level] = id.max(self.scanned_max[level]);
     }
 
-    /// Of deliveries that a consumer has settled so, those that this changes anything about.
+    /// The settled messages that the outcome applies to.
     pub(crate) fn taken_of(&self, mut settled: Settled, outcome: Outcome) -> Settled {
         if self.options.non_destructive && outcome != Outcome::Rejected {
             let is_taken = |id: &MessageId| {
@@ -44,7 +44,7 @@ impl Queue {
         settled
     }
 
-    /// Messages that came from pages and that every consumer has looked past; with `all`, also those that one has not.
+    /// The depaged messages that every consumer has scanned past; with `all`, also the other ready ones.
     pub(crate) fn left_in_pages(&self, all: bool) -> Vec<MessageId> {
         let mut left = Vec::new();
         for level in 0..10 {

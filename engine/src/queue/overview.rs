@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The messages of a queue as an operator sees them: in the order in which they will be delivered, without taking any.
+//! Lists the messages of a queue for management, in delivery order and without consuming them.
 
 use std::ops::Bound::{Excluded, Unbounded};
 
@@ -7,17 +7,17 @@ use hind_model::id::MessageId;
 
 use super::{Entry, Place, Queue};
 
-/// How far somebody has looked.
+/// The position of a listing.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Seen {
-    /// Up to this message of those of a priority, the highest first.
+    /// After this ready message of this priority. Higher priorities come first.
     Ready(u8, MessageId),
-    /// All of those, and what is due up to this time, and at it up to this message.
+    /// After all ready messages, and after the scheduled message with this time and id.
     Scheduled(u64, MessageId),
 }
 
 impl Default for Seen {
-    /// Nothing yet.
+    /// The start of the queue.
     fn default() -> Self {
         Self::Ready(9, MessageId(0))
     }
@@ -30,8 +30,8 @@ impl Queue {
         entries.filter(|(_, entry)| entry.place == Place::Delivering)
     }
 
-    /// The next messages that wait for a consumer or for their time, about `limit`, none younger than `last`, and how far
-    /// that is; `None`: there are no more.
+    /// The next ready or scheduled messages, at most `limit` and none newer than `last`, and the position after them;
+    /// `None` at the end.
     pub(crate) fn look_further(
         &self,
         seen: Seen,

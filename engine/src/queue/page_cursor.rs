@@ -15,14 +15,14 @@ use crate::address::ledger::Ledger;
 use crate::consumer_key::ConsumerKey;
 use crate::storage::record::PagePlace;
 
-/// A place in a page from which messages are read.
+/// A read position in the pages of an address.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Default)]
 pub struct Place {
     /// The page.
     pub page: PageId,
-    /// The next message of it.
+    /// The index of the next message in the page.
     pub index: u32,
-    /// Where in the file that message begins, or one before it.
+    /// The file offset of that message, or of an earlier one.
     pub offset: u64,
 }
 
@@ -31,53 +31,53 @@ pub struct Place {
 pub enum Purpose {
     /// The next messages in order.
     Next,
-    /// Messages left behind whose time has come.
+    /// Messages that were left in their page and are now due or expired.
     Due,
-    /// What consumers with a selector take, while what nobody takes fills the memory.
+    /// Messages for consumers with a filter, while unmatched messages fill the depage window.
     Search,
 }
 
 /// How far a queue has read in the pages of its address.
 ///
-/// Everything before `next` is in memory, acknowledged, or left behind until its time.
+/// Every message before `next` is in memory, acknowledged, or left in its page until it is due.
 ///
-/// *Invariants*: at most one read is under way; `in_memory` is the sum over the entries of the queue that came from a
-/// page; `ahead` has those of them that a search found at `next` or behind.
+/// *Invariants*: at most one read is in progress; `in_memory` is the sum over the queue's depaged entries; `ahead` has
+/// those that a search found at or after `next`.
 #[derive(Debug, Default)]
 pub struct PageCursor {
-    /// Where reading in order goes on.
+    /// The position of the sequential read.
     pub next: Place,
-    /// Where searching for those who choose goes on; never before `next`.
+    /// The position of the search for consumers with a filter; never before `next`.
     pub search: Place,
-    /// Where reading what is due goes on, and in which page.
+    /// The position of the read for due messages.
     pub due: Place,
-    /// Reading in order begins anew: somebody has come who is to see everything.
+    /// Whether the sequential read must restart, for a new consumer of a non-destructive queue.
     pub(crate) is_anew: bool,
-    /// While it goes on: who looks through the queue sees nothing from this message on.
+    /// During that restart: consumers do not see this message or later ones.
     pub(crate) read_before: Option<MessageId>,
-    /// The read under way.
+    /// The read in progress.
     pub reading: Option<Purpose>,
-    /// Messages of pages that are in memory.
+    /// The depaged messages in memory.
     pub in_memory: Ledger,
-    /// Those of them whose turn has not come.
+    /// The depaged messages that `next` has not reached.
     pub ahead: Ahead,
-    /// Those of them that wait for clients that are away.
+    /// The depaged messages that are reserved for disconnected clients.
     pub reserved: Reserved,
-    /// Pages in which messages were left behind, with the earliest time at which one of them is due, ms since 1970.
+    /// Pages in which messages were left, with the earliest time at which one is due, ms since 1970.
     pub behind: BTreeMap<PageId, u64>,
-    /// Pages in which messages are due that found no room.
+    /// Pages with due messages that did not fit into the depage window.
     pub crowded: BTreeSet<PageId>,
-    /// Messages that came after those in the pages and yet were not paged (before a restart): held until then.
+    /// Unpaged messages from before a restart that are newer than paged ones. They are held until those are read.
     pub after: BTreeSet<MessageId>,
-    /// When it was last said that it reads no more until something is settled.
+    /// When it was last logged that depaging waits for acknowledgements.
     pub(crate) held_said: Option<Instant>,
-    /// The next read has to be so long to show a whole message.
+    /// The minimum length of the next read, so that it contains a whole message.
     pub(crate) at_least: u64,
 }
 
 impl PageCursor {
-    /// When the earliest message left behind is due, ms since 1970; nothing is while a read is under way, or has to wait
-    /// for others: it goes on by itself.
+    /// When the earliest message left in a page is due, ms since 1970. `None` while a read is in progress or waiting,
+    /// because depaging then continues without a timer.
     pub fn next_due(&self) -> Option<u64> {
         let due = self.behind.values().min().copied();
         let goes_on = self.reading.is_some() || self.due.page != PageId(0);
@@ -90,14 +90,14 @@ impl PageCursor {
         behind.find(|(_, at)| **at <= wall).map(|(page, _)| *page)
     }
 
-    /// A page that was looked through may have more by now: who looks for what has expired looks into it again.
+    /// Lets the expiry scan examine a page again, because it may have changed since the last scan.
     pub(crate) fn look_anew(&mut self, page: PageId) {
         if self.behind.get(&page) == Some(&u64::MAX) {
             self.behind.remove(&page);
         }
     }
 
-    /// A message of a page is left behind until then.
+    /// Records that a page holds a message that is due at `at`.
     pub(crate) fn leave_behind(&mut self, page: PageId, at: u64) {
         let earliest = self.behind.entry(page).or_insert(at);
         *earliest = at.min(*earliest);
@@ -105,8 +105,8 @@ impl PageCursor {
 }
 
 impl Queue {
-    /// A message on it came from a page: read in its turn, or found `ahead` of it for a consumer. Its size, if that was
-    /// not known.
+    /// Marks a message as depaged: sequentially, or `ahead` of the cursor for a consumer. Returns its size, unless it
+    /// was marked already.
     pub(crate) fn mark_paged(
         &mut self,
         id: MessageId,
@@ -124,18 +124,18 @@ impl Queue {
         Some(entry.message.size())
     }
 
-    /// The least place up to which a consumer has looked that searches.
+    /// The earliest search position among the searching consumers.
     pub(crate) fn searched_least(&self, window: Window) -> Option<Place> {
         let searching = self.searching(window).into_iter();
         searching.map(|(_, searched)| searched).min()
     }
 
-    /// Those that search and have looked no further than `from` look on from `to`: nothing is between.
+    /// Moves the searching consumers at or before `from` to `to`. No message lies between the two.
     pub(crate) fn look_on(&mut self, from: Place, to: Place, window: Window) {
         self.move_on(|searched| searched <= from, to, window);
     }
 
-    /// Which of them looks at `place` and takes this message, sent by `origin`.
+    /// A consumer that is searching at `place` and accepts this message from `origin`.
     pub(crate) fn seeker(
         &self,
         message: &Message,
@@ -156,12 +156,12 @@ impl Queue {
         seekers.next()
     }
 
-    /// Those that search and looked on from there have looked to there. Who came while the disk was reading has not.
+    /// Moves the searching consumers at `from` to `to`. A consumer that was opened during the read is not at `from`.
     pub(crate) fn searched(&mut self, from: Place, to: Place, window: Window) {
         self.move_on(|searched| searched == from, to, window);
     }
 
-    /// Something was found for that consumer: if it may search no further it has looked to just behind it.
+    /// Ends a consumer's search just after the message found for it, if its share of the window is used up.
     pub(crate) fn stop_if_sated(&mut self, finder: ConsumerKey, behind: Place, window: Window) {
         if !self.may_search(finder, window) {
             self.look_to(vec![finder], behind);
@@ -184,7 +184,7 @@ impl Queue {
         }
     }
 
-    /// Consumers that choose, would take something now, and may have more found for them; with how far they have looked.
+    /// The consumers with a filter that can take a delivery and may search further, with their search positions.
     fn searching(&self, window: Window) -> Vec<(ConsumerKey, Place)> {
         let hungry = self.hungry.values().flatten().copied();
         let hungry = hungry.filter(|key| self.is_served(key));

@@ -1,19 +1,18 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Queues and addresses that deliver nothing until an operator lets them go on. Messages still come in, and what
-//! consumers have they may settle.
+//! Paused queues and addresses. They deliver nothing, but still accept messages and settlements.
 
 use super::Queue;
 
-/// What keeps a queue from delivering, beside what the log says of it.
+/// The reasons that suspend dispatch, apart from a persisted pause.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub(crate) struct Pauses {
-    /// An operator, until the broker ends.
+    /// An operator has paused the queue until the broker stops.
     pub queue: bool,
-    /// The same of its address, for however long.
+    /// An operator has paused its address, persistently or not.
     pub address: bool,
-    /// It is being emptied.
+    /// A purge is in progress.
     pub purge: bool,
-    /// It waits for consumers.
+    /// The queue waits for consumers, or for a group rebalance.
     pub muster: bool,
 }
 
@@ -23,7 +22,7 @@ impl Queue {
         self.record.paused || self.pauses.queue || self.pauses.address
     }
 
-    /// Whether nothing may be delivered now.
+    /// Whether dispatch is suspended for any reason.
     pub(crate) fn is_still(&self) -> bool {
         self.record.paused || self.pauses != Pauses::default()
     }

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Emptying a queue, of however many messages: a portion a turn, so that nobody else waits for it.
+//! Selects the messages for a purge, in batches so that a long queue does not block the turn.
 
 use hind_model::id::MessageId;
 
@@ -14,7 +14,8 @@ impl Queue {
         delivering.map(|(id, entry)| (*id, entry.paged)).collect()
     }
 
-    /// Messages with nobody that came no later than this one: at most `limit`, or the last of them.
+    /// The next messages to purge: not delivering, and with an id of at most `up_to`. Returns at most `limit`, except
+    /// in the last batch, which has all that are held or read ahead.
     pub(crate) fn to_purge(&self, up_to: MessageId, limit: usize) -> Vec<MessageId> {
         let levels = (0..10).flat_map(|level| {
             let ready = self.ready.after(level, MessageId(0));

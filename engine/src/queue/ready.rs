@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What may be delivered next: ten priority levels, oldest first inside each.
+//! The messages that are ready for delivery: ten priority levels, each ordered oldest first.
 
 use std::collections::{BTreeSet, VecDeque};
 
@@ -15,11 +15,11 @@ pub struct Ready {
     top: usize,
 }
 
-/// One priority level. What comes in order stands in a line; what comes back to a place before its end, in a tree, so
-/// that neither a consumer that picks from the middle nor a client that gives back many has the line moved.
+/// One priority level. Messages that arrive in order go to a deque and returned ones to a tree, so that neither removal
+/// from the middle nor many returns shift the deque.
 ///
-/// *Invariants*: `fresh` ascends and begins with an id that is there; `gone` of its ids are not, at most half of a long
-/// one; no id is in both.
+/// *Invariants*: `fresh` ascends and its front is not a tombstone; `gone` counts its tombstones, which are at most half
+/// of a long deque; no id is in both `fresh` and `returned`.
 #[derive(Debug, Default)]
 struct Level {
     fresh: VecDeque<Slot>,
@@ -27,8 +27,8 @@ struct Level {
     returned: BTreeSet<MessageId>,
 }
 
-/// A place in the line: an id, and whether it has been taken out of the middle. Ids stay below 2^63, because clients see
-/// them as signed numbers.
+/// An id in the deque, with the top bit set if it is a tombstone. Ids stay below 2^63, because clients see them as
+/// signed numbers.
 #[derive(Clone, Copy, Debug)]
 struct Slot(u64);
 
@@ -45,7 +45,7 @@ impl Slot {
 }
 
 impl Level {
-    /// From this length on places that are empty are cleared out.
+    /// The length above which tombstones are cleared out.
     const LONG: usize = 64;
 
     fn is_empty(&self) -> bool {
@@ -119,15 +119,15 @@ impl Ready {
         self.len
     }
 
-    /// None is.
+    /// Whether no message is ready.
     pub fn is_empty(&self) -> bool {
         self.len == 0
     }
 
-    /// Puts a message at its place; almost always the end of its level.
+    /// Inserts a message in id order, which is almost always at the end of its level.
     ///
     /// # Panics
-    /// If it is there already.
+    /// If the message is ready already.
     pub fn insert(&mut self, priority: u8, id: MessageId) {
         let level = usize::from(priority.min(9));
         self.levels[level].insert(id);
@@ -135,7 +135,7 @@ impl Ready {
         self.top = self.top.max(level);
     }
 
-    /// Takes a message out; whether it was there.
+    /// Removes a message, and returns whether it was present.
     pub fn remove(&mut self, priority: u8, id: MessageId) -> bool {
         let found = self.levels[usize::from(priority.min(9))].remove(id);
         self.len -= usize::from(found);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Messages that a client of a shared subscription may have already, and that wait for it while it is away.
+//! Messages of a shared subscription that are reserved for a disconnected client, which may already have received them.
 
 use std::collections::BTreeMap;
 
@@ -8,7 +8,7 @@ use hind_model::id::MessageId;
 use super::{Place, Queue};
 use crate::address::ledger::Ledger;
 
-/// Those of them that came from pages: nobody else can make room by taking them.
+/// The reserved messages that came from pages. Other consumers cannot free their memory.
 #[derive(Debug, Default)]
 pub struct Reserved {
     sizes: BTreeMap<MessageId, u64>,
@@ -22,21 +22,21 @@ impl Reserved {
         }
     }
 
-    /// Its client has come back, or it is gone.
+    /// Removes a message because its client has reconnected or it has left the queue.
     pub(super) fn remove(&mut self, id: MessageId) {
         if let Some(bytes) = self.sizes.remove(&id) {
             self.memory.subtract(bytes);
         }
     }
 
-    /// What they take.
+    /// The number and size of the messages.
     pub fn memory(&self) -> Ledger {
         self.memory
     }
 }
 
 impl Queue {
-    /// Keeps a message for a client that may have it already and is away: nobody else is given it.
+    /// Reserves a message for a disconnected client that may already have it. No other consumer receives it.
     pub(crate) fn reserve(&mut self, id: MessageId) {
         self.hold(id);
         if let Some(entry) = self.entries.get_mut(&id) {
@@ -48,7 +48,7 @@ impl Queue {
         }
     }
 
-    /// The client has come back for the message.
+    /// Ends the reservation when the client has reconnected.
     pub(crate) fn unreserve(&mut self, id: MessageId) {
         self.cursor.reserved.remove(id);
     }

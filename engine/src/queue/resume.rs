@@ -10,12 +10,12 @@ use super::{Place, Queue};
 use crate::consumer_key::ConsumerKey;
 
 impl Queue {
-    /// Nobody consumes, and nobody is expected back.
+    /// Whether the queue has no consumer, and no terminus whose link may resume.
     pub(crate) fn is_deserted(&self) -> bool {
         self.consumers.is_empty() && self.sources == 0
     }
 
-    /// Takes from a consumer what it has not settled; nobody else is given that.
+    /// Takes a consumer's unsettled deliveries, and reserves their messages.
     pub(crate) fn suspend(&mut self, key: ConsumerKey) -> Unsettled {
         let consumer = self.consumers.get_mut(&key);
         let unsettled = consumer.map(|it| std::mem::take(&mut it.unsettled));
@@ -31,7 +31,7 @@ impl Queue {
         unsettled
     }
 
-    /// Gives that to a consumer that has had nothing yet.
+    /// Hands suspended deliveries to a new consumer.
     pub(crate) fn resume(&mut self, key: ConsumerKey, unsettled: Unsettled) {
         unsettled.iter().for_each(|id| self.unreserve(id));
         if let Some(consumer) = self.consumers.get_mut(&key) {
@@ -40,7 +40,7 @@ impl Queue {
         }
     }
 
-    /// New credit is for the resumed deliveries first.
+    /// Sends resumed deliveries again. They get new credit before any other message.
     pub(crate) fn deliver_resumed(
         &mut self,
         key: ConsumerKey,

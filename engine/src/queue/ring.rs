@@ -1,14 +1,14 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Ring queues: when there are more messages than `ring-size`, the next to be delivered goes (manual, chapter Ring Queue).
-//! Messages with consumers, scheduled ones and those in pages do not count until they may be delivered.
+//! Ring queues: above `ring-size`, the message at the head is removed (manual, chapter Ring Queue). Delivering,
+//! scheduled and paged messages do not count until they are ready.
 
 use hind_model::id::MessageId;
 
 use super::Queue;
 
 impl Queue {
-    /// Takes what is too much out of delivery, for the engine to remove. A queue that had more when its size was lowered
-    /// does not lose them at once, but does not grow either.
+    /// Holds the surplus messages for the engine to remove. A queue that was longer when its size was lowered does not
+    /// shrink at once, but does not grow either.
     pub(super) fn take_surplus(&mut self, gone: &mut Vec<MessageId>) {
         let Some(size) = self.options.ring_size else {
             return;
@@ -23,7 +23,7 @@ impl Queue {
         self.remember_ring();
     }
 
-    /// So many messages may stay, whatever its size is now.
+    /// Records the current length, which the queue may keep whatever its `ring-size`.
     pub(crate) fn remember_ring(&mut self) {
         self.ring_len = self.ready.len();
     }

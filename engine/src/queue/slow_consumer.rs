@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Consumers that settle fewer messages than `slow-consumer-threshold` while more wait for them (manual, chapter Detecting
-//! Slow Consumers): they are spoken of, and with `slow-consumer-policy` KILL lose their connection.
+//! Detects consumers that settle fewer messages than `slow-consumer-threshold` while more are waiting (manual, chapter
+//! Detecting Slow Consumers).
 
 use std::time::Duration;
 
@@ -11,14 +11,14 @@ use super::Queue;
 use super::consumer::Consumer;
 use crate::consumer_key::ConsumerKey;
 
-/// What was counted when the queue was looked at last.
+/// The time of the previous check, and the queue's count of added messages at that time.
 #[derive(Debug)]
 pub(crate) struct Pace {
     pub(crate) at: Instant,
     pub(crate) added: u64,
 }
 
-/// So many messages in so long a time.
+/// A number of messages per period.
 #[derive(Clone, Copy, Debug)]
 pub(crate) struct Rate {
     pub(crate) messages: u64,
@@ -31,7 +31,7 @@ impl Rate {
         one < u128::from(other.messages) * self.time.as_nanos()
     }
 
-    /// Messages in a thousand seconds.
+    /// The rate in messages per 1,000 seconds.
     pub(crate) fn per_kilosecond(self) -> u64 {
         let millis = u128::from(self.messages) * 1_000_000;
         u64::try_from(millis / self.time.as_millis().max(1)).unwrap_or(u64::MAX)
@@ -39,18 +39,18 @@ impl Rate {
 }
 
 impl Consumer {
-    /// How many messages it has done with.
+    /// How many messages the consumer has finished with.
     fn settled(&self) -> u64 {
         match self.settling {
             Settling::ByDelivery => self.unsettled.settled(),
-            // What its client leaves unsettled keeps the next ones from it.
+            // Deliveries suffice here: what the client leaves unsettled holds back the next ones.
             Settling::BySending | Settling::ByPacket(_) => self.delivered.messages,
         }
     }
 }
 
 impl Queue {
-    /// Consumers that were there for the whole time and settled less than `least` in it.
+    /// The consumers that were present for the whole period since the previous check and settled at less than `least`.
     pub(crate) fn slow_consumers(
         &mut self,
         least: Rate,

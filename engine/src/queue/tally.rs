@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Counts of messages that management asks for too often to look at every message.
+//! Running message counts, so that management need not scan a queue.
 
 use hind_model::message::Message;
 
@@ -9,26 +9,26 @@ use crate::address::ledger::Ledger;
 /// `MessagesKilled`).
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub(crate) enum Departure {
-    /// A consumer has accepted it.
+    /// A consumer accepted it.
     Acknowledged,
-    /// Its time was over.
+    /// It expired.
     Expired,
     /// It went to the dead-letter address, or was dropped or purged.
     Killed,
-    /// Something newer came.
+    /// A newer message replaced it on a last-value or ring queue.
     Replaced,
 }
 
-/// Some messages of a queue: how many there are and how large they are, and the same of the durable ones among them.
+/// The number and size of a set of messages, and of the durable ones among them.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub struct Tally {
-    /// All of them.
+    /// All messages.
     pub all: Ledger,
-    /// The durable ones.
+    /// The durable messages.
     pub durable: Ledger,
     /// The length of all large bodies, which the ledgers leave out, in bytes.
     pub(crate) large_bytes: u64,
-    /// The same of the durable messages.
+    /// The length of the durable messages' large bodies, in bytes.
     durable_large_bytes: u64,
 }
 
@@ -38,7 +38,7 @@ impl Tally {
         self.all.bytes + self.large_bytes
     }
 
-    /// The same of the durable messages.
+    /// The size of the durable messages with their large bodies, in bytes.
     pub fn durable_whole_size(&self) -> u64 {
         self.durable.bytes + self.durable_large_bytes
     }
@@ -71,23 +71,23 @@ impl Tally {
     }
 }
 
-/// How many messages went where since the broker started.
+/// A queue's message counters since the broker started.
 #[derive(Clone, Copy, Default, PartialEq, Eq, Debug)]
 pub struct Counters {
-    /// Came in.
+    /// Messages added to the queue.
     pub added: u64,
-    /// Were acknowledged.
+    /// Messages acknowledged.
     pub acknowledged: u64,
-    /// Expired.
+    /// Messages expired.
     pub expired: u64,
-    /// Went to the dead-letter address, were dropped after their last attempt, or purged.
+    /// Messages dead-lettered, dropped after their last attempt, or purged.
     pub killed: u64,
-    /// Went because something newer came: on last-value and ring queues.
+    /// Messages replaced by newer ones on a last-value or ring queue.
     pub replaced: u64,
 }
 
 impl Counters {
-    /// A message leaves for good.
+    /// Counts a message that leaves the queue.
     pub(crate) fn count(&mut self, why: Departure) {
         match why {
             Departure::Acknowledged => self.acknowledged += 1,

@@ -1,20 +1,20 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Changing a queue that is there.
+//! Changes to an existing queue.
 
 use std::sync::Arc;
 
 use hind_model::address::queue_options::QueueOptionsOverrides;
 use hind_model::address::routing_type::RoutingType;
 
-/// What is to be another about a queue; `None`: nothing, it stays as it is.
+/// The changes to apply to a queue. `None` leaves a setting as it is.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct QueueUpdate {
-    /// Its routing type, which its address must have.
+    /// The routing type, which the address must support.
     pub routing: Option<RoutingType>,
-    /// What enters from now on; empty: everything.
+    /// The filter for future messages; empty: no filter.
     pub filter: Option<Arc<str>>,
-    /// Who it is said to belong to.
+    /// The user that owns the queue.
     pub user: Option<Arc<str>>,
-    /// The rest.
+    /// The other options.
     pub options: QueueOptionsOverrides,
 }

@@ -1,17 +1,17 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Which connections' producers wait, and for what.
+//! The connections whose producers are blocked, and the reasons.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use hind_model::event::{Block, Event};
 use hind_model::id::ConnectionId;
 
-/// The reasons that hold producers back, each with the connections it holds.
+/// The reasons that block producers, each with the connections that it blocks.
 ///
-/// A connection is told when its first reason begins and when its last one ends, and of nothing in between: reasons
-/// overlap (a full disk and two full addresses), and a protocol that counted them would have to know them.
+/// A connection is notified only when its first reason begins and when its last one ends. Reasons overlap (a full disk
+/// and two full addresses), and this spares the protocols from tracking them.
 ///
-/// *Invariants*: `reasons` of a connection is the number of reasons that hold it; never 0.
+/// *Invariant*: `reasons` has the number of reasons that block each connection, never 0.
 #[derive(Debug, Default)]
 pub(crate) struct Blocks {
     held: BTreeMap<Block, BTreeSet<ConnectionId>>,
@@ -19,7 +19,7 @@ pub(crate) struct Blocks {
 }
 
 impl Blocks {
-    /// The reason now holds this connection. What it is told: nothing if another reason holds it already.
+    /// Blocks a connection. Returns the event for it, unless it was blocked already.
     pub fn begin(&mut self, client: ConnectionId, block: Block) -> Option<(ConnectionId, Event)> {
         if !self.held.entry(block.clone()).or_default().insert(client) {
             return None;
@@ -29,7 +29,7 @@ impl Blocks {
         (*reasons == 1).then_some((client, Event::Blocked(block)))
     }
 
-    /// The reason is gone for everybody. What connections are told: nothing if another reason still holds them.
+    /// Ends a reason. Returns the events for the connections that no other reason blocks.
     pub fn end(&mut self, block: &Block) -> Vec<(ConnectionId, Event)> {
         let clients = self.held.remove(block).unwrap_or_default();
         let free = clients.into_iter().filter(|client| self.one_less(*client));
@@ -48,7 +48,8 @@ impl Blocks {
         free
     }
 
-    /// The connection is gone. A reason stays until it ends, even if it holds nobody: it has been said to the log.
+    /// Forgets a closed connection. A reason stays until it ends, even without connections, because its start was
+    /// logged.
     pub fn forget(&mut self, client: ConnectionId) {
         if self.reasons.remove(&client).is_none() {
             return;
@@ -59,7 +60,7 @@ impl Blocks {
     }
 
     #[cfg(test)]
-    /// Whether the reason has begun for anybody and not ended.
+    /// Whether the reason has begun and not ended.
     pub fn has_begun(&self, block: &Block) -> bool {
         self.held.contains_key(block)
     }

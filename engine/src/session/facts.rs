@@ -3,36 +3,36 @@
 
 use std::net::SocketAddr;
 
-/// What is known of a client when it has connected.
+/// The protocol and socket addresses of a connection.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct ConnectionFacts {
-    /// The protocol it speaks, as Artemis names it: `CORE`, `MQTT`, `STOMP` …
+    /// The protocol, as Artemis names it: `CORE`, `MQTT`, `STOMP` …
     pub protocol: &'static str,
-    /// Where it comes from.
+    /// The client's address.
     pub remote: Option<SocketAddr>,
-    /// Where it was accepted.
+    /// The address on which the connection was accepted.
     pub local: Option<SocketAddr>,
-    /// Who has said where it comes from, by the PROXY protocol.
+    /// The proxy that reported the client's address by the PROXY protocol.
     pub proxy: Option<ProxyFacts>,
 }
 
 /// A proxy between a client and the broker.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub struct ProxyFacts {
-    /// Where the client has connected to.
+    /// The address that the client connected to.
     pub address: SocketAddr,
-    /// Of the PROXY protocol, as Artemis names it: `V1` or `V2`.
+    /// The version of the PROXY protocol, as Artemis names it: `V1` or `V2`.
     pub version: &'static str,
 }
 
 impl ConnectionFacts {
-    /// Where it comes from, as `127.0.0.1:50000`.
+    /// The client's address as text, such as `127.0.0.1:50000`; empty if unknown.
     pub fn remote(&self) -> String {
         self.remote
             .map_or_else(String::new, |address| address.to_string())
     }
 
-    /// Where it was accepted.
+    /// The local address as text; empty if unknown.
     pub fn local(&self) -> String {
         self.local
             .map_or_else(String::new, |address| address.to_string())

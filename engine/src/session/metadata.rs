@@ -1,12 +1,12 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What clients say of their sessions, for management to show and for client ids to be unique.
+//! Counts of session metadata, for keys that must be unique such as a JMS client id.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::Session;
 
-/// How many sessions of the broker say the same thing.
+/// How many sessions have each metadata key and value.
 ///
 /// *Invariant*: counts what is in `metadata` of all sessions; no count is 0.
 #[derive(Debug, Default)]
@@ -34,7 +34,7 @@ impl MetadataCounts {
         }
     }
 
-    /// The session has ended.
+    /// Subtracts the metadata of a closed session.
     pub fn forget(&mut self, session: Session) {
         for (key, value) in session.metadata {
             self.subtract(key, value);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the engine knows of a client: its sessions, and where its consumers and transactions are.
+//! The engine's state of a connection: its sessions, consumers, transactions and transfers.
 
 pub(crate) mod blocks;
 pub(crate) mod facts;
@@ -25,45 +25,45 @@ use facts::ConnectionFacts;
 use transaction::{AtWork, Transaction};
 use transfer::{Download, Upload};
 
-/// One connection.
+/// The engine's state of one connection.
 #[derive(Debug, Default)]
 pub struct Client {
-    /// Its sessions, each in memory of its own: most clients have one, and a node of the map has room for eleven.
+    /// The sessions. Boxed, because most clients have one and a node of the map has space for eleven.
     pub sessions: BTreeMap<SessionId, Box<Session>>,
     /// Which queue each of its consumers is on.
     pub consumers: BTreeMap<ConsumerId, QueueId>,
-    /// Queues that go with it.
+    /// The temporary queues that are deleted with the connection.
     pub temporary: BTreeSet<QueueId>,
-    /// Bodies on their way in.
+    /// The large bodies being uploaded.
     pub uploads: BTreeMap<UploadId, Upload>,
-    /// Bodies on their way out.
+    /// The large bodies being downloaded.
     pub downloads: BTreeMap<DownloadId, Download>,
-    /// How many of them are read; the others wait.
+    /// How many downloads are running; the others wait.
     pub(crate) downloading: usize,
-    /// The client session it has taken up.
+    /// The MQTT session that it is attached to.
     pub client_session: Option<ClientSessionId>,
-    /// Its subscriptions need leave for durable queues, whatever theirs are.
+    /// Whether its subscriptions need the permission to create durable queues, even for non-durable ones.
     pub durable_leave: bool,
     /// Its open transactions.
     pub transactions: BTreeMap<TransactionId, Transaction>,
-    /// The branches of distributed transactions that its sessions are at work on.
+    /// The XA branches that its sessions are associated with.
     pub(crate) at_work: BTreeMap<TransactionId, AtWork>,
-    /// It has worked on a branch.
+    /// Whether it has ever worked on an XA branch.
     pub(crate) has_branches: bool,
-    /// It has had a consumer that does not want what its own connection sends.
+    /// Whether it has ever had a no-local consumer.
     pub no_local: bool,
-    /// The last position it caused: whatever it is told next waits for that.
+    /// The position of its latest record. Its next reply waits until that is durable.
     pub last: Position,
-    /// What the host says of it.
+    /// Its protocol and socket addresses.
     pub facts: Arc<ConnectionFacts>,
-    /// When it has connected, ms since 1970.
+    /// When it connected, ms since 1970.
     pub since: u64,
     /// The address it last sent to, so that the next send need not look it up.
     pub last_address: Option<(Arc<str>, AddressId)>,
 }
 
 impl Client {
-    /// What it calls itself, if it does.
+    /// The client id, if a session has set one.
     pub fn client_id(&self) -> Option<&str> {
         let mut sessions = self.sessions.values();
         let named = sessions.find_map(|session| session.client_id.as_deref());
@@ -71,28 +71,28 @@ impl Client {
     }
 }
 
-/// One session: a user, and what has been granted to it.
+/// One session: an authenticated user and its options.
 #[derive(Debug)]
 pub struct Session {
-    /// Who it is.
+    /// The authenticated user.
     pub identity: Identity,
     /// The client id, if there is one.
     pub client_id: Option<Arc<str>>,
     /// When it was opened, ms since 1970.
     pub since: u64,
-    /// How long branches of distributed transactions that it begins may stay open; `None`: as the settings say.
+    /// The timeout of the XA branches that it begins; `None`: the configured one.
     pub branch_timeout: Option<Duration>,
-    /// What the client has said of it.
+    /// The metadata that the client has set.
     pub metadata: BTreeMap<Arc<str>, Arc<str>>,
-    /// Its consumers are given nothing.
+    /// Whether delivery to its consumers is stopped.
     pub stopped: bool,
     granted: Option<(Permission, Arc<str>)>,
-    /// Acts for the broker, which may do everything.
+    /// Whether it is exempt from permission checks.
     trusted: bool,
 }
 
 impl Session {
-    /// A session of that user.
+    /// A session of this user.
     pub fn new(identity: Identity, client_id: Option<Arc<str>>) -> Self {
         Self {
             trusted: identity.is_member,
@@ -106,7 +106,7 @@ impl Session {
         }
     }
 
-    /// The broker does what it has promised to somebody who was allowed to ask for it.
+    /// A trusted session, for work that the broker does on an already authorized request.
     pub(crate) fn of_the_broker() -> Self {
         Self {
             trusted: true,
@@ -114,13 +114,13 @@ impl Session {
         }
     }
 
-    /// What it was allowed is looked up again.
+    /// Clears the cached permission.
     pub(crate) fn forget_grant(&mut self) {
         self.granted = None;
     }
 
-    /// Lets pass what the security settings grant (manual, chapter Authentication & Authorization): those written for
-    /// this very FQQN, else the most specific match of the address, and nothing else.
+    /// Checks a permission (manual, chapter Authentication & Authorization). Only one security setting applies: that of
+    /// this exact FQQN, or else the most specific match of the address.
     ///
     /// # Errors
     /// No role of the user has the permission there.

@@ -6,25 +6,25 @@ use hind_model::id::{MessageId, QueueId, SessionId, Xid};
 use hind_model::time::Instant;
 use hind_model::xa::XaError;
 
-/// A session is at work on a branch, and calls it by a number of its connection.
+/// The association of a session with an XA branch. The connection refers to it by a transaction id.
 #[derive(Debug)]
 pub(crate) struct AtWork {
     /// The session.
     pub session: SessionId,
     /// The branch.
     pub(crate) xid: Xid,
-    /// Why there is nothing to work on any more, if so.
+    /// The error for further work, if the branch has ended.
     pub(crate) over: Option<XaError>,
 }
 
 /// An open transaction. Nothing of it is durable or visible before its commit.
 #[derive(Debug)]
 pub struct Transaction {
-    /// Its session; of a branch the one that began it.
+    /// The session that began the transaction.
     pub session: SessionId,
-    /// When it is rolled back for having been open too long.
+    /// When the transaction times out and is rolled back.
     pub deadline: Instant,
-    /// What it does, in order.
+    /// The operations, in order.
     pub operations: Vec<Operation>,
     /// Bytes of the messages in it.
     pub bytes: u64,
@@ -35,21 +35,21 @@ pub struct Transaction {
 /// One operation of a transaction.
 #[derive(Clone, Debug)]
 pub enum Operation {
-    /// Send a message (checked and with its address created when it was asked for).
+    /// Sends a message. It was checked, and its address created, when the operation was added.
     Send(Send),
-    /// Settle messages of a queue; they are in the transaction's hands.
+    /// Settles messages of a queue, which the transaction holds until it ends.
     Settle {
         /// The queue.
         queue: QueueId,
         /// The messages.
         messages: Vec<MessageId>,
-        /// What became of them.
+        /// The outcome to apply.
         outcome: Outcome,
     },
 }
 
 impl Operation {
-    /// One message was accepted by its consumer.
+    /// The acknowledgement of one message.
     pub(crate) fn acknowledgement(queue: QueueId, message: MessageId) -> Self {
         Self::Settle {
             queue,

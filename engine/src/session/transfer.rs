@@ -8,33 +8,34 @@ use hind_model::message::LargeBody;
 
 use crate::storage::large_message::Writer;
 
-/// A body on its way out. It needs the body until its last window has been read, whatever becomes of the message.
+/// A large body being sent to a client. It references the body until its last window is read, even if the message is
+/// removed.
 #[derive(Clone, Copy, Debug)]
 pub struct Download {
-    /// What is read.
+    /// The body.
     pub body: LargeBody,
-    /// Whose delivery it is.
+    /// The consumer that received the message.
     pub consumer: ConsumerId,
-    /// Which delivery.
+    /// The delivery of the message.
     pub delivery: DeliveryId,
-    /// The next chunk to be asked for.
+    /// The next chunk to read.
     pub(crate) next: u64,
-    /// It is among those of its client that are read.
+    /// Whether it counts among the client's running downloads.
     pub(crate) begun: bool,
-    /// Windows that are asked for and wait until others of the client are over.
+    /// Requested windows that wait until another download of the client ends.
     pub(crate) held: u32,
 }
 
-/// A body on its way in. Belongs to its connection and goes with it.
+/// A large body being received from a client. It is aborted when the connection closes.
 #[derive(Debug)]
 pub struct Upload {
     pub(crate) session: SessionId,
     pub(crate) writer: Writer,
-    /// How much of the body each write has that the disk has not answered for, oldest first.
+    /// The body bytes in each write in progress, oldest first.
     pub(crate) unwritten: VecDeque<u64>,
-    /// Where the message is to go.
+    /// The address of the message.
     pub(crate) address: AddressId,
-    /// The disk has become full, and the address drops what is sent to it then: nothing is kept.
+    /// Whether the body was discarded under `disk-full-policy` `DROP`.
     pub(crate) dropped: bool,
     pub(crate) stage: Stage,
 }
@@ -44,8 +45,8 @@ pub struct Upload {
 pub(crate) enum Stage {
     /// More of the body, or its end.
     Growing,
-    /// The disk to say that it is all written, and synced if that is asked for.
+    /// The completion of all writes, and of the sync if one was requested.
     Ending { sync: bool, ticket: Ticket },
-    /// To be sent.
+    /// The send of its message.
     Ended,
 }

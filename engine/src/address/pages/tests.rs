@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Pages as the log tells of them.
+//! Tests of restoring pages from journal records.
 
 use super::*;
 use bytes::Bytes;

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Looking through the tree in portions: for lookups whose answer may be the whole tree.
+//! Resumable search of the address tree, for patterns that may match all of it.
 
 use std::ops::Bound;
 
@@ -7,11 +7,11 @@ use hind_model::address::name::Word;
 
 use super::{AddressTree, NodeId, Positions, ROOT, after_word, with_skipped_any};
 
-/// Where a search goes on: behind the node of these words.
+/// The position of a search: it resumes after the node with these words.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Cursor(pub(crate) Vec<Box<str>>);
 
-/// A node on the way, and how far its children have been looked at.
+/// A node on the current path, and the last of its children that was examined.
 struct Step<'t> {
     at: NodeId,
     /// Which words of the pattern may come next.
@@ -20,9 +20,9 @@ struct Step<'t> {
 }
 
 impl<T> AddressTree<T> {
-    /// Calls `visit` for the concrete addresses that `pattern` matches and that come behind `after`, in the order of
-    /// their words; looks at no more than `looks` nodes. Where to go on, unless that was all. Addresses that come and go
-    /// meanwhile are found or not; the others are found once.
+    /// Calls `visit` for the concrete addresses after `after` that `pattern` matches, in the order of their words.
+    /// Examines at most `looks` nodes, and returns the cursor to resume from unless the search is complete. Addresses
+    /// added or removed between calls may be missed; all others are visited once.
     pub fn search<'t>(
         &'t self,
         pattern: &str,
@@ -65,7 +65,7 @@ impl<T> AddressTree<T> {
         None
     }
 
-    /// The way to the cursor, as far as it is still there.
+    /// The path to the cursor, as far as its nodes still exist.
     fn resume<'t>(
         &'t self,
         words: &[Word<'_>],
@@ -143,7 +143,7 @@ mod tests {
         tree
     }
 
-    /// What a search in portions of so many looks finds.
+    /// The result of a search that examines `looks` nodes per call.
     fn found(tree: &AddressTree<()>, pattern: &str, looks: usize) -> Vec<String> {
         let mut found = Vec::new();
         let mut cursor = None;
