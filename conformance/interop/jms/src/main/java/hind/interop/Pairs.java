@@ -13,6 +13,11 @@ import javax.jms.Session;
 /** A replicated pair. The client's port is the active broker's; system properties name the passive one. */
 final class Pairs {
     private static final int PASSIVE_PORT = Integer.getInteger("hind.passive.port", 0);
+    /**
+     * The kernel closes the connections of a killed process before its listener. A client that reconnects in between gets no
+     * answer to its failover check, and tries the next address only after its `callTimeout`, 30 s by default.
+     */
+    private static final long FAILOVER_MILLIS = 30_000 + Client.PATIENCE;
     private static final List<Map<String, Object>> OPTIONS = List.of(
         Map.of("retryInterval", 20),
         Map.of("retryInterval", 20, "ha", true),
@@ -43,7 +48,7 @@ final class Pairs {
             CountDownLatch failedOver = new CountDownLatch(1);
             connection.setExceptionListener(failure -> failedOver.countDown());
             ProcessHandle.of(Long.getLong("hind.passive.pid")).orElseThrow().destroyForcibly();
-            Expect.that(failedOver.await(Client.PATIENCE, TimeUnit.MILLISECONDS), "the client has not failed over");
+            Expect.that(failedOver.await(FAILOVER_MILLIS, TimeUnit.MILLISECONDS), "the client has not failed over");
             roundTrip(client, session);
         }
     }
