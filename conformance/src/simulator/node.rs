@@ -290,7 +290,7 @@ impl Process {
             if !silent {
                 socket.machine.expire(now, &mut out);
             }
-            self.execute_actions(now, id, out, silent);
+            self.handle_output(now, id, out, silent);
         }
         self.input(now, Input::Time);
     }
@@ -310,7 +310,7 @@ impl Process {
         if socket.machine.deadline().is_some() {
             socket.handshake_deadline = None;
         }
-        self.execute_actions(now, id, out, violation);
+        self.handle_output(now, id, out, violation);
     }
 
     fn event(&mut self, now: Now, id: ConnectionId, event: Event) {
@@ -333,14 +333,14 @@ impl Process {
             socket.handshake_deadline = None;
         }
         let unread = !socket.input.is_empty();
-        self.execute_actions(now, id, out, false);
+        self.handle_output(now, id, out, false);
         if unread {
             self.read(now, id);
         }
     }
 
     /// Executes a machine's output: bytes, commands, a login and a close.
-    fn execute_actions(&mut self, now: Now, id: ConnectionId, mut out: Outbound, violation: bool) {
+    fn handle_output(&mut self, now: Now, id: ConnectionId, mut out: Outbound, violation: bool) {
         let Some(link) = self.sockets.get(&id).map(|socket| socket.link) else {
             return;
         };

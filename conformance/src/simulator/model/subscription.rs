@@ -27,7 +27,7 @@ pub enum AckMode {
     Individual,
 }
 
-/// A consumer on a [`Place`], of any protocol except MQTT.
+/// A consumer on a [`Place`](super::Place), of any protocol except MQTT.
 #[derive(Clone, Debug)]
 pub struct Subscription {
     /// The queue that it consumes from.

@@ -56,7 +56,7 @@ impl Process {
         let mut out = Outbound::default();
         let reattaches = socket.machine.disconnected(now, &mut out);
         socket.is_away = true;
-        self.execute_actions(now, id, out, false);
+        self.handle_output(now, id, out, false);
         self.settle(now);
         if !reattaches {
             self.leave(now, id);
@@ -74,7 +74,7 @@ impl Process {
             if let Some(socket) = self.sockets.get_mut(&id) {
                 socket.machine.unknown(now, &mut out);
             }
-            self.execute_actions(now, id, out, false);
+            self.handle_output(now, id, out, false);
             return self.read(now, id);
         };
         let Some(mut arrival) = self.sockets.remove(&id) else {
@@ -93,7 +93,7 @@ impl Process {
             socket.is_away = false;
             socket.machine.reconnected(now, &mut out);
         }
-        self.execute_actions(now, owner_id, out, false);
+        self.handle_output(now, owner_id, out, false);
         self.read(now, owner_id);
     }
 }

@@ -244,7 +244,7 @@ impl Speller {
             name = composite.map(|it| it.1).or(section.map(|it| it.1));
             name = name.filter(|_| !self.is_plain || !matches!(code, 0x75 | 0x76));
             if let (Some(composite), Value::List(fields)) = (composite, &mut inner[0]) {
-                self.spell_out(composite, fields);
+                self.write_defaults(composite, fields);
             }
         }
         let descriptor = match (name, descriptor) {
@@ -260,7 +260,7 @@ impl Speller {
     }
 
     /// Writes some absent fields explicitly, as null or as their default.
-    fn spell_out(&mut self, (_, _, count, defaults): &Composite, fields: &mut Vec<Value>) {
+    fn write_defaults(&mut self, (_, _, count, defaults): &Composite, fields: &mut Vec<Value>) {
         let present = fields.len();
         fields.resize(
             present + self.random.index(count - present + 1),
