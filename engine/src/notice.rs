@@ -382,7 +382,10 @@ mod tests {
         assert!(!condition.ends());
         assert!(condition.begins(at(21), pause));
         assert!(condition.ends());
-        assert!(!condition.begins(at(30), pause), "it was said a moment ago");
+        assert!(
+            !condition.begins(at(30), pause),
+            "it was logged a moment ago"
+        );
         assert!(!condition.ends());
         assert!(condition.begins(at(31), pause));
     }

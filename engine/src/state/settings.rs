@@ -96,13 +96,13 @@ fn override_setting(
 ) {
     match kind {
         SettingKind::Address => {
-            let made = text.and_then(|text| address_json::parse(text).ok());
-            let effective = made.or_else(|| configured.address_settings.get(pattern).cloned());
+            let runtime = text.and_then(|text| address_json::parse(text).ok());
+            let effective = runtime.or_else(|| configured.address_settings.get(pattern).cloned());
             settings.address_settings.put(pattern, effective);
         }
         SettingKind::Security => {
-            let made = text.and_then(|text| security_json::parse(text).ok());
-            let effective = made.or_else(|| configured.security.get(pattern).cloned());
+            let runtime = text.and_then(|text| security_json::parse(text).ok());
+            let effective = runtime.or_else(|| configured.security.get(pattern).cloned());
             settings.security.put(pattern, effective);
         }
         // The router deploys diverts after recovery.

@@ -69,7 +69,11 @@ mod tests {
             end: Position(theirs.1),
         };
         let common = last_common(ours, theirs);
-        assert_eq!(common, last_common(theirs, ours), "whoever asks");
+        assert_eq!(
+            common,
+            last_common(theirs, ours),
+            "the order of the logs does not matter"
+        );
         common.0
     }
 

@@ -164,8 +164,9 @@ fn ones(mut bits: u64) -> impl Iterator<Item = u32> {
 mod tests {
     use std::collections::BTreeSet;
 
-    use super::*;
     use hind_model::random::Random;
+
+    use super::*;
 
     #[test]
     fn random_changes_match_a_btree_set_and_survive_encoding() {

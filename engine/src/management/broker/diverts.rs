@@ -144,8 +144,8 @@ impl Call<'_, '_> {
             set(&mut divert, name, value).ok_or_else(|| invalid_member(name, value))?;
         }
         self.router.create_divert(divert.clone())?;
-        let made = self.router.cx.state.made.named(SettingKind::Divert, name);
-        match made.is_some() {
+        let stored = self.router.cx.state.made.named(SettingKind::Divert, name);
+        match stored.is_some() {
             true => self.store_divert(&divert),
             false => Ok(Json::Null),
         }

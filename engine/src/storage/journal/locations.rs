@@ -79,8 +79,9 @@ impl Locations {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use hind_model::id::MessageId;
+
+    use super::*;
 
     #[test]
     fn segment_numbers_survive_the_wraparound_of_their_low_bits() {
