@@ -61,6 +61,13 @@ pub(crate) mod arbiter_codec {
     }
 }
 
+pub(crate) mod shared_store {
+    #[deprecated(note = "use FailoverIntent")]
+    pub use crate::shared_store::FailoverIntent as Legacy;
+    #[deprecated(note = "use PeerStatus")]
+    pub use crate::shared_store::PeerStatus as Other;
+}
+
 pub(crate) mod replication {
     #[deprecated(note = "use TailCut")]
     pub use crate::replication::TailCut as Tail;

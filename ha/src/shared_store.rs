@@ -26,9 +26,12 @@ use crate::pair::HaEvent;
 
 pub use hind_model::ha::StoreSettings;
 
+#[doc(hidden)]
+pub use crate::compat::shared_store::*;
+
 /// Whether the last holder of a shared store's lock lets the backup take over.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
-pub enum Legacy {
+pub enum FailoverIntent {
     /// No broker has served yet: the primary goes first.
     #[default]
     None,
@@ -44,7 +47,7 @@ pub enum Legacy {
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
 pub struct Signature {
     /// Whether the backup may take over.
-    pub legacy: Legacy,
+    pub legacy: FailoverIntent,
     /// The node id.
     pub node_id: Arc<str>,
     /// The epoch in which it serves.
@@ -59,18 +62,18 @@ pub enum StoreEvent {
     /// Another process held the lock at this time, with this signature.
     Held(Instant, Signature),
     /// This process has obtained the lock: the previous holder's signature, and the peer's status.
-    Locked(Signature, Other),
+    Locked(Signature, PeerStatus),
     /// The peer has started or stopped while this broker serves.
-    Other(Other),
+    Other(PeerStatus),
     /// A [signature](StoreRequest::Sign) has been written.
-    Signed(Legacy),
+    Signed(FailoverIntent),
     /// The lock was lost although this process did not release it, for this reason.
     Lost(String),
 }
 
 /// The status of the other broker of a shared store, as its lock shows it.
 #[derive(Clone, PartialEq, Eq, Debug, Default)]
-pub struct Other {
+pub struct PeerStatus {
     /// Its address for clients, if it has ever run.
     pub address: Option<Arc<str>>,
     /// It runs, and waits for the lock.
@@ -139,17 +142,17 @@ impl Store {
 
     /// Whether this broker may keep the lock. A waiting primary that does not take it is hung, and is given only a few
     /// seconds.
-    fn may_serve(&mut self, legacy: Legacy, other: &Other, now: Instant) -> bool {
+    fn may_serve(&mut self, legacy: FailoverIntent, other: &PeerStatus, now: Instant) -> bool {
         const PRIMARY_TIMEOUT: Duration = Duration::from_secs(3);
         if self.settings.primary || self.forced {
             return true;
         }
         if other.waits && self.settings.standby.allow_failback {
             let since = *self.yields_since.get_or_insert(now);
-            return legacy != Legacy::Kept && now.since(since) > PRIMARY_TIMEOUT;
+            return legacy != FailoverIntent::Kept && now.since(since) > PRIMARY_TIMEOUT;
         }
         self.yields_since = None;
-        matches!(legacy, Legacy::Open | Legacy::Leaving)
+        matches!(legacy, FailoverIntent::Open | FailoverIntent::Leaving)
     }
 
     /// Whether it serves as soon as the lock is free.
@@ -210,7 +213,7 @@ impl Node {
             StoreEvent::Held(asked, signature)
                 if matches!(self.activation, Stage::AwaitingLock) =>
             {
-                store.held = (signature.legacy != Legacy::Leaving).then_some(asked);
+                store.held = (signature.legacy != FailoverIntent::Leaving).then_some(asked);
                 store.other.clone_from(&signature.address);
                 let epoch = signature.epoch;
                 store.signature = signature;
@@ -259,7 +262,7 @@ impl Node {
                     self.stop_alone(now, effects);
                 }
             }
-            StoreEvent::Signed(Legacy::Leaving) => {
+            StoreEvent::Signed(FailoverIntent::Leaving) => {
                 store.is_leaving = true;
                 self.stop_alone(now, effects);
             }
@@ -288,7 +291,7 @@ impl Node {
             "§5: only the holder of the store's lock serves"
         );
         store.signature = Signature {
-            legacy: Legacy::Open,
+            legacy: FailoverIntent::Open,
             node_id: identity.node_id.to_string().into(),
             epoch: identity.epoch,
             address: store.settings.address.clone(),
@@ -317,7 +320,7 @@ impl Node {
             store.publish_topology(epoch, false, effects);
             return false;
         }
-        store.signature.legacy = Legacy::Leaving;
+        store.signature.legacy = FailoverIntent::Leaving;
         let signature = store.signature.clone();
         effects.store.push(StoreRequest::Sign(signature));
         true
@@ -327,7 +330,7 @@ impl Node {
     pub(crate) fn leave_store(&mut self, effects: &mut Effects) {
         let Some(store) = &mut self.store else { return };
         if !store.is_failing_back && !store.settings.failover_on_shutdown {
-            store.signature.legacy = Legacy::Kept;
+            store.signature.legacy = FailoverIntent::Kept;
             let signature = store.signature.clone();
             effects.store.push(StoreRequest::Sign(signature));
         }

@@ -12,7 +12,7 @@ use std::sync::Arc;
 use std::thread;
 use std::time::Duration;
 
-use hind_ha::shared_store::{Legacy, Other, Signature, StoreEvent};
+use hind_ha::shared_store::{FailoverIntent, PeerStatus, Signature, StoreEvent};
 use hind_model::time::Instant;
 use parking_lot::{Condvar, Mutex};
 
@@ -285,10 +285,10 @@ impl StoreLock {
     }
 
     /// Whether the other broker is running, and the address that it has written.
-    fn other(&self) -> Other {
+    fn other(&self) -> PeerStatus {
         let path = self.role_path(!self.primary);
         let text = read(&path).unwrap_or_default();
-        Other {
+        PeerStatus {
             address: text.strip_suffix('\n').and_then(address),
             waits: LockFile::is_locked(&path).unwrap_or(false),
         }
@@ -308,10 +308,10 @@ fn address(word: &str) -> Option<Arc<str>> {
 
 fn line(signature: &Signature) -> String {
     let legacy = match signature.legacy {
-        Legacy::None => "none",
-        Legacy::Open => "open",
-        Legacy::Kept => "kept",
-        Legacy::Leaving => "leaving",
+        FailoverIntent::None => "none",
+        FailoverIntent::Open => "open",
+        FailoverIntent::Kept => "kept",
+        FailoverIntent::Leaving => "leaving",
     };
     let address = signature.address.as_deref().unwrap_or(NOWHERE);
     format!(
@@ -326,9 +326,9 @@ fn parse(text: &str) -> Signature {
     let words: Vec<&str> = words.into_iter().flatten().collect();
     let [legacy, node_id, epoch, place] = words[..] else {
         let legacy = if text.is_empty() {
-            Legacy::None
+            FailoverIntent::None
         } else {
-            Legacy::Open
+            FailoverIntent::Open
         };
         return Signature {
             legacy,
@@ -337,10 +337,10 @@ fn parse(text: &str) -> Signature {
     };
     Signature {
         legacy: match legacy {
-            "none" => Legacy::None,
-            "kept" => Legacy::Kept,
-            "leaving" => Legacy::Leaving,
-            _ => Legacy::Open,
+            "none" => FailoverIntent::None,
+            "kept" => FailoverIntent::Kept,
+            "leaving" => FailoverIntent::Leaving,
+            _ => FailoverIntent::Open,
         },
         node_id: node_id.into(),
         epoch: epoch.parse().unwrap_or(0),
@@ -355,7 +355,7 @@ mod tests {
     #[test]
     fn a_signature_is_parsed_as_it_was_written() {
         let signature = Signature {
-            legacy: Legacy::Kept,
+            legacy: FailoverIntent::Kept,
             node_id: "5a8f".into(),
             epoch: 7,
             address: Some("[::1]:61616".into()),
@@ -370,7 +370,7 @@ mod tests {
 
     #[test]
     fn a_line_that_was_cut_short_leaves_the_store_open_and_none_at_all_leaves_it_to_the_primary() {
-        assert_eq!(parse("").legacy, Legacy::None);
-        assert_eq!(parse("kept 5a8f 7").legacy, Legacy::Open);
+        assert_eq!(parse("").legacy, FailoverIntent::None);
+        assert_eq!(parse("kept 5a8f 7").legacy, FailoverIntent::Open);
     }
 }

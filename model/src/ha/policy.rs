@@ -88,7 +88,7 @@ impl Replication {
 /// The configured role of a broker in a replicated pair.
 #[derive(Clone, PartialEq, Eq, Debug)]
 pub enum ReplicationRole {
-    /// `<primary>`, the older `<master>`: active while both are there.
+    /// `<primary>`, the older `<master>`: active while both brokers run.
     Primary {
         /// `check-for-active-server`, the older `check-for-live-server`; default false. It has no effect: a broker of a
         /// pair always checks whether its peer is active before it activates.
@@ -96,7 +96,7 @@ pub enum ReplicationRole {
         /// With a lock manager: the node id that competing primaries share; `None` (default): its own.
         coordination_id: Option<String>,
     },
-    /// `<backup>`, the older `<slave>`: stands by while both are there.
+    /// `<backup>`, the older `<slave>`: stands by while both brokers run.
     Backup(Standby),
 }
 
@@ -300,14 +300,14 @@ impl ZooKeeper {
 pub struct SharedStore {
     /// Primary or backup.
     pub role: SharedStoreRole,
-    /// An orderly stop lets the other one take over; false (default): it leaves the other one waiting.
+    /// An orderly stop lets the peer take over; false (default): it leaves the peer waiting.
     pub failover_on_shutdown: bool,
 }
 
 /// The configured role of a broker in a shared-store pair.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum SharedStoreRole {
-    /// `<primary>`, the older `<master>`: active while both are there.
+    /// `<primary>`, the older `<master>`: active while both brokers run.
     Primary {
         /// Whether starting the broker blocks until it is active. Default true.
         wait_for_activation: bool,

@@ -10,7 +10,9 @@ use hind_ha::effect::HostCommand;
 use hind_ha::input::{Input, Operation};
 use hind_ha::pair::HaEvent;
 use hind_ha::policy::Standby;
-use hind_ha::shared_store::{Legacy, Other, Signature, StoreEvent, StoreRequest, StoreSettings};
+use hind_ha::shared_store::{
+    FailoverIntent, PeerStatus, Signature, StoreEvent, StoreRequest, StoreSettings,
+};
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::id::ConnectionId;
 use hind_model::random::Random;
@@ -63,9 +65,9 @@ impl Pair {
         pair
     }
 
-    fn other(&self, side: usize) -> Other {
+    fn other(&self, side: usize) -> PeerStatus {
         let name = if side == PRIMARY { "backup" } else { "primary" };
-        Other {
+        PeerStatus {
             address: Some(Arc::from(name)),
             waits: self.up[1 - side] && self.holder != Some(1 - side),
         }
@@ -281,7 +283,7 @@ fn the_backup_gives_way_to_a_primary_that_is_back_and_stands_by_again() {
     pair.look(PRIMARY);
     pair.look(BACKUP);
     assert_eq!(pair.serves(), [true, false]);
-    assert_eq!(pair.signature.legacy, Legacy::Open);
+    assert_eq!(pair.signature.legacy, FailoverIntent::Open);
 }
 
 #[test]
@@ -300,7 +302,7 @@ fn a_primary_that_wants_the_lock_and_does_not_take_it_is_waited_for_only_a_momen
 fn after_an_orderly_stop_the_store_is_left_to_the_primary_unless_failover_on_shutdown_is_set() {
     let mut pair = Pair::serving(false);
     pair.stop(PRIMARY);
-    assert_eq!(pair.signature.legacy, Legacy::Kept);
+    assert_eq!(pair.signature.legacy, FailoverIntent::Kept);
     pair.look(BACKUP);
     assert_eq!((pair.serves(), pair.holder), ([false; 2], None));
     assert!(
@@ -350,7 +352,7 @@ fn whoever_loses_the_lock_acknowledges_nothing_more() {
         pair.brokers[PRIMARY]
             .store
             .iter()
-            .all(|it| !matches!(it, StoreRequest::Sign(it) if it.legacy == Legacy::Kept))
+            .all(|it| !matches!(it, StoreRequest::Sign(it) if it.legacy == FailoverIntent::Kept))
     );
 }
 
