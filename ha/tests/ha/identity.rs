@@ -126,7 +126,7 @@ fn sign(bytes: &mut [u8]) {
 }
 
 #[test]
-fn what_is_not_ours_or_not_yet_known_is_named() {
+fn a_foreign_file_and_a_newer_format_are_refused_with_their_reason() {
     assert_eq!(NodeState::decode(b"server.lock"), Err(StateError::Foreign));
     let mut newer = full().encode().to_vec();
     newer[8] = 4;

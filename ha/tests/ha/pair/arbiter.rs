@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A third party: one seat, three, or those of the brokers that vote by now, which forget the time when they restart; the ways to them, on which questions are late,
-//! and answers lost.
+//! The simulated arbiter: one voter, three, or the voters of a cluster. Voters restart, requests are late, and replies
+//! are lost.
 
 use hind_engine::storage::Branch;
 use hind_ha::arbiter::{Answer, Asked, Question, Register};
@@ -22,8 +22,8 @@ const NODE: NodeId = NodeId([9; 16]);
 
 /// A voter, and how it is reached.
 #[derive(Debug, Default)]
-struct Post {
-    seat: Voter,
+struct VoterHost {
+    voter: Voter,
     /// What was written down before the last change: what it comes up with if it does not write first.
     before: Vote,
     /// Nothing passes between it and this side.
@@ -37,21 +37,21 @@ struct Pending {
     asked: Asked,
 }
 
-/// On its way to a seat, or back: when it arrives, which seat, which side, the number of the step.
+/// On its way to a voter, or back: when it arrives, which voter, which side, the number of the step.
 #[derive(Debug)]
-struct Way<T>(u64, usize, usize, u64, T);
+struct InFlight<T>(u64, usize, usize, u64, T);
 
 #[derive(Debug)]
 pub struct Arbiter {
-    posts: Vec<Post>,
-    /// By which list each side asks, and which posts that names.
+    hosts: Vec<VoterHost>,
+    /// By which list each side asks, and which hosts that names.
     lists: [(u64, Vec<usize>); 2],
     voters: [Proposer; 2],
     pending: [Option<Pending>; 2],
     /// The number of each side's latest step.
     steps: [u64; 2],
-    questions: Vec<Way<(Asker, Ask)>>,
-    answers: Vec<Way<Reply>>,
+    questions: Vec<InFlight<(Asker, Ask)>>,
+    answers: Vec<InFlight<Reply>>,
     random: Random,
 }
 
@@ -61,11 +61,11 @@ fn clock(now: u64) -> Instant {
 
 impl Arbiter {
     pub fn new(seats: usize, random: Random) -> Self {
-        let posts = std::iter::repeat_with(Post::default);
+        let hosts = std::iter::repeat_with(VoterHost::default);
         let all = (0, (0..seats).collect::<Vec<_>>());
         Self {
             lists: [all.clone(), all],
-            posts: posts.take(seats).collect(),
+            hosts: hosts.take(seats).collect(),
             voters: [Proposer::new(seats), Proposer::new(seats)],
             pending: [None, None],
             steps: [0; 2],
@@ -79,21 +79,21 @@ impl Arbiter {
     pub fn trouble(&mut self, now: u64, side: usize, flaw: Option<Flaw>) -> Option<String> {
         let mut one_in = |n: u64| self.random.number().is_multiple_of(n);
         let (cuts, restarts) = (one_in(4_000), one_in(5_000));
-        let seat = self.random.number() as usize % self.posts.len();
+        let voter = self.random.number() as usize % self.hosts.len();
         if cuts {
-            self.posts[seat].cut[side] = true;
-            return Some(format!("{side} does not reach seat {seat}"));
+            self.hosts[voter].cut[side] = true;
+            return Some(format!("{side} does not reach voter {voter}"));
         }
         if restarts {
-            self.restart(seat, now, flaw);
-            return Some(format!("seat {seat} restarts"));
+            self.restart(voter, now, flaw);
+            return Some(format!("voter {voter} restarts"));
         }
         None
     }
 
-    /// Every seat is within reach.
+    /// Every voter is within reach.
     pub fn heal(&mut self) {
-        self.posts.iter_mut().for_each(|post| post.cut = [false; 2]);
+        self.hosts.iter_mut().for_each(|host| host.cut = [false; 2]);
     }
 
     /// The process on that side is a new one: nobody waits for what was asked before.
@@ -114,7 +114,7 @@ impl Arbiter {
         let (at, question) = asked;
         let (who, electorate) = who;
         if self.lists[side].0 != electorate.version {
-            let seats = electorate.seats.iter().map(|seat| seat.parse());
+            let seats = electorate.seats.iter().map(|voter| voter.parse());
             let seats = seats.collect::<Result<_, _>>().expect("seats have numbers");
             self.lists[side] = (electorate.version, seats);
             self.forget(side);
@@ -124,7 +124,7 @@ impl Arbiter {
             node: NODE,
             broker: who,
             electorate: electorate.clone(),
-            question: bent(question, who, flaw),
+            question: mutate_request(question, who, flaw),
         };
         let ask = self.voters[side].begin(asked.clone());
         let until = now + TIMEOUT;
@@ -132,7 +132,7 @@ impl Arbiter {
         self.put(now, side, &ask);
     }
 
-    /// A step of one side goes to every seat.
+    /// A step of one side goes to every voter.
     fn put(&mut self, now: u64, side: usize, ask: &Ask) {
         self.steps[side] += 1;
         let Some(Pending { asked, .. }) = &self.pending[side] else {
@@ -143,7 +143,7 @@ impl Arbiter {
             broker: asked.broker,
             electorate: asked.electorate.version,
         };
-        for seat in &self.lists[side].1 {
+        for voter in &self.lists[side].1 {
             let mut at = now + 1 + self.random.number() % 5;
             if self.random.number().is_multiple_of(60) {
                 // It takes its time, maybe longer than anybody waits for it.
@@ -151,47 +151,47 @@ impl Arbiter {
             }
             let question = (asker, ask.clone());
             self.questions
-                .push(Way(at, *seat, side, self.steps[side], question));
+                .push(InFlight(at, *voter, side, self.steps[side], question));
         }
     }
 
     /// It is killed, and comes up again at once.
-    fn restart(&mut self, seat: usize, now: u64, flaw: Option<Flaw>) {
-        let post = &mut self.posts[seat];
+    fn restart(&mut self, voter: usize, now: u64, flaw: Option<Flaw>) {
+        let host = &mut self.hosts[voter];
         let kept = match flaw {
-            Some(Flaw::PromiseVolatile) => std::mem::take(&mut post.before),
-            _ => post.vote(),
+            Some(Flaw::PromiseVolatile) => std::mem::take(&mut host.before),
+            _ => host.vote(),
         };
         let granted = match flaw {
             // As if it had come up long ago.
             Some(Flaw::WitnessNoGrace) => 0,
             _ => now,
         };
-        post.seat = Voter::recovered([(NODE, kept)], clock(granted));
+        host.voter = Voter::recovered([(NODE, kept)], clock(granted));
     }
 
     /// What reaches each side by now.
     pub fn step(&mut self, now: u64, flaw: Option<Flaw>) -> Vec<(usize, Instant, Answer)> {
         let due = self.questions.extract_if(.., |way| way.0 <= now);
-        for Way(at, seat, side, step, (who, ask)) in due.collect::<Vec<_>>() {
-            let post = &mut self.posts[seat];
-            if post.cut[side] {
+        for InFlight(at, voter, side, step, (who, ask)) in due.collect::<Vec<_>>() {
+            let host = &mut self.hosts[voter];
+            if host.cut[side] {
                 // What is held up on the way arrives when it can, or not at all.
                 if at.is_multiple_of(3) {
                     self.questions
-                        .push(Way(now + 200, seat, side, step, (who, ask)));
+                        .push(InFlight(now + 200, voter, side, step, (who, ask)));
                 }
                 continue;
             }
-            let reply = post.answer(now, who, ask, flaw);
-            let back = reply.map(|reply| Way(now + 1 + at % 4, seat, side, step, reply));
+            let reply = host.answer(now, who, ask, flaw);
+            let back = reply.map(|reply| InFlight(now + 1 + at % 4, voter, side, step, reply));
             self.answers.extend(back);
         }
         let mut heard = Vec::new();
         let due = self.answers.extract_if(.., |way| way.0 <= now);
-        for Way(_, seat, side, step, reply) in due.collect::<Vec<_>>() {
-            if step == self.steps[side] && !self.posts[seat].cut[side] {
-                heard.extend(self.hear(now, side, seat, &reply, flaw));
+        for InFlight(_, voter, side, step, reply) in due.collect::<Vec<_>>() {
+            if step == self.steps[side] && !self.hosts[voter].cut[side] {
+                heard.extend(self.on_reply(now, side, voter, &reply, flaw));
             }
         }
         for side in 0..2 {
@@ -203,17 +203,17 @@ impl Arbiter {
         heard
     }
 
-    fn hear(
+    fn on_reply(
         &mut self,
         now: u64,
         side: usize,
-        seat: usize,
+        voter: usize,
         reply: &Reply,
         flaw: Option<Flaw>,
     ) -> Option<(usize, Instant, Answer)> {
         let voters = &mut self.voters[side];
         let list = &self.lists[side].1;
-        let number = list.iter().position(|post| *post == seat)?;
+        let number = list.iter().position(|host| *host == voter)?;
         let mut next = voters.on_reply(number, Some(reply.clone()));
         for other in 0..list.len() {
             if flaw == Some(Flaw::OneVoteEnough) && next == Next::Wait {
@@ -226,35 +226,35 @@ impl Arbiter {
             Next::Answer(answer) => {
                 let pending = self.pending[side].take()?;
                 self.steps[side] += 1;
-                if let Some(asked) = insists(&pending.asked, &answer, flaw) {
+                if let Some(asked) = blind_retry(&pending.asked, &answer, flaw) {
                     let ask = self.voters[side].begin(asked.clone());
                     self.pending[side] = Some(Pending { asked, ..pending });
                     self.put(now, side, &ask);
                     return None;
                 }
                 let who = pending.asked.broker;
-                return Some((side, pending.asked.at, seen(answer, who, flaw)));
+                return Some((side, pending.asked.at, mutate_answer(answer, who, flaw)));
             }
         }
         None
     }
 }
 
-impl Post {
+impl VoterHost {
     fn vote(&self) -> Vote {
-        let vote = self.seat.votes().next();
+        let vote = self.voter.votes().next();
         vote.map(|(_, vote)| vote.clone()).unwrap_or_default()
     }
 
     fn answer(&mut self, now: u64, mut who: Asker, ask: Ask, flaw: Option<Flaw>) -> Option<Reply> {
         let before = self.vote();
         if flaw == Some(Flaw::SeatIgnoresGrant) {
-            self.seat = Voter::recovered([(NODE, before.clone())], clock(0));
+            self.voter = Voter::recovered([(NODE, before.clone())], clock(0));
         }
         if flaw == Some(Flaw::OldListsCount) {
             who.electorate = 0;
         }
-        let (reply, changed) = self.seat.ask(clock(now), who, ask)?;
+        let (reply, changed) = self.voter.ask(clock(now), who, ask)?;
         if changed {
             self.before = before;
         }
@@ -263,7 +263,7 @@ impl Post {
 }
 
 /// What somebody without a rule asks.
-fn bent(question: Question, who: BrokerId, flaw: Option<Flaw>) -> Question {
+fn mutate_request(question: Question, who: BrokerId, flaw: Option<Flaw>) -> Question {
     match question {
         Question::Set {
             expected: Some(before),
@@ -283,7 +283,7 @@ fn bent(question: Question, who: BrokerId, flaw: Option<Flaw>) -> Question {
 }
 
 /// What somebody without a rule asks again when something else stands there than was expected.
-fn insists(asked: &Asked, answer: &Answer, flaw: Option<Flaw>) -> Option<Asked> {
+fn blind_retry(asked: &Asked, answer: &Answer, flaw: Option<Flaw>) -> Option<Asked> {
     let (
         Question::Set { expected, value },
         Answer::Stands {
@@ -311,7 +311,7 @@ fn insists(asked: &Asked, answer: &Answer, flaw: Option<Flaw>) -> Option<Asked> 
 }
 
 /// What somebody without a rule makes of an answer.
-fn seen(answer: Answer, who: BrokerId, flaw: Option<Flaw>) -> Answer {
+fn mutate_answer(answer: Answer, who: BrokerId, flaw: Option<Flaw>) -> Answer {
     let Answer::Stands {
         register: Some(mut register),
         leased,
@@ -348,7 +348,7 @@ fn asked_of_an_empty_arbiter(mark: Mark) -> Vec<Order> {
 }
 
 #[test]
-fn whoever_may_hold_less_than_its_peer_is_not_the_first_that_an_arbiter_hears_of() {
+fn only_a_sole_broker_claims_an_empty_register_without_its_peer() {
     let claims = |orders: &[Order]| {
         let mut orders = orders.iter();
         orders.any(|order| matches!(order, Order::Arbiter(_, Question::Set { .. })))

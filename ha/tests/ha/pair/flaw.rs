@@ -1,8 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What goes wrong if a rule is left out, or if what the rules assume does not hold: each of these has to be found.
+//! The mutants: each breaks one rule or assumption of the protocol, and the walks have to catch it.
 //!
-//! The machine under test is the very one that ships: a rule is left out by what it hears, by what its disk keeps, or by
-//! what its host makes of its orders. Some rules of `docs/ha-protocol.md` hold by the shape of the machine, so that
+//! The machine under test is the very one that ships: a mutant changes its input, what its disk keeps, or how
+//! its host carries out its orders. Some rules of `docs/ha-protocol.md` hold by the shape of the machine, so that
 //! leaving them out does no harm: *AskNoPromise*, because a consent ends with its link and a claimant gives no
 //! consent; *ProofOutlivesJoin*, because a proof is asked for and used in one state; *HandoverNoCatchUp*, because whatever
 //! is acknowledged is on both disks. Those about leases are looked for where leases decide who serves.
@@ -140,7 +140,7 @@ impl Flaw {
     ];
 
     /// What a message says to a broker without the rule. `asked` is the number of its latest beat.
-    pub fn heard(self, message: Message, asked: u64) -> Message {
+    pub fn mutate(self, message: Message, asked: u64) -> Message {
         match (self, message) {
             (Self::AskNoRank | Self::JoinKeepsMark, Message::Ask(rank)) => Message::Ask(Rank {
                 mark: u8::MAX,

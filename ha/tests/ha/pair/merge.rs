@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What only one of them has acknowledged goes to the other one.
+//! The merge of a tail in the walks.
 
 use bytes::Bytes;
 use hind_engine::merge::{Progress, Tail};

@@ -16,7 +16,7 @@ mod flaw;
 mod merge;
 mod network;
 mod network_check;
-mod strangers;
+mod several_pairs;
 mod voter_set;
 mod walk;
 
@@ -112,7 +112,7 @@ fn a_pair_with_a_network_check_loses_nothing_and_splits_only_after_a_link_fault(
 }
 
 #[test]
-fn every_rule_that_is_left_out_is_missed_within_2000_seeds() {
+fn every_mutant_is_caught_within_2000_seeds() {
     // The hook serves the whole process: only this thread's expected panics are silenced.
     thread_local!(static EXPECTED: Cell<bool> = const { Cell::new(false) });
     let usual = std::panic::take_hook();

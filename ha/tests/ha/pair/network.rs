@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The links between the two: streams that deliver in order, fall silent, or end.
+//! The simulated links: they deliver in order, fall silent, or end.
 
 use std::collections::VecDeque;
 

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What a broker does that knows an old list of those who vote.
+//! Changes of a pair's voter set.
 
 use std::time::Duration;
 
@@ -20,7 +20,7 @@ fn asked(orders: &[Order]) -> Option<&Question> {
 }
 
 #[test]
-fn a_force_counts_although_the_other_one_has_changed_who_votes() {
+fn a_force_succeeds_although_the_peer_has_changed_the_voter_set() {
     let mut broker = Broker::new(0, 0, Some(IsolationPolicy::Safe), MergePolicy::Auto);
     broker.begin(Branch::default());
     broker.disk.mark = Mark::Out;
@@ -85,7 +85,7 @@ fn served_by_three() -> Broker {
 }
 
 #[test]
-fn whoever_is_missed_votes_no_more_before_the_next_loss_would_stop_the_pair() {
+fn an_absent_voter_is_removed_before_the_next_failure_would_leave_no_majority() {
     let mut broker = served_by_three();
     let mut there = |now, seats: &[&str]| {
         let seats = seats.iter().map(|it| (*it).to_owned()).collect();

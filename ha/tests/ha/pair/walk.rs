@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! One random walk: what happens, what must hold at every step, and the end of all faults.
+//! One random walk: its faults, the invariants checked at every step, and the recovery after the last fault.
 
 use std::collections::BTreeSet;
 use std::io::{self, Write};
@@ -47,7 +47,7 @@ pub struct Walk {
     /// Until when each host is cut off from the whole network.
     pub(super) isolated_until: [u64; 2],
     /// A broker that dies at a delicate moment, and when.
-    doomed: Option<(usize, u64)>,
+    crash_at: Option<(usize, u64)>,
     /// A broker that was stopped or killed comes up again at this time.
     up_at: [Option<u64>; 2],
     /// When each has read its log back, if it is at that; it may have been linked by then.
@@ -101,7 +101,7 @@ impl Walk {
             asleep: [0; 2],
             checks,
             isolated_until: [0; 2],
-            doomed: None,
+            crash_at: None,
             up_at: [Some(0), Some(0)],
             recovered_at: [None; 2],
         }
@@ -190,7 +190,7 @@ impl Walk {
         if self.learns && self.brokers[side].up && self.one_in(4_000) {
             self.propose(side);
         }
-        if let Some((side, _)) = self.doomed.take_if(|(_, at)| *at <= self.now)
+        if let Some((side, _)) = self.crash_at.take_if(|(_, at)| *at <= self.now)
             && self.brokers[side].up
         {
             self.kill(side);
@@ -340,7 +340,7 @@ impl Walk {
         for (link, event) in arrived {
             let event = match (event, self.flaw) {
                 (PeerEvent::Said(message), Some(flaw)) => {
-                    PeerEvent::Said(flaw.heard(message, self.brokers[side].asked))
+                    PeerEvent::Said(flaw.mutate(message, self.brokers[side].asked))
                 }
                 (event, _) => event,
             };
@@ -564,7 +564,7 @@ impl Walk {
             _ => 30,
         };
         if delicate && self.now < TROUBLE && self.one_in(deaths) {
-            self.doomed = Some((side, self.now + self.below(6)));
+            self.crash_at = Some((side, self.now + self.below(6)));
         }
         match order {
             Order::Peer(PeerRequest::Say(link, message)) => self.send(side, link, message),
@@ -576,7 +576,7 @@ impl Walk {
             Order::Peer(PeerRequest::Probe(link, _)) => self.probe(side, link),
             Order::Peer(PeerRequest::CheckNetwork(link)) => self.check_network(side, link),
             Order::Write => {
-                self.say_early(side);
+                self.send_early(side);
                 let done = self.now + 1 + self.below(4);
                 self.brokers[side].writing = Some(done);
             }
@@ -603,7 +603,7 @@ impl Walk {
                 }
                 if self.flaw == Some(Flaw::DedupWithoutHolder) {
                     // Whoever has taken the tail over is gone before it has given much of the rest.
-                    self.doomed = Some((1 - side, self.now + self.below(200)));
+                    self.crash_at = Some((1 - side, self.now + self.below(200)));
                 }
                 self.again(side);
             }
@@ -640,7 +640,7 @@ impl Walk {
     }
 
     /// Says what has to be durable first.
-    fn say_early(&mut self, side: usize) {
+    fn send_early(&mut self, side: usize) {
         let broker = &self.brokers[side];
         let epoch = broker.state.epoch;
         let early = match (self.flaw, broker.pair.role()) {

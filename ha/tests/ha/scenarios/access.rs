@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Permissions where the engine does what they are about.
+//! Permission checks of the engine.
 
 use hind_ha::Settings;
 use hind_model::address::name::WildcardSyntax;
@@ -179,7 +179,7 @@ fn the_settings_of_an_address_rule_its_fqqns_before_those_of_everything() {
 }
 
 #[test]
-fn a_temporary_queue_is_deleted_by_who_may_delete_such_queues() {
+fn deleting_a_temporary_queue_needs_the_permission_for_such_queues() {
     let all_but_one = Permission::ALL.iter().copied();
     let all_but_one = all_but_one.filter(|it| *it != Permission::DeleteNonDurableQueue);
     let granted: Vec<_> = all_but_one.collect();
@@ -209,7 +209,7 @@ fn a_temporary_queue_is_deleted_by_who_may_delete_such_queues() {
 }
 
 #[test]
-fn a_client_session_may_need_leave_for_durable_queues_whatever_its_own_are() {
+fn a_client_session_may_need_the_permission_for_durable_queues_whatever_its_own_are() {
     let durable = [
         Permission::Consume,
         Permission::CreateDurableQueue,

@@ -31,7 +31,7 @@ fn named(queue: &str, durable: bool) -> impl FnOnce(&mut ConsumerOpen) {
 }
 
 #[test]
-fn an_address_of_both_routing_types_serves_whom_the_sender_names_and_both_if_none() {
+fn an_address_of_both_routing_types_routes_by_the_type_of_the_message_or_by_both() {
     let mut broker = Broker::with(&[]);
     broker.connect(1, "a");
     broker.consume(1, 1, "both", Some(Anycast));
@@ -144,7 +144,7 @@ fn subscriptions_take_the_defaults_of_their_address() {
 }
 
 #[test]
-fn queues_not_made_by_use_are_auto_deleted_only_if_that_is_said() {
+fn explicitly_created_queues_are_auto_deleted_only_if_that_is_configured() {
     let settings = AddressSettingsOverrides {
         auto_delete_created_queues: Some(true),
         auto_delete_queues: Some(false),
@@ -196,7 +196,7 @@ fn auto_deletion_waits_for_its_delay_and_for_the_queue_to_be_empty_enough() {
 }
 
 #[test]
-fn a_subscriber_that_wants_nothing_of_its_own_does_not_collect_it() {
+fn a_no_local_subscription_does_not_collect_the_messages_of_its_own_client() {
     let mut broker = Broker::with(&[]);
     broker.connect(1, "a");
     broker.connect(2, "a");
@@ -252,7 +252,7 @@ fn an_anycast_queue_that_was_deleted_is_made_again_by_the_next_send() {
 }
 
 #[test]
-fn what_has_left_the_configuration_goes_only_if_its_settings_force_it() {
+fn resources_removed_from_the_configuration_are_deleted_only_if_their_settings_force_it() {
     for (forced, restarts) in [(false, false), (false, true), (true, false), (true, true)] {
         let policy = if forced {
             DeletionPolicy::Force

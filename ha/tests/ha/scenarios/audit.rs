@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! The audit log: who has done what.
+//! The audit log.
 
 use hind_engine::audit::{Audit, AuditLogger};
 use hind_engine::notice::Notice;
@@ -38,7 +38,7 @@ fn begin(lines: &[String], expected: &[&str]) {
 }
 
 #[test]
-fn what_becomes_of_messages_is_told_with_who_does_it() {
+fn message_events_are_audited_with_their_user() {
     let mut broker = broker(Audit {
         message: true,
         ..Audit::default()
@@ -65,7 +65,7 @@ fn what_becomes_of_messages_is_told_with_who_does_it() {
 }
 
 #[test]
-fn who_comes_and_what_is_asked_for_is_told() {
+fn connections_and_requests_are_audited() {
     let mut broker = broker(Audit {
         base: true,
         resource: true,
@@ -86,7 +86,7 @@ fn who_comes_and_what_is_asked_for_is_told() {
 }
 
 #[test]
-fn loggers_that_are_off_say_nothing() {
+fn disabled_audit_loggers_log_nothing() {
     let mut broker = broker(Audit::default());
     broker.send(1, message("orders", "x"), Some(Anycast));
     let notices = broker.noticed();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What every part of a broker is for: one scenario each.
+//! One scenario for each basic feature of the broker.
 
 use crate::scenarios::broker::*;
 
@@ -134,7 +134,7 @@ fn multicast_reaches_every_subscription_wildcards_and_selectors_included() {
 }
 
 #[test]
-fn a_durable_subscription_collects_while_nobody_reads_it_and_after_a_crash() {
+fn a_durable_subscription_collects_without_a_consumer_and_after_a_crash() {
     let mut broker = Broker::with(&[]);
     let durable = |open: &mut ConsumerOpen| {
         open.subscription = Subscription::Named {
@@ -229,7 +229,7 @@ fn an_expired_message_goes_to_the_expiry_address_and_never_to_a_consumer() {
 }
 
 #[test]
-fn the_expiry_scan_finds_what_nobody_consumes() {
+fn the_expiry_scan_expires_messages_without_a_consumer() {
     let mut broker = Broker::with(&[]);
     broker.connect(1, "a");
     let mut late = message("q", "late");
@@ -338,7 +338,7 @@ fn a_transaction_with_a_refused_send_cannot_commit() {
 }
 
 #[test]
-fn what_a_lost_connection_or_session_held_goes_back_to_its_place_as_tried() {
+fn deliveries_of_a_lost_connection_or_session_return_to_their_place_and_count_as_attempts() {
     let session_lost = Input::Client(
         ConnectionId(1),
         vec![Command::Session(SESSION, SessionCommand::Lose)],

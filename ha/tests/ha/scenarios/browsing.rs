@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Browsers see what is on a queue, pages included, and nobody notices them.
+//! Browsers see the messages of a queue, paged ones included, without affecting its consumers.
 
 use hind_ha::input::Input;
 use hind_model::address::queue_options::QueueOptionsOverrides;
@@ -41,7 +41,7 @@ impl Broker {
 }
 
 #[test]
-fn a_browser_sees_in_order_what_a_consumer_then_is_given_as_if_nobody_had_looked() {
+fn a_browser_sees_the_messages_in_order_and_leaves_them_unchanged_for_a_consumer() {
     let mut broker = Broker::with(&[]);
     broker.connect(1, "a");
     for (body, priority) in [("low", 1), ("high", 9), ("low2", 1)] {
@@ -282,7 +282,7 @@ impl Random {
 }
 
 #[test]
-fn a_topic_is_read_by_whoever_wants_to_look_at_it() {
+fn a_browser_on_a_topic_reads_it_as_a_subscriber() {
     let mut broker = Broker::with(&[]);
     broker.connect(1, "a");
     broker.consume_with(1, 1, "t", Some(Multicast), |open| open.browse = true);

@@ -58,7 +58,7 @@ fn a_packet_id_is_durable_before_its_delivery_is_seen() {
 }
 
 #[test]
-fn what_was_with_the_client_comes_again_under_its_packet_id_after_a_loss_and_after_a_crash() {
+fn in_flight_messages_are_resent_under_their_packet_ids_after_a_disconnect_and_a_crash() {
     for crash in [false, true] {
         let mut broker = broker_with_subscriber(ExactlyOnce);
         for body in ["x", "y", "z"] {
@@ -165,7 +165,7 @@ fn the_lower_qos_counts_and_without_one_the_subscriptions() {
 }
 
 #[test]
-fn whoever_comes_with_the_same_client_id_takes_over_or_is_refused() {
+fn a_connection_with_the_same_client_id_takes_over_or_is_refused() {
     let mut broker = broker_with_subscriber(AtLeastOnce);
     broker.publish(9, published("t", "x", AtLeastOnce));
     broker.told(1);
@@ -189,7 +189,7 @@ fn whoever_comes_with_the_same_client_id_takes_over_or_is_refused() {
 }
 
 #[test]
-fn a_client_that_says_good_bye_and_is_back_before_that_is_read_has_said_it() {
+fn a_disconnect_counts_although_the_client_reconnects_before_it_is_read() {
     for take_over in [true, false] {
         let mut broker = Broker::with(&[]);
         broker.connect(9, "a");
@@ -269,7 +269,7 @@ fn a_session_ends_when_its_time_is_over_also_if_the_broker_was_down_then() {
 }
 
 #[test]
-fn leaving_may_change_the_expiry() {
+fn a_disconnect_may_change_the_session_expiry() {
     let mut broker = broker_with_subscriber(AtLeastOnce);
     let leave = ClientSessionCommand::Leave {
         will: false,
@@ -294,7 +294,7 @@ fn unsubscribing_deletes_the_queue_and_what_is_with_the_client_can_still_be_ackn
 }
 
 #[test]
-fn there_is_an_end_to_sessions_that_clients_leave_behind() {
+fn the_number_of_offline_sessions_is_bounded() {
     let mut settings = hind_ha::Settings::default();
     settings.engine.limits.client_session_bytes = 6_000;
     let mut broker = Broker::start(settings);

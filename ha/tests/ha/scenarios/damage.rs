@@ -268,7 +268,7 @@ fn a_damaged_broker_is_repaired_from_its_peer_whether_that_serves_or_crashed_wit
 }
 
 #[test]
-fn what_a_damaged_broker_accepted_alone_is_merged_into_its_stale_peer() {
+fn the_tail_of_a_damaged_broker_is_merged_into_its_stale_peer() {
     for (fault, _) in &FAULTS[..2] {
         let mut pair = pair();
         fill_pair(&mut pair, PRIMARY, 0, MESSAGES);
@@ -420,13 +420,13 @@ fn split_while_the_primary_writes() -> Pair {
 #[test]
 fn a_merge_that_is_offered_while_the_active_broker_writes_its_state_is_taken_up() {
     let mut pair = split_while_the_primary_writes();
-    pair.talk();
+    pair.exchange();
     assert!(matches!(
         pair.brokers[BACKUP].node.role(),
         Some(Role::Merging { .. })
     ));
     pair.brokers[PRIMARY].input(Input::Disk(Completion::StateWritten));
-    pair.talk();
+    pair.exchange();
     assert_eq!(numbers(&pair.brokers[PRIMARY]), Vec::from_iter(0..10));
 }
 

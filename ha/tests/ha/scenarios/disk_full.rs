@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A full disk: who waits, who is refused, what is dropped, and that consumers go on.
+//! A full disk: producers are blocked or refused, or their messages dropped, and consumers continue.
 
 use hind_engine::notice::{DiskLimit, Notice};
 use hind_ha::Settings;
@@ -35,7 +35,7 @@ fn used(broker: &mut Broker, percent: u64) {
 }
 
 #[test]
-fn where_every_address_has_senders_wait_all_connections_do_until_there_is_room() {
+fn a_full_disk_blocks_all_connections_if_every_address_blocks() {
     let mut broker = Broker::with(&[]);
     broker.connect(1, "a");
     used(&mut broker, 89);
@@ -108,7 +108,7 @@ fn each_sender_is_held_refused_or_ignored_by_the_policy_of_the_address_it_sends_
 }
 
 #[test]
-fn who_turns_to_an_address_that_has_senders_wait_is_taken_once_and_waits() {
+fn a_producer_that_turns_to_a_blocking_address_sends_once_and_is_then_blocked() {
     let mut broker = each_policy();
     broker.connect(1, "a");
     broker.send(1, message("fail.q", "before"), Some(Anycast));
@@ -120,7 +120,7 @@ fn who_turns_to_an_address_that_has_senders_wait_is_taken_once_and_waits() {
 }
 
 #[test]
-fn dropping_is_said_once_for_each_address() {
+fn dropping_is_logged_once_for_each_address() {
     let mut broker = each_policy();
     broker.connect(1, "a");
     used(&mut broker, 95);
@@ -155,7 +155,7 @@ fn a_transaction_that_lost_a_message_to_the_full_disk_cannot_be_committed() {
 }
 
 #[test]
-fn what_a_send_lacks_beside_room_is_said_first() {
+fn other_refusals_of_a_send_precede_that_of_the_full_disk() {
     let mut broker = each_policy();
     broker.connect(1, "a");
     used(&mut broker, 95);

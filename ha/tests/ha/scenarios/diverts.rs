@@ -89,7 +89,7 @@ fn an_exclusive_divert_routes_matching_messages_to_the_new_address_only() {
 }
 
 #[test]
-fn a_non_exclusive_divert_forwards_a_copy_that_says_where_it_comes_from() {
+fn a_non_exclusive_divert_forwards_a_copy_that_names_its_origin() {
     let mut broker = broker(vec![divert("spy", "orders", &["spies"])], &[]);
     broker.send(2, message("orders", "one"), Some(Anycast));
     assert_eq!(broker.counts(&["orders", "spies"]), [1, 1]);
@@ -215,7 +215,7 @@ fn a_forwarding_address_that_pages_gets_everything_in_order() {
 }
 
 #[test]
-fn whoever_sends_is_refused_or_waits_for_a_forwarding_address_that_is_full_as_that_one_says() {
+fn a_full_forwarding_address_refuses_or_blocks_the_producer_by_its_own_policy() {
     for (policy, told, forwarded) in [
         (AddressFullPolicy::Fail, "refused AMQ229102", 1),
         (AddressFullPolicy::Block, "Blocked", 2),

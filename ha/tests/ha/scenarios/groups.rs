@@ -63,7 +63,7 @@ fn messages_in_a_message_group_are_always_consumed_by_the_same_consumer() {
 }
 
 #[test]
-fn if_that_consumer_closes_another_receives_all_messages_of_the_group_in_their_order() {
+fn when_the_consumer_of_a_group_closes_another_receives_all_its_messages_in_order() {
     let mut broker = broker(AddressSettingsOverrides::default(), 2);
     broker.send_grouped(&["a1", "a2", "a3"]);
     broker.settle(1, 1, 1, Outcome::Accepted);
@@ -265,7 +265,7 @@ fn what_was_found_ahead_in_pages_for_a_selector_comes_to_others_in_its_turn() {
 }
 
 #[test]
-fn an_operator_sees_who_has_which_group_and_gives_one_or_all_of_them_free() {
+fn an_operator_lists_the_groups_and_resets_one_or_all_of_them() {
     let mut broker = Broker::managed(hind_ha::Settings::default());
     broker.connect(2, "a");
     broker.connect(3, "a");

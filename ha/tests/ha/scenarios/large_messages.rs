@@ -199,7 +199,7 @@ fn a_body_goes_through_a_file_and_the_file_goes_with_the_message() {
 }
 
 #[test]
-fn what_is_on_its_way_to_the_disk_counts_as_backlog() {
+fn unwritten_parts_of_a_body_count_as_backlog() {
     let mut broker = Broker::with(&[]);
     broker.connect(1, "a");
     broker.large.hold = true;
@@ -238,7 +238,7 @@ fn an_upload_that_is_given_up_or_whose_client_goes_leaves_nothing() {
 }
 
 #[test]
-fn a_body_nobody_may_send_is_refused_before_it_has_come() {
+fn an_unauthorised_large_message_is_refused_before_its_body() {
     let mut broker = Broker::with(&[(
         "#",
         AddressSettingsOverrides {
@@ -295,7 +295,7 @@ fn a_process_that_dies_leaves_no_file_without_a_message() {
 }
 
 #[test]
-fn a_file_is_deleted_only_when_it_is_durable_that_nobody_needs_it() {
+fn a_file_is_deleted_only_when_its_release_is_durable() {
     let mut broker = Broker::with(&[]);
     broker.connect(1, "a");
     broker.consume(1, 1, "q", Some(Anycast));
@@ -359,7 +359,7 @@ fn a_message_that_expires_or_dies_and_goes_nowhere_takes_its_file_along() {
 }
 
 #[test]
-fn a_body_sent_to_nobody_or_again_is_not_kept() {
+fn the_body_of_an_unrouted_or_duplicate_message_is_not_kept() {
     let mut broker = Broker::with(&[]);
     broker.connect(1, "a");
     send_large(&mut broker, message("topic", ""), Some(Multicast));

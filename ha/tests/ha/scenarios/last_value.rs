@@ -225,7 +225,7 @@ fn a_ring_on_an_address_that_pages_gives_the_latest_in_the_end() {
 }
 
 #[test]
-fn a_ring_on_an_address_that_pages_does_not_fill_the_disk_while_nobody_consumes() {
+fn a_ring_on_an_address_that_pages_does_not_fill_the_disk_without_a_consumer() {
     let settings = AddressSettingsOverrides {
         default_ring_size: Some(Some(3)),
         ..small()

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Limits of memory, pages and disk: where each of them lies, and what the log is told.
+//! The limits of memory, pages and disk, and their log lines.
 
 use bytes::Bytes;
 use hind_engine::notice::{Notice, PageLimit};
@@ -190,7 +190,7 @@ fn page_limits_are_in_force_again_after_a_restart_and_are_none_without_a_policy(
 }
 
 #[test]
-fn the_global_limit_is_said_when_it_is_reached_and_when_there_is_room_again() {
+fn the_global_limit_is_logged_when_it_is_reached_and_when_it_is_cleared() {
     let mut settings = Settings::default();
     settings.engine.global_max_messages = Some(8);
     let drop = AddressSettingsOverrides {
@@ -222,7 +222,7 @@ fn the_global_limit_is_said_when_it_is_reached_and_when_there_is_room_again() {
 }
 
 #[test]
-fn an_address_that_is_full_again_and_again_is_spoken_of_now_and_then() {
+fn the_log_lines_of_an_address_that_fills_repeatedly_are_rate_limited() {
     let block = AddressSettingsOverrides {
         address_full_policy: Some(AddressFullPolicy::Block),
         ..small()
@@ -248,7 +248,7 @@ fn an_address_that_is_full_again_and_again_is_spoken_of_now_and_then() {
 }
 
 #[test]
-fn an_address_whose_senders_wait_for_the_disk_is_named_once_until_there_is_room() {
+fn an_address_blocked_by_the_disk_is_logged_once_until_it_is_unblocked() {
     let mut broker = Broker::with(&[]);
     let used = |broker: &mut Broker, percent: u64| {
         let (total, free) = (1_000, 1_000 - 10 * percent);
@@ -271,7 +271,7 @@ fn an_address_whose_senders_wait_for_the_disk_is_named_once_until_there_is_room(
 }
 
 #[test]
-fn a_queue_that_waits_for_acknowledgements_before_it_reads_on_says_so_once_a_minute() {
+fn a_queue_whose_depaging_waits_for_acknowledgements_is_logged_once_a_minute() {
     let mut broker = Broker::with(&[("#", small())]);
     broker.connect(1, "a");
     broker.send_many(1, "q", 0..40);
@@ -511,7 +511,7 @@ fn addresses_and_queues_take_a_bounded_part_of_memory_and_then_new_ones_are_refu
 }
 
 #[test]
-fn senders_of_amqp_have_a_second_limit_where_others_wait() {
+fn amqp_producers_have_a_second_limit_on_a_blocking_address() {
     let block = AddressSettingsOverrides {
         address_full_policy: Some(AddressFullPolicy::Block),
         max_size_bytes_reject_threshold: Some(Some(3_000)),

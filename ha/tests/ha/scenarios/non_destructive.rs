@@ -43,7 +43,7 @@ fn every_consumer_is_given_every_message_and_acknowledging_takes_none_away() {
 }
 
 #[test]
-fn whoever_is_settled_by_sending_takes_none_away_either() {
+fn a_pre_settled_consumer_removes_nothing_from_a_non_destructive_queue() {
     let mut broker = stays(AddressSettingsOverrides::default());
     broker.consume_with(1, 1, "q", Some(Anycast), |open| {
         open.settling = Settling::BySending
@@ -72,7 +72,7 @@ fn a_last_value_queue_then_always_has_the_most_up_to_date_value_for_every_key() 
 }
 
 #[test]
-fn messages_are_deleted_when_they_expire() {
+fn messages_of_a_non_destructive_queue_are_deleted_when_they_expire() {
     let short = AddressSettingsOverrides {
         expiry_delay: Some(Some(std::time::Duration::from_millis(100))),
         ..AddressSettingsOverrides::default()

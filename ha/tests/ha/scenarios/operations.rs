@@ -87,7 +87,7 @@ fn a_paused_queue_takes_messages_and_delivers_them_when_it_is_resumed() {
 }
 
 #[test]
-fn a_pause_outlives_the_broker_only_if_it_is_to() {
+fn a_pause_survives_a_restart_only_if_it_is_persisted() {
     for persist in [false, true] {
         let mut broker = Broker::with(&[]);
         broker.connect(1, "a");
@@ -256,7 +256,7 @@ fn a_queue_is_changed_for_good_and_only_to_what_it_can_be() {
 }
 
 #[test]
-fn what_a_queue_says_of_its_deletion_goes_before_what_its_address_says() {
+fn the_auto_delete_options_of_a_queue_override_those_of_its_address() {
     let mut broker = Broker::with(&[]);
     broker.connect(1, "a");
     for queue in ["stays", "goes"] {

@@ -52,7 +52,7 @@ fn began_to_page(broker: &mut Broker) -> Vec<String> {
 }
 
 #[test]
-fn addresses_that_nobody_reads_page_and_leave_room_for_others_to_go_on() {
+fn addresses_without_consumers_page_and_leave_memory_for_others() {
     const ALL: u64 = 400_000;
     for (idle, orders_page) in [(1, 0), (30, 1)] {
         let mut broker = shared(ALL);

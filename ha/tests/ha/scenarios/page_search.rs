@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Consumers that choose, far behind in pages: what one of them has found and keeps holds up nobody else.
+//! Consumers with a selector that search far into the pages delay no other consumer.
 
 use hind_model::command::*;
 use hind_model::id::*;
@@ -34,7 +34,7 @@ fn leave(broker: &mut Broker, client: u64) {
 }
 
 #[test]
-fn one_that_chooses_and_never_acknowledges_holds_up_no_other_that_does() {
+fn a_filtering_consumer_that_never_acknowledges_delays_no_other() {
     let mut broker = coloured(0..200, |number| match number {
         20..60 => Some("red"),
         60..100 => Some("blue"),
@@ -59,7 +59,7 @@ fn one_that_chooses_and_never_acknowledges_holds_up_no_other_that_does() {
 }
 
 #[test]
-fn what_consumers_that_chose_have_left_behind_does_not_pile_up_and_comes_in_its_turn() {
+fn messages_left_by_filtering_consumers_do_not_pile_up_and_come_in_order() {
     const COLOURS: [&str; 10] = ["a", "b", "c", "d", "e", "f", "g", "h", "i", "j"];
     let mut broker = coloured(0..200, |number| {
         (number >= 20).then(|| COLOURS[number as usize % 10])

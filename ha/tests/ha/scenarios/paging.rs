@@ -224,7 +224,7 @@ fn a_transaction_of_messages_that_page_happens_or_does_not() {
 }
 
 #[test]
-fn a_selector_finds_its_message_far_behind_what_nobody_takes() {
+fn a_selector_finds_its_message_far_behind_unconsumed_ones() {
     let mut broker = paging();
     broker.connect(1, "a");
     broker.connect(2, "a");
@@ -263,7 +263,7 @@ fn send_coloured(broker: &mut Broker, numbers: std::ops::Range<u32>, red: &[u32]
 }
 
 #[test]
-fn what_was_read_ahead_for_one_that_chooses_comes_to_others_in_its_turn() {
+fn messages_read_ahead_for_a_selector_reach_other_consumers_in_order() {
     let mut broker = paging();
     (1..4).for_each(|client| broker.connect(client, "a"));
     send_coloured(&mut broker, 0..60, &[20, 21], &[]);
@@ -288,7 +288,7 @@ fn what_was_read_ahead_for_one_that_chooses_comes_to_others_in_its_turn() {
 }
 
 #[test]
-fn what_was_read_ahead_for_one_that_chooses_comes_to_another_that_chooses_in_its_turn() {
+fn messages_read_ahead_for_a_selector_reach_another_selector_in_order() {
     let mut broker = paging();
     (1..5).for_each(|client| broker.connect(client, "a"));
     send_coloured(&mut broker, 0..60, &[20, 21], &[15, 17, 40]);
@@ -310,7 +310,7 @@ fn what_was_read_ahead_for_one_that_chooses_comes_to_another_that_chooses_in_its
 }
 
 #[test]
-fn what_was_read_ahead_and_given_back_comes_in_its_turn() {
+fn messages_read_ahead_and_released_are_redelivered_in_order() {
     let mut broker = paging();
     (1..5).for_each(|client| broker.connect(client, "a"));
     send_coloured(&mut broker, 0..60, &[20, 21], &[]);
@@ -373,7 +373,7 @@ fn scheduled_messages_in_pages_come_in_their_time_and_do_not_hold_up_others() {
 }
 
 #[test]
-fn messages_in_pages_expire_though_nobody_consumes() {
+fn messages_in_pages_expire_without_a_consumer() {
     let mut broker = Broker::with(&[
         ("#", small()),
         (

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A replica has the files that its log speaks of: pages, and the bodies of large messages.
+//! A replica has the pages and large bodies that its journal refers to.
 
 use std::collections::VecDeque;
 
@@ -81,14 +81,14 @@ pub(crate) fn finish_at(pair: &mut Pair, side: usize, number: usize) {
         ticket: Some(ticket),
     };
     broker.ask(1, Command::Send(SESSION, send));
-    pair.talk();
+    pair.exchange();
     let told = pair.brokers[side].told(1);
     assert!(told.contains(&format!("done {ticket}")), "{told:?}");
 }
 
 fn send_paged(pair: &mut Pair, numbers: std::ops::Range<u32>) {
     pair.brokers[0].send_many(1, "q", numbers);
-    pair.talk();
+    pair.exchange();
 }
 
 /// The numbers of the large messages that are delivered with their whole content.
@@ -199,10 +199,10 @@ fn files_are_the_same_on_both_and_go_from_both() {
     let mut taken = Vec::new();
     while taken.len() < 60 {
         taken.extend(pair.brokers[0].drain(2, 2));
-        pair.talk();
+        pair.exchange();
     }
     assert_eq!(take_large(&mut pair.brokers[0]), [1]);
-    pair.talk();
+    pair.exchange();
     assert_eq!([0, 1].map(|side| files(&pair.brokers[side])), [(0, 0); 2]);
     assert_eq!(pair.digest(0), pair.digest(1));
 }
@@ -212,14 +212,14 @@ fn an_upload_that_is_abandoned_leaves_nothing_on_either_side() {
     let mut pair = Pair::with(paging);
     pair.brokers[0].connect(1, "a");
     upload(&mut pair, 1);
-    pair.talk();
+    pair.exchange();
     assert_eq!(files(&pair.brokers[1]), (0, 1));
     pair.brokers[0].lose(1);
-    pair.talk();
+    pair.exchange();
     assert_eq!([0, 1].map(|side| files(&pair.brokers[side])), [(0, 0); 2]);
     pair.brokers[0].connect(1, "a");
     upload(&mut pair, 2);
-    pair.talk();
+    pair.exchange();
     take_over(&mut pair);
     assert_eq!(files(&pair.brokers[1]), (0, 0));
 }
@@ -234,7 +234,7 @@ fn wanted(said: &[PeerRequest]) -> Vec<File> {
 }
 
 /// The two talk; which files the replica asks for meanwhile.
-fn talk_and_listen(pair: &mut Pair) -> Vec<File> {
+fn exchange_and_list_wanted(pair: &mut Pair) -> Vec<File> {
     let mut files = Vec::new();
     loop {
         let said = [0, 1].map(|side| std::mem::take(&mut pair.brokers[side].peers));
@@ -263,13 +263,13 @@ fn a_replica_that_comes_back_asks_only_for_what_it_lacks_and_counts_when_it_has_
     let (lost, _) = pair.brokers[1].large.files.pop_first().expect("three");
     pair.brokers[1].crash_and_come_up();
     pair.revive(1);
-    assert_eq!(talk_and_listen(&mut pair), [File::Body(lost)]);
+    assert_eq!(exchange_and_list_wanted(&mut pair), [File::Body(lost)]);
     assert!(is_in_sync(&pair));
     assert!(pair.brokers[0].large.files == pair.brokers[1].large.files);
 }
 
 #[test]
-fn a_replica_that_fetches_files_holds_up_nobody() {
+fn a_replica_that_fetches_files_delays_no_client() {
     let mut pair = Pair::with(paging);
     pair.kill(1);
     pair.pass(3_000);
@@ -279,14 +279,14 @@ fn a_replica_that_fetches_files_holds_up_nobody() {
     pair.brokers[1].crash_and_come_up();
     pair.brokers[1].large.hold = true;
     pair.revive(1);
-    pair.talk();
+    pair.exchange();
     let ticket = pair.brokers[0].send(1, message("q", "x"), Some(Anycast));
     let told = pair.brokers[0].told(1);
     assert!(told.contains(&format!("done {ticket}")), "{told:?}");
     assert!(!is_in_sync(&pair));
     pair.brokers[1].large.hold = false;
     pair.brokers[1].complete_large();
-    pair.talk();
+    pair.exchange();
     assert!(is_in_sync(&pair));
 }
 
@@ -296,12 +296,12 @@ fn what_the_replica_has_not_written_counts_as_backlog() {
     pair.brokers[0].connect(1, "a");
     pair.brokers[1].large.hold = true;
     upload(&mut pair, 1);
-    pair.talk();
+    pair.exchange();
     let written: usize = pair.brokers[0].large.files.values().map(Vec::len).sum();
     assert_eq!(pair.brokers[0].node.backlog(), written as u64);
     pair.brokers[1].large.hold = false;
     pair.brokers[1].complete_large();
-    pair.talk();
+    pair.exchange();
     assert_eq!(pair.brokers[0].node.backlog(), 0);
 }
 
@@ -442,7 +442,7 @@ fn drain_paged(pair: &mut Pair) -> Vec<String> {
     let mut got = Vec::new();
     for _ in 0..100 {
         got.extend(pair.brokers[0].drain(1, 1));
-        pair.talk();
+        pair.exchange();
     }
     got
 }

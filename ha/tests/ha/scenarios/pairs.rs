@@ -69,11 +69,11 @@ impl Pair {
 
     pub(crate) fn connect(&mut self) {
         self.link_up();
-        self.talk();
+        self.exchange();
     }
 
     /// Carries what the two say until neither says anything.
-    pub(crate) fn talk(&mut self) {
+    pub(crate) fn exchange(&mut self) {
         loop {
             let said = [0, 1].map(|side| std::mem::take(&mut self.brokers[side].peers));
             if said.iter().all(Vec::is_empty) {
@@ -143,7 +143,7 @@ impl Pair {
     pub(crate) fn kill(&mut self, side: usize) {
         self.up[side] = false;
         self.end_link(side);
-        self.talk();
+        self.exchange();
     }
 
     /// It comes up, and no link opens.
@@ -151,14 +151,14 @@ impl Pair {
         let other_is_up = std::mem::take(&mut self.up[1 - side]);
         self.brokers[side].crash_and_come_up();
         self.up[side] = true;
-        self.talk();
+        self.exchange();
         self.up[1 - side] = other_is_up;
     }
 
     pub(crate) fn restart(&mut self, side: usize) {
         self.brokers[side].crash_and_come_up();
         self.revive(side);
-        self.talk();
+        self.exchange();
     }
 
     /// It has come up and is linked to the other one; nothing has been said yet.
@@ -182,7 +182,7 @@ impl Pair {
                     self.brokers[side].pass(100);
                 }
             }
-            self.talk();
+            self.exchange();
         }
     }
 
@@ -204,7 +204,7 @@ fn a_replica_has_everything_that_was_acknowledged_and_serves_it_when_the_active_
     active.connect(1, "a");
     let ticket = active.send(1, message("q", "x"), Some(Anycast));
     assert_eq!(active.told(1), [""; 0], "the other disk has not answered");
-    pair.talk();
+    pair.exchange();
     let done = format!("done {ticket}");
     assert!(pair.brokers[0].told(1).contains(&done));
     assert_eq!(pair.digest(0), pair.digest(1));
@@ -223,7 +223,7 @@ fn a_replica_has_everything_that_was_acknowledged_and_serves_it_when_the_active_
 }
 
 #[test]
-fn an_active_one_goes_on_when_its_replica_cannot_take_over_which_is_at_once_if_that_is_dead() {
+fn the_active_broker_continues_once_its_replica_cannot_take_over_and_at_once_if_that_is_dead() {
     for is_dead in [false, true] {
         let mut pair = Pair::start();
         pair.pass(500);
@@ -248,9 +248,9 @@ fn a_broker_that_is_stopped_hands_over_and_lets_its_clients_go() {
     let mut pair = Pair::start();
     pair.brokers[0].connect(1, "a");
     pair.brokers[0].send(1, message("q", "x"), Some(Anycast));
-    pair.talk();
+    pair.exchange();
     pair.brokers[0].input(Input::Operator(Operation::Stop));
-    pair.talk();
+    pair.exchange();
     assert_eq!(
         pair.brokers[1].doors,
         [HostCommand::Ajar, HostCommand::Open]
@@ -272,7 +272,7 @@ fn a_broker_that_is_stopped_hands_over_and_lets_its_clients_go() {
 }
 
 #[test]
-fn a_replica_that_comes_late_reads_the_log_and_does_not_hold_up_who_sends() {
+fn a_replica_that_joins_late_catches_up_without_delaying_producers() {
     let mut pair = Pair::start();
     pair.kill(1);
     pair.pass(3_000);
@@ -365,7 +365,7 @@ fn records_that_do_not_follow_end_the_link_and_the_replica_begins_again() {
         electorate: VoterSet::default(),
     });
     pair.brokers[1].input(Input::Peer(link, PeerEvent::Said(late)));
-    pair.talk();
+    pair.exchange();
     pair.brokers[1].turnings.clear();
     pair.connect();
     pair.pass(2_500);
@@ -395,14 +395,14 @@ fn s8_an_operator_makes_the_survivor_serve_and_what_the_other_one_has_is_set_asi
 }
 
 #[test]
-fn who_served_by_force_gives_way_for_good_and_takes_the_other_ones_log() {
+fn a_forced_broker_that_steps_down_takes_the_journal_of_its_peer() {
     let mut pair = Pair::with_journal(&JournalSettings {
         file_size: 8192,
         ..JournalSettings::default()
     });
     pair.brokers[0].connect(1, "a");
     pair.brokers[0].send(1, message("kept", "x"), Some(Anycast));
-    pair.talk();
+    pair.exchange();
     pair.pass(500);
     pair.kill(1);
     pair.pass(3_000);
@@ -447,10 +447,10 @@ fn apart(isolation: IsolationPolicy) -> Pair {
     for name in ["both", "taken", "seen"] {
         pair.brokers[0].connect(1, name);
         pair.brokers[0].send(1, message(name, name), Some(Anycast));
-        pair.talk();
+        pair.exchange();
         pair.brokers[0].lose(1);
     }
-    pair.talk();
+    pair.exchange();
     pair.pass(500);
     pair.is_linked = false;
     pair
@@ -478,8 +478,7 @@ fn safe_standby_the_replica_serves_when_the_lease_of_the_active_one_is_over_and_
 }
 
 #[test]
-fn available_both_serve_and_what_either_has_accepted_or_given_away_is_true_of_both_when_they_meet()
-{
+fn available_both_serve_and_the_merge_keeps_the_sends_and_acknowledgements_of_both() {
     let mut pair = apart(IsolationPolicy::Available);
     pair.pass(4_000);
     for side in 0..2 {

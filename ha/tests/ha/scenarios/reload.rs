@@ -21,7 +21,7 @@ impl Broker {
 }
 
 #[test]
-fn permissions_count_for_sessions_that_are_open() {
+fn reloaded_permissions_apply_to_open_sessions() {
     let mut broker = secured(&[("q", "bob", Permission::ALL)]);
     broker.send(2, message("q", "one"), Some(Anycast));
     let before = broker.settings.engine.security.clone();
@@ -39,7 +39,7 @@ fn permissions_count_for_sessions_that_are_open() {
 }
 
 #[test]
-fn diverts_come_change_and_go() {
+fn a_reload_adds_changes_and_removes_diverts() {
     let anycast = AddressSettingsOverrides {
         default_address_routing_type: Some(Anycast),
         ..AddressSettingsOverrides::default()
@@ -60,7 +60,7 @@ fn diverts_come_change_and_go() {
 }
 
 #[test]
-fn what_an_operator_has_set_goes_on_ruling() {
+fn settings_made_by_an_operator_survive_a_reload() {
     let mut broker = Broker::managed(Settings::default());
     let attempts = |broker: &Broker, address: &str| {
         let state = broker.node.engine().state();

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What single users may have, and what messages have to say of theirs.
+//! Limits for each user, and the validated user of a message.
 
 use hind_ha::Settings;
 use hind_model::address::routing_type::RoutingType::Anycast;
@@ -10,7 +10,7 @@ use crate::scenarios::broker::*;
 use crate::scenarios::resources::queue;
 
 #[test]
-fn a_user_makes_no_more_queues_than_he_may_have() {
+fn a_user_creates_no_more_queues_than_the_limit_allows() {
     let mut settings = Settings::default();
     settings.engine.max_queues = [("ann".into(), 2)].into();
     let mut broker = Broker::start(settings);
@@ -33,7 +33,7 @@ fn a_user_makes_no_more_queues_than_he_may_have() {
 }
 
 #[test]
-fn a_message_of_nobody_is_refused_where_somebody_has_to_be_named() {
+fn a_message_without_a_validated_user_is_refused_where_one_is_required() {
     let mut settings = Settings::default();
     settings.engine.reject_empty_validated_user = true;
     let mut broker = Broker::start(settings.clone());

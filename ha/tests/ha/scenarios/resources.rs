@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Queues and addresses that clients make and ask about in so many words, as those of Core do.
+//! Queues and addresses that clients create and query explicitly, as Core clients do.
 
 use hind_ha::input::Input;
 use hind_model::address::queue_options::QueueOptionsOverrides;
@@ -218,7 +218,7 @@ fn temporary_queues_and_their_addresses_do_not_survive_a_crash() {
 }
 
 #[test]
-fn who_waits_for_a_temporary_address_goes_on_when_it_is_deleted() {
+fn a_producer_blocked_on_a_temporary_address_continues_when_it_is_deleted() {
     let settings = AddressSettingsOverrides {
         max_size_messages: Some(Some(1)),
         address_full_policy: Some(AddressFullPolicy::Block),
@@ -373,7 +373,7 @@ fn each_way_to_make_or_read_a_queue_needs_its_own_permission() {
 }
 
 #[test]
-fn who_attaches_to_an_address_makes_it_and_finds_out_at_once_if_he_may_not() {
+fn attaching_to_an_address_creates_it_or_is_refused_at_once() {
     let closed = AddressSettingsOverrides {
         auto_create_addresses: Some(false),
         auto_create_queues: Some(false),
@@ -396,7 +396,7 @@ fn who_attaches_to_an_address_makes_it_and_finds_out_at_once_if_he_may_not() {
 }
 
 #[test]
-fn nobody_attaches_to_an_anycast_address_that_cannot_have_a_queue() {
+fn attaching_to_an_anycast_address_that_cannot_have_a_queue_is_refused() {
     let closed = AddressSettingsOverrides {
         auto_create_queues: Some(false),
         ..AddressSettingsOverrides::default()

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Retained messages: who is given them, and when they are gone.
+//! Retained messages: their delivery, expiry and limits.
 
 use crate::scenarios::broker::*;
 use crate::scenarios::client::*;
@@ -59,7 +59,7 @@ fn a_new_subscription_gets_the_last_one_of_each_address_marked_also_after_a_cras
 }
 
 #[test]
-fn whoever_has_subscribed_already_gets_it_as_any_other_message() {
+fn an_existing_subscription_gets_a_retained_message_as_an_ordinary_one() {
     let mut broker = Broker::with(&[]);
     broker.connect(9, "a");
     broker.attach(1, attach("c"));
@@ -69,7 +69,7 @@ fn whoever_has_subscribed_already_gets_it_as_any_other_message() {
 }
 
 #[test]
-fn an_empty_one_is_delivered_and_deletes() {
+fn an_empty_retained_message_is_delivered_and_deletes_the_previous_one() {
     let mut broker = Broker::with(&[]);
     broker.connect(9, "a");
     broker.attach(1, attach("c"));
@@ -90,7 +90,7 @@ fn an_empty_one_is_delivered_and_deletes() {
 }
 
 #[test]
-fn it_expires() {
+fn a_retained_message_expires() {
     let mut broker = Broker::with(&[]);
     broker.connect(9, "a");
     let mut message = published("t", "x", AtLeastOnce);
@@ -175,7 +175,7 @@ fn body_of(line: &str) -> u32 {
 }
 
 #[test]
-fn they_are_counted_as_memory_and_limited() {
+fn retained_messages_are_counted_as_memory_and_limited() {
     let mut settings = Settings::default();
     settings.engine.limits.retained_bytes = 300;
     let mut broker = Broker::start(settings);
@@ -193,7 +193,7 @@ fn they_are_counted_as_memory_and_limited() {
 }
 
 #[test]
-fn the_addresses_where_another_broker_keeps_them_are_nobodys() {
+fn the_addresses_of_artemis_for_retained_messages_are_reserved() {
     let mut broker = Broker::with(&[]);
     broker.connect(9, "a");
     broker.publish(9, published("$sys.mqtt.retain.t", "x", AtLeastOnce));

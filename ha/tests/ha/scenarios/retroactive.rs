@@ -36,7 +36,7 @@ fn a_fixed_number_of_messages_is_copied_into_queues_subsequently_created_on_the_
 }
 
 #[test]
-fn its_internal_resources_have_the_names_that_address_settings_may_match() {
+fn the_resources_of_a_retroactive_address_have_names_that_address_settings_match() {
     let mut broker = keeping(3);
     broker.send(1, message("news.y", "one"), Some(Anycast));
     assert_eq!(
@@ -57,7 +57,7 @@ fn its_internal_resources_have_the_names_that_address_settings_may_match() {
 }
 
 #[test]
-fn they_go_with_the_address() {
+fn the_resources_of_a_retroactive_address_are_deleted_with_it() {
     let mut broker = keeping(3);
     broker.consume(1, 1, "news.z", Some(Multicast));
     broker.close(1, 1);
@@ -74,7 +74,7 @@ fn they_go_with_the_address() {
 }
 
 #[test]
-fn thousands_are_copied_in_several_turns_and_in_their_order() {
+fn thousands_of_retroactive_messages_are_copied_in_several_turns_and_in_order() {
     let mut broker = keeping(3_000);
     broker.is_checked = false;
     broker.send_many(1, "news.x", 0..2_500);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Two nodes, one disk and its lock: who serves, and when it gives way.
+//! Two nodes with a shared store: failover, failback and the loss of the lock.
 
 use std::sync::Arc;
 
@@ -245,7 +245,7 @@ fn locks_lost_at_random_moments_cost_no_acknowledged_message_and_add_no_late_one
 }
 
 #[test]
-fn whoever_waits_takes_over_from_a_dead_one_and_has_its_messages() {
+fn the_waiting_broker_takes_over_from_a_dead_one_and_has_its_messages() {
     let mut pair = Pair::serving(false);
     assert_eq!(pair.serves(), [true, false]);
     assert_eq!(pair.brokers[BACKUP].doors, [HostCommand::Ajar]);
@@ -339,7 +339,7 @@ fn a_backup_does_not_begin_a_new_store() {
 }
 
 #[test]
-fn whoever_loses_the_lock_acknowledges_nothing_more() {
+fn a_broker_that_loses_the_lock_acknowledges_nothing_more() {
     let mut pair = Pair::serving(false);
     let lost = StoreEvent::Lost("gone".to_owned());
     pair.brokers[PRIMARY].input(Input::Store(lost));
@@ -357,7 +357,7 @@ fn whoever_loses_the_lock_acknowledges_nothing_more() {
 }
 
 #[test]
-fn an_operator_makes_the_one_that_waits_take_over_whatever_a_stop_would_do() {
+fn a_forced_failover_lets_the_waiting_broker_take_over_despite_the_configuration() {
     let mut pair = Pair::serving(false);
     pair.look(PRIMARY);
     let primary = &mut pair.brokers[PRIMARY];

@@ -130,7 +130,7 @@ fn a_shared_queue_with_messages_in_pages_is_kept_from_the_moment_a_kept_session_
 }
 
 #[test]
-fn what_a_client_may_have_is_kept_for_it_in_pages_too() {
+fn a_paged_in_flight_message_of_a_shared_subscription_is_kept_for_its_client() {
     let mut broker = Broker::with(&[("#", crate::scenarios::paging::small())]);
     broker.connect(9, "a");
     broker.attach(1, attach("a"));
@@ -162,8 +162,7 @@ fn what_a_client_may_have_is_kept_for_it_in_pages_too() {
 }
 
 #[test]
-fn what_a_client_may_have_goes_to_nobody_else_when_its_session_ends_before_it_is_read_from_its_page()
- {
+fn a_paged_in_flight_message_goes_to_no_other_client_when_its_session_ends() {
     let mut broker = Broker::with(&[("#", crate::scenarios::paging::small())]);
     broker.connect(9, "a");
     for (client, id) in [(1, "a"), (2, "b")] {

@@ -86,7 +86,7 @@ fn a_sender_that_asked_for_no_routing_type_leaves_none_on_the_copy() {
 }
 
 #[test]
-fn a_second_copy_speaks_of_the_first_except_for_the_routing_type_asked_for_at_the_start() {
+fn a_second_copy_refers_to_the_first_but_keeps_the_original_routing_type() {
     let expires = AddressSettingsOverrides {
         expiry_address: Some(Some("EXP".to_owned())),
         ..AddressSettingsOverrides::default()

@@ -3,7 +3,7 @@
 
 use crate::scenarios::broker::*;
 use crate::scenarios::client::*;
-use crate::scenarios::merging::{available, heal};
+use crate::scenarios::merge::{available, heal};
 use crate::scenarios::pairs::Pair;
 
 use hind_engine::storage::JournalSettings;
@@ -53,7 +53,7 @@ fn a_lost_connection_sends_the_will_at_once_whatever_the_session() {
 }
 
 #[test]
-fn leaving_drops_it_unless_the_client_wants_it_sent() {
+fn a_disconnect_drops_the_will_unless_the_client_wants_it_sent() {
     for wanted in [false, true] {
         let mut broker = broker();
         broker.attach(1, with_will("c", 0, 60));
@@ -70,7 +70,7 @@ fn leaving_drops_it_unless_the_client_wants_it_sent() {
 }
 
 #[test]
-fn it_waits_its_delay_and_no_longer_than_the_session() {
+fn a_will_waits_for_its_delay_but_no_longer_than_its_session() {
     for (delay, expiry, after) in [(10, 60, 10), (60, 10, 10), (10, 0, 0)] {
         let mut broker = broker();
         broker.attach(1, with_will("c", delay, expiry));
@@ -85,7 +85,7 @@ fn it_waits_its_delay_and_no_longer_than_the_session() {
 }
 
 #[test]
-fn whoever_comes_back_in_time_is_spared_it_unless_the_session_begins_anew() {
+fn reconnecting_in_time_cancels_the_will_unless_it_is_a_clean_start() {
     for clean in [false, true] {
         let mut broker = broker();
         broker.attach(1, with_will("c", 10, 60));
@@ -103,7 +103,7 @@ fn whoever_comes_back_in_time_is_spared_it_unless_the_session_begins_anew() {
 }
 
 #[test]
-fn taking_over_sends_it_unless_it_waits_and_the_session_goes_on() {
+fn a_takeover_sends_the_will_unless_it_is_delayed_and_the_session_continues() {
     for (delay, clean, sent) in [(0, false, 1), (0, true, 1), (10, false, 0), (10, true, 1)] {
         let mut broker = broker();
         broker.attach(1, with_will("c", delay, 60));
@@ -133,7 +133,7 @@ fn a_crash_is_a_lost_connection_and_the_will_is_sent_once() {
 }
 
 #[test]
-fn it_is_sent_before_the_session_ends_so_the_session_gets_its_own_too() {
+fn a_will_is_sent_before_its_session_ends_so_that_session_gets_it_too() {
     let mut broker = broker();
     broker.attach(1, with_will("c", 60, 10));
     broker.subscribe(1, 1, "c", "wills", Qos::AtLeastOnce);
@@ -182,9 +182,9 @@ fn recording_broker() -> Broker {
 fn recording_pair(mut pair: Pair) -> Pair {
     let active = &mut pair.brokers[0];
     active.attach(8, attach("recorder"));
-    pair.talk();
+    pair.exchange();
     pair.brokers[0].subscribe(8, 1, "recorder", "wills", Qos::AtLeastOnce);
-    pair.talk();
+    pair.exchange();
     pair.brokers[0].lose(8);
     pair.pass(500);
     pair
@@ -338,11 +338,11 @@ fn the_backup_publishes_the_will_of_a_clean_session_once_after_a_failover_or_a_h
     for is_orderly in [false, true] {
         let mut pair = recording_pair(Pair::start());
         pair.brokers[0].attach(1, with_will("c", 0, 0));
-        pair.talk();
+        pair.exchange();
         assert_eq!(pair.digest(0), pair.digest(1));
         if is_orderly {
             pair.brokers[0].input(Input::Operator(Operation::Stop));
-            pair.talk();
+            pair.exchange();
             pair.brokers[0].lose(1);
         }
         pair.kill(0);

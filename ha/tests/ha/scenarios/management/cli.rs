@@ -152,7 +152,7 @@ fn check_node_and_check_queue() {
 }
 
 #[test]
-fn what_there_is_not() {
+fn unknown_operations_unknown_resources_and_malformed_parameters_are_refused() {
     let mut broker = Broker::managed(Settings::default());
     assert_eq!(
         broker.manage("broker", &Operation("nosuch", r#"[1,"a",true,null]"#)),

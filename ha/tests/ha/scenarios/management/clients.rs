@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Those who are connected, as consoles list them, and how they are sent away.
+//! Listing and closing connections, sessions and consumers.
 
 use hind_engine::management::facts::ConnectionFacts;
 use hind_ha::Settings;
@@ -90,7 +90,7 @@ fn lists_are_sorted_and_cut_into_pages() {
 }
 
 #[test]
-fn a_consumer_is_closed_and_a_connection_sent_away() {
+fn an_operator_closes_a_consumer_and_a_connection() {
     let mut broker = with_bob();
     assert_eq!(
         broker.result("broker", "closeConsumerWithID", r#"["2-1","7"]"#),

@@ -170,7 +170,7 @@ fn a_change_of_priority_changes_the_order() {
 }
 
 #[test]
-fn what_is_done_to_thousands_of_messages_takes_several_turns_and_then_says_how_many() {
+fn a_bulk_operation_takes_several_turns_and_then_returns_its_count() {
     let mut broker = with_orders(5_000);
     let request = super::request(
         "queue.orders",

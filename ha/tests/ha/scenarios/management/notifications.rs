@@ -25,7 +25,7 @@ impl Broker {
     }
 }
 
-fn said(message: &Message, name: &str) -> String {
+fn property_text(message: &Message, name: &str) -> String {
     let value = message.properties.get(name);
     value.map_or_else(
         || "missing".to_owned(),
@@ -34,7 +34,7 @@ fn said(message: &Message, name: &str) -> String {
 }
 
 #[test]
-fn bindings_consumers_and_sessions_are_notified_of_to_whoever_listens() {
+fn bindings_consumers_and_sessions_cause_notifications() {
     let mut broker = Broker::managed(Settings::default());
     broker.consume(1, 2, "activemq.notifications", Some(Multicast));
     broker.notifications();
@@ -44,7 +44,7 @@ fn bindings_consumers_and_sessions_are_notified_of_to_whoever_listens() {
     let notifications = broker.notifications();
     let kinds: Vec<String> = notifications
         .iter()
-        .map(|it| said(it, "_AMQ_NotifType"))
+        .map(|it| property_text(it, "_AMQ_NotifType"))
         .collect();
     assert_eq!(
         kinds,
@@ -68,14 +68,14 @@ fn bindings_consumers_and_sessions_are_notified_of_to_whoever_listens() {
         ("_AMQ_CertSubjectDN", "unavailable"),
         ("_AMQ_NotifTimestamp", "1000000"),
     ] {
-        assert_eq!(said(consumer, name), value, "{name}");
+        assert_eq!(property_text(consumer, name), value, "{name}");
     }
     assert_eq!((consumer.durable, consumer.priority), (true, 0));
-    assert!(said(&notifications[1], "_AMQ_ClusterName").starts_with("notif.q"));
+    assert!(property_text(&notifications[1], "_AMQ_ClusterName").starts_with("notif.q"));
 }
 
 #[test]
-fn nobody_listens_and_nothing_is_sent() {
+fn no_notification_is_sent_without_a_listener() {
     let mut broker = Broker::managed(Settings::default());
     broker.consume(1, 2, "#", Some(Multicast));
     broker.notifications();
@@ -85,7 +85,7 @@ fn nobody_listens_and_nothing_is_sent() {
 }
 
 #[test]
-fn who_is_not_let_in_or_may_not_do_something_is_notified_of() {
+fn failed_logins_and_denied_permissions_cause_notifications() {
     let mut settings = Settings::default();
     settings.engine.security_enabled = true;
     let mut all = Permissions::default();
@@ -110,7 +110,7 @@ fn who_is_not_let_in_or_may_not_do_something_is_notified_of() {
         (1, "_AMQ_NotifType", "SECURITY_AUTHENTICATION_VIOLATION"),
         (1, "_AMQ_User", "eve"),
     ] {
-        assert_eq!(said(&notifications[which], name), value, "{name}");
+        assert_eq!(property_text(&notifications[which], name), value, "{name}");
     }
 }
 
@@ -132,7 +132,12 @@ fn an_acceptor_that_is_stopped_or_started_is_notified_of() {
     let notifications = broker.notifications().into_iter();
     let notifications = notifications.filter(|it| it.properties.get("_AMQ_NotifType").is_some());
     let notified: Vec<_> = notifications
-        .map(|it| (said(&it, "_AMQ_NotifType"), said(&it, "port")))
+        .map(|it| {
+            (
+                property_text(&it, "_AMQ_NotifType"),
+                property_text(&it, "port"),
+            )
+        })
         .collect();
     let expected = ["ACCEPTOR_STOPPED", "ACCEPTOR_STARTED"];
     assert_eq!(

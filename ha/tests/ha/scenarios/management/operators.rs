@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What operators look at and decide beside queues and addresses: transactions that nobody ends, diverts, acceptors.
+//! Management of in-doubt transactions, diverts and acceptors.
 
 use hind_engine::management::facts::AcceptorFacts;
 use hind_ha::Settings;
@@ -7,10 +7,10 @@ use hind_ha::effect::HostCommand;
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::message::properties::{DUPLICATE_ID, ROUTE_TO, Value};
 
-use crate::scenarios::branches::prepared;
 use crate::scenarios::broker::*;
 use crate::scenarios::diverts::divert;
 use crate::scenarios::management::Ask;
+use crate::scenarios::xa::prepared;
 
 #[test]
 fn a_prepared_transaction_whose_manager_is_gone_is_listed_and_committed() {

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What is done to the messages of a queue reaches those that stand in pages.
+//! Message operations of management also reach paged messages.
 
 use hind_ha::Settings;
 use hind_model::address::routing_type::RoutingType::Anycast;
@@ -63,7 +63,7 @@ impl Broker {
 }
 
 #[test]
-fn messages_that_a_filter_takes_are_moved_removed_expired_or_buried_out_of_their_pages() {
+fn paged_messages_that_match_a_filter_are_moved_removed_expired_or_dead_lettered() {
     for (operation, with, to) in [
         ("moveMessages", r#"["colour = 'red'","other"]"#, "other"),
         ("removeMessages", r#"["colour = 'red'"]"#, ""),
@@ -90,7 +90,7 @@ fn messages_that_a_filter_takes_are_moved_removed_expired_or_buried_out_of_their
 }
 
 #[test]
-fn no_more_are_moved_than_was_said_and_what_a_consumer_has_is_left_alone() {
+fn a_move_respects_its_limit_and_skips_messages_in_delivery() {
     let mut broker = broker();
     broker.connect(2, "a");
     broker.consume_with(
@@ -107,7 +107,7 @@ fn no_more_are_moved_than_was_said_and_what_a_consumer_has_is_left_alone() {
 }
 
 #[test]
-fn what_waits_for_its_time_in_a_page_need_not_wait_any_longer() {
+fn a_scheduled_message_in_a_page_can_be_delivered_early() {
     let mut broker = broker();
     let later = Value::Long(i64::MAX);
     for n in 0..5 {

@@ -207,7 +207,7 @@ fn with_message_rbac_every_method_needs_view_or_edit() {
 }
 
 #[test]
-fn what_this_broker_does_not_have_is_said_with_its_reason() {
+fn an_unsupported_operation_is_refused_with_its_reason() {
     let mut broker = Broker::managed(Settings::default());
     let refused = broker.of_broker("listUser", r#"["bob"]"#);
     assert!(

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! What the broker counts of its messages, and what it says of those that are lost.
+//! Message counters, and the log lines about lost messages.
 
 use hind_engine::notice::Notice;
 use hind_engine::queue::Counters;
@@ -78,7 +78,7 @@ fn acknowledged_expired_and_killed_messages_are_counted_apart() {
 }
 
 #[test]
-fn what_a_queue_is_purged_of_is_counted_as_killed() {
+fn purged_messages_are_counted_as_killed() {
     let purged = AddressSettingsOverrides {
         default_purge_on_no_consumers: Some(true),
         auto_delete_queues: Some(false),
@@ -95,7 +95,7 @@ fn what_a_queue_is_purged_of_is_counted_as_killed() {
 }
 
 #[test]
-fn messages_that_expire_without_an_expiry_address_are_spoken_of_once_per_address() {
+fn expiry_without_an_expiry_address_is_logged_once_per_address() {
     let mut broker = Broker::with(&[("q", undelivered(1, None, None))]);
     broker.connect(1, "a");
     broker.noticed();
@@ -111,7 +111,7 @@ fn messages_that_expire_without_an_expiry_address_are_spoken_of_once_per_address
 }
 
 #[test]
-fn messages_that_expire_towards_an_address_without_queues_are_spoken_of_with_its_name() {
+fn expiry_to_an_address_without_queues_is_logged_with_its_name() {
     let mut broker = Broker::with(&[("q", undelivered(1, None, Some("EXP")))]);
     broker.connect(1, "a");
     broker.noticed();
@@ -124,7 +124,7 @@ fn messages_that_expire_towards_an_address_without_queues_are_spoken_of_with_its
 }
 
 #[test]
-fn messages_that_die_without_a_dead_letter_address_are_spoken_of_once_per_address() {
+fn a_dead_message_without_a_dead_letter_address_is_logged_once_per_address() {
     for dead_letter_address in [None, Some("DLQ")] {
         let mut broker = Broker::with(&[("q", undelivered(2, dead_letter_address, None))]);
         broker.connect(1, "a");
@@ -154,7 +154,7 @@ fn messages_that_die_without_a_dead_letter_address_are_spoken_of_once_per_addres
 }
 
 #[test]
-fn a_transaction_that_times_out_is_spoken_of() {
+fn a_transaction_that_times_out_is_logged() {
     let settings = Settings::default();
     let timeout = settings.engine.transaction_timeout;
     let mut broker = Broker::start(settings);

@@ -1,5 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! A cluster of several pairs: a standby that has nothing yet meets them all, and belongs to the one that takes it.
+//! A cluster of several pairs: an empty backup meets all primaries, and joins the one that accepts it.
 
 use hind_engine::storage::{Branch, Position};
 use hind_ha::identity::{BrokerId, HistoryEntry, Mark, NodeId, VoterSet};
@@ -73,7 +73,7 @@ fn a_standby_that_a_complete_pair_turns_away_follows_the_next_primary() {
 }
 
 #[test]
-fn who_knocks_at_a_complete_pair_is_turned_away_without_a_word_in_the_log() {
+fn a_third_broker_is_refused_by_a_complete_pair_without_a_log_line() {
     let mut standby = Broker::new(1, 0, Some(IsolationPolicy::Safe), MergePolicy::Auto);
     standby.start();
     standby.turn(0, Pair::recovered);

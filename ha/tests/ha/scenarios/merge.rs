@@ -1,6 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Both halves of a pair have served, each without the other (isolation policy `available`, or an operator's force): when
-//! they meet nothing that either has accepted is missing, and nothing that either has given away comes again.
+//! The merge after a split brain (isolation policy `available`, or a force): no accepted message is missing, and no
+//! consumed message returns.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -52,7 +52,7 @@ impl Book {
     fn send(&mut self, pair: &mut Pair, side: usize, queue: &'static str, body: String) {
         let broker = &mut pair.brokers[side];
         let ticket = broker.send(3, message(queue, &body), Some(Anycast));
-        pair.talk();
+        pair.exchange();
         let told = pair.brokers[side].told(3);
         assert!(told.contains(&format!("done {ticket}")), "{told:?}");
         self.sent.entry(queue).or_default().insert(body);
@@ -67,10 +67,10 @@ impl Book {
         for _ in 0..4 {
             let taken = pair.brokers[side].drain(4, 1);
             self.consumed.entry(queue).or_default().extend(taken);
-            pair.talk();
+            pair.exchange();
         }
         pair.brokers[side].lose(4);
-        pair.talk();
+        pair.exchange();
     }
 }
 
@@ -145,7 +145,7 @@ fn walk(seed: u64) {
         pair.brokers[active].consume(5, 1, queue, Some(Anycast));
         loop {
             let taken = pair.brokers[active].drain(5, 1);
-            pair.talk();
+            pair.exchange();
             if taken.is_empty() {
                 break;
             }
@@ -167,7 +167,7 @@ fn walk(seed: u64) {
 }
 
 #[test]
-fn m4_m5_whatever_both_have_done_apart_is_true_of_both_when_they_meet() {
+fn m4_m5_sends_and_acknowledgements_of_both_sides_of_a_split_survive_the_merge() {
     for seed in 0..40 {
         let outcome = std::panic::catch_unwind(|| walk(seed));
         assert!(outcome.is_ok(), "seed {seed}");
@@ -183,7 +183,7 @@ impl Pair {
         act: impl FnOnce(&mut Broker) -> Vec<String>,
     ) -> Vec<String> {
         let mut told = act(&mut self.brokers[side]);
-        self.talk();
+        self.exchange();
         told.extend(self.brokers[side].told(connection));
         told
     }
@@ -216,16 +216,16 @@ impl Pair {
             let lost = PeerEvent::Lost(Loss::Closed);
             broker.input(hind_ha::input::Input::Peer(link, lost));
         }
-        self.talk();
+        self.exchange();
     }
 }
 
 #[test]
-fn a_client_session_that_only_one_of_them_has_known_is_there_when_they_meet() {
+fn a_client_session_of_one_side_of_a_split_survives_the_merge() {
     let mut pair = Pair::with(available);
     pair.pass(500);
     pair.brokers[0].attach(1, attach("both"));
-    pair.talk();
+    pair.exchange();
     pair.cut();
     pair.pass(5_000);
     for (side, client) in [(0, "first"), (1, "second")] {
@@ -251,7 +251,7 @@ fn a_client_session_that_only_one_of_them_has_known_is_there_when_they_meet() {
         let told = pair.ask(active, 4, subscribes);
         assert_eq!(told[1..], [format!("1 {client} #0 packet 1 qos 1")]);
         pair.brokers[active].lose(4);
-        pair.talk();
+        pair.exchange();
     }
     let told = pair.ask(active, 5, |broker| broker.attach(5, attach("both")));
     let has = |client| told[0].contains(client);
@@ -259,7 +259,7 @@ fn a_client_session_that_only_one_of_them_has_known_is_there_when_they_meet() {
 }
 
 #[test]
-fn m10_what_only_one_of_them_has_accepted_can_wait_for_an_operator() {
+fn m10_merged_messages_can_be_parked_for_an_operator() {
     let mut pair = Pair::with(|primary| {
         let mut settings = available(primary);
         if let Some(pair) = &mut settings.pair {
@@ -287,7 +287,7 @@ fn s8_what_was_acknowledged_alone_before_a_force_is_there_when_its_broker_return
     let mut pair = Pair::start();
     pair.brokers[0].connect(1, "a");
     pair.brokers[0].send(1, message("q", "both"), Some(Anycast));
-    pair.talk();
+    pair.exchange();
     pair.brokers[0].lose(1);
     pair.pass(500);
     pair.kill(1);

@@ -1,6 +1,5 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Sessions that stop and start, what they say of themselves, room that producers ask for, and the end of what there is
-//! for a consumer.
+//! Stopping and starting sessions, session metadata, producer credit, and flushing a consumer.
 
 use hind_engine::notice::Notice;
 use hind_ha::input::{DiskUsage, Input};
@@ -124,7 +123,7 @@ fn a_stopped_session_is_given_nothing_after_the_answer_and_everything_after_its_
 }
 
 #[test]
-fn a_client_id_is_unique_among_sessions_if_one_asks_for_that_until_the_last_that_says_it_ends() {
+fn a_client_id_that_must_be_unique_is_reserved_until_its_last_session_ends() {
     let mut broker = Broker::with(&[]);
     for client in 1..=3 {
         broker.connect(client, "a");
@@ -144,7 +143,7 @@ fn a_client_id_is_unique_among_sessions_if_one_asks_for_that_until_the_last_that
 }
 
 #[test]
-fn what_a_session_says_of_itself_is_bounded() {
+fn session_metadata_is_bounded() {
     let mut broker = Broker::with(&[]);
     broker.connect(1, "a");
     let long = "x".repeat(100_000);
@@ -153,7 +152,7 @@ fn what_a_session_says_of_itself_is_bounded() {
 }
 
 #[test]
-fn room_is_there_at_once_refused_or_waited_for_by_the_policy_of_the_address() {
+fn producer_credit_is_granted_refused_or_delayed_by_the_policy_of_the_address() {
     let fail = full_at_one(AddressFullPolicy::Fail);
     let page = AddressSettingsOverrides {
         page_limit_messages: Some(Some(1)),
@@ -198,7 +197,7 @@ fn room_is_there_at_once_refused_or_waited_for_by_the_policy_of_the_address() {
 }
 
 #[test]
-fn room_is_given_while_the_disk_still_works_on_what_was_sent() {
+fn producer_credit_is_granted_while_earlier_sends_are_still_being_stored() {
     let mut broker = Broker::with(&[]);
     broker.connect(1, "a");
     broker.create(1, queue("q"));
@@ -211,7 +210,7 @@ fn room_is_given_while_the_disk_still_works_on_what_was_sent() {
 }
 
 #[test]
-fn room_that_is_waited_for_is_answered_once_whatever_happens_to_address_session_or_client() {
+fn a_waiting_credit_request_is_answered_once_whatever_happens_to_address_session_or_client() {
     let mut broker = Broker::with(&[("reply", full_at_one(AddressFullPolicy::Block))]);
     for client in 1..=4 {
         broker.connect(client, "a");
@@ -231,7 +230,7 @@ fn room_that_is_waited_for_is_answered_once_whatever_happens_to_address_session_
 }
 
 #[test]
-fn on_a_full_disk_room_follows_the_policy_for_that() {
+fn on_a_full_disk_producer_credit_follows_the_disk_full_policy() {
     let policy = |policy| AddressSettingsOverrides {
         disk_full_policy: Some(Some(policy)),
         ..AddressSettingsOverrides::default()
@@ -251,7 +250,7 @@ fn on_a_full_disk_room_follows_the_policy_for_that() {
 }
 
 #[test]
-fn credit_that_is_set_forgets_what_was_there() {
+fn setting_the_credit_replaces_the_previous_credit() {
     let mut broker = Broker::with(&[]);
     broker.connect(1, "a");
     broker.create(1, queue("q"));
@@ -291,7 +290,7 @@ fn a_flush_is_answered_behind_everything_that_the_consumer_takes_from_pages_too(
 }
 
 #[test]
-fn a_consumer_that_chooses_has_its_message_from_far_behind_in_pages_before_the_flush_ends() {
+fn a_selector_gets_its_message_from_far_behind_in_pages_before_the_flush_ends() {
     let mut broker = paging();
     broker.connect(1, "a");
     for number in 0..60 {

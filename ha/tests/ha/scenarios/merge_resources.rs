@@ -1,24 +1,23 @@
 // SPDX-License-Identifier: Apache-2.0
-//! Both halves of a pair have served, each without the other: prepared branches, large messages and empty queues that only
-//! one of them has are where one serves when they meet.
+//! The merge after a split brain: prepared XA branches, large messages and empty queues.
 
 use std::collections::BTreeSet;
 
 use hind_model::address::routing_type::RoutingType::Anycast;
 use hind_model::command::{Command, Credit, Outcome, Subscription, XaCommand};
 
-use crate::scenarios::branches::{IN, WORK, xid};
 use crate::scenarios::broker::*;
-use crate::scenarios::merging::{available, heal};
+use crate::scenarios::merge::{available, heal};
 use crate::scenarios::pair_files::{finish_at, nothing_is_lost, take_large, upload_to};
 use crate::scenarios::pairs::Pair;
+use crate::scenarios::xa::{IN, WORK, xid};
 
 fn ask(pair: &mut Pair, side: usize, command: XaCommand) -> Vec<String> {
     let broker = &mut pair.brokers[side];
     broker.told(1);
     let ticket = broker.ticket();
     broker.ask(1, Command::Xa(SESSION, command, ticket));
-    pair.talk();
+    pair.exchange();
     pair.brokers[side].told(1)
 }
 
@@ -29,7 +28,7 @@ fn prepare(pair: &mut Pair, side: usize, name: &'static str, queue: &str) -> Str
     broker.consume_with(1, 1, queue, Some(Anycast), |open| {
         open.credit = Credit::messages(1);
     });
-    pair.talk();
+    pair.exchange();
     let told = pair.brokers[side].told(1).join(" ");
     let taken = told.split(' ').find(|word| word.starts_with("m."));
     let taken = taken.unwrap_or_else(|| panic!("{name}: {told}"));
@@ -48,7 +47,7 @@ fn prepare(pair: &mut Pair, side: usize, name: &'static str, queue: &str) -> Str
     );
     ask(pair, side, XaCommand::Prepare(xid));
     pair.brokers[side].lose(1);
-    pair.talk();
+    pair.exchange();
     taken.to_owned()
 }
 
@@ -57,7 +56,7 @@ fn end(pair: &mut Pair, side: usize, command: XaCommand) {
     let told = ask(pair, side, command);
     assert!(told.iter().any(|it| it.starts_with("done")), "{told:?}");
     pair.brokers[side].lose(1);
-    pair.talk();
+    pair.exchange();
 }
 
 fn send(pair: &mut Pair, side: usize, queue: &str, names: &[&str]) {
@@ -65,10 +64,10 @@ fn send(pair: &mut Pair, side: usize, queue: &str, names: &[&str]) {
     for name in names {
         let message = message(queue, &format!("m.{name}"));
         pair.brokers[side].send(3, message, Some(Anycast));
-        pair.talk();
+        pair.exchange();
     }
     pair.brokers[side].lose(3);
-    pair.talk();
+    pair.exchange();
 }
 
 fn branches(pair: &Pair, side: usize) -> BTreeSet<String> {
@@ -84,7 +83,7 @@ fn drain(pair: &mut Pair, side: usize, queue: &str) -> Vec<String> {
     let mut all = Vec::new();
     loop {
         let taken = pair.brokers[side].drain(5, 1);
-        pair.talk();
+        pair.exchange();
         if taken.is_empty() {
             break;
         }
@@ -141,14 +140,14 @@ fn prepared_apart(queue: &str) {
 }
 
 #[test]
-fn m4_branches_prepared_apart_are_where_one_serves() {
+fn m4_branches_prepared_during_a_split_are_merged_into_the_active_broker() {
     prepared_apart("memory");
     prepared_apart("paged");
 }
 
 /// Its body comes under another number there.
 #[test]
-fn a_large_message_that_only_one_has_accepted_comes_whole() {
+fn a_large_message_of_one_side_of_a_split_is_merged_with_its_body() {
     let mut pair = Pair::with(available);
     pair.pass(500);
     pair.cut();
@@ -173,7 +172,7 @@ fn a_large_message_that_only_one_has_accepted_comes_whole() {
 
 /// An empty queue that somebody has made is no less there than a full one.
 #[test]
-fn a_queue_that_was_made_apart_is_there_though_nothing_came_for_it() {
+fn an_empty_queue_created_during_a_split_is_merged() {
     let mut pair = Pair::with(available);
     pair.pass(500);
     pair.cut();

@@ -176,7 +176,7 @@ fn a_prepared_branch_survives_kill_9_and_ends_either_way() {
 }
 
 #[test]
-fn what_is_not_durable_when_the_broker_dies_has_not_been_prepared_nor_committed() {
+fn a_prepare_or_commit_that_is_not_durable_at_a_crash_has_no_effect() {
     let mut broker = Broker::with(&[]);
     prepared(&mut broker, "x");
     broker.hold_disk = true;
@@ -400,7 +400,7 @@ fn a_session_that_starts_another_branch_has_given_up_the_one_before() {
 }
 
 #[test]
-fn one_that_was_suspended_is_taken_up_by_another_session() {
+fn a_suspended_branch_is_resumed_by_another_session() {
     let mut broker = Broker::with(&[]);
     broker.connect(1, "a");
     broker.connect(2, "b");
@@ -532,7 +532,7 @@ fn a_prepared_branch_is_carried_out_though_its_address_has_gone_for_want_of_use(
 }
 
 #[test]
-fn what_is_in_no_log_is_settled_by_a_branch_as_long_as_the_broker_runs() {
+fn a_branch_settles_non_durable_messages_as_long_as_the_broker_runs() {
     let fleeting = |body| {
         let mut message = message("in", body);
         message.durable = false;
