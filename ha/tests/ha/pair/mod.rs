@@ -115,9 +115,15 @@ fn a_pair_with_a_network_check_loses_nothing_and_splits_only_after_a_link_fault(
 fn every_mutant_is_caught_within_2000_seeds() {
     // The hook serves the whole process: only this thread's expected panics are silenced.
     thread_local!(static EXPECTED: Cell<bool> = const { Cell::new(false) });
+    thread_local!(static INTERNAL: Cell<bool> = const { Cell::new(false) });
     let usual = std::panic::take_hook();
     std::panic::set_hook(Box::new(move |panic| {
-        if !EXPECTED.get() {
+        // A mutant is bad input to the machine, which must not fail an assertion of its own.
+        let is_internal = panic
+            .location()
+            .is_some_and(|at| at.file().starts_with("ha/src"));
+        INTERNAL.set(INTERNAL.get() || is_internal);
+        if !EXPECTED.get() || is_internal {
             usual(panic);
         }
     }));
@@ -135,4 +141,8 @@ fn every_mutant_is_caught_within_2000_seeds() {
     EXPECTED.set(false);
     let missed: Vec<_> = found.iter().filter(|(.., seed)| seed.is_none()).collect();
     assert!(missed.is_empty(), "{missed:?} of {found:?}");
+    assert!(
+        !INTERNAL.get(),
+        "a mutant has failed an assertion of the machine"
+    );
 }

@@ -10,7 +10,7 @@ use hind_ha::policy::{IsolationPolicy, MergePolicy};
 use super::broker::Broker;
 
 /// The primary of another node, which serves since some epochs.
-fn primary(number: u8, epoch: u64) -> Hello {
+pub fn primary(number: u8, epoch: u64) -> Hello {
     let broker = BrokerId([number; 16]);
     let branch = Branch {
         epoch,

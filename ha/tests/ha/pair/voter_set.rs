@@ -7,9 +7,11 @@ use hind_engine::storage::Branch;
 use hind_ha::arbiter::{Answer, Question};
 use hind_ha::identity::{Mark, VoterSet};
 use hind_ha::pair::{HaEvent, Order, Pair};
+use hind_ha::peer::{Hello, LinkId, Message, PeerEvent, PeerRole};
 use hind_ha::policy::{IsolationPolicy, MergePolicy};
 
 use super::broker::Broker;
+use super::several_pairs::primary;
 
 /// What it asks in a turn, if anything.
 fn asked(orders: &[Order]) -> Option<&Question> {
@@ -103,4 +105,34 @@ fn an_absent_voter_is_removed_before_the_next_failure_would_leave_no_majority() 
     let orders = broker.turn(81_001, Pair::written);
     let told = Order::Tell(HaEvent::Votes { seats: Vec::new() });
     assert!(orders.contains(&told), "{orders:?}");
+}
+
+#[test]
+fn a_shrink_that_is_granted_while_a_new_voter_set_is_written_is_repeated_afterwards() {
+    let mut broker = served_by_three();
+    // An idle peer with a higher epoch makes the active broker ask for a new one (A5).
+    let peer = Hello {
+        node: Some(broker.state.node_id),
+        primary: false,
+        role: PeerRole::Idle,
+        ..primary(7, 40)
+    };
+    broker.turn(10, |pair, view| {
+        pair.peer(LinkId(1), PeerEvent::Opened, view)
+    });
+    let hello = PeerEvent::Said(Message::Hello(peer));
+    let orders = broker.turn(10, |pair, view| pair.peer(LinkId(1), hello, view));
+    let is_shrink = |orders: &[Order]| matches!(asked(orders), Some(Question::Set { value, .. }) if value.epoch == 41);
+    assert!(is_shrink(&orders), "{orders:?}");
+    let voters = ["a:1", "b:1", "d:1"].map(str::to_owned).into();
+    let orders = broker.turn(11, |pair, view| pair.propose(Some((voters, 3)), view));
+    assert!(orders.contains(&Order::Write), "{orders:?}");
+
+    let (at, trusted) = (broker.clock(10), Duration::from_secs(600));
+    let orders = broker.turn(12, |pair, view| {
+        pair.arbitrated(at, Answer::Done { trusted }, view)
+    });
+    assert!(!orders.contains(&Order::Write), "{orders:?}");
+    let orders = broker.turn(13, Pair::written);
+    assert!(is_shrink(&orders), "{orders:?}");
 }

@@ -8,6 +8,7 @@ use hind_engine::storage::request::{Completion, Request};
 use hind_ha::effect::{Effects, HostCommand};
 use hind_ha::identity::VoterSet;
 use hind_ha::input::{Input, Operation};
+use hind_ha::integrity::Integrity;
 use hind_ha::pair::{HaEvent, PairSettings};
 use hind_ha::peer::{Hello, LinkId, Loss, Message, PeerEvent, PeerRequest, PeerRole};
 use hind_ha::policy::{ArbiterLoss, IsolationPolicy, MergePolicy};
@@ -348,6 +349,15 @@ fn records_that_do_not_follow_end_the_link_and_the_replica_begins_again() {
     pair.brokers[1].input(Input::Peer(link, PeerEvent::Said(bad)));
     let ended = pair.brokers[1].peers.contains(&PeerRequest::HangUp(link));
     assert!(ended, "{:?}", pair.brokers[1].peers);
+    let Some(HaEvent::Integrity(Integrity::StreamRejected { peer, cause })) = pair.brokers[1]
+        .turnings
+        .iter()
+        .rfind(|it| matches!(it, HaEvent::Integrity(_)))
+    else {
+        panic!("the cause is not reported: {:?}", pair.brokers[1].turnings);
+    };
+    assert_eq!(&**peer, "somewhere:61616");
+    assert!(cause.contains("byte 0"), "{cause}");
     // What the other one had said before it heard of the end comes late, and changes nothing.
     let active = pair.brokers[0].node.identity().expect("known").clone();
     let late = Message::Hello(Hello {
